@@ -340,6 +340,7 @@ func (n *Node) openService(ctx context.Context) error {
 	}
 	h := requestHandler{
 		node: n, logins: n.logins, logs: n.apps.logs,
+		examiner:    &examiner{opts: &n.opts, apps: n.apps, guard: n.guard},
 		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },

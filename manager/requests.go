@@ -19,6 +19,7 @@ type requestHandler struct {
 	node        *Node
 	logins      *loginList
 	logs        *applog.Logs
+	examiner    *examiner
 	isCookieKey func(key string) bool // reports whether a key is derived from the cookie
 	hasLease    func() bool
 	onForbidden func()
@@ -70,8 +71,13 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _ error) {
 	switch r.Verb {
 	case service.VerbStatus:
-		if r.History != nil {
+		switch {
+		case r.History != nil:
 			return h.node.readOwnHistory(*r.History)
+		case r.Examine == service.ExamineMachine:
+			return h.examiner.examine(), nil
+		case r.Examine == service.ExamineClock:
+			return h.examiner.readClock(), nil
 		}
 		return h.node.sharedStatus()
 	case service.VerbLogs:

@@ -91,6 +91,9 @@ func LeaseFor(renewal time.Duration) time.Duration {
 // driftPerMille is the largest allowed difference in speed between two clocks: one in a thousand.
 const driftPerMille = 1
 
+// DriftMax is the same limit as a fraction.
+const DriftMax = driftPerMille / 1000.0
+
 // Fence is how long a node may run its apps after it sent its last acknowledged renewal. Then it
 // kills them.
 //

@@ -19,7 +19,7 @@ import (
 
 // The verbs of requests. docs/api.md says what each one does.
 const (
-	VerbStatus     = "status" // the reply is a status.Document, or an audit.Page if History is set
+	VerbStatus     = "status" // the reply is a status.Document, unless History or Examine is set
 	VerbLogs       = "logs"   // the reply is a policy.LogPage
 	VerbStart      = "start"
 	VerbStop       = "stop"
@@ -36,12 +36,18 @@ const (
 	VerbDisconnect = "disconnect"
 )
 
+// What a node can examine.
+const (
+	ExamineMachine = "machine" // the reply is a checkup.Machine
+	ExamineClock   = "clock"   // the reply is a checkup.Clock, and comes at once
+)
+
 // verbs says which fields a request may have, and which function checks their values.
 var verbs = map[string]struct {
 	fields []string
 	check  func(Request) error
 }{
-	VerbStatus:     {[]string{"history"}, checkStatus},
+	VerbStatus:     {[]string{"history", "examine"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type"}, checkApp},
 	VerbStop:       {[]string{"app", "all"}, checkApp},
@@ -88,6 +94,7 @@ type Request struct {
 	// History asks for events from the node's own files. It is part of the verb status because every login
 	// may send that verb, also the logins that an older version has made.
 	History *audit.PageQuery `json:"history,omitempty"`
+	Examine string           `json:"examine,omitempty"` // ExamineMachine or ExamineClock; part of the verb status for the same reason
 
 	policy.LogQuery
 }
@@ -168,6 +175,9 @@ func parseRequest(verb string, body []byte) (Request, error) {
 func missing(field string) error { return fmt.Errorf("field %q is missing", field) }
 
 func checkStatus(r Request) error {
+	if r.Examine != "" && r.Examine != ExamineMachine && r.Examine != ExamineClock {
+		return errors.New(`field "examine" must be "machine" or "clock"`)
+	}
 	if q := r.History; q != nil && q.Source != audit.FromCopy && q.Source != audit.FromJournal {
 		return errors.New(`field "history.source" must be "copy" or "journal"`)
 	}

@@ -53,7 +53,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
 	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
-	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
+	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
 	addExitCodes(root)
 	return root
@@ -70,6 +70,7 @@ var leastRole = map[string]access.Role{
 	"plan":   access.Viewer,
 	"events": access.Viewer,
 	"doctor": access.Viewer, // skips the checks that need the cookie
+	"report": access.Viewer, // leaves out what the role may not read
 
 	"logs":     access.Operator,
 	"start":    access.Operator,

@@ -47,7 +47,15 @@ of each node.`,
 
 // printSpecification prints the settings that all nodes of the running cluster share.
 func printSpecification(ctx context.Context, c *client) error {
-	return c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
+	yaml, err := c.specificationText(ctx)
+	if err != nil {
+		return err
+	}
+	return printConfig(c.command, yaml)
+}
+
+func (c *client) specificationText(ctx context.Context) (yaml string, err error) {
+	err = c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
 		record, err := s.Read(ctx, policy.ConfigKey())
 		switch {
 		case err != nil:
@@ -57,8 +65,10 @@ func printSpecification(ctx context.Context, c *client) error {
 		case record.Config == nil:
 			return errors.New("the cluster has no specification yet: start a node")
 		}
-		return printConfig(c.command, config.SpecsYAML(record.Config.Voters, record.Config.Effective()))
+		yaml = config.SpecsYAML(record.Config.Voters, record.Config.Effective())
+		return nil
 	})
+	return yaml, err
 }
 
 func printConfig(cmd *cobra.Command, yaml string) error {

@@ -8,81 +8,180 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/cmd/regent/support"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 type doctorFlags struct {
 	target
-	node       nodeFlags // the node that will run on this machine
+	node       nodeFlags // the node that runs on this machine, or will run there
+	on         node.Name
 	appContext string
+	measure    time.Duration
+	noSecrets  bool // leave out all texts that could quote an app or a configuration file
 }
+
+// measureDefault finds clocks that differ by about 0.2 % in a local network.
+const measureDefault = time.Second
 
 func newDoctor() *cobra.Command {
 	f := doctorFlags{target: target{quiet: true}} // no connection warnings, because the checks report those problems
 	cmd := &cobra.Command{
-		Use:   "doctor [--config FILE --sname NAME]",
-		Short: "Check this machine and the cluster, and say what to do",
-		Long: `Checks this machine and the cluster. For each problem it says what to do.
+		Use:   "doctor [--on NODE | --config FILE --sname NAME]",
+		Short: "Check the cluster and its machines, and say what to do",
+		Long: `Checks the cluster and its machines. For each problem it says what to do.
 
-  always               the cookie, the clock, and whether apps are killed when their node dies
-  with a node name     the data directory
-  with --config        the configuration, the lease and the ports
-  if a cluster runs    the quorum, the nodes, the apps and the store
+  if a cluster runs    the quorum, the nodes, the apps, the versions and the store
+  on each node         the programs of its apps, its disk, its clock and its warden
+  with --on            only that node and its machine
+  before a node runs   the cookie, the clock, the warden and the data directory
+  with --config        the configuration, its programs, the lease and the ports
   on an external NATS  each right that a node needs
   with --app-context   that the app with this login can't control the nodes
 
 The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
 		Example: `  regent doctor
+  regent doctor --on node2@b
   regent doctor --config cluster.yaml --sname node1
   regent doctor --server nats://nats.example:4222 --creds node.creds --json`,
 		Args: arguments(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.checkAll(cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			checks, err := f.check()
+			if err != nil {
+				return err
+			}
+			report := doctor.NewReport(checks)
+			if err := printResult(cmd, report, report.Text(oneLine)); err != nil || report.OK {
+				return err
+			}
+			return errors.New("a check has failed: see above")
+		},
 	}
 	f.node.bindConfig(cmd.Flags())
+	cmd.Flags().StringVar((*string)(&f.on), "on", "", "let only `NODE` examine its own machine (default: all nodes that are up)")
+	cmd.Flags().DurationVar(&f.measure, "measure", measureDefault, "compare the nodes' clocks over `DUR`; longer is more exact")
 	cmd.Flags().StringVar(&f.appContext, "app-context", "", "external NATS: check an app's login, from nats CLI context `NAME`")
 	addJSONFlag(cmd)
 	f.bind(cmd)
 	return cmd
 }
 
-func (f *doctorFlags) checkAll(cmd *cobra.Command) error {
+func (f *doctorFlags) check() ([]doctor.Check, error) {
+	switch {
+	case f.measure <= 0:
+		return nil, usage("doctor", "--measure must be longer than 0")
+	case f.on == "":
+		return f.checkAll()
+	case len(f.node.config) > 0 || cmp.Or(f.node.sname, f.node.name, f.node.DataDir, f.appContext) != "":
+		return nil, usage("doctor", "with --on, the node checks its own settings").withHint("leave out --config, --sname, --name, --data and --app-context")
+	}
+	if err := checkFlag("--on", f.on, node.Parse); err != nil {
+		return nil, err
+	}
+	var checks []doctor.Check
+	err := f.run(forRequests, func(ctx context.Context, c *client) (err error) {
+		checks, err = c.checkNode(ctx, f.on)
+		return err
+	})
+	return checks, err
+}
+
+// checkNode lets one node examine its machine.
+func (c *client) checkNode(ctx context.Context, n node.Name) ([]doctor.Check, error) {
+	answer := doctor.Examine(ctx, c.svc.Call, []node.Name{n})[0]
+	if answer.Machine != nil {
+		ctx, cancel := context.WithTimeout(ctx, reachMax)
+		defer cancel()
+		doc, err := c.svc.Status(ctx, n)
+		if err != nil {
+			return nil, requestError(n, service.VerbStatus, err)
+		}
+		return slices.Concat([]doctor.Check{doctor.Quorum(doc)}, doctor.Waiting(doc), doctor.Machine(doc, answer.Machine)), nil
+	}
+	if service.Code(answer.Err) == service.CodeForbidden {
+		return nil, requestError(n, service.VerbStatus, answer.Err)
+	}
+	if errors.Is(answer.Err, service.ErrNoNode) {
+		doc, err := c.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(doc.Quorum.Voters, n) && !slices.ContainsFunc(doc.Nodes, func(known status.Node) bool { return known.Name == n }) {
+			return nil, failure("doctor", "there is no node %s", n).withHint("to list the nodes, run: regent nodes --all")
+		}
+	}
+	check := answer.Unexamined()
+	check.Result = doctor.Failed
+	return []doctor.Check{check}, nil
+}
+
+func (f *doctorFlags) checkAll() ([]doctor.Check, error) {
+	ctx, cancel := f.withTimeout()
+	defer cancel()
 	var self node.Name
 	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.node.hosts)
 	if err == nil && cmp.Or(f.node.sname, f.node.name) != "" {
 		self, err = f.node.nodeName()
 	}
 	if err != nil {
-		return usage("doctor", "%w", err)
+		return nil, usage(title(f.command), "%w", err)
 	}
 	f.node.Name = string(self)
-	ctx, cancel := f.withTimeout()
-	defer cancel()
-	checks := []doctor.Check{f.checkCookie(), doctor.ClockRate(), doctor.Warden()}
-	if self != "" || f.node.DataDir != "" {
-		checks = append(checks, f.checkDataDir(self))
-	}
-	cluster, external := f.checkCluster(ctx, self)
-	report := doctor.NewReport(slices.Concat(checks, f.checkConfig(ctx, self, hosts, external), cluster))
-	var text strings.Builder
-	for _, c := range report.Checks {
-		fmt.Fprintf(&text, "%-8s %s: %s\n", c.Result, c.Name, oneLine(c.Detail))
-		if c.Hint != "" {
-			fmt.Fprintf(&text, "%-8s hint: %s\n", "", oneLine(c.Hint))
+	checks := []doctor.Check{f.checkCookie()}
+	var badConfig error
+	if len(f.node.config) > 0 {
+		if badConfig = f.node.loadConfig(ctx, hosts); badConfig == nil && self != "" {
+			f.findOwnServer(ctx, self)
 		}
 	}
-	if err := printResult(cmd, report, text.String()); err != nil || report.OK {
-		return err
+	cluster := f.checkCluster(ctx, self)
+	if ctx.Err() != nil { // the checks that were cut off prove nothing
+		return nil, context.Cause(ctx)
 	}
-	return errors.New("a check has failed: see above")
+	running := cluster.machines[self]
+	if running == nil && (self != "" || len(cluster.machines) == 0) { // a running node knows better than this shell
+		checks = append(checks, doctor.ClockRate(), doctor.Warden())
+	}
+	if running == nil && (self != "" || f.node.DataDir != "") {
+		checks = append(checks, f.checkDataDir(self))
+	}
+	return slices.Concat(checks, f.checkConfig(ctx, self, badConfig, cluster), cluster.checks), nil
+}
+
+// findOwnServer makes the command use the node's own server if that node runs but has no node file here.
+// That happens if the node runs as another user, or has a private /tmp.
+func (f *doctorFlags) findOwnServer(ctx context.Context, self node.Name) {
+	if _, _, err := localNodes(f.cluster); err == nil || f.namedServer() != "" || f.context != "" {
+		return
+	}
+	addresses, _ := f.node.Config.PortMap(self, manager.ResolveHost) // checkConfig reports the error
+	i := slices.IndexFunc(addresses, func(a config.Address) bool { return a.Node == self })
+	if i < 0 || !doctor.Listens(ctx, addresses[i].Client) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	try := f.target
+	try.server = "tls://" + addresses[i].Client
+	if c, err := try.dial(ctx, forFullAccess); err == nil {
+		defer c.close()
+		if c.nc.ConnectedServerName() == string(self) {
+			f.server = try.server
+		}
+	}
 }
 
 // failedCheck turns an error into a failed check. An *ExitError's own hint overrides the given hint.
@@ -120,18 +219,26 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	return doctor.DataDir(dir)
 }
 
-func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts map[string]string, external bool) []doctor.Check {
-	const name = "configuration"
-	if len(f.node.config) == 0 {
+func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, loadErr error, cluster clusterChecks) []doctor.Check {
+	const name, hint = "configuration", "for details, run: regent config check FILE"
+	switch {
+	case len(f.node.config) == 0:
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "no --config was given"}}
-	}
-	if err := f.node.loadConfig(ctx, hosts); err != nil {
-		return []doctor.Check{failedCheck(name, err, "see: regent config check FILE")}
+	case loadErr != nil && f.noSecrets:
+		return []doctor.Check{failedCheck(name, withoutQuotes(loadErr), hint)}
+	case loadErr != nil:
+		return []doctor.Check{failedCheck(name, loadErr, hint)}
 	}
 	c := f.node.Config
-	checks := doctor.Config(c, self, external)
+	if f.noSecrets {
+		c.Warnings = support.Positions(c.Warnings)
+	}
+	checks := doctor.Config(c, self, cluster.external)
+	if self != "" || len(cluster.machines) == 0 { // otherwise this machine may run no node at all
+		checks = append(checks, doctor.Programs(c, self, cluster.machines[self])...)
+	}
 	voters, err := c.Voters(self)
-	if external || err != nil {
+	if cluster.external || err != nil {
 		return checks
 	}
 	addresses, err := c.PortMap(self, manager.ResolveHost)
@@ -139,40 +246,100 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts map
 		return append(checks, failedCheck("ports", err, "give the addresses of the hosts with --host, REGENT_HOSTS, or the key hosts"))
 	}
 	local, _ := nodefile.List() // after an error, the ports are checked as if the node were down
-	here := slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
-	return append(checks, doctor.Ports(ctx, addresses, voters, self, here)...)
+	runs := slices.Contains(cluster.up, self) || slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
+	return append(checks, doctor.Ports(ctx, addresses, voters, self, runs)...)
 }
 
-// checkCluster checks the running cluster, and reports whether it seems to use an external NATS.
-func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks []doctor.Check, external bool) {
-	external = f.server != "" || f.context != ""
+// clusterChecks are the checks of the running cluster, and what the other checks must know about it.
+type clusterChecks struct {
+	checks   []doctor.Check
+	external bool // the cluster seems to use an external NATS
+	up       []node.Name
+	machines map[node.Name]*checkup.Machine
+}
+
+func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clusterChecks) {
+	r.external = f.server != "" || f.context != ""
 	c, err := f.dial(ctx, forFullAccess)
 	if err != nil {
 		check := failedCheck("cluster", err, "")
-		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !external {
+		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !r.external {
 			check.Result = doctor.Skipped // no node runs here yet
 		}
-		return []doctor.Check{check}, external
+		r.checks = []doctor.Check{check}
+		return r
 	}
 	defer c.close()
-	checks = []doctor.Check{doctor.Server(c.nc)}
-	var voters []node.Name
-	store := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs the cookie"}}
-	if f.who.Role == "" {
-		store, voters = doctor.Store(ctx, c.nc, c.storeOptions())
-	}
+	r.checks = []doctor.Check{doctor.Server(c.nc)}
 	if doc, err := c.status(ctx); err == nil {
-		external = doc.Quorum.Mode == status.External
-		checks = slices.Concat(checks, doctor.Cluster(doc), doctor.Copies(ctx, doc, voters, c.svc.Status))
+		f.checkNodes(ctx, c, doc, &r)
 	} else {
-		checks = append(checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "no node answers", Hint: "NATS runs. Now start the nodes"})
+		store, _ := f.checkStore(ctx, c, nil)
+		r.checks = append(r.checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "no node answers", Hint: "NATS runs. Now start the nodes: systemctl start regent"})
+		r.checks = append(r.checks, store...)
 	}
-	checks = append(checks, store...)
-	if external && f.who.Role == "" {
+	if r.external && f.who.Role == "" {
 		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
-		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
+		r.checks = append(r.checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
 	}
-	return checks, external
+	return r
+}
+
+// checkNodes asks the nodes and the store at once, so that their time limits don't add up.
+func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Document, r *clusterChecks) {
+	if f.noSecrets {
+		doc = support.Status(doc)
+	}
+	r.external, r.up, r.machines = doc.Quorum.Mode == status.External, nodesThatAreUp(doc), map[node.Name]*checkup.Machine{}
+	var store, copies, clocks []doctor.Check
+	var all sync.WaitGroup
+	all.Go(func() {
+		defer waitsFor(ctx, step{text: "the nodes, whose clocks are compared"})()
+		clocks = doctor.Clocks(ctx, c.svc.Call, r.up, f.measure)
+	})
+	all.Go(func() {
+		var voters []node.Name
+		if store, voters = f.checkStore(ctx, c, doc); voters == nil {
+			voters = doc.Quorum.Voters
+		}
+		copies = doctor.Copies(ctx, doc, voters, c.svc.Status)
+	})
+	answers := doctor.Examine(ctx, c.svc.Call, r.up)
+	all.Wait()
+	for _, a := range answers {
+		if a.Machine != nil {
+			r.machines[a.Node] = a.Machine
+		}
+	}
+	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Machines(doc, answers), clocks, copies, store)
+}
+
+// nodesThatAreUp returns the nodes that should answer a request, sorted.
+func nodesThatAreUp(d *status.Document) []node.Name {
+	up := append([]node.Name{d.Node}, d.Quorum.Up...)
+	for _, n := range d.Nodes {
+		if n.State.Alive() {
+			up = append(up, n.Name)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(up)))
+}
+
+// checkStore checks the store, and returns its voters. The status is nil if no node answers.
+func (f *doctorFlags) checkStore(ctx context.Context, c *client, doc *status.Document) ([]doctor.Check, []node.Name) {
+	switch {
+	case f.who.Role != "":
+		return []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs the cookie"}}, nil
+	case doc == nil:
+		return doctor.Store(ctx, c.nc, c.storeOptions(), nil)
+	case doc.Quorum.OK:
+		return doctor.Store(ctx, c.nc, c.storeOptions(), doc.Quorum.Down())
+	case doc.Quorum.Mode == status.Embedded:
+		return []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs a quorum"}}, nil
+	}
+	o := c.storeOptions()
+	o.WaitFor = service.AskMax // an external NATS may say why it has no quorum
+	return doctor.Store(ctx, c.nc, o, nil)
 }
 
 func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.Check {

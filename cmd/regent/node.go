@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -187,7 +188,13 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 	case <-ctx.Done():
 		return
 	}
-	remove, err := nodefile.Write(nodefile.File{Node: n.Name(), Cluster: f.Cluster, URL: n.URL()})
+	file := nodefile.File{Node: n.Name(), Cluster: f.Cluster, URL: n.URL()}
+	for _, name := range f.config {
+		if path, err := filepath.Abs(name); err == nil {
+			file.Config = append(file.Config, path)
+		}
+	}
+	remove, err := nodefile.Write(file)
 	if err != nil {
 		f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)
 	} else {

@@ -28,7 +28,7 @@ type Verdict struct {
 func (d *Document) Check() Verdict {
 	var down []string
 	for i := range d.Apps {
-		if a := &d.Apps[i]; a.State != AppRunning && d.shouldRun(a) {
+		if a := &d.Apps[i]; d.Lacks(a) {
 			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
 		}
 	}
@@ -40,6 +40,9 @@ func (d *Document) Check() Verdict {
 	}
 	return v
 }
+
+// Lacks reports whether an app should run and does not.
+func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && d.shouldRun(a) }
 
 // shouldRun reports whether an operator expects the app to run.
 func (d *Document) shouldRun(a *App) bool {

@@ -121,6 +121,11 @@ func TestAPI(t *testing.T) {
 	w.waitUp(nc, "node2")
 	a := newAPI(t, nc)
 	a.expect("status", `{}`, 0)
+	for _, what := range []string{"machine", "clock"} {
+		reply, _ := a.request("status", `{"examine":"`+what+`"}`)
+		a.check("examine.reply", reply.Data)
+	}
+	a.expect("status", `{"examine":"all"}`, 400)
 	a.expect("start", `{"app":"myapp","type":"transient"}`, 0)
 	a.expect("start", `{"app":"myapp"}`, 409)
 	a.expect("start", `{"app":"nosuchapp"}`, 404)

@@ -1,10 +1,12 @@
 // Package doctor checks a machine and a cluster, and says what is wrong and what to do. It changes
-// nothing, except the key that tests whether writes work.
+// nothing, except a key and a temporary file that test whether writes work.
 package doctor
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // Result is the result of a check.
@@ -14,7 +16,7 @@ type Result string
 const (
 	OK      Result = "ok"
 	Warning Result = "warning" // it works, but should be fixed
-	Failed  Result = "failed"  // a node would not work
+	Failed  Result = "failed"  // a node or an app does not work
 	Skipped Result = "skipped" // there was nothing to check
 )
 
@@ -53,4 +55,26 @@ func failed(name, hint, format string, args ...any) Check {
 
 func skipped(name, format string, args ...any) Check {
 	return Check{Name: name, Result: Skipped, Detail: fmt.Sprintf(format, args...)}
+}
+
+// Text returns the report for a terminal.
+func (r Report) Text(oneLine func(string) string) string {
+	var text strings.Builder
+	for _, c := range r.Checks {
+		fmt.Fprintf(&text, "%-8s %s: %s\n", c.Result, c.Name, oneLine(c.Detail))
+		if c.Hint != "" {
+			fmt.Fprintf(&text, "%-8s hint: %s\n", "", oneLine(c.Hint))
+		}
+	}
+	return text.String()
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord quotes a path for a command that people copy into a shell.
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

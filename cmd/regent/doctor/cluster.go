@@ -1,9 +1,11 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -33,8 +35,9 @@ func Server(nc *nats.Conn) Check {
 }
 
 // Store checks the settings of the bucket, its replicas, a write, and the clock of its server. It
-// also returns the voters, or nil if the store does not name them.
-func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check, voters []node.Name) {
+// also returns the voters, or nil if the store does not name them. The store needs minutes to notice that
+// a server is down, so the caller names the voters that it knows to be down.
+func Store(ctx context.Context, nc *nats.Conn, opts kv.Options, down []node.Name) (checks []Check, voters []node.Name) {
 	ctx, cancel := context.WithTimeout(ctx, opts.WaitFor)
 	defer cancel()
 	var q kv.Quorum
@@ -49,7 +52,7 @@ func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check,
 	for _, p := range q.Peers {
 		voters = append(voters, node.Name(p.Name))
 	}
-	return []Check{checkWallClock(time.Since(q.Now)), replicas(s.Bucket(), q), write(ctx, s)}, voters
+	return []Check{checkWallClock(time.Since(q.Now)), replicas(s.Bucket(), q, down), write(ctx, s)}, voters
 }
 
 // write tries a write, because a store can look healthy but accept nothing.
@@ -70,12 +73,12 @@ func write(ctx context.Context, s *kv.Store) Check {
 	return ok("write", "acknowledged after %v", took)
 }
 
-func replicas(bucket string, q kv.Quorum) Check {
+func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 	const name = "JetStream"
 	var behind []string
 	for _, p := range q.Peers {
 		switch {
-		case p.Offline:
+		case p.Offline, slices.Contains(down, node.Name(p.Name)):
 			behind = append(behind, p.Name+" is down")
 		case !p.Current:
 			behind = append(behind, fmt.Sprintf("%s is behind (missing changes: %d)", p.Name, p.Lag))
@@ -85,7 +88,7 @@ func replicas(bucket string, q kv.Quorum) Check {
 	case !q.OK:
 		return failed(name, "start these servers. A majority of all servers must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case len(behind) > 0:
-		return warning(name, "start the servers that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return warning(name, "start the servers that are down. If a server stays behind, check its disk. For a voter, run: regent doctor --on NODE", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
 		return warning(name, "use three voters, or three NATS servers with three replicas. Then one of them may go down",
 			"bucket %s has too few replicas (%d, led by %s): if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
@@ -95,54 +98,156 @@ func replicas(bucket string, q kv.Quorum) Check {
 
 // Cluster checks the status of the cluster.
 func Cluster(d *status.Document) []Check {
-	checks := []Check{quorum(d)}
-	versions := map[string]bool{}
-	var down []string
+	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), apps(d))
+}
+
+func hintStart(nodes ...node.Name) string {
+	var hosts []string
+	for _, n := range nodes {
+		hosts = append(hosts, n.Host())
+	}
+	return fmt.Sprintf("start %s. On machine %s, run: systemctl start regent", names(nodes), strings.Join(slices.Compact(slices.Sorted(slices.Values(hosts))), ", "))
+}
+
+// Quorum checks that enough voters are up.
+func Quorum(d *status.Document) Check {
+	q := d.Quorum
+	switch {
+	case q.OK:
+		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, q.Servers, q.Mode)
+	case len(q.Voters) > 0 && len(q.Up) < q.Needed():
+		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, %d are needed", d.Node, q.Count(), q.Needed())
+	case len(q.Down()) > 0:
+		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, but they have no leader. The first boot needs all voters", d.Node, q.Count())
+	case q.Mode == status.External:
+		return failed("quorum", "start the NATS servers that are down. To see them, run: nats server report jetstream", "%s sees no quorum of the NATS servers", d.Node)
+	}
+	return failed("quorum", "a majority of the voters must run, reach one another and have free disk space. See: regent status", "%s sees no quorum", d.Node)
+}
+
+func nodes(d *status.Document) (checks []Check) {
+	voters := d.Quorum.Down()
+	for _, n := range voters {
+		text := fmt.Sprintf("voter %s is down", n)
+		if d.Quorum.OK && len(d.Quorum.Up) == d.Quorum.Needed() {
+			text += ". If one more voter goes down, all apps stop"
+		}
+		checks = append(checks, warning("nodes", hintStart(n)+". If the machine is lost for good, see: regent voters --help", "%s", text))
+	}
 	for _, n := range d.Nodes {
-		switch n.State {
-		case status.NodeDown, status.NodeSuspect, status.NodeSyncing:
-			down = append(down, fmt.Sprintf("%s is %s", n.Name, n.State))
-		case status.NodeUp:
-			versions[n.Version] = true
+		switch {
+		case slices.Contains(voters, n.Name):
+		case n.State == status.NodeDown:
+			checks = append(checks, warning("nodes", hintStart(n.Name)+". If the machine is lost for good, run: regent forget "+string(n.Name), "%s is down", n.Name))
+		case n.State == status.NodeSuspect:
+			checks = append(checks, warning("nodes", "check its network. On machine "+n.Name.Host()+", run: systemctl status regent", "%s is silent, and may be down", n.Name))
+		case n.State == status.NodeSyncing:
+			checks = append(checks, warning("nodes", "to see for what, run: regent doctor --on "+string(n.Name), "%s has booted, and still waits", n.Name))
 		}
 	}
-	if len(down) > 0 {
-		checks = append(checks, warning("nodes", "see: regent status", "%s", strings.Join(down, ", ")))
-	} else {
-		checks = append(checks, ok("nodes", "%d known; each is up or has left the cluster", len(d.Nodes)))
+	if len(checks) == 0 {
+		return []Check{ok("nodes", "%d known; each is up or has left the cluster", len(d.Nodes))}
 	}
-	if len(versions) > 1 {
-		checks = append(checks, warning("versions", "upgrade all nodes to the same version", "the nodes run %d different versions", len(versions)))
+	return checks
+}
+
+// Waiting says what the node that made the status waits for.
+func Waiting(d *status.Document) (checks []Check) {
+	if len(d.Waiting) > 0 {
+		checks = append(checks, warning("node", "see: regent status", "%s waits for %s", d.Node, strings.Join(d.Waiting, ", ")))
 	}
-	for _, a := range d.Apps {
-		for _, text := range appProblems(d, &a) {
-			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "%s", text))
+	if d.Quorum.Behind != "" {
+		checks = append(checks, warning("copies", hintCopies, "incomplete: %s: %s", d.Node, d.Quorum.Behind))
+	}
+	return checks
+}
+
+func versions(d *status.Document) []Check {
+	runs := map[string][]node.Name{}
+	for _, n := range d.Nodes {
+		if n.State.Alive() {
+			runs[n.Version] = append(runs[n.Version], n.Name)
+		}
+	}
+	if len(runs) < 2 {
+		return nil
+	}
+	var texts []string
+	for _, v := range slices.Sorted(maps.Keys(runs)) {
+		texts = append(texts, cmp.Or(v, "an unknown version")+" on "+names(runs[v]))
+	}
+	const hint = "finish the upgrade, one node at a time. Install the new program, then run on that machine: systemctl restart regent"
+	return []Check{warning("versions", hint, "the nodes run %d different versions: %s", len(runs), strings.Join(texts, "; "))}
+}
+
+func apps(d *status.Document) (checks []Check) {
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		name, hint := "app "+string(a.Name), "for the next step, run: regent why "+string(a.Name)
+		switch {
+		case a.State == status.AppRunning && a.Check != "":
+			checks = append(checks, warning(name, "to see its output, run: regent logs "+string(a.Name), "%s", a.Check))
+		case !d.Lacks(a):
+		case a.State == status.AppStarting, a.State == status.AppStopping, a.State == status.AppFailingOver: // no operator is needed yet
+			checks = append(checks, warning(name, hint, "%s", runsNowhere(d, a)))
+		default:
+			checks = append(checks, failed(name, hint, "%s", runsNowhere(d, a)))
+		}
+		for _, standby := range a.UnableStandbys() {
+			if standby.Standing != status.StandingAbsent || !isReportedDown(d, standby.Node) {
+				checks = append(checks, warning(name, standbyHint(a.Name, standby.Candidate), "%s", standby.Text))
+			}
 		}
 	}
 	return checks
 }
 
-// appProblems says why a started app runs nowhere, or which of its standbys are not ready.
-func appProblems(d *status.Document, a *status.App) (texts []string) {
-	switch {
-	case a.Local() && a.State == status.AppFailed, a.State == status.AppBackoff, a.State == status.AppBlocked:
-		return []string{string(a.State) + ": " + a.Error}
-	case a.State == status.AppWaiting, a.State == status.AppFailingOver, a.State == status.AppFailed:
-		why := d.Explain(a)
-		var text strings.Builder
-		text.WriteString("runs nowhere: " + why.Rule)
-		for _, c := range why.Candidates {
-			if c.Standing.Unable() {
-				fmt.Fprintf(&text, " (%s: %s)", c.Node, c.Text)
-			}
-		}
-		return []string{text.String()}
-	}
-	for _, standby := range a.UnableStandbys() {
-		texts = append(texts, standby.Text)
-	}
-	return texts
+// isReportedDown reports whether the check of the nodes names this node already.
+func isReportedDown(d *status.Document, name node.Name) bool {
+	return slices.Contains(d.Quorum.Down(), name) ||
+		slices.ContainsFunc(d.Nodes, func(n status.Node) bool { return n.Name == name && n.State == status.NodeDown })
 }
+
+func standbyHint(app policy.App, c status.Candidate) string {
+	switch c.Standing {
+	case status.StandingAbsent:
+		return hintStart(c.Node)
+	case status.StandingUnstarted:
+		return fmt.Sprintf("run: regent start %s --on %s", app, c.Node)
+	case status.StandingDenied:
+		return fmt.Sprintf("if this node should be a standby, run: regent permit %s true --on %s", app, c.Node)
+	case status.StandingFailed, status.StandingCleanup:
+		return fmt.Sprintf("fix the cause. Then run this, which may move the app there: regent reset %s --on %s", app, c.Node)
+	case status.StandingUndefined:
+		return fmt.Sprintf("add apps.%s.command to the file on machine %s. Then run there: regent reload", app, c.Node.Host())
+	case status.StandingDisk:
+		return "run: regent doctor --on " + string(c.Node)
+	}
+	return "see: regent why " + string(app)
+}
+
+func runsNowhere(d *status.Document, a *status.App) string {
+	why := d.Explain(a)
+	switch { // these rules would send the reader to doctor, or repeat the check of the quorum
+	case a.Cause == status.CauseNobody:
+		why.Rule = fmt.Sprintf("no node of the list can run %s now", a.Name)
+	case a.Cause == status.CauseStore && !d.Quorum.OK:
+		why.Rule = "there is no quorum"
+	}
+	var text strings.Builder
+	text.WriteString("should run, but runs nowhere: " + why.Rule)
+	if a.Error != "" && !strings.Contains(why.Rule, a.Error) && d.Quorum.OK {
+		fmt.Fprintf(&text, " (%s)", a.Error)
+	}
+	for _, c := range why.Candidates {
+		if d.Quorum.OK && c.Standing.Unable() {
+			fmt.Fprintf(&text, " (%s: %s)", c.Node, c.Text)
+		}
+	}
+	return text.String()
+}
+
+const hintCopies = "stop no other voter until these copies are complete. To check again, run: regent doctor"
 
 // Copies asks each voter whether its copy of the records is complete. The JetStream leader can't tell: it
 // reports a replica as current while that replica still loads data, or has just died. If the voters are
@@ -172,17 +277,10 @@ func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask fun
 	asked.Wait()
 	incomplete = slices.DeleteFunc(incomplete, func(why string) bool { return why == "" })
 	if len(incomplete) > 0 {
-		return []Check{warning("copies", "stop no other voter until these copies are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
+		return []Check{warning("copies", hintCopies, "incomplete: %s", strings.Join(incomplete, "; "))}
 	}
 	if !d.Quorum.OK {
 		return []Check{skipped("copies", "without a quorum, the voters can't compare their copies")}
 	}
 	return []Check{ok("copies", "every voter has a complete copy of the records")}
-}
-
-func quorum(d *status.Document) Check {
-	if d.Quorum.OK {
-		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, d.Quorum.Servers, d.Quorum.Mode)
-	}
-	return failed("quorum", "start the voters that are down. A majority of all voters must run and reach one another", "%s sees no quorum", d.Node)
 }

@@ -81,7 +81,7 @@ func checkOwnPorts(a config.Address) Check {
 		l, err := net.Listen("tcp", ":"+port)
 		switch {
 		case errors.Is(err, syscall.EADDRINUSE):
-			return failed(name, "another program uses this port. Stop that program, or choose other ports", "%s is taken", addr)
+			return failed(name, "stop the program that uses this port, or choose other ports. To find the program, run: ss -ltnp sport = :"+port, "%s is taken", addr)
 		case err != nil:
 			return failed(name, "let this user listen there, or choose another port", "%v", err)
 		}
@@ -92,13 +92,21 @@ func checkOwnPorts(a config.Address) Check {
 
 func checkPeerPorts(ctx context.Context, a config.Address) Check {
 	name := "ports of " + string(a.Node)
-	d := net.Dialer{Timeout: dialMax}
 	for _, addr := range []string{a.Client, a.Cluster} {
-		c, err := d.DialContext(ctx, "tcp", addr)
-		if err != nil {
-			return warning(name, "start this node, or open its ports in the firewall", "%s does not answer (%v)", addr, err)
+		if err := dial(ctx, addr); err != nil {
+			return warning(name, hintStart(a.Node)+". If the node runs, open its ports in the firewall", "%s does not answer (%v)", addr, err)
 		}
-		_ = c.Close()
 	}
 	return ok(name, "%s and %s answer", a.Client, a.Cluster)
+}
+
+// Listens reports whether some program accepts connections at this address.
+func Listens(ctx context.Context, addr string) bool { return dial(ctx, addr) == nil }
+
+func dial(ctx context.Context, addr string) error {
+	c, err := (&net.Dialer{Timeout: dialMax}).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		_ = c.Close()
+	}
+	return err
 }

@@ -5,9 +5,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -103,14 +105,14 @@ func TestOwnPortsMustBeFreeAndOthersAnswer(t *testing.T) {
 	}
 }
 
-func TestDoctorWarnsOfAppThatRunsNowhere(t *testing.T) {
-	for state, warned := range map[status.AppState]bool{status.AppWaiting: true, status.AppFailingOver: true, status.AppFailed: true, status.AppStopped: false} {
-		checks := Cluster(&status.Document{Apps: []status.App{{
+func TestDoctorNamesAppThatRunsNowhere(t *testing.T) {
+	for state, result := range map[status.AppState]Result{status.AppWaiting: Failed, status.AppFailingOver: Warning, status.AppFailed: Failed, status.AppStopped: OK} {
+		checks := Cluster(&status.Document{Quorum: status.Quorum{OK: true}, Apps: []status.App{{
 			Name: "web", State: state, Cause: status.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
 			Candidates: []status.Candidate{{Node: "n1@a", Standing: status.StandingUndefined}},
 		}}})
-		const want = "runs nowhere: no node of the list can run web now (n1@a: its configuration has no command for the app)"
-		if last := checks[len(checks)-1]; (last.Result == Warning && last.Detail == want) != warned {
+		const want = "should run, but runs nowhere: no node of the list can run web now (n1@a: its configuration has no command for the app"
+		if last := checks[len(checks)-1]; last.Result != result || result != OK && !strings.HasPrefix(last.Detail, want) {
 			t.Errorf("%s: %+v", state, last)
 		}
 	}
@@ -148,5 +150,28 @@ func TestReportIsOKUnlessACheckFailed(t *testing.T) {
 		if r := NewReport(checks); r.OK != want || r.Schema != 1 {
 			t.Errorf("%+v", r)
 		}
+	}
+}
+
+func TestVersionsAreNamedWithTheirNodes(t *testing.T) {
+	got := versions(&status.Document{Nodes: []status.Node{
+		{Name: "a@h", State: status.NodeUp, Version: "v2"}, {Name: "b@h", State: status.NodeUp, Version: "v1"}, {Name: "c@h", State: status.NodeDown, Version: "v0"},
+	}})
+	if len(got) != 1 || got[0].Detail != "the nodes run 2 different versions: v1 on b@h; v2 on a@h" {
+		t.Errorf("%+v", got)
+	}
+}
+
+// An older node refuses the field examine. That is no failure.
+func TestOlderNodeIsSkipped(t *testing.T) {
+	call := func(_ context.Context, n node.Name, _ service.Request, _ any) error {
+		if n == "old@h" {
+			return service.Errorf(service.CodeBadRequest, `unknown field "examine"`)
+		}
+		return service.ErrNoNode
+	}
+	got := Machines(&status.Document{}, Examine(t.Context(), call, []node.Name{"old@h", "dead@h"}))
+	if len(got) != 2 || got[0].Result != Skipped || got[1].Result != Warning || got[1].Detail != "dead@h is down" {
+		t.Errorf("%+v", got)
 	}
 }

@@ -10,35 +10,22 @@ import (
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/checkup"
 )
 
-// driftMax is the largest difference in speed between two clocks at which leases are safe. So each
-// clock may be off by half of this value.
-const driftMax = 1e-3
+// This file checks the machine on which the command runs.
 
 func checkWallClock(difference time.Duration) Check {
 	if difference.Abs() > time.Minute {
-		return warning("wall clock", "start a time service, so that the times in logs are right. Failover works without one",
-			"differs by %v from the clock of the NATS server", difference.Round(time.Second))
+		return warning("wall clock", hintDate, "differs by %v from the clock of the NATS server", difference.Round(time.Second))
 	}
 	return ok("wall clock", "agrees with the clock of the NATS server within a minute")
 }
 
-// ClockRate checks the speed of this machine's clock. Only the speed matters for failover, because
-// leases are durations.
-func ClockRate() Check {
-	rate, err := drift()
-	switch {
-	case err != nil:
-		return skipped("clock rate", "regent can't read the speed of this clock: %v", err)
-	case rate > driftMax/2 || rate < -driftMax/2:
-		return failed("clock rate", "make the time service correct the clock more slowly: the speeds of two clocks may differ by at most 0.1 %",
-			"the time service changes the speed of the clock by %+.0f parts per million", rate*1e6)
-	}
-	return ok("clock rate", "the time service changes the speed of the clock by %+.0f parts per million", rate*1e6)
-}
+// ClockRate checks the speed of this machine's clock.
+func ClockRate() Check { return slew("clock rate", "this machine", samehost.ClockSlew()) }
 
-// Warden checks whether a warden can kill the apps of a dead node.
+// Warden checks whether a warden could kill the apps of a node that starts from this shell.
 func Warden() Check {
 	if runtime.GOOS != "linux" {
 		return warning("warden", "if only the node's process dies, other nodes take its apps over when its lease has ended", "there is no warden on %s", runtime.GOOS)
@@ -46,16 +33,12 @@ func Warden() Check {
 	cgroup, err := samehost.CreateCgroup(policy.Nonce(fmt.Sprint("doctor-", os.Getpid())))
 	cgroup.Remove()
 	if err != nil {
-		return warning("warden", "let the node write to a cgroup of its own (systemd: Delegate=yes)",
-			"can't kill processes that leave their process group (%v)", err)
+		return warning("warden", hintCgroup, "can't kill processes that leave their process group (%v)", err)
 	}
-	return ok("warden", "cgroups of version 2 are writable, so the warden can kill everything that an app has started")
+	return ok("warden", wardenWorks)
 }
 
-// spaceMin is the free disk space, in bytes, needed for a voter's store and some other files.
-const spaceMin = 256 << 20
-
-// DataDir checks the data directory of a node.
+// DataDir checks the data directory of a node that does not run yet.
 func DataDir(dir string) Check {
 	const name = "data directory"
 	at := dir // the directory, or its nearest parent that exists
@@ -74,19 +57,13 @@ func DataDir(dir string) Check {
 		}
 		exposed = private.Parents(dir)
 	}
-	probe, err := os.CreateTemp(at, ".regent-doctor-*")
-	if err != nil {
-		return failed(name, "let this user write there, or choose another --data", "%v", err)
+	d := samehost.ExamineDisk(at)
+	if d.Write == checkup.WriteOK {
+		d.Dir = dir
 	}
-	_, _ = probe.Close(), os.Remove(probe.Name())
-	free, err := freeSpace(at)
-	switch {
-	case exposed != nil:
+	c := disk(name, "this machine", d)
+	if c.Result == OK && exposed != nil {
 		return warning(name, private.ParentsHint, "%v", exposed)
-	case err != nil:
-		return ok(name, "%s can be written", dir)
-	case free < spaceMin:
-		return warning(name, "free some disk space: a voter needs to write to this disk", "%s has %d MiB free", dir, free>>20)
 	}
-	return ok(name, "%s can be written, %d MiB free", dir, free>>20)
+	return c
 }

@@ -24,6 +24,8 @@ type File struct {
 	URL     string    `json:"url"` // for clients: the node's own server, or the external one that it uses
 	PID     int       `json:"pid"`
 
+	Config []string `json:"config,omitempty"` // absolute paths of the configuration files
+
 	// StartTime is the start of the process in clock ticks after boot. It is necessary because
 	// process ids are reused. 0: unknown.
 	StartTime uint64 `json:"start_time,omitempty"`
@@ -63,7 +65,7 @@ func Write(f File) (remove func(), err error) {
 		return nil, fmt.Errorf("write node file: %w", err)
 	}
 	return func() {
-		if now, _ := read(path); now == f {
+		if now, _ := read(path); now.PID == f.PID && now.StartTime == f.StartTime && now.URL == f.URL {
 			_ = os.Remove(path) // if this fails, the next List removes the file
 		}
 	}, nil

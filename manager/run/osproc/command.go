@@ -22,6 +22,12 @@ import (
 // ErrNoCommand means that a Command is empty.
 var ErrNoCommand = errors.New("no command")
 
+// Errors of Check wrap these, unless the program itself is the problem.
+var (
+	errInterpreter = errors.New("the interpreter")
+	errDirectory   = errors.New("working directory")
+)
+
 // Command says what to run for an app, and how to stop it.
 type Command struct {
 	// Args is the program and its arguments. A program without a slash is searched in the PATH of
@@ -55,7 +61,7 @@ func (c Command) Check() error {
 	head, _ := io.ReadAll(io.LimitReader(f, 256))
 	if m := interpreter.FindSubmatch(head); m != nil {
 		if _, err := os.Stat(string(m[1])); err != nil {
-			return fmt.Errorf("the interpreter of %q: %w", call.path, err)
+			return fmt.Errorf("%w of %q: %w", errInterpreter, call.path, err)
 		}
 	}
 	return nil
@@ -82,7 +88,7 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 	}
 	if c.Dir != "" {
 		if _, err := os.Stat(c.Dir + "/"); err != nil { // with the slash, a file is an error too
-			return execCall{}, fmt.Errorf("working directory: %w", err)
+			return execCall{}, fmt.Errorf("%w: %w", errDirectory, err)
 		}
 	}
 	env := c.environment(append(os.Environ(), id.env...), s, login)

@@ -86,6 +86,9 @@ func Start(o Options) (*Client, error) {
 
 const withoutCgroup = "processes that leave the app's process group keep running when the node dies"
 
+// HasCgroup reports whether the warden can kill processes that leave their process group.
+func (c *Client) HasCgroup() bool { return c != nil && c.opts.Node.Cgroup != "" }
+
 // NewCgroup creates the cgroup for one instance, if the system allows that.
 func (c *Client) NewCgroup() samehost.Cgroup {
 	if c == nil {

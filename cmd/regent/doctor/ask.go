@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/node"
+)
+
+// Call sends one request to a node. See service.Client.Call.
+type Call func(ctx context.Context, n node.Name, r service.Request, reply any) error
+
+// Answer is what a node has found on its machine, or why it has not answered.
+type Answer struct {
+	Node    node.Name
+	Machine *checkup.Machine // nil if Err is set
+	Err     error
+}
+
+// examineMax is longer than the time that a node waits for its disks.
+const examineMax = 5 * time.Second
+
+// Examine asks the nodes at once to examine their machines.
+func Examine(ctx context.Context, call Call, nodes []node.Name) []Answer {
+	ctx, cancel := context.WithTimeout(ctx, examineMax)
+	defer cancel()
+	answers := make([]Answer, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() {
+			a := Answer{Node: n}
+			var m checkup.Machine
+			if a.Err = call(ctx, n, service.Request{Verb: service.VerbStatus, Examine: service.ExamineMachine}, &m); a.Err == nil {
+				m.Node, a.Machine = n, &m
+			}
+			answers[i] = a
+		})
+	}
+	all.Wait()
+	return answers
+}
+
+// Unexamined says why there are no facts about the node's machine.
+func (a Answer) Unexamined() Check {
+	name, host := "machine of "+string(a.Node), a.Node.Host()
+	switch {
+	case service.Code(a.Err) == service.CodeBadRequest:
+		hint := "upgrade the node, or run on machine " + host + ": regent doctor --config FILE --sname " + string(a.Node)
+		return Check{name, Skipped, "the node is too old to examine its machine", hint}
+	case errors.Is(a.Err, service.ErrNoNode):
+		return warning(name, hintStart(a.Node), "%s is down", a.Node)
+	}
+	return warning(name, "read the node's log. On machine "+host+", run: journalctl -u regent", "%s does not answer: %v", a.Node, a.Err)
+}

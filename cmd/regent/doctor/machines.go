@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// This file turns what the nodes have found on their machines into checks.
+
+const (
+	hintCgroup  = "let the node write to a cgroup of its own. With systemd, run: systemctl edit regent, and add Delegate=yes to [Service]"
+	wardenWorks = "cgroups of version 2 are writable, so the warden can kill everything that an app has started"
+)
+
+// Machine checks the machine of one node. The status says which apps the node may have to run.
+func Machine(d *status.Document, m *checkup.Machine) []Check {
+	return append(machine(d, m), wardens(m))
+}
+
+func machine(d *status.Document, m *checkup.Machine) []Check {
+	of, host := " of "+string(m.Node), "machine "+m.Node.Host()
+	return append(programs(d, m), disk("disk"+of, host, m.Disk), slew("clock rate"+of, host, m.SlewPPM))
+}
+
+// Machines is like Machine for several nodes, but has only one line for all machines that are fine.
+func Machines(d *status.Document, answers []Answer) (checks []Check) {
+	var examined []*checkup.Machine
+	var fine []node.Name
+	for _, a := range answers {
+		if a.Machine == nil {
+			checks = append(checks, a.Unexamined())
+			continue
+		}
+		examined = append(examined, a.Machine)
+		problems := slices.DeleteFunc(machine(d, a.Machine), func(c Check) bool { return c.Result == OK || c.Result == Skipped })
+		if checks = append(checks, problems...); len(problems) == 0 {
+			fine = append(fine, a.Node)
+		}
+	}
+	if len(fine) > 0 {
+		checks = append(checks, ok("machines", "the programs and the disk are fine on %s", names(fine)))
+	}
+	if len(examined) > 0 {
+		checks = append(checks, wardens(examined...))
+	}
+	return checks
+}
+
+func wardens(machines ...*checkup.Machine) Check {
+	var none, weak []node.Name
+	for _, m := range machines {
+		if !m.Warden {
+			none = append(none, m.Node)
+		} else if !m.Cgroups {
+			weak = append(weak, m.Node)
+		}
+	}
+	switch {
+	case len(weak) > 0:
+		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
+	case len(none) > 0:
+		return skipped("warden", "there is none on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
+	}
+	return ok("warden", wardenWorks)
+}
+
+// slew checks how the time service changes the speed of one clock. Each of two clocks may use half of the
+// allowed difference.
+func slew(name, host string, ppm *float64) Check {
+	const text = "the time service changes the speed of the clock by %+.0f parts per million"
+	switch {
+	case ppm == nil:
+		return skipped(name, "this system does not show the speed of its clock")
+	case math.Abs(*ppm) > policy.DriftMax/2*1e6:
+		return failed(name, hintRate(host), text+". The speeds of two clocks may differ by at most %s", *ppm, percent(policy.DriftMax))
+	}
+	return ok(name, text, *ppm)
+}
+
+func disk(name, host string, d checkup.Disk) Check {
+	dir := shellWord(d.Dir)
+	makeRoom := fmt.Sprintf("free some space on %s. To see what is used up, run there: df -h %s; df -i %[2]s", host, dir)
+	space := fmt.Sprintf("%d of %d MiB free", d.Free>>20, d.Total>>20)
+	switch room := d.Room(); {
+	case room == checkup.Full:
+		return failed(name, makeRoom, "disk full: no space left for %s (%s). The node can't start apps, and a voter can't keep its copy", d.Dir, space)
+	case d.Write == checkup.WriteHangs:
+		return failed(name, "look for disk errors. On "+host+", run: dmesg", "the disk of %s does not answer", d.Dir)
+	case d.Write == checkup.WriteReadOnly:
+		return failed(name, "look for disk errors, then mount the disk for writing. On "+host+", run: dmesg; findmnt -T "+dir, "the disk of %s is read-only", d.Dir)
+	case d.Write != checkup.WriteOK:
+		return failed(name, "let the node's user write there. On "+host+", run: ls -ld "+dir, "%s can't be written", d.Dir)
+	case room == checkup.NearlyFull:
+		return warning(name, makeRoom, "disk nearly full: %s has %s", d.Dir, space)
+	case room == checkup.Small:
+		return warning(name, "start the node with --data DIR on a larger disk", "the disk is small: %s has %s, and a voter may need %d MiB", d.Dir, space, checkup.SpaceMin>>20)
+	case d.Total == 0:
+		return ok(name, "%s can be written", d.Dir)
+	}
+	return ok(name, "%s can be written, %d MiB free", d.Dir, d.Free>>20)
+}

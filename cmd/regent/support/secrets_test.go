@@ -1,0 +1,32 @@
+package support
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/audit"
+)
+
+func TestEventsOfNewerNodesKeepNoFreeText(t *testing.T) {
+	var events []audit.Event
+	const text = `[{"schema":2,"type":"new_kind","app":"web","detail":"SECRET","output":"SECRET"}, {"type":"command","detail":"rpc n@h f SECRET"}]`
+	if err := json.Unmarshal([]byte(text), &events); err != nil {
+		t.Fatal(err)
+	}
+	got, err := json.Marshal(Events(events))
+	if err != nil || strings.Contains(string(got), "SECRET") || !strings.Contains(string(got), `"app":"web"`) || !strings.Contains(string(got), "rpc (removed)") {
+		t.Errorf("%s, %v", got, err)
+	}
+}
+
+func TestURLsLoseTheirSecrets(t *testing.T) {
+	for _, u := range []string{
+		"nats://u:SECRET@h:1", "nats://SECRET@h", "nats://u:1/SECRET@h", "nats://u:p@SECRET/x@h", "u:SECRET@h:1", "nats://h:1,nats://u:SECRET@i:1",
+	} {
+		a := Archive{Secrets: LoginsIn(u)}
+		if got := onlyHost(u) + a.clean("can't reach "+u); strings.Contains(got, "SECRET") {
+			t.Errorf("%s: %s", u, got)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package osproc
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/config"
+)
+
+// BrokenPrograms returns the app's programs that could not start now: its command, its checks and its
+// cleanup.
+func BrokenPrograms(app config.App) (broken []checkup.Program) {
+	for _, p := range []struct {
+		key  string
+		args []string
+	}{
+		{"command", app.Command}, {"ready", app.Checks.Ready.Exec}, {"health", app.Checks.Health.Exec}, {"cleanup", app.Cleanup.Command},
+	} {
+		if len(p.args) == 0 {
+			continue
+		}
+		fault := Command{Args: p.args, Env: app.Env, Dir: app.Dir, User: User{Name: app.User, Group: app.Group}}.fault()
+		switch fault {
+		case "":
+		case checkup.NoUser, checkup.NoDirectory: // all programs of the app share these
+			return []checkup.Program{{App: app.Name, Key: p.key, Fault: fault}}
+		default:
+			broken = append(broken, checkup.Program{App: app.Name, Key: p.key, Name: checkup.ProgramName(p.args), Fault: fault})
+		}
+	}
+	return broken
+}
+
+func (c Command) fault() checkup.Fault {
+	if _, err := c.User.lookup(); err != nil {
+		return checkup.NoUser
+	}
+	switch err := c.Check(); {
+	case err == nil:
+		return ""
+	case errors.Is(err, errDirectory):
+		return checkup.NoDirectory
+	case errors.Is(err, errInterpreter):
+		return checkup.NoInterpreter
+	case errors.Is(err, fs.ErrNotExist):
+		return checkup.Missing
+	}
+	return checkup.NotExecutable
+}

@@ -1,0 +1,26 @@
+package samehost
+
+import "golang.org/x/sys/unix"
+
+// ClockSlew returns how much faster the kernel lets its clock run, in parts per million, or nil if that
+// is unknown. The kernel gives two values: Tick in microseconds per tick, and Freq in parts per million
+// with a 16-bit fraction.
+func ClockSlew() *float64 {
+	var t unix.Timex
+	if _, err := unix.Adjtimex(&t); err != nil {
+		return nil
+	}
+	const tickNominal = 10000.0 // 100 Hz, the rate that the kernel reports to programs
+	return new((float64(t.Tick)/tickNominal-1)*1e6 + float64(t.Freq)/(1<<16))
+}
+
+// diskSpace returns the free and total bytes, or zeros if they are unknown.
+func diskSpace(dir string) (free, total uint64) {
+	var s unix.Statfs_t
+	if unix.Statfs(dir, &s) != nil {
+		return 0, 0
+	}
+	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
+}
+
+func kernelRelease() string { return readText("/proc/sys/kernel/osrelease") }

@@ -1,0 +1,67 @@
+// Package checkup describes what a node finds on its own machine, and judges these facts for
+// "regent doctor".
+package checkup
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Machine is what a node has just found on its machine. Viewers may read it. So it has no arguments,
+// users or environment of apps, and no error texts, which could quote them.
+type Machine struct {
+	Node     node.Name `json:"node"`
+	Version  string    `json:"version"`
+	System   System    `json:"system"`
+	Clock    Clock     `json:"clock"`
+	SlewPPM  *float64  `json:"slew_ppm"` // how much faster the time service makes the clock run; nil: unknown
+	Warden   bool      `json:"warden"`
+	Cgroups  bool      `json:"cgroups"` // the warden can kill processes that leave their process group
+	Disk     Disk      `json:"disk"`
+	Programs []Program `json:"programs"` // only the programs that can't start
+
+	ProgramsHang bool `json:"programs_hang,omitempty"` // the search for the programs did not end in time
+}
+
+// System describes the operating system and the hardware.
+type System struct {
+	OS     string `json:"os"`
+	Arch   string `json:"arch"`
+	Kernel string `json:"kernel"` // empty: unknown
+	CPUs   int    `json:"cpus"`
+}
+
+// Program is a program of an app that can't start.
+type Program struct {
+	App   policy.App `json:"app"`
+	Key   string     `json:"key"` // the key in the configuration: command, ready, health or cleanup
+	Name  string     `json:"name"`
+	Fault Fault      `json:"fault"`
+}
+
+// Fault says why a program can't start.
+type Fault string
+
+// The faults. A newer node may send others.
+const (
+	Missing       Fault = "missing"
+	NotExecutable Fault = "not_executable"
+	NoInterpreter Fault = "no_interpreter"
+	NoDirectory   Fault = "no_directory"
+	NoUser        Fault = "no_user"
+)
+
+// ProgramName returns the part of a command that may leave its machine. People sometimes write a whole
+// shell line as the first item, so the name ends at the first space or "=".
+func ProgramName(command []string) string {
+	if len(command) == 0 {
+		return ""
+	}
+	if i := strings.IndexFunc(command[0], func(r rune) bool { return r == '=' || unicode.IsSpace(r) }); i >= 0 {
+		return command[0][:i] + "…"
+	}
+	return command[0]
+}

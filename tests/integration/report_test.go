@@ -1,0 +1,125 @@
+//go:build linux
+
+package integration
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+)
+
+// report runs "regent report" and returns the unpacked files. It fails the test if a secret is in a file,
+// in a file's name, or in the command's output.
+func (m *host) report(args ...string) map[string]string {
+	m.t.Helper()
+	r := m.run(append([]string{"report", "r.tar.gz"}, args...)...)
+	info, err := os.Stat(m.file("r.tar.gz"))
+	if r.code != 0 || err != nil || info.Mode().Perm() != 0o600 {
+		m.t.Fatalf("report %v: %+v, %v, %v", args, r, info, err)
+	}
+	zip, err := gzip.NewReader(strings.NewReader(m.read("r.tar.gz")))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	files := map[string]string{"output": r.out}
+	for archive := tar.NewReader(zip); ; {
+		header, err := archive.Next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			m.t.Fatal(err)
+		}
+		text, _ := io.ReadAll(archive) // Next reports the error
+		files[strings.TrimPrefix(header.Name, "regent-report/")] = string(text)
+	}
+	for name, text := range files {
+		for _, secret := range []string{"SECRET", strings.TrimSpace(m.read("cookie")), "PRIVATE KEY", "NKEY SEED"} {
+			if strings.Contains(name+text, secret) {
+				m.t.Errorf("report %v: %s has the secret %q:\n%s", args, name, secret, text)
+			}
+		}
+	}
+	m.t.Logf("report %v:\n%s", args, files["output"])
+	return files
+}
+
+func reportHas(t *testing.T, files, want map[string]string) {
+	t.Helper()
+	for name, text := range want {
+		if !strings.Contains(files[name], text) {
+			t.Errorf("%s lacks %q:\n%s", name, text, files[name])
+		}
+	}
+}
+
+const appsWithSecrets = `
+distributed:
+  - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
+  - {app: crasher, nodes: [node1@lxw]}
+application_env: {myapp: {password: SECRET-setting}}
+cookies: {far@away: {file: cookie, server: "tls://user:SECRET-url@127.0.0.1:1"}}
+apps:
+  myapp:
+    command: [/bin/sh, -c, "echo SECRET-output; exec sleep 1000", SECRET-argument]
+    env: {PASSWORD: SECRET-env}
+    args: {SECRET-key: [SECRET-args]}
+    health: {exec: [/bin/sh, -c, "echo SECRET-check; exit 1"], interval: 100ms, retries: 1000}
+    cleanup: [/bin/true, SECRET-cleanup]
+  crasher:
+    command: [/bin/sh, -c, "echo $PASSWORD $REGENT_ARGS $INHERITED >&2; exit 3"]
+    env: {PASSWORD: SECRET-printed}
+    args: SECRET-printed-args
+    restart: {max: 0}
+  oneliner:
+    command: ["/no/such/program --password=SECRET-line"]
+    ready: {http: "http://user:SECRET-http@127.0.0.1:1/SECRET-path?token=SECRET-query"}
+`
+
+func TestReportHasNoSecrets(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.env = append(m.env, "INHERITED=SECRET-inherited")
+	clients := m.configure("three.yaml", "# SECRET-comment\n"+longLease+appsWithSecrets, three...)
+	var nodes []*process
+	for _, n := range three {
+		nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher"))
+	}
+	at := clients["node1@lxw"]
+	m.untilAll("the nodes are up", clients, func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Quorum.Up) == 3 })
+	m.awaitEvent(at, "app_", "SECRET-printed")
+	m.run("start", "oneliner", "--on", "node1@lxw")
+	m.run("rpc", "node1@lxw", "echo", "SECRET-rpc")
+	within(t, "the status has secrets", func() bool {
+		out := m.run("status", "--json").out
+		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check")
+	})
+
+	files := m.report()
+	reportHas(t, files, map[string]string{
+		"output": "wrote r.tar.gz", "README.txt": "Left out", "version.json": "devel", "host.json": "linux", "status.txt": "myapp",
+		"status/node3@lxw.json": `"node": "node3@lxw"`, "machines/node2@lxw.json": "free_bytes", "why/crasher.txt": "with status 3",
+		"doctor.txt": "quorum", "events.txt": "app_started", "events.jsonl": `"claimed"`, "verify.txt": "no violation",
+		"specification.yaml": "crasher", "config/node1@lxw.yaml": `PASSWORD: "(removed)"`,
+	})
+	m.prints("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera")
+	reportHas(t, m.report("--creds", "vera"), map[string]string{"machines/node2@lxw.json": "free_bytes", "output": "this needs the role admin"})
+
+	nodes[1].kill()
+	nodes[2].kill()
+	m.until("the quorum is lost", at, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	reportHas(t, m.report(), map[string]string{
+		"status/node1@lxw.json": "myapp", "why/myapp.txt": "myapp",
+		"events.txt": "app_started", "verify.txt": "INCOMPLETE", "doctor.txt": "no quorum", "README.txt": "Missing:",
+	})
+
+	nodes[0].kill()
+	reportHas(t, m.report("--config", "three.yaml"), map[string]string{"config/given.yaml": "/bin/sh", "output": "no node of cluster", "doctor.txt": "is missing"})
+	m.write("broken.yaml", "lease: SECRET-typo\napps: {a: {command: [x], health: {http: SECRET-nourl}}}")
+	reportHas(t, m.report("--config", "broken.yaml", "--server", "nats://user:SECRET-flag@127.0.0.1:1", "--timeout", "1s"), map[string]string{"README.txt": "broken.yaml:1:"})
+	m.fails(1, []string{"three.yaml exists and is not a report"}, "report", "three.yaml")
+}

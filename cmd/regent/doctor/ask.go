@@ -54,5 +54,9 @@ func (a Answer) Unexamined() Check {
 	case errors.Is(a.Err, service.ErrNoNode):
 		return warning(name, hintStart(a.Node), "%s is down", a.Node)
 	}
-	return warning(name, "read the node's log. On machine "+host+", run: journalctl -u regent", "%s does not answer: %v", a.Node, a.Err)
+	hint := "read the node's log. On machine " + host + ", run: journalctl -u regent"
+	if errors.Is(a.Err, service.ErrUnanswered) {
+		return warning(name, hint, "%s does not answer. It may be frozen or cut off", a.Node)
+	}
+	return warning(name, hint, "%v", a.Err)
 }

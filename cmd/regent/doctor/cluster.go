@@ -240,7 +240,7 @@ func runsNowhere(d *status.Document, a *status.App) string {
 		fmt.Fprintf(&text, " (%s)", a.Error)
 	}
 	for _, c := range why.Candidates {
-		if d.Quorum.OK && c.Standing.Unable() {
+		if told := c.Error != "" && strings.Contains(a.Error, c.Error); d.Quorum.OK && c.Standing.Unable() && !told {
 			fmt.Fprintf(&text, " (%s: %s)", c.Node, c.Text)
 		}
 	}

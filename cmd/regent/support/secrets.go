@@ -91,6 +91,8 @@ func Events(events []audit.Event) []audit.Event {
 		switch word := verb.FindString(e.Detail); {
 		case slices.Contains(ownDetails, e.Type), e.Type == audit.Fenced && e.App == "", e.Type == audit.Command && word == e.Detail:
 			clean[i].Detail = e.Detail
+		case e.Type == audit.AppStarting && slices.Contains([]string{"normal", "failover", "takeover"}, e.Detail):
+			clean[i].Detail = e.Detail
 		case e.Type == audit.Command:
 			clean[i].Detail = word + " " + Removed
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"unicode/utf8"
 
@@ -140,6 +141,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	if b.Since < 0 || b.Since >= timeEnd {
 		b.Since = 0
 	}
+	b.Config = sanitizeFiles(in.Config)
 	b.Apps, b.Waiting, b.Heard = sanitizeApps(in.Apps), nil, nil
 	for _, text := range in.Waiting[:min(len(in.Waiting), waitMax)] {
 		b.Waiting = append(b.Waiting, truncateText(text))
@@ -150,6 +152,24 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 		}
 	}
 	return b, nil
+}
+
+func sanitizeFiles(in *policy.Files) *policy.Files {
+	const hashesMax = 256
+	if in == nil {
+		return nil
+	}
+	f := &policy.Files{State: labelOrEmpty(in.State, idMax), OtherSpec: in.OtherSpec, Cookie: labelOrEmpty(in.Cookie, idMax)}
+	if len(in.Hashes) > 0 && len(in.Hashes) <= hashesMax {
+		f.Hashes = maps.Clone(in.Hashes)
+		maps.DeleteFunc(f.Hashes, func(key, hash string) bool {
+			return labelOrEmpty(key, labelMax) == "" || labelOrEmpty(hash, idMax) == ""
+		})
+	}
+	if len(f.Hashes) == 0 {
+		f.Hashes = nil
+	}
+	return f
 }
 
 func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {

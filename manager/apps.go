@@ -66,7 +66,8 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 
 // apps knows how to start each app of this node: as Go code or as a command.
 type apps struct {
-	opts    *Options
+	opts    *Options   // a reload replaces it
+	output  func(Line) // Options.Output
 	log     *slog.Logger
 	dataDir string
 	logs    *applog.Logs
@@ -74,6 +75,7 @@ type apps struct {
 	files      string // directory for the NATS logins of commands
 	otherFiles string // directory for the NATS logins of commands that run as another user
 	runners    map[policy.App]run.Runner
+	pool       *osproc.Pool
 
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
@@ -83,36 +85,54 @@ type apps struct {
 // app starts.
 func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 	files := filepath.Join(dataDir, "starts")
-	a := &apps{opts: opts, log: log, dataDir: dataDir, files: files, otherFiles: files}
-	for name, c := range a.commands() {
-		if err := c.User.Check(); err != nil {
-			return nil, fmt.Errorf("%w: app %s: %w. Run the node as root, or remove user and group from the app", ErrConfig, name, err)
-		}
-		if c.User != (osproc.User{}) && os.Geteuid() == 0 { // other users can't read the data directory
-			hash := sha256.Sum256([]byte(dataDir))
-			a.otherFiles = fmt.Sprintf("/var/run/regent-%x", hash[:8])
-		}
-	}
+	a := &apps{opts: opts, output: opts.Output, log: log, dataDir: dataDir, files: files, otherFiles: files}
 	for _, app := range opts.Config.Apps {
-		if c := app.Checks; opts.Apps[string(app.Name)] != nil && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
-			return nil, fmt.Errorf("%w: app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", ErrConfig, app.Name)
+		if err := opts.refuseApp(app); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 		}
-		if !hasCleanup(app) {
-			continue
+		if app.Limits != (policy.Limits{}) {
+			samehost.MakeRoomForLimits(app.Limits)
 		}
-		if err := canCleanUp(app); err != nil {
-			return nil, fmt.Errorf("%w: app %s: %w", ErrConfig, app.Name, err)
-		}
-	}
-	if err := a.prepareLimits(); err != nil {
-		return nil, err
 	}
 	osproc.RemoveOldSockets(a.files)
-	err := recreateDir(a.files, 0o700)
-	if err == nil && a.otherFiles != a.files {
-		err = recreateDir(a.otherFiles, 0o711)
+	if err := recreateDir(a.files, 0o700); err != nil {
+		return nil, err
 	}
-	return a, err
+	return a, a.prepareOtherUsers(opts.Config)
+}
+
+// refuseApp returns an error if this node can never run the app as it is defined.
+func (o *Options) refuseApp(app config.App) error {
+	inGo := o.Apps[string(app.Name)] != nil
+	if len(app.Command) > 0 && !inGo {
+		if err := commandOf(app).User.Check(); err != nil {
+			return fmt.Errorf("app %s: %w. Run the node as root, or remove user and group from the app", app.Name, err)
+		}
+	}
+	if c := app.Checks; inGo && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
+		return fmt.Errorf("app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", app.Name)
+	}
+	if hasCleanup(app) {
+		if err := canCleanUp(app); err != nil {
+			return fmt.Errorf("app %s: %w", app.Name, err)
+		}
+	}
+	return refuseLimits(app, inGo)
+}
+
+// prepareOtherUsers creates the directory otherFiles when the first app needs it. Other users can't read the data directory.
+func (a *apps) prepareOtherUsers(c *config.Config) error {
+	hasUser := func(app config.App) bool { return len(app.Command) > 0 && app.User+app.Group != "" }
+	if a.otherFiles != a.files || os.Geteuid() != 0 || !slices.ContainsFunc(c.Apps, hasUser) {
+		return nil
+	}
+	hash := sha256.Sum256([]byte(a.dataDir))
+	dir := fmt.Sprintf("/var/run/regent-%x", hash[:8])
+	err := recreateDir(dir, 0o711)
+	if err == nil {
+		a.otherFiles = dir
+	}
+	return err
 }
 
 func recreateDir(dir string, mode os.FileMode) error {
@@ -140,12 +160,16 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 		if len(app.Command) == 0 || a.opts.Apps[string(app.Name)] != nil {
 			continue
 		}
-		commands[app.Name] = osproc.Command{
-			Args: app.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
-			StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout, Checks: app.Checks,
-		}
+		commands[app.Name] = commandOf(app)
 	}
 	return commands
+}
+
+func commandOf(app config.App) osproc.Command {
+	return osproc.Command{
+		Args: app.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
+		StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout, Checks: app.Checks,
+	}
 }
 
 func hasCleanup(app config.App) bool { return len(app.Cleanup.Command) > 0 }
@@ -171,23 +195,31 @@ const poolSize = 2
 // prepare makes a runner for each app, and starts the pool of idle processes. Call stop() before you
 // close the guard. With an external NATS, apps get no login, so pass a nil *appLogins.
 func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
+	a.pool = osproc.NewPool(0, g.groups.Path(), g.warden.NewCgroup)
+	a.runners, a.cleanups = map[policy.App]run.Runner{}, map[policy.App]run.Cleanup{}
+	a.makeRunners(g, logins)
+	return a.pool.Close
+}
+
+// makeRunners replaces the maps of runners and cleanups, because the agent may still read the old maps. The entries
+// of a removed app stay, in case the app was started at the same moment.
+func (a *apps) makeRunners(g *guard, logins *appLogins) {
 	commands := a.commands()
 	size := min(len(commands), poolSize)
 	if slices.ContainsFunc(a.opts.Config.Apps, hasCleanup) {
 		size = max(size, 1) // an idle process also cleans up after apps in Go
 	}
-	pool := osproc.NewPool(size, g.groups.Path(), g.warden.NewCgroup)
-	a.runners = map[policy.App]run.Runner{}
-	a.cleanups, a.cleanupErrors = map[policy.App]run.Cleanup{}, map[policy.App]string{}
+	a.pool.Grow(size)
+	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
 	for _, app := range a.opts.allApps() {
 		addCleanup := func(output func(line string)) run.Cleanup {
 			inGo := a.opts.Apps[string(app.Name)] != nil
-			a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.opts.Config, app, g.groups.Path(), inGo, output)
+			a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.opts.Config, app, a.cleanups[app.Name], g.groups.Path(), inGo, output)
 			return a.cleanups[app.Name]
 		}
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
-			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files}
+			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: a.pool, Files: a.files}
 			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.id}
 			output := a.logs.Open(app.Name, app.Logs)
 			r.Output, r.OnStart = output.Add, func(s run.Start) { output.SetEpoch(s.Epoch) }
@@ -210,13 +242,12 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 			a.runners[app.Name] = r
 		}
 	}
-	return pool.Close
 }
 
 // print writes a line of an app to the node's own log.
 func (a *apps) print(l Line) {
-	if a.opts.Output != nil {
-		a.opts.Output(l)
+	if a.output != nil {
+		a.output(l)
 	} else {
 		a.log.Info("output", "app", string(l.App), "epoch", l.Epoch, "stream", l.Stream, "line", l.Text)
 	}

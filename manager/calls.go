@@ -137,7 +137,7 @@ func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution
 	if d.Timeout < 0 {
 		return fmt.Errorf("%w: %s: negative timeout", ErrBadDistribution, a)
 	}
-	s := n.opts.Config.Distribute(a, policy.Timeout(d.Timeout), d.Nodes)
+	s := n.agent.Config().Distribute(a, policy.Timeout(d.Timeout), d.Nodes)
 	if err := s.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrBadDistribution, err)
 	}
@@ -201,7 +201,7 @@ func (n *Node) LoadedApplications() []policy.App {
 // GetEnv returns a parameter from the app's own section of the configuration, as JSON (OTP:
 // application:get_env/2).
 func (n *Node) GetEnv(a policy.App, key string) (value json.RawMessage, ok bool) {
-	if text, ok := n.opts.Config.Env[string(a)][key]; ok {
+	if text, ok := n.agent.Config().Env[string(a)][key]; ok {
 		return json.RawMessage(text), true
 	}
 	return nil, false
@@ -297,6 +297,38 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 		}
 	}
 	return done, nil
+}
+
+// Change is one difference between a node and its configuration. Its fields are Key, Effect, Advice and Detail.
+type Change = config.Change
+
+// PlanReload returns what Reload would do. It changes nothing.
+func (n *Node) PlanReload(c *Config) ([]Change, error) {
+	if !n.running.Load() {
+		return nil, ErrNotRunning
+	}
+	plan, err := n.reloader.plan(c)
+	return plan.Changes, err
+}
+
+// Reload gives this node new definitions of its apps. New apps appear, and removed apps go unless they are started.
+// If an app runs here and its command, environment, user, checks, limits or cleanup have changed, the app restarts here.
+// Reload returns when these apps run again. The result also names each change that is not applied, with what to do.
+//
+// After ErrConfig nothing has changed. After ErrStartFailed the changes are applied, but an app did not start again.
+// Don't change c afterwards.
+func (n *Node) Reload(ctx context.Context, c *Config) ([]Change, error) {
+	if !n.running.Load() {
+		return nil, ErrNotRunning
+	}
+	return n.reloader.reload(ctx, c, nil)
+}
+
+func (n *Node) serveReload(ctx context.Context, plan string) (service.ReloadReply, error) {
+	if !n.running.Load() {
+		return service.ReloadReply{}, ErrNotRunning
+	}
+	return n.reloader.serve(ctx, plan)
 }
 
 // describeSpecDiff says how the cluster's specification differs from this node's.

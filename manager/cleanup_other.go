@@ -13,6 +13,6 @@ func canCleanUp(config.App) error {
 	return errors.New("cleanup works only on Linux. Remove the key from the configuration of this node")
 }
 
-func newCleanup(*config.Config, config.App, string, bool, func(string)) (run.Cleanup, string) {
+func newCleanup(*config.Config, config.App, run.Cleanup, string, bool, func(string)) (run.Cleanup, string) {
 	return nil, ""
 }

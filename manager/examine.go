@@ -14,9 +14,10 @@ const examineMax = 3 * time.Second
 
 // examiner examines this node's machine for "regent doctor".
 type examiner struct {
-	opts  *Options
-	apps  *apps
-	guard *guard
+	opts   *Options
+	config func() *Config // as of the latest reload
+	apps   *apps
+	guard  *guard
 
 	disk     sharedCall[checkup.Disk]
 	programs sharedCall[[]checkup.Program]
@@ -45,7 +46,7 @@ func (e *examiner) examine() checkup.Machine {
 }
 
 func (e *examiner) brokenPrograms() (broken []checkup.Program) {
-	for _, app := range e.opts.allApps() {
+	for _, app := range e.config().Apps {
 		if e.opts.Apps[string(app.Name)] != nil {
 			app.Command = nil // the node ignores the command of an app in Go
 		}

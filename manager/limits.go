@@ -5,22 +5,18 @@ import (
 	"runtime"
 
 	"github.com/regent/regent/manager/run/osproc"
-	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
-// prepareLimits refuses limits that can never work on this node, and prepares the cgroups for the others.
-func (a *apps) prepareLimits() error {
-	for _, app := range a.opts.Config.Apps {
-		switch {
-		case app.Limits == policy.Limits{}:
-		case a.opts.Apps[string(app.Name)] != nil:
-			return fmt.Errorf("%w: app %s is written in Go and shares the node's process. Remove its limits", ErrConfig, app.Name)
-		case runtime.GOOS != "linux":
-			return fmt.Errorf("%w: app %s has limits, which work only on Linux. Remove them", ErrConfig, app.Name)
-		default:
-			samehost.MakeRoomForLimits(app.Limits)
-		}
+// refuseLimits returns an error if the app has limits that can never work on this node.
+func refuseLimits(app config.App, inGo bool) error {
+	switch {
+	case app.Limits == policy.Limits{}:
+	case inGo:
+		return fmt.Errorf("app %s is written in Go and shares the node's process. Remove its limits", app.Name)
+	case runtime.GOOS != "linux":
+		return fmt.Errorf("app %s has limits, which work only on Linux. Remove them", app.Name)
 	}
 	return nil
 }

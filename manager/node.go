@@ -64,6 +64,7 @@ type Node struct {
 	store     *store
 	guard     *guard
 	procs     *processes
+	reloader  *reloader
 	service   *service.Service
 	cleanups  []func() // called in reverse order
 }
@@ -84,6 +85,7 @@ func New(opts Options) (n *Node, err error) {
 	if err := CheckSpecs(opts.Config.Specs); err != nil {
 		return nil, err
 	}
+	n.opts.warnIfNeverRuns(n.log)
 	n.metrics = web.NewMetrics(opts.Config.Apps, append(slices.Clone(embedded.Refusals), refusedCommand))
 	n.agent = agent.New(agent.Options{
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
@@ -123,13 +125,16 @@ func (n *Node) run(ctx context.Context) Exit {
 		}
 	}
 	c := n.machineConfig()
+	runners, cleanups := n.apps.runners, n.apps.cleanups // a reload may replace them as soon as the tasks run
+	n.reloader = &reloader{opts: n.opts, lease: n.plan.lease, agent: n.agent, log: n.log, apps: n.apps, guard: n.guard, logins: n.appLogins, authority: n.cookies.authority}
+	n.onClose(n.reloader.close)
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)
 	defer context.AfterFunc(ctx, n.expectStop)()
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
-		Runners: n.apps.runners, Cleanups: n.apps.cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
+		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
@@ -237,7 +242,7 @@ func (n *Node) openServer(ctx context.Context) (err error) {
 // that other nodes have.
 func (n *Node) knownApps() []string {
 	var names []string
-	for _, a := range n.opts.Config.Apps {
+	for _, a := range n.agent.Config().Apps {
 		names = append(names, string(a.Name))
 	}
 	for _, a := range n.View().Apps {
@@ -340,7 +345,7 @@ func (n *Node) openService(ctx context.Context) error {
 	}
 	h := requestHandler{
 		node: n, logins: n.logins, logs: n.apps.logs,
-		examiner:    &examiner{opts: &n.opts, apps: n.apps, guard: n.guard},
+		examiner:    &examiner{opts: &n.opts, config: n.agent.Config, apps: n.apps, guard: n.guard},
 		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },
@@ -404,6 +409,7 @@ func (n *Node) startTasks(ctx context.Context) {
 			}
 		})
 	}
+	go n.reloader.watchFiles(ctx) // nobody waits for it, because a file may be on a mount that hangs
 	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
 	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })
 	tasks.Go(func() { connectForeign(ctx, n.opts.Config.Cookies, n.SetCookie, n.log) })

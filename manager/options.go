@@ -45,11 +45,14 @@ func LoadCookie(path string) (Cookie, error) { return cred.LoadCookie(path, fals
 // Options describe a node. Name, Config and Cookie are required. The zero value of every other
 // field is its default.
 type Options struct {
-	Name    string // name@host
-	Cluster string // default: DefaultCluster
-	Config  *Config
-	Cookie  Cookie
-	Also    Cookie // a second cookie that the node accepts while the cookie is being replaced
+	Name    string  // name@host
+	Cluster string  // default: DefaultCluster
+	Config  *Config // as at the start; see Node.Reload
+	// ReadConfig reads the node's files again, for "regent reload". The node also calls it about once a second, to show
+	// in the status that the files have changed. Calls may overlap. nil: only Node.Reload changes the configuration.
+	ReadConfig func() (*Config, error)
+	Cookie     Cookie
+	Also       Cookie // a second cookie that the node accepts while the cookie is being replaced
 	// Cookies returns the cookies that are in the cookie files now. The node calls it when the
 	// running cluster changes its cookie (Node.ChangeCookies). nil: Cookie and Also.
 	Cookies func() ([]Cookie, error)
@@ -167,6 +170,20 @@ func (o *Options) Check() error {
 	_, badName := node.Parse(o.Name)
 	_, badCluster := bus.ParseCluster(o.Cluster)
 	return cmp.Or(badName, badCluster)
+}
+
+// warnIfNeverRuns warns if the node's name is probably a mistake.
+func (o *Options) warnIfNeverRuns(log *slog.Logger) {
+	self := node.Name(o.Name)
+	for name := range o.Apps {
+		if _, distributed := o.Config.Spec(App(name)); !distributed {
+			return
+		}
+	}
+	if !o.Hidden && o.Config.NeverRuns(self) {
+		log.Warn(fmt.Sprintf("%s is in the list of no app, so it will never run anything. %s", self, config.SuggestNode(self, o.Config.DistributedNodes())),
+			"hint", "start the node with a name from distributed (NAME@HOST), or add this name there and run: regent config apply FILE")
+	}
 }
 
 // plan is what a node derives from its options and its configuration. It never changes.

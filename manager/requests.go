@@ -95,6 +95,8 @@ func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _
 		return nil, h.changeConnections(ctx, r)
 	case service.VerbConfig:
 		return h.node.apply(ctx, r.Voters, r.Apps)
+	case service.VerbReload:
+		return h.node.serveReload(ctx, r.Plan)
 	case service.VerbLoad:
 		if len(r.Nodes) > 0 {
 			s, _ := r.Spec() // the service has checked the request

@@ -21,6 +21,7 @@ package cred
 import (
 	"crypto/ed25519"
 	"crypto/hkdf"
+	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -174,6 +175,16 @@ func (a *Authority) Cluster() string { return a.cluster }
 
 // Fingerprint returns the fingerprint of the cookie.
 func (a *Authority) Fingerprint() string { return a.fingerprint }
+
+// Hasher returns a hash function whose key comes from the cookie. Without the cookie, nobody can test a guess against a hash.
+func (a *Authority) Hasher() func(string) string {
+	key := expand(a.keys().root, "settings", a.cluster)
+	return func(text string) string {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(text))
+		return hex.EncodeToString(mac.Sum(nil)[:8])
+	}
+}
 
 // Accepting returns a copy that also accepts the other authority's cookie, for a cookie change. The copy
 // still logs in with its own cookie.

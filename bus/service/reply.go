@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -25,6 +26,19 @@ import (
 type ConfigReply struct {
 	Nodes   []node.Name `json:"nodes"`
 	Changed []string    `json:"changed"`
+}
+
+// ReloadReply says how a node's files differ from what the node uses. It contains no value from the files,
+// except those of the specification.
+type ReloadReply struct {
+	Plan    string          `json:"plan,omitempty"` // the request that applies these changes must name it; empty: the node reads no files
+	Changes []config.Change `json:"changes"`
+	Errors  []string        `json:"errors,omitempty"`  // where the files have errors, as FILE:LINE:COL
+	Details string          `json:"details,omitempty"` // a file on the node's machine that has this reply with values and messages
+	Failure string          `json:"failure,omitempty"` // the changes are applied, but an app did not start again
+
+	Cookie string          `json:"cookie"` // fingerprint of the cookie that is the key of the hashes
+	Hashes config.Settings `json:"hashes"` // of the settings that the node used when the request came
 }
 
 // LoginReply is the list of logins.

@@ -28,6 +28,7 @@ const (
 	VerbReset      = "reset"
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
+	VerbReload     = "reload" // the reply is a ReloadReply
 	VerbCookie     = "cookie" // the reply is an access.Cookies
 	VerbLogin      = "login"  // the reply is a LoginReply
 	VerbRecord     = "record"
@@ -56,6 +57,7 @@ var verbs = map[string]struct {
 	VerbReset:      {[]string{"app"}, checkApp},
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
+	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
 	VerbCookie:     {[]string{"use", "also"}, checkCookie},
 	VerbLogin:      {[]string{"add", "revoke"}, checkLogin},
 	VerbRecord:     {[]string{"command"}, checkRecord},
@@ -81,6 +83,8 @@ type Request struct {
 
 	Voters []node.Name        `json:"voters,omitempty"`
 	Apps   policy.StrictSpecs `json:"apps,omitempty"`
+
+	Plan string `json:"plan,omitempty"` // reload: apply this plan; empty: only make a plan
 
 	Use  string `json:"use,omitempty"`  // fingerprint of the cookie that the node must present
 	Also string `json:"also,omitempty"` // fingerprint of a second cookie that the node must accept
@@ -115,7 +119,7 @@ func (r Request) Summary() string {
 		return fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
 	case r.Revoke != "":
 		return "revoke the logins of " + r.Revoke
-	case OnlyReads(r.Verb), r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "":
+	case OnlyReads(r.Verb), r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "", r.Verb == VerbReload && r.Plan == "":
 		return ""
 	}
 	return cmp.Or(r.Command, r.Verb)

@@ -53,7 +53,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
 	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
-	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
+	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newReload(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
 	addExitCodes(root)
 	return root
@@ -81,6 +81,7 @@ var leastRole = map[string]access.Role{
 
 	"verify":         access.Admin,
 	"config show":    access.Admin,
+	"reload":         access.Admin,
 	"config apply":   access.Admin,
 	"net allow":      access.Admin,
 	"net connect":    access.Admin,

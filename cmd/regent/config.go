@@ -33,6 +33,7 @@ func newConfigCheck() *cobra.Command {
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
 the files with one another: all nodes of a cluster must have the same distributed apps,
 rules, servers and ports. If a file has no "distributed", only its "rules" are compared.
+Different commands, environments or leases are warnings.
 
 The last line of the output says which set of defaults the apps use: "rules: erlang" or
 "rules: regent". To see these defaults, run: regent config show FILE
@@ -106,6 +107,7 @@ func checkConfigs(files []string) *configCheck {
 	c := &configCheck{Schema: 1, Findings: []finding{}}
 	var first, withRules *config.Config
 	var firstFile, rulesFile string
+	loaded := map[string]*config.Config{}
 	for _, file := range files {
 		cfg, err := manager.LoadConfig(file)
 		if err != nil {
@@ -116,7 +118,8 @@ func checkConfigs(files []string) *configCheck {
 			c.add(file, true, w)
 		}
 		c.checkSingleFile(file, cfg)
-		c.Rules = cfg.Rules
+		c.compareOwn(files, loaded, file, cfg)
+		c.Rules, loaded[file] = cfg.Rules, cfg
 		if cfg.RulesGiven {
 			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // Compare reports this if both files have distributed apps
 				c.addDifferences(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
@@ -155,6 +158,22 @@ func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
 	}
 	if err := manager.CheckSpecs(cfg.Specs); err != nil {
 		c.add(file, true, fmt.Errorf("the file is valid, but no node can start with it: %w", err))
+	}
+}
+
+// compareOwn warns about commands and other keys that differ from an earlier file. Nodes may differ in these keys.
+func (c *configCheck) compareOwn(files []string, loaded map[string]*config.Config, file string, cfg *config.Config) {
+	warned := map[string]bool{}
+	for _, other := range files {
+		if loaded[other] == nil {
+			continue
+		}
+		for _, key := range config.CompareOwn(loaded[other], cfg) {
+			if !warned[key] {
+				warned[key] = true
+				c.add(file, true, config.Diagnostic{Message: fmt.Sprintf("%s differs from %s", key, other), Hint: "nodes may differ in this key. If that is a mistake, make the files equal"})
+			}
+		}
 	}
 }
 

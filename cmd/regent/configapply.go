@@ -28,7 +28,8 @@ Running apps stay where they are. The new lists apply to the next start, failove
 and when a node of higher priority returns. After the command, copy FILE to every machine.
 
 The command does not apply the rest of FILE. Each node reads its commands, environment and
-users from its own file when it starts.
+users from its own file. The output names such keys if they differ from what a node uses.
+To apply them, copy FILE to every machine and run: regent reload --all
 
 Stop an app before you remove it from "distributed". This command can't change the voters: if
 FILE names other voters, the exit code is 6.`,
@@ -69,10 +70,19 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 	result := struct {
 		Schema int `json:"schema"`
 		service.ConfigReply
+		NotApplied []string `json:"not_applied"`
 	}{Schema: status.Schema}
 	if err := c.ask(ctx, cmp.Or(n, doc.Node), request, &result.ConfigReply); err != nil {
 		return err
 	}
-	changes := cmp.Or(strings.Join(result.Changed, "\n"), "no change")
-	return printResult(c.command, result, changes+"\napplied at "+joined(result.Nodes, ", ")+"\n")
+	result.NotApplied = c.unapplied(ctx, doc, cfg)
+	unchanged := "no change"
+	if len(result.NotApplied) > 0 {
+		unchanged = "lists, timeouts and rules stay the same"
+	}
+	text := cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + joined(result.Nodes, ", ") + "\n"
+	for _, line := range result.NotApplied {
+		text += "not applied: " + oneLine(line) + "\n"
+	}
+	return printResult(c.command, result, text)
 }

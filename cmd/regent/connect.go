@@ -108,6 +108,7 @@ type client struct {
 	close         func()
 	conn          *bus.Conn              // nil if the command uses a context of the nats CLI
 	authority     *cred.CurrentAuthority // set only if the command has logged in to a voter with the cookie
+	cookieKeys    *cred.Authority        // set if the command has the cookie, also with an external NATS
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
@@ -241,6 +242,7 @@ func (c *client) dialServers(ctx context.Context, a cred.Access, user cred.User)
 		cookie, next = cookie.Accepting(next), next.Accepting(cookie)
 	}
 	conn, tried, err := dialWithCookie(ctx, a, user, cookie, next, o)
+	c.cookieKeys = tried.Cookie().Get()
 	switch {
 	case tried.Embedded:
 		c.authority = tried.Cookie()

@@ -80,7 +80,7 @@ func withExitCode(what string, err error) error {
 	return &ExitError{Code: exitFailed, What: what, Err: err}
 }
 
-const hintNotLoaded = "to list the apps, run: regent apps. If you have just added a local app, restart its node"
+const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent reload --all"
 
 // requestError adds an exit code and a hint to the error of a request to node n.
 func requestError(n node.Name, verb string, err error) error {

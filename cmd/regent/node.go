@@ -31,7 +31,8 @@ func newNode() *cobra.Command {
 		Use:   "node (--sname | --name) NAME --config FILE",
 		Short: "Run a node in the foreground until SIGTERM",
 		Long: `Runs a node in the foreground. On SIGTERM or Ctrl-C, the node stops its apps and exits. Other
-nodes then start these apps after their failover timeout.
+nodes then start these apps after their failover timeout. On SIGHUP, the node reads its
+configuration files again, like "regent reload --yes".
 
 Exit codes:
   0  the node was told to stop
@@ -139,6 +140,8 @@ func (f *nodeFlags) loadConfig(ctx context.Context, hosts map[string]string) (er
 // run runs a node in the foreground. It returns nil if the node was told to stop.
 func (f *nodeFlags) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
+	hangups, stopCatching := catchHangups()
+	defer stopCatching()
 	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
 	if err := cmp.Or(f.parse(cmd.OutOrStdout(), cmd.ErrOrStderr()), err); err != nil {
 		return usage("node", "%w", err)
@@ -158,6 +161,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	for _, w := range f.Config.Warnings {
 		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
 	}
+	f.ReadConfig = f.rereader(hosts)
 	n, err := manager.New(f.Options)
 	if err != nil {
 		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
@@ -167,6 +171,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	announcing.Go(func() { f.announce(ctx, n) })
+	announcing.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
 	if exit := n.Run(ctx); exit.Code != exitOK {
 		if newCookie != "" && (exit.Code == exitRefused || exit.Code == exitBarrier) && !f.NATS.HasLogin() {
 			made := "this node made a new cookie just now, because there was none. If other nodes have a cookie, replace " + newCookie + " with their file"

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -36,11 +38,27 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 				return err
 			}
 		}
+		if r.Verb == service.VerbStart {
+			c.warnIfUnlisted(ctx, f.node, r.App)
+		}
 		if err := c.ask(ctx, f.node, r, nil); err != nil {
 			return err
 		}
 		return printf(f.command, "%s %s\n", doneText, f.node)
 	})
+}
+
+// warnIfUnlisted warns that a start on node n will never run the app there. Erlang accepts such a start, so it is no error.
+func (c *client) warnIfUnlisted(ctx context.Context, n node.Name, app policy.App) {
+	doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax)
+	if doc == nil {
+		return // the start reports the cause
+	}
+	for _, a := range doc.Apps {
+		if listed := slices.Concat(a.Nodes...); a.Name == app && !a.Local() && !slices.Contains(listed, n) {
+			warnf(c.command, "%s is not in the list of %s, so the app will never run there. %s", n, app, config.SuggestNode(n, listed))
+		}
+	}
 }
 
 // localNode returns the only node on this machine.

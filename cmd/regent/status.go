@@ -199,6 +199,9 @@ func statusText(d *status.Document, colours palette) string {
 	for _, line := range d.Notices() {
 		b.WriteString(colours.paint(noticeTone, oneLine(line)) + "\n")
 	}
+	for _, p := range d.Files {
+		b.WriteString(colours.paint(toneWarning, oneLine(p.Text+". "+p.Hint)) + "\n")
+	}
 	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes, colours) + "\n")
 	if len(d.Apps) == 0 {
 		return b.String() + "no apps\n"

@@ -82,6 +82,8 @@ type Agent struct {
 	born    int64         // wall clock in Unix milliseconds
 	done    chan struct{} // closed when Run returns
 
+	config atomic.Pointer[config.Config]
+
 	calls    sync.Map // machine.CallID → chan error
 	lastCall atomic.Uint64
 
@@ -100,6 +102,7 @@ func New(opts Options) *Agent {
 		idle: make(chan struct{}, 2), // two slots: the loop sends its final snapshot without taking a signal
 	}
 	a.idle <- struct{}{}
+	a.config.Store(opts.Config)
 	a.status.Store(&machine.Status{Node: opts.Self})
 	a.changed.Store(new(make(chan struct{})))
 	return a
@@ -119,16 +122,49 @@ var ErrEnded = errors.New("the node has ended")
 // already. If the answer arrives at the same moment, Call returns the answer.
 func (a *Agent) Call(ctx context.Context, c machine.Command) error {
 	c.ID = machine.CallID(a.lastCall.Add(1))
+	return a.await(ctx, c.ID, a.send(c.ID, c))
+}
+
+// Config returns the configuration of the latest Reload, or else that of the Options.
+func (a *Agent) Config() *config.Config { return a.config.Load() }
+
+// Definitions say how a node starts its apps.
+type Definitions struct {
+	Config   *config.Config
+	Runners  map[policy.App]run.Runner
+	Cleanups map[policy.App]run.Cleanup
+}
+
+// reload is an input that changes the state machine and the loop's definitions in the same step.
+type reload struct {
+	machine.Command
+	Definitions
+}
+
+// Reload replaces the definitions of the apps. The returned function must be called: it waits like Call
+// until the apps have restarted. The end of its context does not undo the reload.
+func (a *Agent) Reload(r machine.Reload, d Definitions) (await func(context.Context) error) {
+	c := machine.Command{ID: machine.CallID(a.lastCall.Add(1)), Verb: machine.VerbReload, Reload: &r}
+	a.config.Store(d.Config)
+	answer := a.send(c.ID, reload{c, d})
+	return func(ctx context.Context) error { return a.await(ctx, c.ID, answer) }
+}
+
+func (a *Agent) send(id machine.CallID, command machine.Input) <-chan error {
 	answer := make(chan error, 1)
-	a.calls.Store(c.ID, answer)
-	defer a.calls.Delete(c.ID)
-	a.Post(c)
+	a.calls.Store(id, answer)
+	a.Post(command)
+	return answer
+}
+
+func (a *Agent) await(ctx context.Context, id machine.CallID, answer <-chan error) error {
+	defer a.calls.Delete(id)
 	select {
 	case err := <-answer:
 		return err
 	case <-a.done:
 	case <-ctx.Done():
-		a.Post(machine.Cancel{ID: c.ID})
+		a.Post(machine.Cancel{ID: id})
 	}
 	if len(answer) > 0 {
 		return <-answer

@@ -95,7 +95,7 @@ func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat
 
 // knows reports whether the app is in the configuration or was loaded at run time.
 func (a *Agent) knows(app policy.App) bool {
-	if _, ok := a.opts.Config.App(app); ok {
+	if _, ok := a.Config().App(app); ok {
 		return true
 	}
 	_, ok := slices.BinarySearchFunc(a.Status().Apps, app, func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -36,6 +37,7 @@ type loop struct {
 	*Agent
 	Dependencies
 	config  machine.Config
+	files   *config.Config // matches Runners; Agent.Config may be newer
 	machine *machine.Machine
 	exit    *machine.ExitNode
 
@@ -59,7 +61,7 @@ func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
 	c.Self, c.Process, c.Clock, c.NewID = a.opts.Self, a.opts.ID, a.opts.ClockID, uuid.NewString
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
-		Agent: a, Dependencies: deps, config: c, machine: machine.New(c, a.opts.Clock.Now()),
+		Agent: a, Dependencies: deps, config: c, files: a.opts.Config, machine: machine.New(c, a.opts.Clock.Now()),
 		instances: map[machine.InstanceID]*run.Instance{}, answers: map[chan error]error{},
 		toDisk: make(chan machine.Remember, 1), toStatus: make(chan snapshot, 1), outbox: make(chan func(), outboxMax),
 	}
@@ -132,6 +134,8 @@ func (l *loop) step(ctx context.Context) {
 	inputs := l.inbox.take()
 	for _, in := range inputs {
 		switch in := in.(type) {
+		case reload:
+			l.files, l.Runners, l.Cleanups = in.Config, in.Runners, in.Cleanups
 		case machine.StartFailed:
 			delete(l.instances, in.Run)
 		case machine.Exited:
@@ -183,9 +187,10 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 	case machine.StartApp:
 		l.startApp(a)
 	case machine.RetryCleanup:
+		cleanup := l.Cleanups[a.App]
 		l.workers.Go(func() {
 			result := machine.CleanupRetried{App: a.App}
-			if err := l.Cleanups[a.App].Retry(); err != nil {
+			if err := cleanup.Retry(); err != nil {
 				result.Error = truncate(err.Error())
 			}
 			l.Post(result)
@@ -256,11 +261,11 @@ func (l *loop) startApp(a machine.StartApp) {
 		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
 		StartType: a.StartType, From: a.From, Phases: a.Phases,
 	}
-	if app, ok := l.opts.Config.App(a.App); ok && app.Args != "" {
+	if app, ok := l.files.App(a.App); ok && app.Args != "" {
 		s.Args = []byte(app.Args)
 	}
 	if a.Session == "" { // a local app has no specification
-		s.Phases = l.opts.Config.Phases(a.App)
+		s.Phases = l.files.Phases(a.App)
 	}
 	i := runner.Start(s)
 	l.instances[a.Run] = i

@@ -20,7 +20,7 @@ type Role string
 const (
 	Viewer   Role = "viewer"   // sees status and history
 	Operator Role = "operator" // also starts, stops and moves apps, and reads their output
-	Admin    Role = "admin"    // also changes the specification and the connections between nodes
+	Admin    Role = "admin"    // also changes the configuration and the connections between nodes
 
 	Holder Role = CookieHolder // the role of people with the cookie; no login can have this role
 )
@@ -32,7 +32,7 @@ var Roles = []Role{Viewer, Operator, Admin}
 var verbs = map[Role][]string{
 	Viewer:   {"status"},
 	Operator: {"start", "stop", "takeover", "permit", "reset", "logs"},
-	Admin:    {"load", "config", "allow", "connect", "disconnect"},
+	Admin:    {"load", "config", "reload", "allow", "connect", "disconnect"},
 	Holder:   {"login", "record"},
 }
 

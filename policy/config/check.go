@@ -63,6 +63,12 @@ func (d *decoder) finishApps(c *Config) {
 	if len(d.errors) > 0 {
 		return // included apps may be undefined or form a cycle
 	}
+	var withoutCommand []string
+	for _, s := range c.Specs {
+		if len(apps[s.App].Command) == 0 && len(withoutCommand) < maxReports {
+			withoutCommand = append(withoutCommand, string(s.App))
+		}
+	}
 	for i := range c.Apps {
 		a := &c.Apps[i]
 		a.FullStart = a.FullStart || a.StartPhases != nil // as in OTP, even if the list is empty
@@ -72,8 +78,7 @@ func (d *decoder) finishApps(c *Config) {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 			s.Together = groups[s.App]
 		} else if len(c.Specs) > 0 && len(a.Command) > 0 && includedBy[a.Name] == "" {
-			w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", a.Name)
-			w.Hint = "if only one copy may run, add the app to distributed"
+			d.warnAboutLocalApp(c, a.Name, withoutCommand)
 		}
 	}
 }

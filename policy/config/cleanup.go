@@ -37,11 +37,18 @@ func cleanup(c *Cleanup) field {
 // CleanupTime returns how long the cleanups of these apps may take, one after the other.
 func (c *Config) CleanupTime(apps ...policy.App) (sum time.Duration) {
 	for _, name := range apps {
-		if a, ok := c.App(name); ok && len(a.Cleanup.Command) > 0 {
-			sum += a.Cleanup.Timeout
-		}
+		a, _ := c.App(name)
+		sum += a.cleanupTime()
 	}
 	return sum
+}
+
+// cleanupTime returns how long the cleanup may take. The app may be nil.
+func (a *App) cleanupTime() time.Duration {
+	if a == nil || len(a.Cleanup.Command) == 0 {
+		return 0
+	}
+	return a.Cleanup.Timeout
 }
 
 // longestCleanup returns how long a node needs to clean up after all its apps. Local apps are included,

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -151,4 +152,21 @@ func editDistance(a, b string) int {
 		}
 	}
 	return row[len(b)]
+}
+
+// DescribeErrors returns the errors in err twice: only their positions, and with their messages. A message may quote a secret.
+func DescribeErrors(err error) (positions, messages []string) {
+	all, _ := errors.AsType[Diagnostics](err)
+	if d, ok := errors.AsType[Diagnostic](err); ok && all == nil {
+		all = Diagnostics{d}
+	} else if all == nil {
+		all = Diagnostics{{Message: err.Error()}}
+	}
+	for _, d := range all {
+		positions = append(positions, cmp.Or(d.Position.String(), "the files"))
+		if messages = append(messages, d.Error()); d.Hint != "" {
+			messages[len(messages)-1] += " (" + d.Hint + ")"
+		}
+	}
+	return positions, messages
 }

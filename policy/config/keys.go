@@ -9,6 +9,7 @@ package config
 //  4. Generate docs/configuration.md and the golden files: go test ./policy/config -rewrite
 //
 // If all nodes must agree on a key of an app, it is a part of the specification: see specKeys.
+// A reload restarts an app if one of its keys changes: see keysWithoutRestart and Advice for the exceptions.
 
 import (
 	"time"

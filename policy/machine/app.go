@@ -11,7 +11,8 @@ import (
 // works with it.
 type app struct {
 	AppConfig
-	dropped bool // removed from the specification, and treated as not loaded
+	dropped     bool // removed from the specification, and treated as not loaded
+	awaitsApply bool // dropped, because only this node's reloaded files have the app in distributed
 
 	appRecord // what the store says
 	epochs

@@ -18,6 +18,7 @@ type call struct {
 	app    *app    // nil: the command changes the specification
 	at     Instant // when the command was given, or the barrier ended
 
+	restarts   []*app          // reload: the apps that have not started again yet
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
 	failedOn   []node.Name     // start: the nodes where the app was seen to fail
 	wasOwner   bool            // permit: this node owned the app
@@ -55,7 +56,11 @@ func (m *Machine) begin(c *call) *Refusal {
 		return refuse(RefuseBadType, "%q: permanent, transient or temporary", c.Type)
 	case c.Verb == VerbConfig || c.Verb == VerbLoad && c.Spec != nil:
 		return m.commandSpec(c)
-	case a == nil:
+	case c.Verb == VerbReload && c.Reload != nil:
+		return m.commandReload(c)
+	case a != nil && a.awaitsApply:
+		return refuse(RefuseRemoved, "%s: %s", c.App, notAppliedYet)
+	case a == nil, a.dropped && a.Spec == nil && !a.Defined:
 		return refuse(RefuseNotLoaded, "unknown app %s", c.App)
 	case a.dropped:
 		return refuse(RefuseRemoved, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
@@ -151,6 +156,8 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 	switch {
 	case m.phase == PhaseClosing:
 		return true, &Refusal{RefuseClosing, string(m.cfg.Self)}
+	case c.Verb == VerbReload:
+		return m.reloadResult(c)
 	case c.app == nil:
 		return m.changeResult(c)
 	case c.Verb == VerbStart:

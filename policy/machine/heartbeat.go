@@ -41,6 +41,7 @@ type Heartbeat struct {
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
 	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to this revision
+	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 }
 
@@ -150,7 +151,7 @@ func (m *Machine) sendHeartbeat(full bool) {
 		if m.spec.files != m.spec.current.Digest {
 			b.Files = m.spec.files
 		}
-		b.Apps = m.appHeartbeats()
+		b.Apps, b.Config = m.appHeartbeats(), m.filesReport()
 		b.Waiting, b.Together = m.waitingFor(), true
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
 	}
@@ -255,7 +256,7 @@ func (in Heard) apply(m *Machine) {
 func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	old := &mb.heartbeat
 	if !mb.known || !slices.Equal(old.Apps, b.Apps) || old.Identity != b.Identity || old.Vouches != b.Vouches ||
-		old.Spec != b.Spec || old.Digest != b.Digest {
+		old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
 		mb.apps = make(map[policy.App]AppHeartbeat, len(b.Apps))
 		for _, ab := range b.Apps {
 			mb.apps[ab.App] = ab

@@ -119,6 +119,7 @@ type (
 		Persist   bool               // for permit: keep the permission across restarts
 		Apply     *policy.SpecRecord // config: its Digest, Voters and Specs come from the files
 		Spec      *policy.Spec       // load: the app's entry in distributed; nil: keep the known one
+		Reload    *Reload            // only for reload
 		Detail    string             // config: text for the history
 		Code      int                // shutdown: exit code
 		AtBoot    bool               // the command comes from the node's boot options, and never times out
@@ -144,5 +145,6 @@ const (
 	VerbRestart  Verb = "restart"  // stop the instance on this node, and start it again
 	VerbReset    Verb = "reset"    // forget crashes and failures
 	VerbConfig   Verb = "config"   // apply a specification to the whole cluster
+	VerbReload   Verb = "reload"   // use new definitions of the apps on this node
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )

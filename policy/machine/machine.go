@@ -130,6 +130,7 @@ type Machine struct {
 	undistributedRecords map[policy.App]policy.Record // records of apps that are not distributed here
 	permits              map[policy.App]*record       // stored permissions
 	spec                 spec
+	files                files
 
 	requests   map[RequestID]*request
 	requestSeq RequestID

@@ -268,7 +268,7 @@ func (m *Machine) specify(s *policy.Spec) {
 			}
 		}
 	}
-	a.dropped = false
+	a.dropped, a.awaitsApply = false, false
 	switch {
 	case a.Spec == nil:
 		a.started = a.started && (a.boot == bootHolds || a.caller(VerbStart) != nil)

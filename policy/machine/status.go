@@ -14,17 +14,20 @@ import (
 
 // Status is everything that a node reports. It is a copy that the caller may keep.
 type Status struct {
-	Node    node.Name
-	Phase   NodePhase
-	Detour  bool     // this node's usual server can't reach the records, but another one can
-	Waiting []string // what this node waits for, as readable text
-	Missing []node.Name
-	Session policy.Session
-	Fence   Instant       // when the apps of Session must be gone; 0 without a session
-	Trusted bool          // this node may write to the bucket
-	Renewal time.Duration // average time of the latest acknowledged renewals
-	Nodes   []status.Node
-	Apps    []status.App
+	Node      node.Name
+	Phase     NodePhase
+	Detour    bool     // this node's usual server can't reach the records, but another one can
+	Waiting   []string // what this node waits for, as readable text
+	Missing   []node.Name
+	Session   policy.Session
+	Fence     Instant       // when the apps of Session must be gone; 0 without a session
+	Trusted   bool          // this node may write to the bucket
+	Renewal   time.Duration // average time of the latest acknowledged renewals
+	Nodes     []status.Node
+	Apps      []status.App
+	Files     []status.FileProblem
+	Instances []policy.App  // the apps that have processes on this node, also while they start or stop
+	Specs     []policy.Spec // the specification in use, without the apps that were loaded at run time
 
 	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
@@ -34,6 +37,7 @@ type Status struct {
 // Document returns the status as "regent status" shows it.
 func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []node.Name) status.Document {
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
+	d.Files = s.Files
 	return d.Complete(downVoters)
 }
 
@@ -77,6 +81,7 @@ func (m *Machine) status() Status {
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
 		ProofsIgnored: m.proofsIgnored,
 	}
+	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
 	s.Nodes = append(s.Nodes, m.selfStatus())
 	for _, mb := range m.members {
 		if st, known := m.nodeStatus(mb); known {
@@ -86,7 +91,10 @@ func (m *Machine) status() Status {
 	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
 	load := m.countWeights()
 	for _, a := range m.apps {
-		if a.dropped && !m.inUse(a) {
+		if a.run != nil {
+			s.Instances = append(s.Instances, a.App)
+		}
+		if a.dropped && !a.awaitsApply && !m.inUse(a) {
 			continue
 		}
 		if a.dropped && a.run == nil && m.localCopy(a) != "" { // nodes that booted with new files run it as a local app
@@ -103,6 +111,7 @@ func (m *Machine) status() Status {
 		m.showUnclean(a, &st)
 		m.addSince(a, &st)
 		st.PID = m.pidOn(a, st.Node)
+		a.showAwaitsApply(&st)
 		s.Apps = append(s.Apps, st)
 	}
 	m.addGroups(s.Apps)

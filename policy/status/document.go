@@ -30,6 +30,8 @@ type Document struct {
 	WaitingFor []node.Name `json:"waiting_for,omitempty"`
 	Waiting    []string    `json:"waiting,omitempty"`
 
+	Files []FileProblem `json:"files,omitempty"`
+
 	Nodes     []Node `json:"nodes"`
 	MoreNodes int    `json:"more_nodes,omitempty"` // number of down, unconfigured nodes that Nodes leaves out
 	Apps      []App  `json:"apps"`

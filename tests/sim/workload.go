@@ -86,12 +86,20 @@ func (w *World) randomCommand() {
 			cmd.Verb, cmd.Spec, cmd.Apply = machine.VerbLoad, cmd.Apply.Spec(cmd.App), nil
 		}
 	case 14:
-		cmd.Verb = machine.VerbReset
+		if cmd.Verb = machine.VerbReset; c.happens(0.5) {
+			cmd.Verb, cmd.Reload = machine.VerbReload, w.reload(a, cmd.App)
+		}
 	case 11:
 		w.shutdown(a)
 		return
 	}
 	w.command(a, cmd)
+}
+
+// reload gives an app a new command. The files may have an old specification.
+func (w *World) reload(a *simNode, app policy.App) *machine.Reload {
+	apps := w.appConfigs(a, w.files(w.work.happens(oldFilesChance)))
+	return &machine.Reload{Apps: apps, Renewed: []policy.App{app, switcher}}
 }
 
 // specification returns a random specification with new node lists. Its failover timeouts never exceed

@@ -98,7 +98,7 @@ func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 
 // Cluster checks the status of the cluster.
 func Cluster(d *status.Document) []Check {
-	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), apps(d))
+	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), files(d), apps(d))
 }
 
 func hintStart(nodes ...node.Name) string {
@@ -178,6 +178,13 @@ func versions(d *status.Document) []Check {
 	}
 	const hint = "finish the upgrade, one node at a time. Install the new program, then run on that machine: systemctl restart regent"
 	return []Check{warning("versions", hint, "the nodes run %d different versions: %s", len(runs), strings.Join(texts, "; "))}
+}
+
+func files(d *status.Document) (checks []Check) {
+	for _, p := range d.Files {
+		checks = append(checks, warning("configuration files", p.Hint, "%s", p.Text))
+	}
+	return checks
 }
 
 func apps(d *status.Document) (checks []Check) {

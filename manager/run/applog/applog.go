@@ -29,6 +29,7 @@ type Logs struct {
 	Print  func(policy.Line)                            // writes to the node's own log; may block
 	OnDrop func(app policy.App, from string, lines int) // must not block
 
+	opening             sync.Mutex // guards apps
 	apps                map[policy.App]*Log
 	filePace, printPace pace
 
@@ -49,8 +50,13 @@ type Log struct {
 	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
 }
 
-// Open returns the log of an app. It does not touch the disk. Open all logs before the first Read.
+// Open returns the log of an app. It does not touch the disk. A second call for an app returns the same log.
 func (all *Logs) Open(app policy.App, keep config.Logs) *Log {
+	all.opening.Lock()
+	defer all.opening.Unlock()
+	if l := all.apps[app]; l != nil {
+		return l
+	}
 	newQueue := func(name string, p *pace, write func([]byte) (int, error)) *queue {
 		return &queue{
 			write: write, pace: p, log: all.Logger.With("app", string(app), "from", name),
@@ -133,7 +139,9 @@ var errDiskHangs = errors.New("the disk with the log files does not answer")
 
 // Read returns one page of an app's log. The page is empty if the app has no command on this node.
 func (all *Logs) Read(ctx context.Context, app policy.App, q policy.LogQuery) (policy.LogPage, error) {
+	all.opening.Lock()
 	l := all.apps[app]
+	all.opening.Unlock()
 	if l == nil {
 		return policy.LogPage{Lines: []policy.Line{}}, nil
 	}

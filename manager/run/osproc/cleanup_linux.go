@@ -34,8 +34,9 @@ type Cleanup struct {
 	Output     func(line string)                    // gets what the command has printed
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
-	saving  sync.Mutex // an abandoned write must end before the next one begins
-	earlier cleanupJob // the last job; a retry needs its Start, and its file may be gone
+	replaces *Cleanup   // the app's first Cleanup, whose next two fields are used; nil: this is the first
+	saving   sync.Mutex // an abandoned write must end before the next one begins
+	earlier  cleanupJob // the last job; a retry needs its Start, and its file may be gone
 }
 
 // cleanupJob is the content of a cleanup file. It has everything needed to run the cleanup, because the
@@ -60,11 +61,16 @@ func CanCleanUp() error {
 	return nil
 }
 
+// Replace makes c the successor of the app's earlier Cleanup, which an instance may still use. Call it before any other method.
+func (c *Cleanup) Replace(earlier *Cleanup) { c.replaces = earlier.first() }
+
+func (c *Cleanup) first() *Cleanup { return cmp.Or(c.replaces, c) }
+
 func (c *Cleanup) file() samehost.CleanupFile { return samehost.CleanupOf(c.GroupsFile, c.App) }
 
 // Failure returns why the app's last cleanup on this node has failed or can't run yet, or nil.
 func (c *Cleanup) Failure() error {
-	return cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.earlier), c.file().Failure())
+	return cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier), c.file().Failure())
 }
 
 func (c *Cleanup) save(s run.Start) error {
@@ -93,14 +99,14 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 	defer cancel()
 	var saveErr error
 	write := func() error {
-		c.saving.Lock()                                   // held until the file is kept or removed
+		c.first().saving.Lock()                           // held until the file is kept or removed
 		if saveErr = context.Cause(ctx); saveErr == nil { // otherwise the file may belong to a later instance
 			saveErr = c.save(s)
 		}
 		return saveErr
 	}
 	undo := func() {
-		defer c.saving.Unlock()
+		defer c.first().saving.Unlock()
 		if saveErr == nil {
 			_ = os.Remove(string(c.file()))
 		}
@@ -108,7 +114,7 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, undo); err != nil {
 		return nil, fmt.Errorf("cleanup: %w", err)
 	}
-	c.saving.Unlock()
+	c.first().saving.Unlock()
 	return func() error { return c.runAfter(i, s) }, nil
 }
 
@@ -124,9 +130,9 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 }
 
 func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
-	c.saving.Lock() // no instance may start while an abandoned cleanup can still run
-	defer c.saving.Unlock()
-	c.earlier.Start = s
+	c.first().saving.Lock() // no instance may start while an abandoned cleanup can still run
+	defer c.first().saving.Unlock()
+	c.first().earlier.Start = s
 	if !c.file().Exists() { // somebody has emptied the data directory
 		if err := c.save(s); err != nil {
 			return err
@@ -138,16 +144,16 @@ func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
 // the command there.
 func (c *Cleanup) Retry() error {
-	c.saving.Lock() // an abandoned cleanup may still use the file
-	defer c.saving.Unlock()
-	if err := samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.earlier); err != nil {
+	c.first().saving.Lock() // an abandoned cleanup may still use the file
+	defer c.first().saving.Unlock()
+	if err := samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier); err != nil {
 		return err
 	}
 	failed := c.file().Failed()
 	if len(c.Command.Args) == 0 {
 		return os.RemoveAll(string(failed))
 	}
-	job := cleanupJob{Start: c.earlier.Start}
+	job := cleanupJob{Start: c.first().earlier.Start}
 	job.Start.App = c.App
 	if err := failed.Read(&job); errors.Is(err, fs.ErrNotExist) { // a read-only disk has prevented the rename
 		_ = c.file().Read(&job)

@@ -19,6 +19,9 @@ type Pool struct{}
 // NewPool returns nil.
 func NewPool(int, string, func() samehost.Cgroup) *Pool { return nil }
 
+// Grow does nothing.
+func (*Pool) Grow(int) {}
+
 // Close does nothing.
 func (*Pool) Close() {}
 

@@ -20,6 +20,8 @@ type Pool struct {
 	waiting    atomic.Int32 // helpers that nobody has taken
 	stop       context.CancelFunc
 	keepers    sync.WaitGroup
+	keepOne    func() // starts a goroutine that keeps one helper ready
+	size       int
 }
 
 type offer struct {
@@ -36,15 +38,18 @@ const (
 // NewPool starts the given number of helpers, or none if Main was not called. newCgroup() makes the
 // cgroup for each helper, or returns an empty Cgroup.
 func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Pool {
-	if !mainCalled.Load() {
-		size = 0
-	}
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pool{groupsFile: groupsFile, newCgroup: newCgroup, ready: make(chan offer), stop: stop}
-	for range size {
-		p.keepers.Go(func() { p.keepOneReady(ctx) })
-	}
+	p.keepOne = func() { p.keepers.Go(func() { p.keepOneReady(ctx) }) }
+	p.Grow(size)
 	return p
+}
+
+// Grow starts helpers until the pool has the given number. Don't call it at the same time as Grow or Close.
+func (p *Pool) Grow(size int) {
+	for ; p.size < size && mainCalled.Load(); p.size++ {
+		p.keepOne()
+	}
 }
 
 // Close ends the waiting helpers. Running commands are not affected.

@@ -1,0 +1,101 @@
+package main
+
+// This file says what SIGHUP does: a node reloads its files, and every other command ends.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/config"
+)
+
+var runsNode atomic.Bool
+
+// endOnHangup returns a context that SIGHUP ends, unless this process runs a node.
+func endOnHangup(ctx context.Context) context.Context {
+	if signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
+		return ctx
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() {
+		for range hangups {
+			if !runsNode.Load() {
+				break
+			}
+		}
+		cancel()
+	}()
+	return ctx
+}
+
+// catchHangups keeps SIGHUP from ending this process. A signal that comes while the node starts waits in the channel.
+func catchHangups() (_ <-chan os.Signal, stop func()) {
+	runsNode.Store(true)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	return hangups, func() { signal.Stop(hangups) }
+}
+
+// reloadOnHangup reloads the node after each signal, until ctx ends. The node logs the changes.
+func (f *nodeFlags) reloadOnHangup(ctx context.Context, n *manager.Node, hangups <-chan os.Signal) {
+	select {
+	case <-n.Connected():
+	case <-ctx.Done():
+		return
+	}
+	for {
+		select {
+		case <-hangups:
+		case <-ctx.Done():
+			return
+		}
+		if f.ReadConfig == nil {
+			f.Logger.Error("reload: nothing was changed: "+readsNoFiles, "hint", "restart the node")
+			continue
+		}
+		c, err := runInterruptibly(ctx, f.ReadConfig)
+		if err == nil {
+			// Don't wait for the restarts: the next signal may bring the fix for an app that hangs in its start.
+			noWait, cancel := context.WithCancel(ctx)
+			cancel()
+			_, err = n.Reload(noWait, c)
+		}
+		if err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, manager.ErrStartFailed) {
+			f.Logger.Error("reload: nothing was changed", "err", err, "hint", "fix the file, and reload again")
+		}
+	}
+}
+
+// rereader returns the function for Options.ReadConfig, or nil if a file is a pipe, which can be read only once.
+func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, error) {
+	isSpecial := func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	}
+	for _, path := range f.config {
+		if isSpecial(path) {
+			return nil
+		}
+	}
+	read := func(path string) ([]byte, error) {
+		if isSpecial(path) {
+			return nil, fmt.Errorf("%s is not a regular file", path)
+		}
+		return manager.ReadConfigFile(path)
+	}
+	return func() (*config.Config, error) {
+		c, err := config.LoadWithParams(read, f.config, f.params)
+		if err == nil {
+			c.OverrideHosts(hosts)
+		}
+		return c, err
+	}
+}

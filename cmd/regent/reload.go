@@ -1,0 +1,289 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+type reloadFlags struct {
+	requestFlags
+	all, yes, dryRun bool
+}
+
+func newReload() *cobra.Command {
+	var f reloadFlags
+	cmd := &cobra.Command{
+		Use:   "reload [--on NODE | --all]",
+		Short: "Make nodes read their configuration files again",
+		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
+  - New apps appear. Removed apps go, unless they are started.
+  - An app restarts on its node if its command, environment, user, checks, limits or cleanup
+    have changed. The command shows the difference and asks first.
+  - The output names each change that is not applied, and says what to do.
+If a file has an error, nothing changes. "kill -HUP" reloads one node without asking.
+
+Commands and environments never cross the network. For a node on another machine you see only
+the names of the keys. To change lists, timeouts and rules, run: regent config apply FILE
+
+With --all, the nodes reload one after the other, first those that restart an app. If an app
+does not start again, the remaining nodes keep their old settings.`,
+		Example: `  regent reload --all --dry-run
+  regent reload --all
+  regent reload --on node2@lxw --yes`,
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			if err := checkFlag("--on", f.node, node.Parse); err != nil {
+				return err
+			}
+			return f.run(forRequests, f.reload)
+		},
+	}
+	cmd.Flags().BoolVar(&f.all, "all", false, "reload all nodes that are up")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "restart apps without asking")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the difference")
+	markFlagsExclusive(cmd, "on", "all")
+	f.bind(cmd)
+	return cmd
+}
+
+// nodePlan is what one node would do on a reload.
+type nodePlan struct {
+	service.ReloadReply
+	node     node.Name
+	err      error
+	detailed bool // the node is on this machine, so the plan has values and messages
+}
+
+func (p nodePlan) has(effects ...config.Effect) bool {
+	return slices.ContainsFunc(p.Changes, func(c config.Change) bool { return slices.Contains(effects, c.Effect) })
+}
+
+func (p nodePlan) restarts() bool { return p.has(config.Restarts) }
+
+func (f *reloadFlags) reload(ctx context.Context, c *client) error {
+	nodes, err := f.nodes(ctx, c)
+	if err != nil {
+		return err
+	}
+	plans := c.planReloads(ctx, nodes)
+	if err := f.show(plans); err != nil {
+		return err
+	}
+	var unusable error
+	if slices.ContainsFunc(plans, func(p nodePlan) bool { return p.has(config.Unusable) }) {
+		unusable = failure("reload", "an app could not start with its new settings, so it keeps the old ones")
+	}
+	plans = slices.DeleteFunc(plans, func(p nodePlan) bool { return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) })
+	if f.dryRun {
+		return cmp.Or(printf(f.command, "This is a dry run: nothing was changed.\n"), unusable)
+	}
+	if slices.ContainsFunc(plans, nodePlan.restarts) && !f.yes {
+		if err := confirmRestart(f.command); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(c.applyReloads(ctx, plans), unusable)
+}
+
+// nodes returns the nodes to reload.
+func (f *reloadFlags) nodes(ctx context.Context, c *client) (nodes []node.Name, err error) {
+	if !f.all {
+		if f.node == "" {
+			f.node, err = c.localNode()
+		}
+		if e, ok := errors.AsType[*ExitError](err); ok {
+			e.Hint = "run: regent reload --all, or choose a node with --on NODE"
+		}
+		return []node.Name{f.node}, err
+	}
+	doc, err := c.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range doc.Nodes {
+		if n.State == status.NodeSuspect {
+			warnf(f.command, "%s does not answer, and is not reloaded", n.Name)
+		}
+	}
+	return answeringNodes(doc), nil
+}
+
+func answeringNodes(doc *status.Document) (nodes []node.Name) {
+	for _, n := range doc.Nodes {
+		if n.State == status.NodeUp || n.State == status.NodeSyncing {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// planReloads asks the nodes what a reload would do. It changes nothing.
+func (c *client) planReloads(ctx context.Context, nodes []node.Name) []nodePlan {
+	plans := make([]nodePlan, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() {
+			p := &plans[i]
+			p.node, p.err = n, c.ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
+			p.readDetails()
+		})
+	}
+	all.Wait()
+	return plans
+}
+
+// readDetails takes the values from the node's data directory, if that is on this machine and readable.
+func (p *nodePlan) readDetails() {
+	if info, err := os.Stat(p.Details); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	var details service.ReloadReply
+	if body, err := manager.ReadConfigFile(p.Details); err == nil && json.Unmarshal(body, &details) == nil && details.Plan == p.Plan {
+		p.Changes, p.Errors, p.detailed = details.Changes, details.Errors, true
+	}
+}
+
+// show prints the plans. It returns an error if a node has no plan.
+func (f *reloadFlags) show(plans []nodePlan) error {
+	var errs []error
+	var texts []string
+	nodesWith := map[string][]node.Name{}
+	for _, p := range plans {
+		what := "reload on " + string(p.node)
+		switch e, _ := errors.AsType[*ExitError](p.err); {
+		case e != nil && errors.Is(e, service.ErrNoNode):
+			errs = append(errs, e.withHint("the node is down, or runs an older regent that can't reload. Nothing was changed. See: regent nodes"))
+		case p.err != nil:
+			errs = append(errs, p.err)
+		case len(p.Errors) > 0 && p.detailed:
+			errs = append(errs, usage(what, "%s", strings.Join(p.Errors, "; ")).withHint("nothing was changed. Fix the file, and run the command again"))
+		case len(p.Errors) > 0:
+			errs = append(errs, usage(what, "%s: the configuration has an error", strings.Join(p.Errors, ", ")).
+				withHint("nothing was changed. The log of that node has the message. Or run on its machine: regent config check FILE"))
+		case p.Plan == "" && !f.all:
+			errs = append(errs, failure(what, "%s", readsNoFiles).withHint("restart the node"))
+		default:
+			text := p.text()
+			if nodesWith[text] = append(nodesWith[text], p.node); len(nodesWith[text]) == 1 {
+				texts = append(texts, text)
+			}
+		}
+	}
+	for _, text := range texts {
+		errs = append(errs, printf(f.command, "%s:%s\n", joined(nodesWith[text], ", "), text))
+	}
+	return joinErrors(errs)
+}
+
+const readsNoFiles = "the node has no files that it can read again"
+
+func (p nodePlan) text() string {
+	switch {
+	case p.Plan == "":
+		return " not reloaded: " + readsNoFiles
+	case len(p.Changes) == 0:
+		return " no change"
+	}
+	var lines []string
+	for _, c := range p.Changes {
+		line := fmt.Sprintf("%s: %s", cmp.Or(effectWords[c.Effect], string(c.Effect)), c.Key)
+		if c.Detail != "" {
+			line += ": " + c.Detail
+		}
+		if c.Advice != "" {
+			line += ". " + c.Advice
+		}
+		lines = append(lines, oneLine(line))
+	}
+	for _, c := range p.Changes {
+		line := string(config.AppOf(c.Key)) + " runs there, and will restart"
+		if c.Also != "" {
+			line += " together with " + c.Also
+		}
+		if line = oneLine(line); c.Effect == config.Restarts && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	if !p.detailed && p.has(config.Changed, config.Restarts, config.Unusable) {
+		lines = append(lines, "To see the values, run on that machine: regent reload --dry-run")
+	}
+	return "\n  " + strings.Join(lines, "\n  ")
+}
+
+var effectWords = map[config.Effect]string{config.Restarts: "changed", config.NotApplied: "not applied", config.Unusable: "not applied"}
+
+// confirmRestart returns nil if the user agrees.
+func confirmRestart(cmd *cobra.Command) error {
+	if in, ok := cmd.InOrStdin().(*os.File); !ok || !isTerminal(in) {
+		return failure("reload", "nothing was changed: apps would restart, and there is no terminal to ask").withHint("to restart them, add --yes")
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), "Reload, and restart these apps? [y/N] ")
+	answer, _ := runInterruptibly(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return failure("reload", "nothing was changed")
+	}
+	return nil
+}
+
+// applyReloads begins with the nodes that restart an app. If the new command fails there, the standbys
+// still have the old one.
+func (c *client) applyReloads(ctx context.Context, plans []nodePlan) error {
+	var order, standbys []nodePlan
+	for _, p := range plans {
+		if p.restarts() {
+			order = append(order, p)
+		} else {
+			standbys = append(standbys, p)
+		}
+	}
+	order = append(order, standbys...)
+	for i, p := range order {
+		var done service.ReloadReply
+		err := c.ask(ctx, p.node, service.Request{Verb: service.VerbReload, Plan: p.Plan}, &done)
+		if err == nil && done.Failure != "" {
+			err = failure("reload on "+string(p.node), "the node has the new settings, but: %s", done.Failure).withHint("fix the file, and run the command again. See: regent status")
+		}
+		if err != nil {
+			for _, left := range order[i+1:] {
+				warnf(c.command, "%s is not reloaded, and keeps its old settings", left.node)
+			}
+			return err
+		}
+		if err := printf(c.command, "reloaded %s%s\n", p.node, outcomeText(p, done.Changes)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outcomeText names the apps that have restarted, and the changes that the node has held back since the plan.
+func outcomeText(p nodePlan, done []config.Change) (text string) {
+	for _, c := range done {
+		part := ""
+		if c.Effect == config.Restarts {
+			part = "; restarted " + string(config.AppOf(c.Key))
+		} else if !c.Effect.Applies() && slices.ContainsFunc(p.Changes, func(shown config.Change) bool { return shown.Key == c.Key && shown.Effect.Applies() }) {
+			part = "; not applied: " + c.Key + ". " + c.Advice
+		}
+		if !strings.Contains(text+";", part+";") {
+			text += part
+		}
+	}
+	return oneLine(text)
+}

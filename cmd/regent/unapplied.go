@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// unapplied names what a file says, but "config apply" leaves to each node. It compares keyed hashes, so it needs the cookie.
+func (c *client) unapplied(ctx context.Context, doc *status.Document, cfg *config.Config) []string {
+	ctx, cancel := context.WithTimeout(ctx, 2*service.AskMax)
+	defer cancel()
+	own := cfg.OwnSettings()
+	for _, key := range []string{"servers", "arbiter", "hosts"} { // the voters are checked on their own, and flags add hosts
+		delete(own, key)
+	}
+	var hashes config.Settings
+	var cookie string
+	if c.cookieKeys != nil {
+		hashes, cookie = own.Hashed(c.cookieKeys.Hasher()), c.cookieKeys.Fingerprint()
+	}
+	differing, unknown := map[string][]node.Name{}, []node.Name{}
+	for _, p := range c.planReloads(ctx, answeringNodes(doc)) {
+		if p.err != nil || p.Cookie != cookie {
+			unknown = append(unknown, p.node)
+			continue
+		}
+		for _, key := range hashes.Differing(p.Hashes) {
+			if name := describedBy(cfg, own, p, key); name != "" && !slices.Contains(differing[name], p.node) {
+				differing[name] = append(differing[name], p.node)
+			}
+		}
+	}
+	lines := []string{}
+	for _, key := range slices.Sorted(maps.Keys(differing)) {
+		advice := cmp.Or(config.Advice(key), "Then run: regent reload --all")
+		lines = append(lines, fmt.Sprintf("%s differs on %s. Copy the file to each machine. %s", key, joined(differing[key], ", "), advice))
+	}
+	if len(unknown) > 0 {
+		lines = append(lines, fmt.Sprintf("commands, environment, users and lease, which could not be compared with %s. If they have changed, run: regent reload --all", joined(unknown, ", ")))
+	}
+	return lines
+}
+
+// describedBy returns the name under which a differing key is reported, or "" if the file says nothing about the key on that node.
+func describedBy(cfg *config.Config, own config.Settings, p nodePlan, key string) string {
+	app := config.AppOf(key)
+	if app == "" {
+		if key == "sync" || key == "permissions" || own[key] == "" && key != "lease" && key != "kv_outage" || own[key] == "" && !hasCommands(cfg) {
+			return "" // each node has its own, or the file has only the specification
+		}
+		return key
+	}
+	command := "apps." + string(app) + ".command"
+	spec, _ := cfg.Spec(app)
+	switch {
+	case own[command] == "", spec != nil && !slices.Contains(spec.Nodes(), p.node):
+		return ""
+	case p.Hashes[command] == "": // a new app: don't list all its defaults
+		return command
+	}
+	return key
+}
+
+func hasCommands(cfg *config.Config) bool {
+	return slices.ContainsFunc(cfg.Apps, func(a config.App) bool { return len(a.Command) > 0 })
+}

@@ -1,0 +1,46 @@
+package config
+
+// This file finds the names of nodes and apps that are probably typos.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// NeverRuns reports whether a node has nothing to do: it is in no app's list, is no voter, and has no local app.
+func (c *Config) NeverRuns(self node.Name) bool {
+	hasRole := slices.Contains(c.DistributedNodes(), self) || slices.Contains(c.Servers, self) || c.Arbiter == self
+	return len(c.Specs) > 0 && !hasRole && !slices.ContainsFunc(c.Apps, func(a App) bool { return a.Local && len(a.Command) > 0 })
+}
+
+// SuggestNode returns a sentence with the listed node that was probably meant, or else with the listed nodes.
+func SuggestNode(name node.Name, listed []node.Name) string {
+	user := func(n node.Name) string { return strings.TrimSuffix(string(n), "@"+n.Host()) }
+	near := slices.DeleteFunc(slices.Clone(listed), func(n node.Name) bool { return user(n) != user(name) })
+	if len(near) == 0 {
+		near = slices.DeleteFunc(slices.Clone(listed), func(n node.Name) bool { return n.Host() != name.Host() })
+	}
+	if len(near) == 1 {
+		return fmt.Sprintf("Did you mean %s?", near[0])
+	}
+	if similar := MostSimilar(string(name), convert(listed, plain)); similar != "" {
+		return fmt.Sprintf("Did you mean %s?", similar)
+	}
+	const shownMax = 10
+	return "The listed nodes include " + join(listed[:min(len(listed), shownMax)], plain) + "."
+}
+
+// warnAboutLocalApp warns about an app that has a command, but is not distributed like the others.
+func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand []string) {
+	if similar := MostSimilar(string(name), withoutCommand); similar != "" {
+		w := d.warnf(c.at.distributed, "%s is in distributed but has no command, and %s has a command but is not in distributed. Did you mean %[2]s?", similar, name)
+		w.Hint = "use the same name in distributed and in apps"
+		return
+	}
+	w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", name)
+	w.Hint = "if only one copy may run, add the app to distributed"
+}

@@ -1,0 +1,193 @@
+package config
+
+// This file decides what a running node takes from files that have changed.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+)
+
+// Effect says what a reload does with a change.
+type Effect string
+
+// The effects.
+const (
+	Added      Effect = "added"
+	Removed    Effect = "removed"
+	Changed    Effect = "changed"
+	Restarts   Effect = "restarts"    // changed, and the app restarts because it runs on this node
+	NotApplied Effect = "not_applied" // needs another command, which Advice names
+	Unusable   Effect = "unusable"    // not applied, because the app could not start with it
+)
+
+// Applies reports whether the node takes the change.
+func (e Effect) Applies() bool { return e != NotApplied && e != Unusable }
+
+// Change is one difference between a running node and its files.
+type Change struct {
+	Key    string `json:"key"`
+	Effect Effect `json:"effect"`
+	Advice string `json:"advice,omitempty"` // why the change is not applied, and what to do
+	Also   string `json:"also,omitempty"`   // the apps of its group that restart with the app
+	Detail string `json:"detail,omitempty"` // the values; may contain secrets, and must not leave the machine
+}
+
+// Running describes the node that reloads.
+type Running struct {
+	Config  *Config
+	Lease   policy.Lease
+	Specs   []policy.Spec // the cluster's specification
+	Started []policy.App  // the apps that this node runs, or is a standby for
+	Runs    []policy.App
+	Check   func(App) error // returns why the app could not start on this node
+}
+
+// Reload is what a running node takes from its files.
+type Reload struct {
+	Config  *Config // the node's configuration afterwards
+	Changes []Change
+	Renewed []policy.App // an instance of these apps must restart to get the change
+}
+
+// keysWithoutRestart are the keys of an app that don't affect an instance that runs.
+var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover"}
+
+// PlanReload compares a running node with its files. An app gets all its changes or none: a new command
+// may rely on its new cleanup.
+func PlanReload(node Running, files *Config) Reload {
+	r := node.plan(files, false)
+	if !r.Config.cleanupsFit(node.Lease) {
+		r = node.plan(files, true)
+	}
+	if len(files.Specs) > 0 {
+		for _, d := range CompareSpecs(node.Specs, files.Specs) {
+			r.Changes = append(r.Changes, Change{Key: "distributed", Effect: NotApplied, Advice: "The files change " + d.Change() + ". Run: regent config apply FILE"})
+		}
+	}
+	before, after, wanted := node.Config.nodeSettings(), r.Config.nodeSettings(), files.nodeSettings()
+	for _, key := range before.Differing(wanted) {
+		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], wanted[key])}
+		if after[key] != wanted[key] {
+			c.Effect, c.Advice = NotApplied, Advice(key)
+		}
+		r.Changes = append(r.Changes, c)
+	}
+	return r
+}
+
+func (c *Config) cleanupsFit(l policy.Lease) bool {
+	return c.longestCleanup() <= l.Cleanup && c.CleanupLaunch() <= l.Launch
+}
+
+func (node Running) plan(files *Config, keepCleanups bool) Reload {
+	next := *node.Config
+	next.Rules, next.Specs, next.Env, next.Apps = files.Rules, files.Specs, files.Env, nil
+	next.Permissions = maps.Clone(next.Permissions)
+	r := Reload{Config: &next}
+	names := convert(slices.Concat(node.Config.Apps, files.Apps), func(a App) policy.App { return a.Name })
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		old, _ := node.Config.App(name)
+		wanted, _ := files.App(name)
+		changes := node.compareApp(old, wanted)
+		if held := node.hold(old, wanted, keepCleanups); len(changes) > 0 && held.Effect != "" {
+			for i, c := range changes {
+				changes[i].Effect, changes[i].Advice, changes[i].Detail = held.Effect, held.Advice, cmp.Or(held.Detail, c.Detail)
+			}
+			wanted = old
+		} else if slices.ContainsFunc(changes, func(c Change) bool { return needsRestart(c.Key) }) {
+			r.Renewed = append(r.Renewed, name)
+		}
+		r.Changes = append(r.Changes, changes...)
+		if wanted == nil {
+			continue
+		}
+		a := *wanted
+		if old != nil && len(old.Command) > 0 {
+			a.Logs = old.Logs
+		} else if permitted, said := files.Permissions[name]; said && len(a.Command) > 0 {
+			next.Permissions = put(next.Permissions, name, permitted)
+		}
+		next.Apps = append(next.Apps, a)
+	}
+	if !next.cleanupsFit(node.Lease) && keepCleanups { // the files put more cleanups into one group
+		next.Specs = node.Config.Specs
+	}
+	return r
+}
+
+// compareApp returns the changes of one app. One of the two definitions may be nil.
+func (node Running) compareApp(old, wanted *App) (changes []Change) {
+	switch {
+	case wanted == nil:
+		return []Change{{Key: appKey(old.Name), Effect: Removed}}
+	case old == nil:
+		return []Change{{Key: appKey(wanted.Name), Effect: Added, Detail: quoteListIfSet(wanted.Command)}}
+	}
+	a, b := *old, *wanted
+	a.Local = a.Local && b.Local // compare the same keys
+	b.Local = a.Local
+	before, after := a.settings(), b.settings()
+	for _, key := range before.Differing(after) {
+		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], after[key])}
+		if strings.HasSuffix(key, ".env") {
+			c.Detail = join(Settings(a.Env).Differing(b.Env), func(name string) string { return name + " " + fromTo(a.Env[name], b.Env[name]) })
+		}
+		if Advice(key) != "" && len(old.Command) > 0 {
+			c.Effect, c.Advice = NotApplied, Advice(key)
+		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) {
+			c.Effect = Restarts
+			if s := policy.FindSpec(node.Specs, old.Name); s != nil {
+				c.Also = join(s.Together[slices.Index(s.Together, old.Name)+1:], plain)
+			}
+		}
+		changes = append(changes, c)
+	}
+	if wanted.Local && !old.Local {
+		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Restart the node"})
+	}
+	return changes
+}
+
+func needsRestart(key string) bool {
+	parts := strings.Split(key, ".")
+	return len(parts) == 3 && Advice(key) == "" && !slices.Contains(keysWithoutRestart, parts[2])
+}
+
+// hold returns why an app keeps its old definition. The Effect is empty if the app may change.
+func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
+	losesCommand := old != nil && (wanted == nil || len(wanted.Command) == 0 && len(old.Command) > 0)
+	switch {
+	case losesCommand && (slices.Contains(node.Started, old.Name) || slices.Contains(node.Runs, old.Name)):
+		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. Run: regent stop %[1]s. Then reload again", old.Name)}
+	case wanted == nil, old != nil && len(node.compareApp(old, wanted)) == 0:
+		return Change{}
+	case keepCleanups && wanted.cleanupTime() > old.cleanupTime():
+		return Change{Effect: NotApplied, Advice: "The cleanup of " + string(wanted.Name) + " does not fit into the lease that the node runs with. Restart the node"}
+	}
+	if err := node.Check(*wanted); err != nil {
+		return Change{Effect: Unusable, Advice: string(wanted.Name) + " could not start with the new settings. Fix them, then reload again", Detail: err.Error()}
+	}
+	return Change{}
+}
+
+func fromTo(a, b string) string { return cmp.Or(a, "(not set)") + " -> " + cmp.Or(b, "(not set)") }
+
+// FileState says what the changes mean for somebody who looks at the node.
+func (r Reload) FileState() policy.FileState {
+	var state policy.FileState
+	for _, c := range r.Changes {
+		switch {
+		case c.Effect.Applies():
+			return policy.FilesChanged
+		case c.Key != "distributed": // the state machine compares the specification
+			state = policy.FilesPartly
+		}
+	}
+	return state
+}

@@ -1,0 +1,82 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+const webList = "distributed: [{app: web, nodes: [n1@a, n2@b, n3@c]}]\n"
+
+func fromYAML(t *testing.T, text string) *Config {
+	t.Helper()
+	c, err := Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestPlanReload(t *testing.T) {
+	const before = webList + "apps: {web: {command: [web]}, job: {command: [job]}}"
+	running := Running{Config: fromYAML(t, before), Runs: []policy.App{"web"}, Started: []policy.App{"web"}, Check: func(a App) error {
+		if slices.Contains(a.Command, "ghost") {
+			return errors.New("no such file")
+		}
+		return nil
+	}}
+	running.Specs = running.Config.Specs
+	running.Lease, _ = running.Config.Timing(false)
+	edit := func(old, new string) string { return strings.Replace(before, old, new, 1) }
+	for _, c := range []struct{ files, want string }{
+		{before, ""},
+		{edit("[web]", "[web, x]"), "restarts apps.web.command"},
+		{edit("[web]", "[web], env: {A: b}, stop: {timeout: 1s}"), "restarts apps.web.env, changed apps.web.stop"},
+		{edit("[job]", "[job, x]"), "changed apps.job.command"},
+		{edit("job:", "cron:"), "added apps.cron, removed apps.job"},
+		{edit("[web]", "[ghost]"), "unusable apps.web.command"},
+		{edit("[web]", "[web, x], cleanup: [rm]"), "not_applied apps.web.cleanup, not_applied apps.web.command"},
+		{edit("[web]", "[web], logs: {files: 2}"), "not_applied apps.web.logs"},
+		{edit("web: {command: [web]}, ", ""), "not_applied apps.web.command"},
+		{edit("[web]", "[web], takeover: never"), "not_applied distributed"},
+		{before + "\nlease: 9s\nports: {client: 1}", "not_applied lease, not_applied ports"},
+		{before + "\napplication_env: {web: {a: b}}", "changed application_env"},
+	} {
+		files := fromYAML(t, c.files)
+		r := PlanReload(running, files)
+		if got := join(r.Changes, func(c Change) string { return string(c.Effect) + " " + c.Key }); got != c.want {
+			t.Errorf("%s\ngot  %s\nwant %s", c.files, got, c.want)
+		}
+		for _, change := range r.Changes {
+			if change.Effect.Applies() == (change.Advice != "") {
+				t.Errorf("advice of %+v", change)
+			}
+		}
+		// A second reload repeats only what was not applied.
+		after := running
+		after.Config = r.Config
+		left := slices.DeleteFunc(r.Changes, func(c Change) bool { return c.Effect.Applies() })
+		if again := PlanReload(after, files); !slices.Equal(again.Changes, left) || len(again.Renewed) > 0 {
+			t.Errorf("%s\nsecond reload: %+v", c.files, again.Changes)
+		}
+	}
+}
+
+func TestMisspelledNames(t *testing.T) {
+	c := fromYAML(t, webList+"arbiter: z@z\napps: {web: {command: [web]}}")
+	for name, want := range map[node.Name]string{"n2@vm": "Did you mean n2@b?", "n9@c": "Did you mean n3@c?", "other@host": "n1@a, n2@b, n3@c"} {
+		if got := SuggestNode(name, c.DistributedNodes()); !c.NeverRuns(name) || !strings.Contains(got, want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	if c.NeverRuns("n1@a") || c.NeverRuns("z@z") || fromYAML(t, webList+"apps: {job: {command: [job]}}").NeverRuns("n9@a") {
+		t.Error("a node with a task gets a warning")
+	}
+	if w := fromYAML(t, strings.Replace(webList, "web", "wbe", 1)+"apps: {web: {command: [web]}}").Warnings; len(w) != 1 || !strings.Contains(w[0].Message, "Did you mean web?") {
+		t.Errorf("warnings: %v", w)
+	}
+}

@@ -1,0 +1,123 @@
+package config
+
+// This file says who owns each key, and compares the keys that belong to a node.
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+)
+
+// Settings are keys, such as "lease" or "apps.web.command", with their values as text. A key that is not set is left out.
+type Settings map[string]string
+
+// Differing returns the keys whose values differ, sorted.
+func (s Settings) Differing(other Settings) []string {
+	all := Settings{}
+	maps.Copy(all, s)
+	maps.Copy(all, other)
+	return slices.DeleteFunc(sortedKeys(all), func(key string) bool { return s[key] == other[key] })
+}
+
+// Hashed returns the settings with a hash in place of each value.
+func (s Settings) Hashed(hash func(string) string) Settings {
+	hashed := Settings{}
+	for _, key := range sortedKeys(s) {
+		hashed[key] = hash(key + "\x00" + s[key])
+	}
+	return hashed
+}
+
+func (s Settings) add(prefix string, keys []key) {
+	for _, k := range keys {
+		if value := k.print(); value != "" && !strings.HasPrefix(value, "# ") {
+			s[prefix+k.name] = strings.ReplaceAll(strings.TrimSpace(value), "\n", ", ")
+		}
+	}
+}
+
+// OwnSettings returns everything that belongs to the node, and that "config apply" therefore leaves out.
+func (c *Config) OwnSettings() Settings {
+	s := c.nodeSettings()
+	for _, a := range c.Apps {
+		maps.Copy(s, a.settings())
+	}
+	return s
+}
+
+// nodeSettings returns the keys that are neither a part of the specification nor of an app.
+func (c *Config) nodeSettings() Settings {
+	s := Settings{}
+	s.add("", slices.DeleteFunc(c.keys(), func(k key) bool { return slices.Contains([]string{"rules", "distributed", "apps"}, k.name) }))
+	return s
+}
+
+// settings returns the app's keys without those of the specification.
+func (a App) settings() Settings {
+	keys := a.keys()
+	if !a.Local {
+		shared := a.specKeys()
+		keys = slices.DeleteFunc(keys, func(k key) bool { return findKey(shared, k.name) != nil })
+	}
+	s := Settings{}
+	s.add(appKey(a.Name)+".", keys)
+	return s
+}
+
+func appKey(app policy.App) string { return "apps." + string(app) }
+
+// AppOf returns the app that a key belongs to, or "".
+func AppOf(key string) policy.App {
+	if parts := strings.Split(key, "."); parts[0] == "apps" && len(parts) > 1 {
+		return policy.App(parts[1])
+	}
+	return ""
+}
+
+// comparedAppsMax keeps heartbeats small. With more apps, all of them share the one key "apps".
+const comparedAppsMax = 100
+
+// Compared returns the settings that are usually the same on all nodes: the timing, the ports, and one
+// entry "apps.APP" for each app that has a command.
+func (c *Config) Compared(lease policy.Lease) Settings {
+	s := Settings{"lease": (lease.TTL - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
+	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return len(a.Command) == 0 })
+	texts := convert(apps, func(a App) string { return printMap(a.settings(), plain) })
+	if len(apps) > comparedAppsMax {
+		s["apps"] = strings.Join(texts, "")
+		return s
+	}
+	for i, a := range apps {
+		s[appKey(a.Name)] = texts[i]
+	}
+	return s
+}
+
+// CompareOwn returns the keys that may differ between two nodes, but usually should not. It compares only the apps
+// that have a command in both configurations.
+func CompareOwn(a, b *Config) (keys []string) {
+	if len(a.Specs) > 0 && len(b.Specs) > 0 { // otherwise one file may only add to the other
+		keys = slices.DeleteFunc(a.nodeSettings().Differing(b.nodeSettings()), func(key string) bool { return key != "lease" && key != "kv_outage" })
+	}
+	for _, x := range a.Apps {
+		if y, ok := b.App(x.Name); ok && len(x.Command) > 0 && len(y.Command) > 0 && x.Local == y.Local && a.Rules == b.Rules {
+			keys = append(keys, x.settings().Differing(y.settings())...)
+		}
+	}
+	return keys
+}
+
+// Advice says how a running node gets a new value of a key of OwnSettings. It is empty if a reload applies the key.
+func Advice(key string) string {
+	switch app := AppOf(key); {
+	case key == "servers", key == "arbiter":
+		return "To change the voters, see: regent voters --help"
+	case key == "permissions":
+		return "Run: regent permit APP true|false --on NODE"
+	case key == "application_env", app != "" && key != appKey(app)+".logs":
+		return ""
+	}
+	return "Restart the node"
+}

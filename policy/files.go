@@ -1,0 +1,29 @@
+package policy
+
+import "maps"
+
+// FileState says how a node's configuration files on disk differ from what the node uses. Empty: they don't.
+type FileState string
+
+// The states of files.
+const (
+	FilesChanged FileState = "not_reloaded" // a reload would change something
+	FilesPartly  FileState = "not_applied"  // the files have changes that a reload can't apply
+	FilesBroken  FileState = "broken"       // the node could not start with them
+)
+
+// Files is what a node tells the others about its configuration files. It reveals no command, user or environment.
+type Files struct {
+	State     FileState         `json:"state,omitempty"`
+	OtherSpec bool              `json:"other_spec,omitempty"` // the files have another specification than the cluster
+	Cookie    string            `json:"cookie,omitempty"`     // fingerprint of the cookie that is the key of the hashes
+	Hashes    map[string]string `json:"hashes,omitempty"`     // of the settings in use, by key
+}
+
+// Equal reports whether two reports say the same. Both may be nil.
+func (f *Files) Equal(g *Files) bool {
+	if f == nil || g == nil {
+		return f == g
+	}
+	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
+}

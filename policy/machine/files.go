@@ -1,0 +1,62 @@
+package machine
+
+import (
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// FilesRead describes this node's configuration files. It is only for display.
+type FilesRead struct {
+	Files policy.Files  // without OtherSpec, which the machine sets
+	Specs []policy.Spec // as in the files on disk; empty: the files leave this to the cluster
+}
+
+// files is what the machine knows about this node's files.
+type files struct {
+	FilesRead
+	known        bool
+	comparedWith string // digest of the specification for which OtherSpec is valid; comparing many apps is slow
+}
+
+func (in FilesRead) apply(m *Machine) {
+	m.files = files{FilesRead: in, known: true}
+	m.markChanged()
+}
+
+// filesReport returns what this node says about its files, or nil.
+func (m *Machine) filesReport() *policy.Files {
+	f, current := &m.files, &m.spec.current
+	if !f.known {
+		return nil
+	}
+	if m.spec.settled() && f.comparedWith != current.Digest {
+		f.Files.OtherSpec, f.comparedWith = len(f.Specs) > 0 && !policy.SameSpecs(f.Specs, current.Specs), current.Digest
+	}
+	return new(f.Files)
+}
+
+// fileProblems compares the files of all nodes that are up.
+func (m *Machine) fileProblems() []status.FileProblem {
+	reports := map[node.Name]*policy.Files{}
+	if own := m.filesReport(); own != nil {
+		reports[m.cfg.Self] = own
+	}
+	for _, mb := range m.members {
+		if mb.isUp() && mb.heartbeat.Config != nil {
+			reports[mb.name] = mb.heartbeat.Config
+		}
+	}
+	return status.CompareFiles(reports, func(n node.Name, key string) bool {
+		if name, isApp := strings.CutPrefix(key, "apps."); isApp {
+			a := m.findApp(policy.App(name))
+			return a != nil && (a.Spec == nil || a.listed(n))
+		}
+		if mb := m.memberOf[n]; mb != nil {
+			return !mb.heartbeat.Hidden
+		}
+		return !m.cfg.Hidden
+	})
+}

@@ -1,0 +1,129 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// Reload has the apps of a node's files after a change. It never changes where an app may run, or
+// whether a known app is local: only the cluster's specification decides that.
+type Reload struct {
+	Apps    []AppConfig  // all apps, as in Config.Apps
+	Renewed []policy.App // these apps restart if they run here
+}
+
+const notAppliedYet = "only the files have this app in distributed, but not the cluster. Run: regent config apply FILE"
+
+func (m *Machine) commandReload(c *call) *Refusal {
+	c.target, c.lastRun = &m.spec.record, m.runSeq
+	defined := map[policy.App]bool{}
+	for _, ac := range c.Reload.Apps {
+		defined[ac.App] = true
+		m.redefine(ac)
+	}
+	for _, a := range m.apps {
+		if !defined[a.App] {
+			m.undefine(a)
+		}
+	}
+	for _, name := range c.Reload.Renewed {
+		if a := m.appOf[name]; a != nil {
+			if a.run != nil && !a.run.endsForGood() && a.run.goneAt == 0 {
+				c.restarts = append(c.restarts, a)
+			}
+			m.renew(a)
+		}
+	}
+	m.markChanged()
+	return nil
+}
+
+// redefine gives an app its new definition. A new app that the files distribute stays dropped until
+// the cluster's specification has it. As a local app, it would run on all nodes at once.
+func (m *Machine) redefine(ac AppConfig) {
+	a := m.appOf[ac.App]
+	if a == nil {
+		a = m.addApp(AppConfig{App: ac.App, Type: ac.Type})
+		a.dropped = true
+	}
+	isNew := !a.Defined && (ac.Defined || a.dropped && a.Spec == nil)
+	if a.restartType == a.Type { // otherwise a command has chosen the type
+		a.restartType = ac.Type
+	}
+	inFiles := ac.Spec
+	ac.Spec, ac.Broken = a.Spec, a.Broken
+	if !isNew || a.CleanupError != "" {
+		ac.CleanupError = a.CleanupError
+	}
+	a.AppConfig, a.awaitsApply = ac, a.awaitsApply && inFiles != nil
+	if isNew {
+		m.introduce(a, inFiles)
+	}
+}
+
+// introduce sets up an app that this node could not run before.
+func (m *Machine) introduce(a *app, inFiles *policy.Spec) {
+	a.permitted = a.permitted && !a.Denied
+	if p := m.permits[a.App]; p != nil {
+		if permitted, said := p.value.Permit.Of(m.cfg.Self); said {
+			a.permitted = permitted
+		}
+	}
+	switch {
+	case a.dropped && inFiles != nil:
+		if a.awaitsApply = true; a.Spec == nil {
+			a.pending = inFiles
+			m.distribute(a)
+		}
+	case a.Spec == nil:
+		a.dropped = false
+	}
+	switch {
+	case !a.Start || a.started:
+	case a.dropped:
+		a.boot = bootDeferred
+	case m.phase == PhaseUp:
+		m.startAsToldAtBoot(a)
+	}
+}
+
+// undefine removes an app's definition, unless the app is started here. The app stays in m.apps, because
+// answers about it may still arrive.
+func (m *Machine) undefine(a *app) {
+	if a.started || a.run != nil || a.claim != nil {
+		return
+	}
+	a.Defined, a.Start, a.After, a.Broken, a.awaitsApply = false, false, nil, "", false
+	a.dropped = a.dropped || a.Spec == nil
+}
+
+// renew restarts an app, and forgets the failures of its old command.
+func (m *Machine) renew(a *app) {
+	a.crashes, a.failure, a.Broken, a.restartAt = crashes{}, failure{recalled: true}, "", 0
+	if a.claim != nil {
+		a.claim.restart = 0
+	}
+	m.restartInPlace(a, "its configuration was reloaded")
+}
+
+// reloadResult reports whether the restarted apps run again. Only a failed start is an error: another
+// command may stop or move an app at any time.
+func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
+	for _, a := range slices.Clone(c.restarts) {
+		done, refusal := m.restartResult(a, c)
+		if refusal != nil && refusal.Kind == RefuseFailed {
+			return true, refusal
+		} else if done {
+			c.restarts = slices.DeleteFunc(c.restarts, func(b *app) bool { return b == a })
+		}
+	}
+	return len(c.restarts) == 0, nil
+}
+
+func (a *app) showAwaitsApply(s *status.App) {
+	if a.awaitsApply {
+		s.Error = notAppliedYet
+	}
+}

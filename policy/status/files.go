@@ -1,0 +1,95 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// FileProblem names nodes whose configuration files need attention.
+type FileProblem struct {
+	Kind  string      `json:"kind"` // a policy.FileState, DiffersFromCluster or DiffersFromNodes
+	Nodes []node.Name `json:"nodes"`
+	Keys  []string    `json:"keys,omitempty"` // only with DiffersFromNodes
+	Text  string      `json:"text"`
+	Hint  string      `json:"hint"`
+}
+
+// The kinds of FileProblem that compare a node's files with something else.
+const (
+	DiffersFromCluster = "differs_from_cluster"
+	DiffersFromNodes   = "differs_from_nodes"
+)
+
+// CompareFiles finds the problems in what the nodes say about their files. uses() reports whether a key matters on a node.
+func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key string) bool) (problems []FileProblem) {
+	nodes := slices.Sorted(maps.Keys(files))
+	for _, p := range []FileProblem{
+		{Kind: string(policy.FilesBroken), Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent reload --all --dry-run"},
+		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent reload --all"},
+		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent reload --all --dry-run"},
+		{Kind: DiffersFromCluster, Text: "differ from the cluster in lists, timeouts or rules", Hint: "If the files are old, replace them. If they are new, run: regent config apply FILE"},
+	} {
+		p.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node.Name) bool {
+			return string(files[n].State) != p.Kind && (p.Kind != DiffersFromCluster || !files[n].OtherSpec)
+		})
+		if p.Text = "the configuration files of " + listOf(p.Nodes) + " " + p.Text; len(p.Nodes) > 0 {
+			problems = append(problems, p)
+		}
+	}
+	return append(problems, compareHashes(nodes, files, uses)...)
+}
+
+// compareHashes names the nodes that differ from the largest group of equal nodes.
+func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses func(node.Name, string) bool) (problems []FileProblem) {
+	type setting struct{ key, cookie string } // while the cookie is replaced, equal values have different hashes
+	holders := map[setting][]node.Name{}
+	for _, n := range nodes {
+		for _, key := range slices.Sorted(maps.Keys(files[n].Hashes)) {
+			if s := (setting{key, files[n].Cookie}); uses(n, key) {
+				holders[s] = append(holders[s], n)
+			}
+		}
+	}
+	for _, s := range slices.SortedFunc(maps.Keys(holders), func(a, b setting) int { return strings.Compare(a.key+a.cookie, b.key+b.cookie) }) {
+		groups, usual := map[string][]node.Name{}, ""
+		for _, n := range holders[s] {
+			hash := files[n].Hashes[s.key]
+			if groups[hash] = append(groups[hash], n); len(groups[hash]) > len(groups[usual]) {
+				usual = hash
+			}
+		}
+		odd := slices.DeleteFunc(holders[s], func(n node.Name) bool { return files[n].Hashes[s.key] == usual })
+		if len(odd) == 0 {
+			continue
+		}
+		text := fmt.Sprintf("the configuration of %s differs from that of %s", listOf(odd), listOf(groups[usual]))
+		i := slices.IndexFunc(problems, func(p FileProblem) bool { return p.Text == text })
+		if i < 0 {
+			const hint = "If that is a mistake, copy the right file to each machine. Then run: regent reload --all"
+			i, problems = len(problems), append(problems, FileProblem{Kind: DiffersFromNodes, Nodes: odd, Text: text, Hint: hint})
+		}
+		problems[i].Keys = append(problems[i].Keys, s.key)
+	}
+	for i, p := range problems {
+		problems[i].Text += " in " + listOf(p.Keys)
+	}
+	return problems
+}
+
+// listOf joins the first few names.
+func listOf[T ~string](names []T) string {
+	const shownMax = 8
+	var shown []string
+	for _, n := range names[:min(len(names), shownMax)] {
+		shown = append(shown, string(n))
+	}
+	if len(names) > shownMax {
+		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), len(names)-shownMax)
+	}
+	return strings.Join(shown, ", ")
+}

@@ -1,0 +1,144 @@
+//go:build linux
+
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/config"
+)
+
+// announcer is an app that appends its node and its variable V to the file "starts".
+const announcer = `
+apps:
+  myapp:
+    command: [sh, -c, 'echo $REGENT_NODE $V >>starts; exec sleep 1000']
+    env: {V: first}
+`
+
+func hasFileProblems(kinds ...string) func(manager.ClusterStatus) bool {
+	return func(d manager.ClusterStatus) bool {
+		var got []string
+		for _, p := range d.Files {
+			got = append(got, p.Kind)
+		}
+		return slices.Equal(got, kinds)
+	}
+}
+
+func TestReload(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("c.yaml", inOrder+announcer, three...)
+	nodes := m.threeWith("c.yaml")
+	client := clients["node2@lxw"]
+	m.ready(clients, "myapp")
+	before := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
+	edit := func(old, new string) { m.write("c.yaml", strings.Replace(m.read("c.yaml"), old, new, 1)) }
+	says := func(code int, command string, words ...string) {
+		t.Helper()
+		r := m.run(strings.Fields(command)...)
+		if r.code != code || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(r.out+r.errOut, w) }) {
+			t.Fatalf("regent %s: exit code %d, want %d and %q in\n%s%s", command, r.code, code, words, r.out, r.errOut)
+		}
+	}
+	started := func(values ...string) {
+		t.Helper()
+		want := "node1@lxw " + strings.Join(values, "\nnode1@lxw ") + "\n"
+		m.until("these starts: "+want, client, func(manager.ClusterStatus) bool {
+			got, _ := os.ReadFile(m.file("starts"))
+			return string(got) == want
+		})
+	}
+	started("first")
+	says(0, "reload --all", "no change")
+
+	edit("V: first", "V: second")
+	m.until("changed files", client, hasFileProblems("not_reloaded"))
+	says(0, "status", "not reloaded", "regent reload --all")
+	says(0, "config apply c.yaml", "not applied: apps.myapp.env", "regent reload --all")
+	says(0, "reload --all --dry-run", "V first -> second", "myapp runs there, and will restart")
+	says(1, "reload --all", "nothing was changed", "--yes")
+	says(0, "reload --on node1@lxw --yes", "restarted myapp")
+	started("first", "second")
+	m.until("nodes that differ", client, hasFileProblems("not_reloaded", "differs_from_nodes"))
+	says(0, "reload --all", "reloaded node3@lxw") // nothing restarts, so there is no question
+	m.until("equal files", client, hasFileProblems())
+
+	edit("env:", "evn:")
+	says(2, "reload --all --yes", "c.yaml:", "evn", "nothing was changed")
+	_ = nodes["node1@lxw"].cmd.Process.Signal(syscall.SIGHUP)
+	nodes["node1@lxw"].says("reload: nothing was changed")
+	edit("evn: {V: second}", "env: {V: third}\n  job: {command: [sleep, '1000']}\nallow_exec: true")
+	_ = nodes["node1@lxw"].cmd.Process.Signal(syscall.SIGHUP)
+	started("first", "second", "third")
+	says(0, "start job --on node1@lxw")
+	says(0, "reload --all", "added: apps.job", "not applied: allow_exec", "Restart the node")
+
+	edit("[sh,", "[/no/such/program,")
+	says(1, "reload --all --yes", "not applied: apps.myapp.command", "/no/such/program")
+	after := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
+	if a, b := before.Apps[0], after.Apps[1]; a.Epoch != b.Epoch {
+		t.Errorf("the epoch went from %d to %d", a.Epoch, b.Epoch)
+	}
+	started("first", "second", "third")
+
+	m.write("typo.yaml", strings.Replace(m.read("c.yaml"), "  job: {command: [sleep, '1000']}\n", "", 1))
+	m.begin("node", "--sname", "node1@vm", "--config", "typo.yaml").says("will never run anything", "Did you mean node1@lxw?")
+	m.until("node1@vm is up", client, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 4 })
+	says(0, "start myapp --on node1@vm", "will never run there", "Did you mean node1@lxw?")
+}
+
+// The node applies the files as they were when it made the plan, and its replies contain no value.
+func TestReloadAppliesWhatWasShown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	withEnv := func(value string) *manager.Config {
+		cfg := c.config()
+		cfg.Env["myapp"] = map[string]string{"password": value}
+		return cfg
+	}
+	files := make(chan *manager.Config, 1)
+	files <- withEnv(`"shown secret"`)
+	var n *manager.Node
+	for _, name := range []string{"node1", "node2", "node3"} {
+		n = c.boot(name, func(o *manager.Options) {
+			o.ReadConfig = func() (*manager.Config, error) {
+				cfg := <-files
+				files <- cfg
+				return cfg, nil
+			}
+		})
+	}
+	c.ready()
+	client := service.Client{Conn: c.dial("test").NATS(), Cluster: bus.Cluster(manager.DefaultCluster)}
+	ctx, cancel := context.WithTimeout(t.Context(), runMax)
+	defer cancel()
+	var plan, done service.ReloadReply
+	if err := client.Do(ctx, n.Name(), service.Request{Verb: service.VerbReload}, &plan); err != nil {
+		t.Fatal(err)
+	}
+	<-files
+	files <- withEnv(`"later secret"`)
+	if err := client.Do(ctx, n.Name(), service.Request{Verb: service.VerbReload, Plan: plan.Plan}, &done); err != nil {
+		t.Fatal(err)
+	}
+	if value, _ := n.GetEnv("myapp", "password"); string(value) != `"shown secret"` {
+		t.Errorf("the node has %s", value)
+	}
+	if sent, _ := json.Marshal([]any{plan, done}); strings.Contains(string(sent), " secret") {
+		t.Errorf("a value has crossed the network: %s", sent)
+	}
+	if changes, err := n.Reload(ctx, withEnv("1")); err != nil || len(changes) != 1 || changes[0].Effect != config.Changed {
+		t.Errorf("Reload: %v, %v", changes, err)
+	}
+}

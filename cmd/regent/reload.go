@@ -42,7 +42,10 @@ Commands and environments never cross the network. For a node on another machine
 the names of the keys. To change lists, timeouts and rules, run: regent config apply FILE
 
 With --all, the nodes reload one after the other, first those that restart an app. If an app
-does not start again, the remaining nodes keep their old settings.`,
+does not start again, the remaining nodes keep their old settings.
+
+Exit code 1: you did not agree, or an app can't start with its new settings. Exit code 2: a
+file has an error.`,
 		Example: `  regent reload --all --dry-run
   regent reload --all
   regent reload --on node2@lxw --yes`,
@@ -257,7 +260,7 @@ func (c *client) applyReloads(ctx context.Context, plans []nodePlan) error {
 		var done service.ReloadReply
 		err := c.ask(ctx, p.node, service.Request{Verb: service.VerbReload, Plan: p.Plan}, &done)
 		if err == nil && done.Failure != "" {
-			err = failure("reload on "+string(p.node), "the node has the new settings, but: %s", done.Failure).withHint("fix the file, and run the command again. See: regent status")
+			err = failure("reload on "+string(p.node), "the node has the new settings, but an app did not start again: %s", done.Failure).withHint("fix the file, and run the command again. See: regent status")
 		}
 		if err != nil {
 			for _, left := range order[i+1:] {

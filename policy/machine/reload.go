@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -108,6 +109,10 @@ func (m *Machine) renew(a *app) {
 	m.restartInPlace(a, "its configuration was reloaded")
 }
 
+// provenAfter is how long a restarted app must run before its reload counts as a success. Without a ready check, even
+// a command that ends at once has started. The operator must learn of that before the standbys get the same command.
+const provenAfter = time.Second
+
 // reloadResult reports whether the restarted apps run again. Only a failed start is an error: another
 // command may stop or move an app at any time.
 func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
@@ -115,7 +120,7 @@ func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
 		done, refusal := m.restartResult(a, c)
 		if refusal != nil && refusal.Kind == RefuseFailed {
 			return true, refusal
-		} else if done {
+		} else if done && (refusal != nil || m.passed(a.run.began.Add(provenAfter))) {
 			c.restarts = slices.DeleteFunc(c.restarts, func(b *app) bool { return b == a })
 		}
 	}

@@ -137,6 +137,8 @@ func TestAPI(t *testing.T) {
 	a.expect("stop", `{"app":"myapp","all":true}`, 0) // the app is already stopped
 	a.expect("permit", `{"app":"myapp","permitted":false,"persist":true}`, 0)
 	a.expect("permit", `{"app":"nosuchapp","permitted":false}`, 404)
+	a.expect("reload", `{}`, 0)
+	a.expect("reload", `{"plan":"unknown"}`, 409)
 	a.expect("reset", `{"app":"myapp"}`, 0)
 	a.expect("reset", `{"app":"nosuchapp"}`, 404)
 	a.expect("load", `{"app":"myapp"}`, 0)

@@ -92,6 +92,10 @@ func TestReload(t *testing.T) {
 	}
 	started("first", "second", "third")
 
+	edit("[/no/such/program,", "[sh, -c, 'exit 3',")
+	says(1, "reload --all --yes", "did not start again", "status 3", "node2@lxw is not reloaded")
+	m.until("a standby runs the old command", client, runsOn("myapp", "node2@lxw"))
+
 	m.write("typo.yaml", strings.Replace(m.read("c.yaml"), "  job: {command: [sleep, '1000']}\n", "", 1))
 	m.begin("node", "--sname", "node1@vm", "--config", "typo.yaml").says("will never run anything", "Did you mean node1@lxw?")
 	m.until("node1@vm is up", client, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 4 })

@@ -611,6 +611,12 @@ var packageTeeth = []tooth{
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
+	{name: "reload: the files decide whether an app is local", pkg: "tests/machinetest", by: "TestReloadCannotMakeADistributedAppLocal", edits: []edit{
+		{inMachine + "reload.go", "ac.Spec, ac.Broken = a.Spec, a.Broken", "ac.Broken = a.Broken"},
+	}},
+	{name: "reload: a new distributed app starts as a local one", pkg: "tests/machinetest", by: "TestReloadedDistributedAppWaitsForConfigApply", edits: []edit{
+		{inMachine + "reload.go", "case a.dropped && inFiles != nil:", "case false:"},
+	}},
 	{name: "after: a start waits for a stopped app", pkg: "tests/machinetest", by: "TestStartIsRefusedIfANeededAppIsStopped", edits: []edit{
 		{inMachine + "after.go", "return m.refuseStoppedDependency(a)", "return nil"},
 	}},

@@ -181,6 +181,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)
 			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", truncateText(a.Crashes.Last.Reason)
+			a.Failback.Node, a.Failback.Setting = labelOrEmpty(a.Failback.Node, labelMax), labelOrEmpty(a.Failback.Setting, idMax)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			apps = append(apps, a)
 		}

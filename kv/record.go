@@ -69,6 +69,8 @@ func encode(rec policy.Record) ([]byte, error) {
 			r.Nodes = map[node.Name]bool{} // {} and not null
 		}
 		return policy.EncodeObject(r, r.Extra)
+	case rec.Order != nil && rec.Key == rec.Order.Key():
+		return policy.EncodeObject(rec.Order, rec.Order.Extra)
 	case rec.Config != nil && rec.Key == policy.ConfigKey():
 		r := *rec.Config
 		r.Voters = append([]node.Name{}, r.Voters...) // [] and not null
@@ -115,6 +117,8 @@ func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 		rec.App, err = decodeApp(key, value)
 	case key.Kind == policy.KeyPermit:
 		rec.Permit, err = decodePermit(key, value)
+	case key.Kind.HoldsOrder():
+		rec.Order, err = decodeOrder(key, value)
 	default:
 		rec.Config, err = decodeSpec(value)
 	}
@@ -182,7 +186,7 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	if !knownWant || !knownFirst {
 		return nil, ErrNewer // unknown values can't be ignored here, because they decide who may run the app
 	}
-	r.Ended = slices.Concat(r.Ended) // nil if empty
+	r.Ended, r.Failbacks = slices.Concat(r.Ended), slices.Concat(r.Failbacks) // nil if empty
 	return r, nil
 }
 
@@ -197,6 +201,24 @@ func decodePermit(key policy.Key, value []byte) (r *policy.PermitRecord, err err
 		r.Nodes = nil
 	}
 	return r, checkNames(slices.Sorted(maps.Keys(r.Nodes))...)
+}
+
+func decodeOrder(key policy.Key, value []byte) (o *policy.Order, err error) {
+	o = &policy.Order{}
+	switch o.Extra, err = policy.DecodeObject(value, o); {
+	case err != nil:
+		return nil, fmt.Errorf("not an order: %w", err)
+	case o.Serial <= 0 || o.Serial > policy.SerialMax:
+		return nil, fmt.Errorf("the serial %d of an order is impossible", o.Serial)
+	case o.Key().Kind == "" && o.Verb != "":
+		return nil, ErrNewer
+	case o.Key() != key:
+		return nil, fmt.Errorf("order %q about %q under the key %s", o.Verb, o.Name, key)
+	}
+	if _, err := policy.ParseRestartType(string(o.Type)); err != nil {
+		o.Type = ""
+	}
+	return o, nil
 }
 
 func decodeSpec(value []byte) (*policy.SpecRecord, error) {
@@ -227,10 +249,10 @@ func keyOf(s string) (key policy.Key, ok bool) {
 	name, err := node.Untoken(token)
 	key = policy.Key{Kind: policy.KeyKind(kind), Name: name}
 	switch key.Kind {
-	case policy.KeyApp, policy.KeyPermit:
+	case policy.KeyApp, policy.KeyPermit, policy.KeyRun, policy.KeyPause:
 		_, badName := policy.ParseApp(name)
-		return key, err == nil && badName == nil
-	case policy.KeyNode:
+		return key, err == nil && badName == nil || s == string(policy.KeyPause)
+	case policy.KeyNode, policy.KeyDrain, policy.KeyForget:
 		return key, err == nil && checkNames(node.Name(name)) == nil
 	}
 	return key, s == policy.ConfigKey().String()

@@ -33,7 +33,7 @@ var (
 	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
 	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
 	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
-	ErrStopped               error = machine.RefuseStopped        // somebody stopped the app while this call waited
+	ErrStopped               error = machine.RefuseStopped        // the app is stopped in the cluster, or was stopped while this call waited
 	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one
 	ErrBadType               error = machine.RefuseBadType        // there is no such restart type
 	ErrMismatch              error = machine.RefuseMismatch       // the app is started with another distribution
@@ -67,6 +67,20 @@ func (n *Node) StopApp(ctx context.Context, a policy.App) error {
 func (n *Node) StopEverywhere(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a, All: true})
 }
+
+// StartInCluster starts an app on all its nodes, and returns when it runs. The app stays started when nodes
+// restart, until StopInCluster.
+func (n *Node) StartInCluster(ctx context.Context, a policy.App, t RestartType) error {
+	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t, Cluster: true, By: n.caller()})
+}
+
+// StopInCluster stops an app on all nodes, and returns when its processes are gone. The app stays stopped
+// until StartInCluster or "regent start". Meanwhile StartApp fails with ErrStopped.
+func (n *Node) StopInCluster(ctx context.Context, a policy.App) error {
+	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a, Cluster: true, By: n.caller()})
+}
+
+func (n *Node) caller() string { return "the program of " + n.opts.Name }
 
 // Takeover moves an app to this node, whatever the priority (OTP: application:takeover/2). The app
 // must be started here and run on another node. Takeover returns when the app runs here.

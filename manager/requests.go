@@ -39,7 +39,7 @@ func (h requestHandler) handle(ctx context.Context, call service.Call) (any, err
 	if record {
 		h.node.Note(event)
 	}
-	reply, err := h.do(ctx, call.Request)
+	reply, err := h.do(ctx, call.Request, who)
 	if err != nil && record && call.Verb == service.VerbLogin { // no other event shows this failure
 		event.Who = nil
 		event.Detail = fmt.Sprintf("could not %s: %v. To check, run: regent cookie logins", event.Detail, err)
@@ -68,7 +68,7 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	return who, err
 }
 
-func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _ error) {
+func (h requestHandler) do(ctx context.Context, r service.Request, who access.Caller) (reply any, _ error) {
 	switch r.Verb {
 	case service.VerbStatus:
 		switch {
@@ -107,6 +107,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _
 	return nil, h.node.Call(ctx, machine.Command{
 		Verb: machine.Verb(r.Verb), App: r.App, Type: r.Type, All: r.All,
 		Permitted: r.Permitted != nil && *r.Permitted, Persist: r.Persist,
+		Cluster: r.Cluster, Node: r.Node, For: r.Duration(), Force: r.Force, Reason: r.Reason, By: who.Calling(r.User),
 	})
 }
 

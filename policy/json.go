@@ -88,6 +88,16 @@ func (t Time) UTC() time.Time {
 	return time.UnixMilli(int64(t)).UTC()
 }
 
+// Add returns the time d after t.
+func (t Time) Add(d time.Duration) Time { return t + Time(d.Milliseconds()) }
+
+// Sub returns the duration from u to t. The result is limited to a century, so that adding it to an
+// instant can't overflow.
+func (t Time) Sub(u Time) time.Duration {
+	const century = Time(100 * 365 * 24 * time.Hour / time.Millisecond)
+	return time.Duration(min(max(t-u, -century), century)) * time.Millisecond
+}
+
 func (t Time) MarshalJSON() ([]byte, error) {
 	if t == 0 {
 		return json.Marshal(nil)

@@ -182,6 +182,9 @@ type AppRecord struct {
 	// change of the specification does not move a running app. Empty: not known.
 	Spec string `json:"spec,omitempty"`
 
+	Order     int64  `json:"order,omitempty"`     // the serial of the last start or stop of the whole cluster that set Want
+	Failbacks []Time `json:"failbacks,omitempty"` // when the app moved back to a better node; only with Failback.MaxPerHour
+
 	Ended     []EndedNode `json:"ended,omitempty"`
 	StartType StartType   `json:"start_type"` // the start type that was passed to the owner's instance
 	StartFrom node.Name   `json:"start_from"`
@@ -237,6 +240,11 @@ const (
 	KeyNode   KeyKind = "node"
 	KeyPermit KeyKind = "permit"
 	KeyConfig KeyKind = "config" // there is only one such key; it has no dot and no name
+
+	KeyRun    KeyKind = "run" // these four hold an Order
+	KeyDrain  KeyKind = "drain"
+	KeyPause  KeyKind = "pause"
+	KeyForget KeyKind = "forget"
 )
 
 // AppKey returns the key of an app's ownership record.
@@ -251,16 +259,16 @@ func PermitKey(a App) Key { return Key{KeyPermit, string(a)} }
 // ConfigKey returns the key of the cluster's specification.
 func ConfigKey() Key { return Key{Kind: KeyConfig} }
 
-// String returns the key as stored: kind, dot and encoded name, or only "config".
+// String returns the key as stored: kind, dot and encoded name, or only the kind if there is no name.
 func (k Key) String() string {
-	if k.Kind == KeyConfig {
+	if k.Name == "" {
 		return string(k.Kind)
 	}
 	return string(k.Kind) + "." + node.Token(k.Name)
 }
 
-// Record is the value of one key at one revision. At most one of Node, App, Permit and Config is set.
-// All four are nil if
+// Record is the value of one key at one revision. At most one of Node, App, Permit, Config and Order is
+// set. All are nil if
 //   - the key does not exist (Rev is 0),
 //   - the value can't be read (Damaged says why), or
 //   - only a newer version of regent may change it (Newer). This node must not replace it.
@@ -273,6 +281,7 @@ type Record struct {
 	App     *AppRecord
 	Permit  *PermitRecord
 	Config  *SpecRecord
+	Order   *Order
 	Damaged string
 	Newer   bool
 }

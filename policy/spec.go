@@ -23,6 +23,7 @@ type Spec struct {
 	FullStart   bool          `json:"full_start,omitempty"` // tell the app about a failover even if it has no start phases
 	StartPhases []Phase       `json:"start_phases,omitempty"`
 	OnCrashLoop CrashLoop     `json:"on_crash_loop,omitempty"`
+	Failback    Failback      `json:"failback,omitzero"`
 	Rules       Rules         `json:"rules,omitempty"`
 	Together    []App         `json:"together,omitempty"` // the apps that must run on the same node, including this one, in start order
 	Changes     int           `json:"changes,omitempty"`  // how often the spec was changed while nodes ran
@@ -141,12 +142,15 @@ func (s *Spec) Canonical() string {
 		}
 		phases = append(phases, "{"+text+"}")
 	}
-	together := ""
+	optional := ""
 	if len(s.Together) > 0 {
-		together = fmt.Sprint(",together=", s.Together)
+		optional = fmt.Sprint(",together=", s.Together)
+	}
+	if s.Failback != (Failback{}) {
+		optional += ",failback=" + s.Failback.String()
 	}
 	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s%s}",
-		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules, together)
+		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules, optional)
 }
 
 // Version returns a hash that identifies this specification of the app. The hash includes the counter
@@ -185,6 +189,8 @@ func (s *Spec) Check() error {
 		return fmt.Errorf("%w: %s: on_crash_loop %q", ErrSpec, s.App, s.OnCrashLoop)
 	case s.Rules != ErlangRules && s.Rules != RegentRules:
 		return fmt.Errorf("%w: %s: rules %q", ErrSpec, s.App, s.Rules)
+	case s.Failback.Check() != nil:
+		return fmt.Errorf("%w: %s: %w", ErrSpec, s.App, s.Failback.Check())
 	}
 	return s.checkShape()
 }

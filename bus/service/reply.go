@@ -87,6 +87,7 @@ var refusalCodes = map[machine.RefusalKind]int{
 	machine.RefuseNotLoaded: CodeUnknown,
 	machine.RefuseRemoved:   CodeUnknown,
 	machine.RefuseUndefined: CodeUnknown,
+	machine.RefuseNoNode:    CodeUnknown,
 	machine.RefuseBadType:   CodeBadRequest,
 	machine.RefuseNoVerb:    CodeBadRequest,
 	machine.RefuseGivenUp:   CodeUnavailable,

@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
+	"unicode"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -26,6 +29,12 @@ const (
 	VerbTakeover   = "takeover"
 	VerbPermit     = "permit"
 	VerbReset      = "reset"
+	VerbRestart    = "restart"
+	VerbDrain      = "drain"
+	VerbUndrain    = "undrain"
+	VerbPause      = "pause"
+	VerbResume     = "resume"
+	VerbForget     = "forget"
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
 	VerbReload     = "reload" // the reply is a ReloadReply
@@ -50,11 +59,17 @@ var verbs = map[string]struct {
 }{
 	VerbStatus:     {[]string{"history", "examine"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
-	VerbStart:      {[]string{"app", "type"}, checkApp},
-	VerbStop:       {[]string{"app", "all"}, checkApp},
+	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
+	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type"}, checkApp},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
 	VerbReset:      {[]string{"app"}, checkApp},
+	VerbRestart:    {[]string{"app"}, checkApp},
+	VerbDrain:      {[]string{"node", "for_ms", "force", "reason", "user"}, checkNode},
+	VerbUndrain:    {[]string{"node", "user"}, checkNode},
+	VerbPause:      {[]string{"app", "for_ms", "reason", "user"}, checkOptionalApp},
+	VerbResume:     {[]string{"app", "user"}, checkOptionalApp},
+	VerbForget:     {[]string{"node", "user"}, checkNode},
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
@@ -81,6 +96,12 @@ type Request struct {
 	TimeoutMS *int64             `json:"timeout_ms,omitempty"` // the failover timeout; nil: 0
 	Nodes     [][]node.Name      `json:"nodes,omitempty"`      // best first; equal nodes share a list
 
+	Cluster bool   `json:"cluster,omitempty"` // start or stop the app on all nodes, and keep it so
+	ForMS   int64  `json:"for_ms,omitempty"`  // how long a drain or pause lasts; see Duration
+	Force   bool   `json:"force,omitempty"`   // also drain apps that no other node can run
+	Reason  string `json:"reason,omitempty"`
+	User    string `json:"user,omitempty"` // who sends the request, in the sender's own words
+
 	Voters []node.Name        `json:"voters,omitempty"`
 	Apps   policy.StrictSpecs `json:"apps,omitempty"`
 
@@ -93,7 +114,7 @@ type Request struct {
 	Revoke string        `json:"revoke,omitempty"` // end all logins with this name
 
 	Command string    `json:"command,omitempty"` // a command to record in the history; used by commands that send no other request
-	Node    node.Name `json:"node,omitempty"`    // the node to allow, connect or disconnect
+	Node    node.Name `json:"node,omitempty"`    // the node that the verb is about
 
 	// History asks for events from the node's own files. It is part of the verb status because every login
 	// may send that verb, also the logins that an older version has made.
@@ -109,7 +130,7 @@ func OnlyReads(verb string) bool { return verb == VerbStatus || verb == VerbLogs
 // Summary describes the request for the history. It is empty if the request changes nothing.
 func (r Request) Summary() string {
 	switch {
-	case r.All:
+	case r.All, r.Cluster:
 		return r.Verb + " everywhere"
 	case r.Permitted != nil:
 		return fmt.Sprintf("%s %t", r.Verb, *r.Permitted)
@@ -123,6 +144,17 @@ func (r Request) Summary() string {
 		return ""
 	}
 	return cmp.Or(r.Command, r.Verb)
+}
+
+// DefaultPause is how long a pause lasts if the request does not say.
+const DefaultPause = time.Hour
+
+// Duration returns how long an order lasts. 0 means until its opposite is ordered.
+func (r Request) Duration() time.Duration {
+	if r.Verb == VerbPause && r.ForMS == 0 {
+		return DefaultPause
+	}
+	return time.Duration(r.ForMS) * time.Millisecond
 }
 
 // Spec returns the specification of the app in a load request.
@@ -173,7 +205,41 @@ func parseRequest(verb string, body []byte) (Request, error) {
 	case err != nil:
 		return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
-	return r, verbs[verb].check(r)
+	return r, cmp.Or(verbs[verb].check(r), checkOrder(r))
+}
+
+// Limits of an order. Every status repeats its texts.
+const (
+	reasonMax   = 200
+	userMax     = 64
+	durationMax = 366 * 24 * time.Hour
+)
+
+func checkOrder(r Request) error {
+	switch {
+	case r.ForMS < 0 || r.ForMS > durationMax.Milliseconds():
+		return errors.New("the time must be between 0 and a year")
+	case len(r.Reason) > reasonMax || strings.ContainsFunc(r.Reason, func(c rune) bool { return !unicode.IsPrint(c) }):
+		return fmt.Errorf("the reason must be one line of at most %d bytes", reasonMax)
+	case r.User != CleanUser(r.User):
+		return fmt.Errorf(`field "user" may have letters, digits and . _ - @, at most %d of them`, userMax)
+	}
+	return nil
+}
+
+// CleanUser makes a text fit for Request.User.
+func CleanUser(text string) string {
+	text = notInUser.ReplaceAllString(text, "_")
+	return text[:min(len(text), userMax)]
+}
+
+var notInUser = regexp.MustCompile(`[^A-Za-z0-9._@-]`)
+
+func checkOptionalApp(r Request) error {
+	if r.App == "" {
+		return nil
+	}
+	return checkApp(r)
 }
 
 func missing(field string) error { return fmt.Errorf("field %q is missing", field) }

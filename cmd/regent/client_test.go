@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -280,24 +281,22 @@ func TestCommandsReachTheirNode(t *testing.T) {
 	}
 }
 
-// "start --all" asks all of the app's nodes that are up, in parallel. It is not an error if the app is
-// already started on a node.
-func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
+// An older node calls the start in the whole cluster a bad request. The command then asks all of the app's
+// nodes that are up. It is not an error if the app is already started on one of them.
+func TestStartAsksEveryNodeOfAnOlderCluster(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
+	var asked atomic.Int32
 	c.answer = func(n node.Name, _ string, _ policy.App) error {
-		if n == "node1@lxw" {
+		if asked.Add(1) == 1 {
+			return service.Errorf(service.CodeBadRequest, `unknown field "cluster"`)
+		} else if n == "node1@lxw" {
 			return refuse(machine.RefuseAlreadyStarted)
 		}
 		return nil
 	}
-	code, out, errOut := c.regent(t, "start", "myapp", "--all")
-	if code != 0 || out != "myapp started at node2@lxw as a standby; the app runs only on node1@lxw\n" || errOut != "" {
-		t.Errorf("exit %d, %q, %q", code, out, errOut)
-	}
-	c.answer = func(node.Name, string, policy.App) error { return refuse(machine.RefuseAlreadyStarted) }
-	code, _, errOut = c.regent(t, "start", "myapp", "--all")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw, node2@lxw: myapp is already started\n") {
-		t.Errorf("exit %d, %q", code, errOut)
+	code, out, errOut := c.regent(t, "start", "myapp")
+	if code != 0 || !strings.HasPrefix(out, "myapp runs on node1@lxw") || !strings.Contains(errOut, "lasts only until they restart") || asked.Load() != 3 {
+		t.Errorf("exit %d, %q, %q after %d requests", code, out, errOut, asked.Load())
 	}
 	code, _, errOut = c.regent(t, "start", "nope", "--all")
 	if code != 1 || errOut != "regent: there is no app \"nope\" (not loaded)\nhint: "+hintNotLoaded+"\n" {
@@ -305,19 +304,23 @@ func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
 	}
 }
 
-// "stop --all" stops the app on its owner first, and then on the standbys.
-func TestStopAllStopsOwnerThenStandbys(t *testing.T) {
+// With an older node in the cluster, "stop" stops the app on its owner first, and then on the standbys.
+func TestStopAsksEveryNodeOfAnOlderCluster(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
-	code, out, errOut := c.regent(t, "stop", "myapp", "--all")
-	if code != 0 || out != "myapp stopped at node1@lxw\nmyapp stopped at node2@lxw\n" || errOut != "" {
+	var asked atomic.Int32
+	c.answer = func(node.Name, string, policy.App) error {
+		if asked.Add(1) == 1 {
+			return refuse(machine.RefuseOlder)
+		}
+		return nil
+	}
+	code, out, errOut := c.regent(t, "stop", "myapp")
+	if code != 0 || out != "myapp is stopped\n" || !strings.Contains(errOut, "lasts only until they restart") {
 		t.Errorf("exit %d, %q, %q", code, out, errOut)
 	}
 	want := []string{`node1@lxw stop {"app":"myapp","all":true}`, `node2@lxw stop {"app":"myapp","all":true}`}
-	if !reflect.DeepEqual(c.told, want) {
+	if !reflect.DeepEqual(c.told[1:], want) {
 		t.Errorf("told %q, want %q in this order", c.told, want)
-	}
-	if code, _, errOut := c.regent(t, "stop", "other", "--all"); code != 1 || errOut != "regent: stop other: the app is not started on any node\n" {
-		t.Errorf("exit %d, %q", code, errOut)
 	}
 }
 
@@ -392,7 +395,7 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 // Without --on, a command goes to the node on this machine. There must be exactly one such node.
 func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
-	if code, _, errOut := c.regent(t, "start", "myapp"); code != 2 || !strings.Contains(errOut, "hint: choose a node with --on NODE") {
+	if code, _, errOut := c.regent(t, "permit", "myapp", "true"); code != 2 || !strings.Contains(errOut, "hint: choose a node with --on NODE") {
 		t.Errorf("no node here: exit %d, %q", code, errOut)
 	}
 	here := func(n node.Name, cluster string) {
@@ -405,14 +408,14 @@ func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 	}
 	here("node2@lxw", defaultCluster)
 	here("node3@lxw", "blue")
-	if code, out, errOut := c.regent(t, "start", "myapp"); code != 0 || out != "myapp started at node2@lxw\n" {
+	if code, out, errOut := c.regent(t, "permit", "myapp", "true"); code != 0 || out != "myapp permitted at node2@lxw\n" {
 		t.Errorf("one node here: exit %d, %q, %q", code, out, errOut)
 	}
 	if _, out, _ := c.regent(t, "status"); !strings.HasPrefix(out, "cluster default, as seen by node2@lxw") {
 		t.Errorf("status from another than the local node\n%s", out)
 	}
 	here("node1@lxw", defaultCluster)
-	if code, _, errOut := c.regent(t, "start", "myapp"); code != 2 || !strings.HasPrefix(errOut, "regent: start: several nodes run on this machine: node1@lxw, node2@lxw\n") {
+	if code, _, errOut := c.regent(t, "permit", "myapp", "true"); code != 2 || !strings.HasPrefix(errOut, "regent: permit: several nodes run on this machine: node1@lxw, node2@lxw\n") {
 		t.Errorf("two nodes here: exit %d, %q", code, errOut)
 	}
 }

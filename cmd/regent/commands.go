@@ -50,7 +50,8 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 		}
 	}
 	section("Run a node:", newNode(), newErl(), newDemo())
-	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
+	section("Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newPermit(), newReset())
+	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
 	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newReload(), newCookie(), newBackup(), newRestore(), newVersion())
@@ -78,7 +79,13 @@ var leastRole = map[string]access.Role{
 	"takeover": access.Operator,
 	"permit":   access.Operator,
 	"reset":    access.Operator,
+	"restart":  access.Operator,
+	"drain":    access.Operator,
+	"undrain":  access.Operator,
+	"pause":    access.Operator,
+	"resume":   access.Operator,
 
+	"forget":         access.Admin,
 	"verify":         access.Admin,
 	"config show":    access.Admin,
 	"reload":         access.Admin,

@@ -116,3 +116,13 @@ func (d days) ago() time.Time {
 	}
 	return time.Now().Add(-time.Duration(d))
 }
+
+// optionalArgument accepts one argument or none.
+func optionalArgument(name string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return arguments(name)(cmd, args)
+	}
+}

@@ -65,12 +65,12 @@ myapp: node2@lxw: exit status 1; second line  [31m
 func TestStatusShowsNoQuorumAndMissingNodes(t *testing.T) {
 	var out bytes.Buffer
 	d := &status.Document{
-		Cluster: "default", Node: "node1@lxw", Paused: true, Quorum: status.Quorum{Servers: 3, Mode: status.Embedded},
+		Cluster: "default", Node: "node1@lxw", Pauses: []status.Pause{{Order: &policy.Order{Verb: policy.OrderPause, At: 1000, By: "alice"}}}, Quorum: status.Quorum{Servers: 3, Mode: status.Embedded},
 		WaitingFor: []node.Name{"node2@lxw", "node3@lxw"}, Waiting: []string{"node3@lxw (refused: other cookie)"},
 	}
 	out.WriteString(statusText(d, noColours))
 	want := `cluster default, as seen by node1@lxw, NO QUORUM (3 servers, embedded)
-PAUSED: no automatic failover or takeover
+PAUSED: no app moves by itself, not even if its node dies (at 1970-01-01 00:00:01 UTC by alice). To end the pause, run: regent resume
 no quorum. Run: regent doctor
 node1@lxw waits for node3@lxw (refused: other cookie)
 node1@lxw waits for node2@lxw
@@ -144,17 +144,13 @@ func TestVisibleNodes(t *testing.T) {
 	}
 }
 
-func TestAllFlagChoosesNodesToStartAndStop(t *testing.T) {
+func TestNodesToStart(t *testing.T) {
 	d := document()
 	if got := fmt.Sprint(nodesToStart(d, &d.Apps[0])); got != "[node1@lxw]" {
 		t.Errorf("nodes for a local app: %s, want the visible ones that are up", got)
 	}
 	if got := fmt.Sprint(nodesToStart(d, &d.Apps[1])); got != "[node1@lxw]" {
 		t.Errorf("nodes for myapp: %s, want those of its list that are up", got)
-	}
-	runners, others := nodesToStop(d, &d.Apps[1])
-	if fmt.Sprint(runners, others) != "[node1@lxw] []" {
-		t.Errorf("stop at %v, then %v", runners, others)
 	}
 }
 

@@ -189,8 +189,8 @@ func (c *client) checkStatus(ctx context.Context) error {
 func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
-	if d.Paused {
-		b.WriteString("PAUSED: no automatic failover or takeover\n")
+	for _, line := range d.OrderLines() {
+		b.WriteString(colours.paint(toneWarning, line) + "\n")
 	}
 	noticeTone := toneWarning
 	if !d.Quorum.OK {
@@ -285,13 +285,16 @@ func appTable(d *status.Document, colours palette) string {
 		} else if a.Restarts > 0 && a.LastExit != nil {
 			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
 		}
+		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
+			fmt.Fprintf(&problems, "%s\n", d.Explain(&a).Rule)
+		}
 		for _, line := range a.ConditionLines() {
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
 		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
 			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these
-			case status.StandingCleanup: // the error above shows this
+			case status.StandingCleanup, status.StandingDrained: // another line shows these
 			default:
 				fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(standby.Text))
 			}
@@ -338,6 +341,8 @@ func stateText(a *status.App, now time.Time) string {
 		return fmt.Sprintf("%s in %.1fs", a.State, failoverIn)
 	case a.NextAttempt != 0:
 		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(attemptIn, shortest))
+	case a.Paused:
+		return string(a.State) + ",paused"
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
 	case a.State == status.AppWaiting && a.Cause == status.CauseStore:

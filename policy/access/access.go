@@ -31,8 +31,8 @@ var Roles = []Role{Viewer, Operator, Admin}
 // verbs lists each request under the lowest role that may send it.
 var verbs = map[Role][]string{
 	Viewer:   {"status"},
-	Operator: {"start", "stop", "takeover", "permit", "reset", "logs"},
-	Admin:    {"load", "config", "reload", "allow", "connect", "disconnect"},
+	Operator: {"start", "stop", "takeover", "permit", "reset", "restart", "drain", "undrain", "pause", "resume", "logs"},
+	Admin:    {"load", "config", "reload", "forget", "allow", "connect", "disconnect"},
 	Holder:   {"login", "record"},
 }
 
@@ -254,6 +254,15 @@ func (c Caller) String() string {
 		text += " from " + c.From
 	}
 	return text
+}
+
+// Calling is like String, but adds the name that a person with the cookie has given. Such a person may
+// do everything, so nobody checks the name.
+func (c Caller) Calling(name string) string {
+	if c.Name != CookieHolder || name == "" {
+		return c.String()
+	}
+	return Caller{Name: name, Role: "with the cookie", From: c.From}.String()
 }
 
 // ByWhom adds the caller to the text of a command.

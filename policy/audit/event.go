@@ -100,6 +100,10 @@ const (
 	CleanupFailed  EventType = "cleanup_failed"
 	DoubleOwner    EventType = "double_owner"
 	Permit         EventType = "permit"
+	Drain          EventType = "drain"
+	Undrain        EventType = "undrain"
+	Pause          EventType = "pause"
+	Resume         EventType = "resume"
 	Config         EventType = "config"
 	Command        EventType = "command"
 )

@@ -59,7 +59,7 @@ func (d *decoder) object(v tree.Value, what, prefix string, keys []key) {
 			return // stop early, so that a huge invalid file doesn't take long
 		case k != nil:
 			k.read(d, p.Value, prefix+name)
-		case what == anApp && slices.Contains(unsupportedAppKeys, name), name == "nats" && (what == "ready" || what == "health"):
+		case name == "nats" && (what == "ready" || what == "health"):
 			d.errorf(p.Key.At, "%s is not supported by this version", prefix+name)
 		default:
 			d.errorf(p.Key.At, "unknown key %s in %s", tree.Clip(name), what).Hint = unknownKeyHint(name, keys)

@@ -162,6 +162,7 @@ type App struct {
 	Included    []policy.App
 	With, After []policy.App // as in the files; see Config.Together
 	Takeover    policy.TakeoverMode
+	Failback    policy.Failback
 	OnCrashLoop policy.CrashLoop
 	FullStart   bool           // the file says "start_type: full"
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
@@ -222,6 +223,7 @@ func (a *App) specKeys() []key {
 	return []key{
 		{"takeover", takeoverMode(&a.Takeover),
 			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays."},
+		{"failback", failback(&a.Failback), ""},
 		{"on_crash_loop", crashLoop(a),
 			"After `restart.max` restarts, the app moves to its next node, stops in the whole cluster, or [ends its node](apps.md#what-happens-when-an-app-crashes)."},
 		{"start_type", either(&a.FullStart, "full", "otp"),
@@ -230,9 +232,6 @@ func (a *App) specKeys() []key {
 		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
 	}
 }
-
-// unsupportedAppKeys are reserved for later versions.
-var unsupportedAppKeys = []string{"failback"}
 
 // Logs says how much of an app's output each node keeps.
 type Logs struct {

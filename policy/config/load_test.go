@@ -111,7 +111,7 @@ const rich = `
      {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"}, {nats, false},
               {limits, [{memory, 1610612736}, {cpu, 1.5}, {files, 4096}, {tasks, 100}]},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
-              {takeover, never}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
+              {takeover, never}, {failback, [{delay, 1000}, {healthy_for, 60000}, {window, "02:00-05:00"}, {max_per_hour, 6}]}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
               {logs, [{size, "2M"}, {files, 3}]},
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
      {part, [{start_phases, [{go, 1}]}]},
@@ -153,6 +153,7 @@ apps:
     nats: false
     args: {any: [1, 2.5, [a, b, ü], true, null, []], list: [[k, v]], text: hi, ports: [80, 90]}
     takeover: never
+    failback: {delay: 1s, healthy_for: 1m, window: "02:00-05:00", max_per_hour: 6}
     on_crash_loop: stop
     stop: {signal: INT, timeout: 0s}
     restart: {max: 7, within: 1s, backoff: 0}
@@ -202,6 +203,7 @@ func TestRichConfigLoadsWithExpectedValues(t *testing.T) {
 		Restart:     policy.Restart{Max: 7, Within: time.Second, Backoff: 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
 		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
+		Failback: policy.Failback{Delay: policy.Duration(time.Second), HealthyFor: policy.Duration(time.Minute), Window: "02:00-05:00", MaxPerHour: 6},
 		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true,
 	}
 	if !reflect.DeepEqual(*app, want) {

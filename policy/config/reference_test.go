@@ -91,8 +91,7 @@ func keysTable() string {
 
 func appKeysTable() string {
 	regent, erlang := newApp("", policy.RegentRules), newApp("", policy.ErlangRules)
-	return table(flatten("", regent.keys()), flatten("", erlang.keys())) +
-		"\nThis version refuses these keys: " + join(unsupportedAppKeys, code) + ".\n"
+	return table(flatten("", regent.keys()), flatten("", erlang.keys()))
 }
 
 func TestEveryConfigKeyIsDocumented(t *testing.T) {

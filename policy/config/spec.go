@@ -26,7 +26,7 @@ func (c *Config) Distribute(app policy.App, timeout policy.Timeout, groups [][]n
 	}
 	return policy.Spec{
 		App: app, Timeout: timeout, Groups: groups, Rules: c.Rules,
-		Takeover: a.Takeover, OnCrashLoop: a.OnCrashLoop, FullStart: a.FullStart, StartPhases: c.Phases(app),
+		Takeover: a.Takeover, Failback: a.Failback, OnCrashLoop: a.OnCrashLoop, FullStart: a.FullStart, StartPhases: c.Phases(app),
 	}
 }
 
@@ -45,7 +45,7 @@ func SpecsYAML(voters []node.Name, specs []policy.Spec) string {
 
 func printSpecKeys(s policy.Spec) string {
 	own := slices.DeleteFunc(slices.Clone(s.StartPhases), func(p policy.Phase) bool { return p.Of != "" })
-	a := App{Takeover: s.Takeover, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
+	a := App{Takeover: s.Takeover, Failback: s.Failback, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
 	a.CrashLoopGiven = s.CrashLoopChanged()
 	if i := slices.Index(s.Together, s.App); i > 0 {
 		a.With = s.Together[i-1 : i]
@@ -152,6 +152,7 @@ func (ds *differences) compareSpec(a, b policy.Spec) {
 	ds.compare(a.App, listDifference(a.Groups, b.Groups), groupText(a), groupText(b))
 	ds.compare(a.App, "timeout", a.Timeout.String(), b.Timeout.String())
 	ds.compare(a.App, "takeover", string(a.Takeover), string(b.Takeover))
+	ds.compare(a.App, "failback", a.Failback.String(), b.Failback.String())
 	// Don't report values that differ only because the two rule sets have different defaults.
 	defaultA, defaultB := newApp("", a.Rules), newApp("", b.Rules)
 	if a.OnCrashLoop != defaultA.OnCrashLoop || b.OnCrashLoop != defaultB.OnCrashLoop {

@@ -3,6 +3,7 @@ package config
 // This file reads the keys "with" and "after". They define groups of apps and their start order.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -132,16 +133,20 @@ func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	return order
 }
 
-// shareGroupSpec gives all members the same nodes, failover timeout and takeover mode.
+// shareGroupSpec gives all members the same nodes, failover timeout, takeover mode and failback.
 func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 	var entries []policy.Spec
-	takeover := policy.Exclusive
+	takeover, failback := policy.Exclusive, policy.Failback{}
 	for _, member := range group {
 		if s, ok := c.Spec(member); ok {
 			entries = append(entries, *s)
 		}
-		if a, _ := c.App(member); a.Takeover == policy.Never {
+		a, _ := c.App(member)
+		if a.Takeover == policy.Never {
 			takeover = policy.Never
+		}
+		if failback = cmp.Or(failback, a.Failback); a.Failback != failback && a.Failback != (policy.Failback{}) {
+			d.errorf(at, "the apps %s run together, but their failback differs", join(group, plain)).Hint = "set failback for only one of them"
 		}
 	}
 	if len(entries) == 0 {
@@ -159,7 +164,7 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 	}
 	for _, member := range group {
 		a, _ := c.App(member)
-		a.Takeover = takeover
+		a.Takeover, a.Failback = takeover, failback
 		if permitted, set := c.Permissions[member]; set && !permitted {
 			c.Permissions[group[0]] = false // the first app's permission applies to the whole group
 		}

@@ -34,6 +34,8 @@ func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (sta
 		return status.StandingClosing, ""
 	case !r.Started && r.Unable != status.StandingUndefined && counts(status.StandingUnstarted):
 		return status.StandingUnstarted, ""
+	case n != m.cfg.Self && r.Unable == "" && m.isDrainedFor(a, n): // its heartbeat may be late
+		return status.StandingDrained, ""
 	case r.Unable != "" && counts(r.Unable) && !(r.Unable == status.StandingFailed && m.mayTryAgain(a, n)):
 		return r.Unable, r.Error
 	case !r.hasSession && counts(status.StandingNoSession):
@@ -68,6 +70,8 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDenied, ""
 	case !a.Defined:
 		return status.StandingUndefined, ""
+	case m.isDrainedFor(a, m.cfg.Self):
+		return status.StandingDrained, ""
 	case a.CleanupError != "" && a.run == nil:
 		return status.StandingCleanup, a.CleanupError
 	case a.newer && a.claim == nil || m.needsNewerSpec(a):

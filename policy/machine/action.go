@@ -116,6 +116,8 @@ const (
 	OpRecreate  Op = "recreate"
 	OpPermit    Op = "persist permission"
 	OpSpec      Op = "write specification"
+	OpOrder     Op = "write order"
+	OpFollow    Op = "carry out order"
 )
 
 // Refusal says why a command was refused. The command line and the micro service translate it.
@@ -148,6 +150,10 @@ const (
 	RefuseVoters         RefusalKind = "specification differs" // the voters can't change while nodes run
 	RefuseBehind         RefusalKind = "applied, but not on all nodes"
 	RefuseBlocked        RefusalKind = "blocked" // a cleanup has failed on this node
+	RefuseNowhere        RefusalKind = "no node can run the app"
+	RefuseNoNode         RefusalKind = "unknown node"
+	RefuseNodeInUse      RefusalKind = "node in use"
+	RefuseOlder          RefusalKind = "older node" // a node would ignore the command
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

@@ -19,6 +19,7 @@ type app struct {
 
 	commanded // what commands have asked of this node
 	intent    *intent
+	followed  int64 // the serial of the last start or stop in the whole cluster that this node has followed
 	permission
 	takeover
 
@@ -55,6 +56,7 @@ func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		m.forgetCrashes(a)
 		m.reportEarlierCleanupFailure(a)
+		m.followOrder(a)
 		if a.Spec == nil {
 			m.decideLocal(a) // may make the app distributed
 		}
@@ -77,6 +79,9 @@ func (m *Machine) decideApp(a *app) {
 	if a.run == nil && a.req == nil && a.rec != nil && !m.ownsByClaim(a) {
 		a.claim = nil // the answer to the write that ended the claim may have been lost
 	}
+	if !m.isRunning(a) || m.owns(a) {
+		m.announceFailback(a, false)
+	}
 	m.startOwned(a)
 	if a.req == nil && m.passed(a.notBefore) {
 		m.decideWrite(a)
@@ -89,6 +94,8 @@ func (m *Machine) decideWrite(a *app) {
 	case m.unrecorded(a):
 		m.reassert(a)
 	case !m.mayWriteApps() || m.throttle.full():
+	case m.orderIsDue(a):
+		m.carryOutOrder(a)
 	case rec == nil:
 		m.decideMissing(a)
 	case a.order == orderStop:
@@ -119,6 +126,8 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 	if a.rec != nil {
 		rec = *a.rec
 		rec.Ended = slices.Clone(rec.Ended)
+	} else if a.last != nil {
+		rec.Order = a.last.Order // the order must not be carried out again
 	}
 	old := rec
 	change(&rec)

@@ -67,6 +67,9 @@ func (m *Machine) describeAbsent(nodes []node.Name) (texts []string) {
 func (m *Machine) goUp() {
 	m.phase = PhaseUp
 	m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self})
+	for _, c := range m.orderCalls {
+		c.at = m.now
+	}
 	for _, a := range m.apps {
 		for _, c := range a.callers {
 			c.at = m.now

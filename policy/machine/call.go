@@ -13,10 +13,10 @@ import (
 // meanwhile.
 type call struct {
 	Command
-	n      uint64  // calls are answered in this order
-	target *record // the record whose list of callers holds this call
-	app    *app    // nil: the command changes the specification
-	at     Instant // when the command was given, or the barrier ended
+	n    uint64   // calls are answered in this order
+	list *[]*call // the list of callers that holds this call
+	app  *app     // nil: the command is not about one app
+	at   Instant  // when the command was given, or the barrier ended
 
 	restarts   []*app          // reload: the apps that have not started again yet
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
@@ -24,7 +24,10 @@ type call struct {
 	wasOwner   bool            // permit: this node owned the app
 	lastRun    InstanceID      // restart: the newest instance on this node before the command
 	deferred   bool            // takeover: this node reads the record before it begins
-	writtenRev policy.Revision // config, load: the revision that has the change; 0: not written yet
+	moved      []*app          // drain: the apps that were on the node
+	writtenRev policy.Revision // config, load, orders: the revision that has the change; 0: not written yet
+
+	orderCall
 }
 
 func refuse(kind RefusalKind, format string, args ...any) *Refusal {
@@ -43,7 +46,7 @@ func (cmd Command) apply(m *Machine) {
 		m.reply(c.ID, refusal)
 		return
 	}
-	c.target.callers = append(c.target.callers, c)
+	*c.list = append(*c.list, c)
 }
 
 // begin validates a command and notes what it asks for. Later decisions carry the command out.
@@ -58,16 +61,24 @@ func (m *Machine) begin(c *call) *Refusal {
 		return m.commandSpec(c)
 	case c.Verb == VerbReload && c.Reload != nil:
 		return m.commandReload(c)
+	case c.Verb == VerbDrain || c.Verb == VerbUndrain || c.Verb == VerbForget, c.isPause() && c.App == "":
+		return m.commandOrder(c)
 	case a != nil && a.awaitsApply:
 		return refuse(RefuseRemoved, "%s: %s", c.App, notAppliedYet)
 	case a == nil, a.dropped && a.Spec == nil && !a.Defined:
 		return refuse(RefuseNotLoaded, "unknown app %s", c.App)
 	case a.dropped:
 		return refuse(RefuseRemoved, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
+	case c.isPause() || c.Cluster && (c.Verb == VerbStart || c.Verb == VerbStop):
+		c.app = m.head(a)
+		return m.commandOrder(c)
+	case c.Verb == VerbStart && m.isOrderedToStop(a):
+		c.app = m.head(a)
+		return m.startDespiteStop(c.app, c)
 	case m.follows(a) && c.Verb != VerbReset:
 		return m.commandFollower(a, c)
 	}
-	c.app, c.target = a, &a.record
+	c.app, c.list = a, &a.callers
 	m.markDirty()
 	switch c.Verb {
 	case VerbStart:
@@ -90,9 +101,11 @@ func (m *Machine) begin(c *call) *Refusal {
 	return &Refusal{RefuseNoVerb, string(c.Verb)}
 }
 
+func (c *call) isPause() bool { return c.Verb == VerbPause || c.Verb == VerbResume }
+
 // calls lists all commands that wait for a result, oldest first.
 func (m *Machine) calls() []*call {
-	all := slices.Clone(m.spec.callers)
+	all := slices.Concat(m.spec.callers, m.orderCalls)
 	for _, a := range m.apps {
 		all = append(all, a.callers...)
 	}
@@ -108,11 +121,11 @@ func (s *record) caller(v Verb) *call {
 	return nil
 }
 
-// remove takes the call from its record, and reports whether it was still waiting.
+// remove takes the call from its list, and reports whether it was still waiting.
 func (c *call) remove() bool {
-	i := slices.Index(c.target.callers, c)
+	i := slices.Index(*c.list, c)
 	if i >= 0 {
-		c.target.callers = slices.Delete(c.target.callers, i, i+1)
+		*c.list = slices.Delete(*c.list, i, i+1)
 	}
 	return i >= 0
 }
@@ -158,6 +171,10 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 		return true, &Refusal{RefuseClosing, string(m.cfg.Self)}
 	case c.Verb == VerbReload:
 		return m.reloadResult(c)
+	case c.order.Is(policy.OrderUnstop):
+		return m.continueStart(c)
+	case c.order.Verb != "":
+		return m.orderResult(c)
 	case c.app == nil:
 		return m.changeResult(c)
 	case c.Verb == VerbStart:
@@ -179,7 +196,7 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 // missesResult reports whether a command should time out because this node has been unable to read the
 // records for commandTimeout. A start or restart never times out in this way.
 func (m *Machine) missesResult(c *call) bool {
-	if c.app == nil || c.app.Spec == nil || c.Verb == VerbStart || c.Verb == VerbRestart || c.AtBoot || m.phase != PhaseUp || m.unwritten(c.app) {
+	if c.app == nil || c.order.Verb != "" || c.app.Spec == nil || c.Verb == VerbStart || c.Verb == VerbRestart || c.AtBoot || m.phase != PhaseUp || m.unwritten(c.app) {
 		return false
 	}
 	return m.bucket.lost != "" && m.passed(max(c.at, m.bucket.lostAt).Add(commandTimeout))

@@ -15,8 +15,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 	if a.Spec == nil {
 		return status.CauseLocal, nil
 	}
-	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
-	chosenNode := a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
+	chosenNode := m.chosen(a, load)
 	cause := m.cause(a, chosenNode)
 	var vs []status.Candidate
 	for _, n := range a.Spec.Nodes() {
@@ -25,6 +24,12 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 		vs = append(vs, v)
 	}
 	return cause, vs
+}
+
+// chosen returns the node that should run the app now, or "".
+func (m *Machine) chosen(a *app, load weights) node.Name {
+	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
+	return a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
 }
 
 // cause returns the main reason for the app's current state. chosenNode is the node that should run the
@@ -78,6 +83,8 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseStarting
 	case !listed:
 		return status.CauseChanged // the owner was in the list when it claimed the app
+	case better && m.nextFailback(a).At != 0 && m.pauseOf(a) == nil:
+		return status.CauseFailback
 	case better && a.Spec.Takeover == policy.Never:
 		return status.CauseNever
 	case better && a.Spec.Takeover != policy.Exclusive:
@@ -86,6 +93,8 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CausePinned
 	case better && a.respecified():
 		return status.CauseChanged
+	case better && m.pauseOf(a) != nil:
+		return status.CausePaused
 	case better:
 		return status.CauseHandOver
 	case m.hasEqual(a, owner):
@@ -113,6 +122,8 @@ func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 		return status.CauseUnstarted
 	case m.allFailed(a):
 		return status.CauseFailed
+	case m.heldOn(a) != "" && !m.candidate(a, a.home()):
+		return status.CausePaused
 	case dead && a.Spec.Timeout == policy.Infinite && !m.timeoutOver(a):
 		return status.CauseInfinite
 	case dead && !m.timeoutOver(a):

@@ -64,6 +64,8 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	case rec.Owner.Node == m.cfg.Self || m.mine(rec.Next) || a.take == takeCommand:
 		return true
+	case m.heldOn(a) != "":
+		return m.heldOn(a) == m.cfg.Self
 	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a):
 		return false
 	}
@@ -102,6 +104,7 @@ func (m *Machine) sendClaim(a *app) {
 		c.spec = a.askedInSpec // a later change of the specification must not move the app again
 	}
 	m.writeClaim(a, OpClaim, c, func(rec *policy.AppRecord) {
+		m.countFailback(a, rec)
 		rec.Next, rec.First, rec.Error = policy.Slot{}, policy.FirstNone, ""
 	})
 }

@@ -78,9 +78,9 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 	}
 }
 
-// startUndoneOn reports whether a failed start has undone the start command on node n.
+// startUndoneOn reports whether a failed start on node n has ended the start command.
 func (m *Machine) startUndoneOn(a *app, n node.Name) bool {
-	return m.failedOn(m.head(a), n) && !m.reportOf(m.head(a), n).Started
+	return m.failedOn(m.head(a), n) && (!m.reportOf(m.head(a), n).Started || m.runOrder(a).Is(policy.OrderStart))
 }
 
 // addBlocked marks an app as blocked if it looks about to start, but can't run until an operator acts.

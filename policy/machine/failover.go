@@ -14,7 +14,7 @@ import (
 //  1. The app's failover timeout. It starts when this node suspects the owner: at once if the
 //     owner's connection ends, or else after three missed heartbeats (750 ms by default).
 //     Of the apps that "with" keeps together, only the first waits. A node skips the timeout if it was
-//     the owner itself, or after one of these commands: a takeover, a start of the stopped app, or a
+//     the owner itself, or after one of these commands: a takeover, a drain, a start of the stopped app, or a
 //     start or permit on this node while the owner was down.
 //  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
 //     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
@@ -28,11 +28,13 @@ func (m *Machine) failoverDue(a *app) bool {
 }
 
 // timeoutOver reports whether the failover timeout of a silent owner is over. An infinite one is over
-// only if the owner is no longer in the app's list.
+// only if the owner is drained, or no longer in the app's list.
 func (m *Machine) timeoutOver(a *app) bool {
 	switch {
 	case a.silence.session == "":
 		return false
+	case m.isDrained(a.rec.Owner.Node):
+		return true
 	case a.Spec.Timeout == policy.Infinite:
 		return !a.listed(a.rec.Owner.Node)
 	}

@@ -122,6 +122,7 @@ func (in Cancel) apply(m *Machine) {
 	c := calls[i]
 	c.remove()
 	switch a := c.app; {
+	case c.order.Verb != "": // an order that is written stays in force
 	case a == nil:
 		m.dropChange(c, notWritten(callerLeft, m.spec.hasOpenWrite()))
 	case a.caller(c.Verb) != nil:

@@ -39,6 +39,7 @@ type Heartbeat struct {
 	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
 	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
+	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
 	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to this revision
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
@@ -62,8 +63,9 @@ type AppHeartbeat struct {
 	Began   policy.Time        `json:"began,omitempty"`   // when the live instance began to start; only for display
 	PID     int                `json:"pid,omitempty"`     // the process of the live instance; only for display
 
-	Crashes CrashReport `json:"crashes,omitzero"`
-	Unready bool        `json:"unready,omitempty"` // an instance is alive, but its start is not complete
+	Crashes  CrashReport     `json:"crashes,omitzero"`
+	Failback status.Failback `json:"failback,omitzero"` // the node waits before it asks for the app
+	Unready  bool            `json:"unready,omitempty"` // an instance is alive, but its start is not complete
 	policy.Condition
 }
 
@@ -152,7 +154,7 @@ func (m *Machine) sendHeartbeat(full bool) {
 			b.Files = m.spec.files
 		}
 		b.Apps, b.Config = m.appHeartbeats(), m.filesReport()
-		b.Waiting, b.Together = m.waitingFor(), true
+		b.Waiting, b.Together, b.Orders = m.waitingFor(), true, true
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
 	}
 	m.do(SendHeartbeat{Heartbeat: b})
@@ -180,7 +182,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 		if a.run != nil {
 			ab.Began, ab.PID = a.run.beganWall, a.run.pid
 		}
-		ab.Crashes = m.crashReport(a)
+		ab.Crashes, ab.Failback = m.crashReport(a), a.failback
 		if ab == (AppHeartbeat{App: a.App}) {
 			continue
 		}
@@ -264,6 +266,9 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 				a.reported = max(a.reported, ab.Epoch)
 			}
 		}
+		m.markDirty()
+	}
+	if len(m.orderCalls) > 0 { // they wait for b.Seq
 		m.markDirty()
 	}
 	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now

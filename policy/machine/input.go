@@ -115,6 +115,12 @@ type (
 		App       policy.App
 		Type      policy.RestartType // for start and takeover; empty: the app's configured type
 		All       bool               // stop: on all nodes, whichever owns the app
+		Cluster   bool               // start, stop: on all nodes, and until the opposite command
+		Node      node.Name          // for drain, undrain and forget
+		For       time.Duration      // drain, pause: end by itself after this time; 0: never
+		Force     bool               // drain: also stop apps that no other node can run
+		Reason    string             // the operator's words
+		By        string             // the operator who gave the command; empty: a program or a boot option did
 		Permitted bool               // for permit: the new permission
 		Persist   bool               // for permit: keep the permission across restarts
 		Apply     *policy.SpecRecord // config: its Digest, Voters and Specs come from the files
@@ -142,9 +148,14 @@ const (
 	VerbTakeover Verb = "takeover"
 	VerbPermit   Verb = "permit"
 	VerbLoad     Verb = "load"
-	VerbRestart  Verb = "restart"  // stop the instance on this node, and start it again
-	VerbReset    Verb = "reset"    // forget crashes and failures
-	VerbConfig   Verb = "config"   // apply a specification to the whole cluster
-	VerbReload   Verb = "reload"   // use new definitions of the apps on this node
+	VerbRestart  Verb = "restart" // stop the instance on this node, and start it again
+	VerbReset    Verb = "reset"   // forget crashes and failures
+	VerbConfig   Verb = "config"  // apply a specification to the whole cluster
+	VerbReload   Verb = "reload"  // use new definitions of the apps on this node
+	VerbDrain    Verb = "drain"
+	VerbUndrain  Verb = "undrain"
+	VerbPause    Verb = "pause" // without an app: the whole cluster
+	VerbResume   Verb = "resume"
+	VerbForget   Verb = "forget"
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )

@@ -214,6 +214,9 @@ func (m *Machine) localCopy(a *app) node.Name {
 // heartbeats say so.
 func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	said := mb.apps[name]
+	if m.isForgotten(mb) {
+		return false
+	}
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden)
 	}
@@ -234,7 +237,7 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	}
 	for _, mb := range m.members {
 		if !mb.isUp() && m.hasLocal(mb, name) {
-			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)
+			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back. If it is gone for good, run: regent forget %[1]s", mb.name, name)
 		}
 	}
 	return nil

@@ -131,6 +131,8 @@ type Machine struct {
 	permits              map[policy.App]*record       // stored permissions
 	spec                 spec
 	files                files
+	orders               []*orderRecord // sorted by key
+	orderCalls           []*call        // commands that wait for the result of an order, oldest first
 
 	requests   map[RequestID]*request
 	requestSeq RequestID
@@ -218,7 +220,8 @@ const decideRoundsMax = 8
 func (m *Machine) decide() {
 	steps := [...]func(){
 		m.decideBarrier, m.decideTrust, m.decideMemory, m.decideLiveness, m.decideSpec,
-		m.decideSession, m.decidePermits, m.decideApps, m.decideHeartbeat, m.decideCalls, m.decideClose,
+		m.decideSession, m.decidePermits, m.decideOrders, m.decideApps, m.noteHeldMoves,
+		m.decideHeartbeat, m.decideCalls, m.decideClose,
 	}
 	m.decided++
 	for range decideRoundsMax {

@@ -94,7 +94,9 @@ func (b *bucket) noteRevision(k policy.Key, rev policy.Revision, now Instant) {
 
 func (m *Machine) replaceMirror(v policy.View) {
 	b := &m.bucket
-	b.lost = ""
+	if b.lost != "" {
+		b.lost, m.past.troubleAt = "", m.now
+	}
 	m.markDirty()
 	b.mirror = map[policy.Key]policy.Record{}
 	b.copyIn(v)
@@ -189,6 +191,8 @@ func replacedBy(known, c policy.Record) bool {
 	case known.Config != nil && c.Config != nil:
 		o, n := known.Config, c.Config
 		return o.Session != n.Session || o.Digest != n.Digest || o.Serial != n.Serial
+	case known.Order != nil && c.Order != nil:
+		return known.Order.ID != c.Order.ID
 	case known.Permit != nil && c.Permit != nil:
 		return !maps.Equal(known.Permit.Nodes, c.Permit.Nodes)
 	}

@@ -29,7 +29,7 @@ func (m *Machine) permittedOn(a *app, n node.Name) bool {
 // nobodyPermitted reports whether no node that is up may run the app. Then a start returns at once.
 func (m *Machine) nobodyPermitted(a *app) bool {
 	return !slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
-		return (n == m.cfg.Self || m.memberOf[n].isUp()) && m.permittedOn(a, n)
+		return (n == m.cfg.Self || m.memberOf[n].isUp()) && m.permittedOn(a, n) && !m.isDrainedFor(a, n)
 	})
 }
 
@@ -75,13 +75,13 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	case !a.started, a.run == nil && !m.owns(a) && m.awaitedApp(a) != nil:
 		return true, nil
 	case a.Spec == nil:
-		return (a.run != nil) == a.permitted || a.failed != "" || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
+		return (a.run != nil) == a.permitted || a.failed != "" || m.isDrained(m.cfg.Self) && a.run == nil || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
 		return a.run == nil, nil
 	case a.permitted && m.owns(a):
 		return m.isRunning(a), nil
 	case a.permitted:
-		return !m.candidate(a, m.cfg.Self) || m.isRunning(a) && !m.wantsTakeover(a) || m.awaitsReturn(a), nil
+		return !m.candidate(a, m.cfg.Self) || m.isRunning(a) && !m.takesOverNow(a) || m.awaitsReturn(a), nil
 	case a.run != nil || m.owns(a):
 		return false, nil
 	}

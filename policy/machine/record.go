@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// record is one value of the store while this node reads and writes it. Apps, sessions, permissions
-// and the specification all use this type.
+// record is one value of the store while this node reads and writes it. Apps, sessions, permissions,
+// orders and the specification all use this type.
 type record struct {
 	key   policy.Key
 	value policy.Record   // the newest readable value
@@ -55,6 +55,9 @@ func (m *Machine) keys() []policy.Key {
 	for _, mb := range m.members {
 		keys = append(keys, mb.key)
 	}
+	for _, r := range m.orders {
+		keys = append(keys, r.key)
+	}
 	return append(keys, m.self.key)
 }
 
@@ -69,6 +72,8 @@ func (m *Machine) recordOf(k policy.Key) *record {
 		return m.permits[policy.App(k.Name)]
 	case k.Kind == policy.KeyConfig:
 		return &m.spec.record
+	case k.Kind.HoldsOrder():
+		return &m.orderRecord(k).record
 	}
 	return nil
 }
@@ -87,6 +92,8 @@ func (m *Machine) learn(c policy.Record) {
 		m.learnPermit(c)
 	case policy.KeyConfig:
 		m.learnSpec(c)
+	case policy.KeyRun, policy.KeyDrain, policy.KeyPause, policy.KeyForget:
+		m.learnOrder(c)
 	}
 }
 
@@ -286,8 +293,8 @@ func (m *Machine) finishRequest(r *request) {
 	m.adoptSession(r)
 }
 
-// mayWriteShared continues the pending request of a record that any node may write: the specification, or
-// permissions. It reports whether this node may write the record now.
+// mayWriteShared continues the pending request of a record that any node may write: the specification,
+// permissions or an order. It reports whether this node may write the record now.
 func (m *Machine) mayWriteShared(s *record) bool {
 	m.continueRequest(s)
 	return s.req == nil && !s.newer && !m.throttle.full() && m.mayWrite() && m.phase != PhaseLeft && m.passed(s.notBefore)

@@ -18,7 +18,7 @@ type Reload struct {
 const notAppliedYet = "only the files have this app in distributed, but not the cluster. Run: regent config apply FILE"
 
 func (m *Machine) commandReload(c *call) *Refusal {
-	c.target, c.lastRun = &m.spec.record, m.runSeq
+	c.list, c.lastRun = &m.spec.callers, m.runSeq
 	defined := map[policy.App]bool{}
 	for _, ac := range c.Reload.Apps {
 		defined[ac.App] = true

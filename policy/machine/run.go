@@ -178,8 +178,10 @@ func (m *Machine) stopReason(a *app) string {
 	switch {
 	case m.phase != PhaseUp:
 		return "the node stops"
-	case a.isStopped():
+	case a.isStopped() || m.isOrderedToStop(a):
 		return "stopped"
+	case m.isDrainedFor(a, m.cfg.Self):
+		return "the node is drained"
 	case !a.permitted:
 		return "not permitted here"
 	case !a.started && a.order != orderStop:

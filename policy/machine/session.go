@@ -28,6 +28,8 @@ type pastSessions struct {
 	writes   uint64         // counts the writes of the session record
 	fenced   bool           // this process has lost a session
 	deadline Instant        // when the apps of the latest session must be gone
+
+	troubleAt Instant // when this node last came back from a late renewal or a lost mirror
 }
 
 func (s *session) valid(now Instant) bool { return s.id != "" && now < s.deadline }
@@ -114,6 +116,9 @@ func (m *Machine) beginSession(id policy.Session, rev policy.Revision) {
 // the renewal was sent.
 func (m *Machine) extendLease(r *request) {
 	s, fence := &m.session, m.cfg.Lease.Fence()
+	if s.deadline == 0 || m.now > s.renewAt.Add(m.cfg.Lease.Suspicion()) {
+		m.past.troubleAt = m.now
+	}
 	s.deadline, s.wallEnd = r.sent.Add(fence), r.wall+fence.Milliseconds()
 	s.acked, s.viaOtherServer = r.sent, r.write.Alt
 	s.renewAt = r.sent.Add(m.cfg.Lease.Renew)

@@ -13,7 +13,7 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 	if refusal := m.refuseChange(c); refusal != nil {
 		return refusal
 	}
-	c.target = &m.spec.record
+	c.list = &m.spec.callers
 	m.spec.changes = append(m.spec.changes, c)
 	m.markDirty()
 	return nil

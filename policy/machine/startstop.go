@@ -129,7 +129,7 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 
 // requestStart writes that the app is to be run.
 func (m *Machine) requestStart(a *app) {
-	if a.rec.Want == policy.WantRun && m.skipWrite(a) {
+	if a.rec.Want == policy.WantRun && m.skipWrite(a) || !m.mayWant(a) {
 		return
 	}
 	// Starting a stopped app normally clears its error and the list of nodes that it made exit. But if
@@ -137,14 +137,18 @@ func (m *Machine) requestStart(a *app) {
 	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
 	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
-		if afresh {
-			rec.First, rec.Error, rec.Ended = policy.FirstWait, "", nil
-			if a.order == orderStartAgain {
-				rec.First = policy.FirstGo
-			}
-			rec.StartType, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
+		if afresh && a.order == orderStartAgain {
+			startAfresh(rec, policy.FirstGo)
+		} else if afresh {
+			startAfresh(rec, policy.FirstWait)
 		}
 	})
+}
+
+// startAfresh removes from rec what is left of the app's runs before its stop.
+func startAfresh(rec *policy.AppRecord, first policy.First) {
+	rec.First, rec.Error, rec.Ended = first, "", nil
+	rec.StartType, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
 }
 
 // skipWrite is called when the record already says what a start or stop asks for. It reports whether the
@@ -179,12 +183,12 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return fail(true, m.refuseUnclean(a))
 	case a.failed != "":
 		return fail(standby || a.kind != failedStart, &Refusal{RefuseFailed, a.failed})
-	case a.permitted && m.notAdmittedInTime(c):
+	case a.permitted && !m.isDrained(m.cfg.Self) && m.notAdmittedInTime(c):
 		return fail(false, notWritten(noQuorum, false))
 	case !c.AtBoot && a.run == nil && a.order == orderNone && m.liveOwner(a) == "" && m.refuseStoppedDependency(a) != nil:
 		return fail(true, m.refuseStoppedDependency(a)) // the dependency was stopped while this start waited
 	case a.Spec == nil:
-		return a.run != nil && a.run.up || !a.permitted, nil
+		return a.run != nil && a.run.up || !a.permitted || m.isDrained(m.cfg.Self), nil
 	case a.order.starts() || a.rec == nil || a.req != nil:
 		return false, nil
 	case a.isStopped() && a.rec.Error != "":
@@ -192,10 +196,10 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		return fail(standby, &Refusal{RefuseStopped, string(a.App)})
 	case m.isRunning(a):
-		return m.owns(a) || !m.wantsTakeover(a), nil
+		return m.owns(a) || !m.takesOverNow(a), nil
 	case m.nobodyPermitted(a) || m.awaitsReturn(a):
 		return true, nil
-	case !c.AtBoot && m.failedOnAllOthers(a, c):
+	case !c.AtBoot && !(a.listed(m.cfg.Self) && m.runnable(a)) && m.failedEverywhere(a, c):
 		return fail(true, &Refusal{RefuseFailed, a.rec.Error})
 	case m.awaitsDisk(a) && m.passed(c.at.Add(commandTimeout)):
 		return fail(c.wasStandby, &Refusal{RefuseFailed, noStateFile})
@@ -203,10 +207,10 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	return false, nil
 }
 
-// failedOnAllOthers reports whether this node can't run the app, and the app has failed on every node that
-// can. The call collects those nodes, because a node may try again before the last one has failed.
-func (m *Machine) failedOnAllOthers(a *app, c *call) bool {
-	if a.startedAgain() || a.rec.Error == "" || a.listed(m.cfg.Self) && m.runnable(a) {
+// failedEverywhere reports whether the app has failed on every node that can run it. The call collects
+// those nodes, because a node may try again before the last one has failed.
+func (m *Machine) failedEverywhere(a *app, c *call) bool {
+	if a.startedAgain() || a.rec.Error == "" {
 		return false
 	}
 	untried := false
@@ -227,10 +231,11 @@ func (m *Machine) awaitsDisk(a *app) bool {
 	return m.lacksDisk(a) && a.listed(m.cfg.Self) && !m.live(a.rec.Owner) && !m.anyCandidate(a)
 }
 
-// awaitsReturn reports whether the app waits without limit until its dead owner comes back. If this node
+// awaitsReturn reports whether the app waits until its dead owner comes back, or a pause ends. If this node
 // was the owner, it has come back only once it can run the app.
 func (m *Machine) awaitsReturn(a *app) bool {
-	return m.cause(a, "") == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
+	cause := m.cause(a, "")
+	return cause == status.CausePaused || cause == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
 // commandStop handles a stop command (OTP: application:stop/1). On the owner, or with --all, it stops the
@@ -245,19 +250,24 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	if !owner && !c.All && (!a.started || a.caller(VerbStart) != nil) {
 		return &Refusal{RefuseNotStarted, string(a.App)}
 	}
-	m.refuseCalls(a, VerbStart, &Refusal{RefuseStopped, string(a.App)})
-	m.refuseCalls(a, VerbTakeover, &Refusal{RefuseStopped, string(a.App)})
 	m.intend(a, c)
+	m.stopHere(a, &Refusal{RefuseStopped, string(a.App)})
+	if a.Spec != nil && (owner || c.All) {
+		a.order = orderStop
+	}
+	return nil
+}
+
+// stopHere undoes the start of the app on this node. Starts and takeovers that still wait get the refusal.
+func (m *Machine) stopHere(a *app, refusal *Refusal) {
+	m.refuseCalls(a, VerbStart, refusal)
+	m.refuseCalls(a, VerbTakeover, refusal)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	a.crashes.down = false
 	if a.Spec == nil && a.kind != failedStart {
 		a.failed = "" // otherwise the stopped app would show as failed
 	}
-	if a.Spec != nil && (owner || c.All) {
-		a.order = orderStop
-	}
-	m.heartbeat.changed = true
-	return nil
+	m.markChanged()
 }
 
 // requestStop marks the app as stopped in its record. The owner does this for any stop command, and other
@@ -266,11 +276,13 @@ func (m *Machine) requestStop(a *app) {
 	if a.rec.Want == policy.WantStopped && a.rec.First == policy.FirstNone && m.skipWrite(a) {
 		return
 	}
-	m.write(a, OpStopWant, func(rec *policy.AppRecord) {
-		rec.Want, rec.First, rec.Since = policy.WantStopped, policy.FirstNone, m.cfg.Wall()
-		rec.Next = policy.Slot{}
-		rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
-	})
+	m.write(a, OpStopWant, func(rec *policy.AppRecord) { m.stopInto(a, rec) })
+}
+
+func (m *Machine) stopInto(a *app, rec *policy.AppRecord) {
+	rec.Want, rec.First, rec.Since = policy.WantStopped, policy.FirstNone, m.cfg.Wall()
+	rec.Next = policy.Slot{}
+	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 }
 
 func (m *Machine) stopResult(a *app, c *call) (bool, *Refusal) {

@@ -25,6 +25,7 @@ type Status struct {
 	Renewal   time.Duration // average time of the latest acknowledged renewals
 	Nodes     []status.Node
 	Apps      []status.App
+	Pauses    []status.Pause
 	Files     []status.FileProblem
 	Instances []policy.App  // the apps that have processes on this node, also while they start or stop
 	Specs     []policy.Spec // the specification in use, without the apps that were loaded at run time
@@ -38,6 +39,7 @@ type Status struct {
 func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []node.Name) status.Document {
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
 	d.Files = s.Files
+	d.Paused, d.Pauses = len(s.Pauses) > 0, s.Pauses
 	return d.Complete(downVoters)
 }
 
@@ -53,6 +55,7 @@ func (m *Machine) StatusFunc() func() Status {
 	p, wall := *m, m.cfg.Wall()
 	p.cfg.Wall = func() policy.Time { return wall }
 	p.self, p.members, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.apps)
+	p.orders = cloneEach(m.orders)
 	p.memberOf = make(map[node.Name]*member, len(p.members))
 	for _, mb := range p.members {
 		p.memberOf[mb.name] = mb
@@ -84,7 +87,7 @@ func (m *Machine) status() Status {
 	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
 	s.Nodes = append(s.Nodes, m.selfStatus())
 	for _, mb := range m.members {
-		if st, known := m.nodeStatus(mb); known {
+		if st, known := m.nodeStatus(mb); known && !m.isForgotten(mb) {
 			s.Nodes = append(s.Nodes, st)
 		}
 	}
@@ -112,11 +115,17 @@ func (m *Machine) status() Status {
 		m.addSince(a, &st)
 		st.PID = m.pidOn(a, st.Node)
 		a.showAwaitsApply(&st)
+		m.addOrders(a, &st)
+		st.Wanted = m.isWanted(a, &st)
 		s.Apps = append(s.Apps, st)
 	}
 	m.addGroups(s.Apps)
+	s.Pauses = m.pauses()
 	for i := range s.Nodes {
 		s.Nodes[i].Running = runningOn(s.Apps, s.Nodes[i].Name)
+		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
+			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o
+		}
 	}
 	return s
 }

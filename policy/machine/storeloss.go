@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -120,7 +121,7 @@ func (m *Machine) newBucket(id policy.Identity) {
 	// Revisions start again at 1. Lower the remembered ones to 1 and not to 0, because 0 means "not
 	// adopted" or "not written".
 	m.spec.adopted = min(m.spec.adopted, 1)
-	for _, c := range m.spec.callers {
+	for _, c := range slices.Concat(m.spec.callers, m.orderCalls) {
 		c.writtenRev = min(c.writtenRev, 1)
 	}
 	m.markChanged()

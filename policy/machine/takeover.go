@@ -4,15 +4,17 @@ import (
 	"cmp"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // takeover says whether this node wants to take an app over from its live owner.
 type takeover struct {
 	take         takeIntent
-	asked        bool           // the record has shown this node's takeover command in Next
-	askedInSpec  string         // version of the specification when this node last asked for the app
-	noTakeoverIn policy.Session // the session in which Spec changed; during it, this node takes nothing over by priority
-	passedOver   Instant        // when this node, after its return, found that another node is the best; 0: never
+	asked        bool            // the record has shown this node's takeover command in Next
+	askedInSpec  string          // version of the specification when this node last asked for the app
+	noTakeoverIn policy.Session  // the session in which Spec changed; during it, this node takes nothing over by priority
+	failback     status.Failback // when this node will ask for the app; empty: it does not wait
+	passedOver   Instant         // when this node, after its return, found that another node is the best; 0: never
 }
 
 // takeIntent is this node's reason to take the app over.
@@ -28,6 +30,9 @@ const (
 // nowhere, this node reads the record from the store before it refuses. Its mirror may be behind, and the
 // caller may already have learned from another node that the app runs.
 func (m *Machine) commandTakeover(a *app, c *call) *Refusal {
+	if o := m.runOrder(a); o.Is(policy.OrderStop) {
+		return refuseStopped(a, o)
+	}
 	if a.Spec == nil || !a.started || m.unwritten(a) && !a.intent.before.started {
 		return refuse(RefuseNotRunning, "%s is not started on %s. Run first: regent start %[1]s --on %[2]s", a.App, m.cfg.Self)
 	}
@@ -50,7 +55,7 @@ func runsSomewhere(a *app) bool {
 
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	switch {
-	case !runsSomewhere(a):
+	case !runsSomewhere(a) && m.heldOn(a) == "":
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s --all", a.App)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
@@ -58,6 +63,8 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 		return m.refuseUnclean(a)
 	case !a.permitted:
 		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
+	case m.isDrained(m.cfg.Self):
+		return refuse(RefuseNotRunning, "%s is drained. Run first: regent undrain %[1]s", m.cfg.Self)
 	case m.awaitedApp(a) != nil:
 		return m.refuseEarlyTakeover(a)
 	case m.lacksDisk(a):
@@ -93,7 +100,7 @@ func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		a.take = takeNone // a later start must not continue this takeover
 		return true, &Refusal{RefuseStopped, string(a.App)}
-	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self)): // the permission or the list has changed since the command
+	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self)): // that has changed since the command
 		a.take = takeNone
 		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
 	case !m.owns(a) && m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):
@@ -115,10 +122,11 @@ func (m *Machine) decideTakeover(a *app) {
 	}
 	wants := m.wantsTakeover(a)
 	m.expireReturn(a, wants)
+	m.announceFailback(a, wants)
 	switch {
 	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
 		a.take = takeNone // the start or permit here moved nothing, and must not override later commands
-	case !wants, a.take != takeCommand && m.awaitsBetter(a):
+	case !wants, m.returnIsHeld(a), a.take != takeCommand && m.awaitsBetter(a):
 	case m.reserveEpoch(a):
 		m.ask(a)
 	}
@@ -156,6 +164,8 @@ func (m *Machine) wantsTakeover(a *app) bool {
 	}
 	return m.placeAndCount(a) == m.cfg.Self
 }
+
+func (m *Machine) takesOverNow(a *app) bool { return m.wantsTakeover(a) && !m.returnIsHeld(a) }
 
 // respecified reports whether the specification was changed since the owner got the app.
 func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Spec.Version() }

@@ -21,8 +21,9 @@ const Schema = 1
 type Document struct {
 	Schema  int       `json:"schema"`
 	Cluster string    `json:"cluster"`
-	Node    node.Name `json:"node"` // the node that made the document
-	Paused  bool      `json:"paused"`
+	Node    node.Name `json:"node"`   // the node that made the document
+	Paused  bool      `json:"paused"` // the cluster or some app is paused
+	Pauses  []Pause   `json:"pauses,omitempty"`
 	Quorum  Quorum    `json:"quorum"`
 
 	// WaitingFor lists the down nodes that this node needs for its barrier or for a quorum. Waiting
@@ -178,6 +179,7 @@ type Node struct {
 	Host    string         `json:"host"`
 	Version string         `json:"version"`
 	Drained bool           `json:"drained"`
+	Drain   *policy.Order  `json:"drain,omitempty"`
 	Running []policy.App   `json:"running"`
 	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
 	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
@@ -223,6 +225,11 @@ type App struct {
 	Error      string             `json:"error"`
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
+
+	Wanted   bool          `json:"wanted"`          // the app should run: it was started, and neither stopped nor ended without an error
+	Order    *policy.Order `json:"order,omitempty"` // the last start or stop in the whole cluster
+	Paused   bool          `json:"paused,omitempty"`
+	Failback *Failback     `json:"failback,omitempty"` // set while the app waits to move back
 
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
 	NextAttempt policy.Time `json:"next_attempt"` // set while all nodes that could run the app are in backoff

@@ -43,7 +43,7 @@ type Forecast struct {
 // Forecast says for each app of d.Apps what would happen if the given nodes went down now.
 func (d *Document) Forecast(without ...node.Name) []Forecast {
 	all := make([]Forecast, len(d.Apps))
-	noQuorum := d.quorumLoss(without)
+	noQuorum := d.QuorumLoss(without...)
 	var moving []int
 	for i := range d.Apps {
 		a, f := &d.Apps[i], &all[i]
@@ -76,8 +76,8 @@ func (f *Forecast) forecastLocal(a *App, without []node.Name) {
 	}
 }
 
-// quorumLoss says why there would be no quorum without the given nodes; empty: there would be one.
-func (d *Document) quorumLoss(without []node.Name) string {
+// QuorumLoss says why there would be no quorum without the given nodes; empty: there would be one.
+func (d *Document) QuorumLoss(without ...node.Name) string {
 	q := d.Quorum
 	q.Up = except(q.Up, without)
 	if len(q.Voters) > 0 && len(q.Up) < q.Needed() {

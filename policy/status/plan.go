@@ -18,7 +18,7 @@ type Plan struct {
 
 // Plan forecasts the quorum and all apps.
 func (d *Document) Plan(down ...node.Name) Plan {
-	p := Plan{Schema: Schema, Down: down, Quorum: d.quorumLoss(down), Apps: d.Forecast(down...)}
+	p := Plan{Schema: Schema, Down: down, Quorum: d.QuorumLoss(down...), Apps: d.Forecast(down...)}
 	q := d.Quorum
 	switch p.QuorumOK = p.Quorum == ""; {
 	case !p.QuorumOK:
@@ -50,7 +50,7 @@ func (f *Forecast) Sentence() string {
 	case f.Fate == FateIdle:
 		return fmt.Sprintf("%s would not run, as now", f.App)
 	case f.Then == "":
-		return fmt.Sprintf("%s would keep running on %s", f.App, join(f.LocalOn, ", "))
+		return fmt.Sprintf("%s would keep running on %s", f.App, Join(f.LocalOn, ", "))
 	}
 	return fmt.Sprintf("%s would keep running on %s", f.App, f.Then)
 }
@@ -64,9 +64,9 @@ func (d *Document) ExplainWithout(a *App, without []node.Name) Why {
 
 // forecastText returns the answer of "regent why --without" for a terminal.
 func (w *Why) forecastText() string {
-	text := fmt.Sprintf("%s\n\nwithout %s:\n  %s\n", w.Now, join(w.Without, " and "), w.Forecast.Sentence())
+	text := fmt.Sprintf("%s\n\nwithout %s:\n  %s\n", w.Now, Join(w.Without, " and "), w.Forecast.Sentence())
 	if w.Forecast.Fate == FateMoves {
 		text += "  " + DowntimeHelp + "\n"
 	}
-	return text + fmt.Sprintf("  To see all apps, run: regent plan --down %s\n", join(w.Without, ","))
+	return text + fmt.Sprintf("  To see all apps, run: regent plan --down %s\n", Join(w.Without, ","))
 }

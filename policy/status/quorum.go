@@ -35,13 +35,13 @@ func (q Quorum) Problem() string {
 	case len(q.Voters) == 0:
 		return "no quorum. Run: regent doctor"
 	case lacking <= 0 && len(down) > 0:
-		return fmt.Sprintf("no quorum: %s, but no leader answers yet. At the very first boot, all voters are needed. Start %s", q.Count(), join(down, " and "))
+		return fmt.Sprintf("no quorum: %s, but no leader answers yet. At the very first boot, all voters are needed. Start %s", q.Count(), Join(down, " and "))
 	case lacking <= 0:
 		return fmt.Sprintf("no quorum: %s, but no leader answers yet. If this lasts, run: regent doctor", q.Count())
 	case lacking == 1:
-		return fmt.Sprintf("no quorum: %s. Start %s", q.shortage(), join(down, " or "))
+		return fmt.Sprintf("no quorum: %s. Start %s", q.shortage(), Join(down, " or "))
 	default:
-		return fmt.Sprintf("no quorum: %s. Start %d of %s", q.shortage(), lacking, join(down, ", "))
+		return fmt.Sprintf("no quorum: %s. Start %d of %s", q.shortage(), lacking, Join(down, ", "))
 	}
 }
 
@@ -70,7 +70,7 @@ func (q Quorum) warning() string {
 	if !q.OK || len(down) == 0 || len(q.Up) < q.Needed() { // a node that has just booted has not heard all voters yet
 		return ""
 	}
-	text := fmt.Sprintf("%s. Start %s", q.Count(), join(down, " and "))
+	text := fmt.Sprintf("%s. Start %s", q.Count(), Join(down, " and "))
 	if len(q.Up) == q.Needed() {
 		text += ". If one more voter goes down, all distributed apps stop"
 	}

@@ -147,7 +147,7 @@ func (a *App) UnableStandbys() (unable []WhyNode) {
 func (a *App) sentence() string {
 	switch {
 	case a.Local() && len(a.RunningOn) > 0:
-		return fmt.Sprintf("%s runs on %s", a.Name, join(a.RunningOn, ", "))
+		return fmt.Sprintf("%s runs on %s", a.Name, Join(a.RunningOn, ", "))
 	case a.Node == "":
 		return fmt.Sprintf("%s does not run: %s", a.Name, strings.ReplaceAll(string(a.State), "_", " "))
 	}
@@ -171,6 +171,8 @@ const (
 	CausePinned    Cause = "pinned"
 	CauseChanged   Cause = "respecified"
 	CauseNever     Cause = "takeover_never"
+	CausePaused    Cause = "paused"
+	CauseFailback  Cause = "failback"
 	CauseHandOver  Cause = "handing_over"
 	CauseLeaving   Cause = "leaving"
 	CauseRestarted Cause = "restarted"
@@ -210,6 +212,8 @@ var causeWords = map[Cause]string{
 	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
 		"The new list takes effect at the next failover, or when a better node returns",
 	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
+	CausePaused:    "{app} would move, but a pause holds it",
+	CauseFailback:  "{app} moves back to a better node later, because of its setting failback",
 	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
 	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
 	CauseRestarted: "{app} was stopped and started again: the old copy stops first",
@@ -247,6 +251,8 @@ var causeCommands = map[Cause]string{
 	CauseBest:      toForecast,
 	CauseEqual:     toMove,
 	CauseChanged:   toMove,
+	CausePaused:    "To end the pause, run: regent resume",
+	CauseFailback:  toMove,
 	CauseHandOver:  toWatch,
 	CauseLeaving:   toWatch,
 	CauseRestarted: toWatch,
@@ -272,12 +278,14 @@ func (a *App) rule(d *Document) string {
 		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, oneLine(strings.Join(d.Waiting, "; ")))
+	case a.orderRule(d) != "":
+		return oneLine(a.orderRule(d))
 	case a.Cause == CauseStuck:
 		words += ": " + oneLine(a.Error)
 	case a.Cause == CauseAfter:
 		return oneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
-		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", join(a.Together, ", "), a.Together[0]))
+		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + d.TimeText(a.FailoverAt)
 	case a.Cause == CauseProof:
@@ -308,6 +316,7 @@ const (
 	StandingNoSession Standing = "no_session"
 	StandingUnstarted Standing = "not_started"
 	StandingDenied    Standing = "not_permitted"
+	StandingDrained   Standing = "drained"
 	StandingFailed    Standing = "failed"
 	StandingUndefined Standing = "no_command"
 	StandingCleanup   Standing = "cleanup_failed"
@@ -331,6 +340,7 @@ var standingWords = map[Standing]string{
 	StandingNoSession: "up, but it has no lease",
 	StandingUnstarted: "up, but the app was stopped or not started there",
 	StandingDenied:    "not permitted to run the app",
+	StandingDrained:   "drained",
 	StandingUndefined: "its configuration has no command for the app",
 	StandingNoRecords: "it can't read the records",
 	StandingCleanup:   "the cleanup failed there: {error}",
@@ -348,6 +358,7 @@ var standingWords = map[Standing]string{
 var standingCommands = map[Standing]string{
 	StandingUnstarted: "Run: regent start {app} --on {node}",
 	StandingDenied:    "Run: regent permit {app} true --on {node}",
+	StandingDrained:   "Run: regent undrain {node}",
 	StandingFailed:    "Fix the cause, then run: regent reset {app}",
 	StandingCleanup:   "Fix the cause, then run: regent reset {app}",
 	StandingUndefined: "Add the command to that node's file",
@@ -388,7 +399,8 @@ func oneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
 }
 
-func join[T ~string](names []T, separator string) string {
+// Join is strings.Join for lists of names.
+func Join[T ~string](names []T, separator string) string {
 	var out []string
 	for _, n := range names {
 		out = append(out, string(n))

@@ -141,6 +141,14 @@ func TestAPI(t *testing.T) {
 	a.expect("reload", `{"plan":"unknown"}`, 409)
 	a.expect("reset", `{"app":"myapp"}`, 0)
 	a.expect("reset", `{"app":"nosuchapp"}`, 404)
+	a.expect("stop", `{"app":"myapp","cluster":true,"reason":"a test","user":"alice"}`, 0)
+	a.expect("restart", `{"app":"myapp"}`, 409)
+	a.expect("pause", `{"for_ms":60000}`, 0)
+	a.expect("drain", `{"node":"node1@lxw","force":true}`, 0)
+	a.expect("status", `{}`, 0)
+	a.expect("undrain", `{"node":"node1@lxw"}`, 0)
+	a.expect("resume", `{}`, 0)
+	a.expect("forget", `{"node":"node9@lxw"}`, 404)
 	a.expect("load", `{"app":"myapp"}`, 0)
 	a.expect("load", `{"app":"nosuchapp"}`, 404)
 	a.expect("config", `{"apps":[{"app":"myapp","timeout_ms":null,"nodes":[["node1@lxw","node2@lxw"]]}]}`, 0)
@@ -150,6 +158,8 @@ func TestAPI(t *testing.T) {
 	for verb, bodies := range map[string][]string{
 		"start":    {``, `{}`, `nonsense`, `[]`, `"myapp"`, `null`, `{"app":7}`, `{"app":"my app"}`, `{"app":"myapp","typ":"x"}`, `{"app":"myapp","type":"eternal"}`, `{"app":"myapp"} {}`, `{"app":"myapp"`},
 		"stop":     {`{"app":""}`, `{"app":"myapp","all":"yes"}`, `{"all":true}`},
+		"drain":    {`{}`, `{"node":"node1@lxw","for_ms":-1}`},
+		"pause":    {`{"app":"my app"}`, `{"user":"a b"}`},
 		"takeover": {`{"type":"permanent"}`, `{"app":"../../etc/passwd"}`},
 		"permit":   {`{"app":"myapp"}`, `{"permitted":true}`, `{"app":"myapp","permitted":"no"}`},
 		"load":     {`{}`, `{"app":"myapp","timeout_ms":-1}`, `{"app":"myapp","nodes":["node1@lxw"]}`},

@@ -51,6 +51,7 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 	if a.unclean[act.App] != "" {
 		w.check.Fail("cleanup", "%s starts %s, although its cleanup has failed there", a.name, act.App)
 	}
+	w.checkStop(a, act.App)
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++

@@ -125,6 +125,9 @@ func (w *World) bound(app int) time.Duration {
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {
 		d += time.Duration(t)
 	}
+	if w.Knobs.Orders {
+		d += orderMax + time.Second
+	}
 	for i, member := range w.Knobs.Apps[:w.Knobs.Together] {
 		if i != app && app < w.Knobs.Together {
 			d += member.StopMax + member.StartMax
@@ -182,7 +185,7 @@ func (w *World) checkBootStarts() {
 	for _, a := range w.nodes {
 		for i, s := range w.Knobs.Specs {
 			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[w.Knobs.headOf(s.App)] == 0
-			if told && a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp && !appHeartbeat(&a.heartbeat, s.App).Started {
+			if told && !w.everStopped[w.Knobs.headOf(s.App)] && a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp && !appHeartbeat(&a.heartbeat, s.App).Started {
 				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
 			}
 		}
@@ -268,7 +271,7 @@ func (w *World) instructOne(a *simNode, how rest, app policy.App) {
 		return
 	}
 	w.command(a, machine.Command{Verb: machine.VerbPermit, App: app, Permitted: true})
-	w.command(a, machine.Command{Verb: machine.VerbStart, App: app})
+	w.command(a, machine.Command{Verb: machine.VerbStart, App: app, By: "an operator"})
 }
 
 func (w *World) unsettled(how rest) string {

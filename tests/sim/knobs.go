@@ -41,6 +41,7 @@ type Knobs struct {
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
 	ByFiles    bool    // if Local is set: only new config files change the specification, never config apply
 	Together   int     // the first n apps form a group; see together.go
+	Orders     bool    // operators give commands that last; see operator.go
 	After      bool    // the last app starts after the one before it
 
 	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
@@ -97,6 +98,7 @@ const (
 	streamClock
 	streamVersions
 	streamCleanups
+	streamOrders
 )
 
 func newChance(seed uint64, stream uint64) chance {
@@ -144,6 +146,7 @@ func NewKnobs(seed uint64) *Knobs {
 	k.drawHosts(c)
 	k.drawLeases(c)
 	k.drawCleanups(newChance(seed, streamCleanups))
+	k.Orders = newChance(seed, streamOrders).happens(0.3)
 	apps := pick(c, 1, 1, 2, 3)
 	if k.Big {
 		apps = pick(c, 10, 20, 50)

@@ -206,6 +206,9 @@ var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
 		{inMachine + "session.go", "s.rev = value.Rev\n\t\t\tm.extendLease(r)", "s.rev = value.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r)"},
 	}},
+	{name: "orders: a boot ends a stop", by: `stop`, edits: []edit{
+		{inMachine + "clusterstart.go", "return m.groupOrder(a, policy.KeyRun)", "\n\tif o := m.groupOrder(a, policy.KeyRun); o != nil && m.orderRecord(o.Key()).since > m.born.Add(m.cfg.Lease.TTL) {\n\t\treturn o\n\t}\n\treturn nil\n"},
+	}},
 	{name: "a node runs an app after a failed cleanup", by: `cleanup`, edits: []edit{
 		{inMachine + "able.go", `a.CleanupError != "" && a.run == nil`, "false"},
 	}},
@@ -592,6 +595,18 @@ var packageTeeth = []tooth{
 	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
 		{inMachine + "crashstatus.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
+	}},
+	{name: "orders: a node with an old mirror undoes a stop", pkg: "tests/machinetest", by: "TestNodeWithAnOldMirrorDoesNotUndoAStop", edits: []edit{
+		{inMachine + "clusterstart.go", "a.rec.Order > o.Serial && ", "a.rec.Order > o.Serial && false && "},
+	}},
+	{name: "orders: a lost order is not written again", pkg: "tests/machinetest", by: "TestOrdersSurviveTheLossOfTheBucket", edits: []edit{
+		{inMachine + "order.go", "return r.last != nil && !r.newer", "return false && !r.newer"},
+	}},
+	{name: "orders: two drains at once stop an app", pkg: "tests/machinetest", by: "TestTwoDrainsAtOnceStopNoApp", edits: []edit{
+		{inMachine + "drain.go", "return a.home() != n ||", "return true ||"},
+	}},
+	{name: "orders: a pause holds no failover", pkg: "tests/machinetest", by: "TestPauseHoldsAFailover", edits: []edit{
+		{inMachine + "claim.go", `case m.heldOn(a) != "":`, "case false:"},
 	}},
 	{name: "groups: a start is lost while an ended group still stops", pkg: "tests/machinetest", by: "TestEndOfAGroupCountsBeforeAllMembersHaveStopped", edits: []edit{
 		{inMachine + "owner.go", "case m.groupStopIsDue(a):", "case false:"},

@@ -120,6 +120,8 @@ func recordText(c policy.Record) string {
 		a := c.App
 		return fmt.Sprintf("%s@%d{owner %s %s high %d next %s want %s first %q pinned %t}", c.Key, c.Rev,
 			slotText(a.Owner), a.Phase, a.High, slotText(a.Next), a.Want, a.First, a.Pinned)
+	case c.Order != nil:
+		return fmt.Sprintf("%s@%d{%s serial %d by %s}", c.Key, c.Rev, c.Order.Verb, c.Order.Serial, c.Order.Node)
 	case c.Permit != nil:
 		return fmt.Sprintf("%s@%d%v", c.Key, c.Rev, c.Permit.Nodes)
 	case c.Config != nil:

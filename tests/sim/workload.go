@@ -19,6 +19,8 @@ type call struct {
 	app   policy.App
 	alone bool // the caller has disconnected, so no answer is needed
 	at    Time
+
+	inCluster bool
 }
 
 // answerMax is how long a call may wait for its answer. A node gives up a write after 30 s. After
@@ -32,7 +34,7 @@ func (w *World) command(a *simNode, c machine.Command) {
 	w.Stats.Commands++
 	c.ID = machine.CallID(w.Stats.Commands)
 	alone := w.round.faults && w.work.happens(0.05)
-	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now}
+	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now, c.Cluster}
 	if c.Verb == machine.VerbStop {
 		a.stops[w.Knobs.headOf(c.App)]++
 	}
@@ -54,12 +56,17 @@ func (w *World) replied(a *simNode, r machine.Reply) {
 	if c.verb == machine.VerbLoad && r.Err == nil {
 		w.Stats.Loads++
 	}
+	w.noteConfirmed(c, r)
 	delete(w.calls, r.ID)
 }
 
 // randomCommand gives a random command, as a user would.
 func (w *World) randomCommand() {
 	c := w.work
+	if w.Knobs.Orders && c.happens(0.4) {
+		w.randomOrder()
+		return
+	}
 	if w.Knobs.Local && c.happens(0.4) {
 		w.switcherCommand()
 		return

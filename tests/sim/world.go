@@ -39,10 +39,12 @@ type World struct {
 	wardens []*warden // the wardens that are alive
 	certs   []machine.Certified
 
-	calls map[machine.CallID]call
-	runs  map[uint64]*run
-	runID uint64
-	moved []bool // by app: whether a takeover command has moved the app
+	calls       map[machine.CallID]call
+	everStopped map[policy.App]bool // an operator has ordered a stop in the whole cluster
+	confirmed   map[string]bool     // see noteConfirmed
+	runs        map[uint64]*run
+	runID       uint64
+	moved       []bool // by app: whether a takeover command has moved the app
 
 	newFiles bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
 	forgotAt Time // when the store last lost writes
@@ -145,6 +147,7 @@ func New(seed uint64, k *Knobs) *World {
 		versions:  newChance(seed, streamVersions),
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
+		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{},
 		moved: make([]bool, len(k.Specs)),
 	}
 	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.PID) machine.Instant { return w.processes[l].host.counted(w.now) })

@@ -98,7 +98,20 @@ func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 
 // Cluster checks the status of the cluster.
 func Cluster(d *status.Document) []Check {
-	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), files(d), apps(d))
+	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), files(d), orders(d), apps(d))
+}
+
+// orders reminds of pauses and drains, because people forget to end them.
+func orders(d *status.Document) (checks []Check) {
+	for _, p := range d.Pauses {
+		checks = append(checks, warning("pause", "to end it, run: "+status.ResumeCommand(p.Order), "%s", p.Order.Sentence(d.Zone)))
+	}
+	for _, n := range d.Nodes {
+		if n.Drain != nil {
+			checks = append(checks, warning("drain", "to end it, run: regent undrain "+string(n.Name), "%s", n.Drain.Sentence(d.Zone)))
+		}
+	}
+	return checks
 }
 
 func hintStart(nodes ...node.Name) string {
@@ -223,6 +236,8 @@ func standbyHint(app policy.App, c status.Candidate) string {
 		return fmt.Sprintf("run: regent start %s --on %s", app, c.Node)
 	case status.StandingDenied:
 		return fmt.Sprintf("if this node should be a standby, run: regent permit %s true --on %s", app, c.Node)
+	case status.StandingDrained:
+		return "run: regent undrain " + string(c.Node)
 	case status.StandingFailed, status.StandingCleanup:
 		return fmt.Sprintf("fix the cause. Then run this, which may move the app there: regent reset %s --on %s", app, c.Node)
 	case status.StandingUndefined:

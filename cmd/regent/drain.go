@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+func newDrain() *cobra.Command {
+	var t target
+	var duration days
+	var dryRun bool
+	r := service.Request{Verb: service.VerbDrain}
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move all apps off a node, and keep them off",
+		Long: `Moves all apps off a node, and waits until they are gone there and run elsewhere. The node's local
+apps stop. You can then stop the node without a failover.
+
+The node takes no app until you run "regent undrain", even if it restarts.
+
+If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
+		Example: `  regent drain node1@lxw --dry-run
+  regent drain node1@lxw --for 2h --reason "new disk"`,
+		Args:    arguments("NODE"),
+		PreRunE: readNode(&r),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := setDuration(cmd, &r, duration); err != nil {
+				return err
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				doc, err := c.status(ctx)
+				switch {
+				case err != nil:
+					return err
+				case dryRun:
+					return c.printDrainPlan(doc, r)
+				}
+				after, err := c.order(ctx, doc, r)
+				if err != nil {
+					return err
+				}
+				return printf(cmd, "%s", drainedText(doc, after, r.Node))
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.Var(&duration, "for", "end the drain by itself after `DUR`, for example 2h (default: never)")
+	fs.BoolVar(&dryRun, "dry-run", false, "only say where each app would go")
+	fs.BoolVar(&r.Force, "force", false, "also stop the apps that no other node can run")
+	addReasonFlag(cmd, &r)
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
+	if !slices.ContainsFunc(knownNodes(doc), func(n status.Node) bool { return n.Name == r.Node }) {
+		return fmt.Errorf("there is no node %q: %w", r.Node, service.ErrNoNode)
+	}
+	if !doc.Quorum.OK {
+		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
+	}
+	var text strings.Builder
+	var refusal error
+	successors := doc.Successors(r.Node)
+	for _, a := range doc.Apps {
+		switch next, moves := successors[a.Name]; {
+		case slices.Contains(a.RunningOn, r.Node):
+			fmt.Fprintf(&text, "%s would stop on %s: it is a local app\n", a.Name, r.Node)
+		case !moves:
+		case next != "":
+			fmt.Fprintf(&text, "%s would move to %s\n", a.Name, next)
+		case r.Force:
+			fmt.Fprintf(&text, "%s would stop: no other node can run it\n", a.Name)
+		default:
+			fmt.Fprintf(&text, "%s can't move: no other node can run it\n", a.Name)
+			refusal = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", a.Name))
+		}
+	}
+	if text.Len() == 0 {
+		fmt.Fprintf(&text, "no app runs on %s\n", r.Node)
+	}
+	if err := printf(c.command, "%sthis was a dry run: nothing has changed\n", &text); err != nil {
+		return err
+	}
+	return refusal
+}
+
+// drainedText says where the apps of node n have gone. The status after the drain may be nil.
+func drainedText(before, after *status.Document, n node.Name) string {
+	var text strings.Builder
+	for _, was := range before.Apps {
+		now := findApp(after, was.Name)
+		switch {
+		case slices.Contains(was.RunningOn, n):
+			fmt.Fprintf(&text, "%s has stopped on %s: it is a local app\n", was.Name, n)
+		case now == nil || now.Node == was.Node || was.Node != n && (was.Node != "" || now.From != n):
+		case now.Node == "":
+			fmt.Fprintf(&text, "%s has left %s, and runs nowhere. See: regent why %[1]s\n", was.Name, n)
+		default:
+			fmt.Fprintf(&text, "%s has moved to %s\n", was.Name, now.Node)
+		}
+	}
+	fmt.Fprintf(&text, "%s is drained: it runs no app. To end that, run: regent undrain %[1]s\n", n)
+	if after == nil {
+		return text.String()
+	}
+	if problem := after.QuorumLoss(n); problem != "" {
+		fmt.Fprintf(&text, "WARNING: don't stop %s now, because %s\n", n, problem)
+	}
+	return text.String()
+}
+
+func newUndrain() *cobra.Command {
+	var t target
+	r := service.Request{Verb: service.VerbUndrain}
+	cmd := &cobra.Command{
+		Use:   "undrain NODE",
+		Short: "Let a drained node run apps again",
+		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
+earlier in the app's list, as it does when a node returns.`,
+		Example: `  regent undrain node1@lxw`,
+		Args:    arguments("NODE"),
+		PreRunE: readNode(&r),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				doc, err := c.status(ctx)
+				if err == nil {
+					_, err = c.order(ctx, doc, r)
+				}
+				if err != nil {
+					return err
+				}
+				if n := findNode(doc, r.Node); n.Name != "" && !n.Drained {
+					return printf(cmd, "%s was not drained: no change\n", r.Node)
+				}
+				return printf(cmd, "%s may run apps again. Apps that prefer this node move back. To watch them, run: regent status --watch\n", r.Node)
+			})
+		},
+	}
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+func newForget() *cobra.Command {
+	var t target
+	r := service.Request{Verb: service.VerbForget}
+	cmd := &cobra.Command{
+		Use:   "forget NODE",
+		Short: "Remove a node that is gone for good from the status",
+		Long: `Removes a node that is down from the status. With this command you promise that the node is not
+merely cut off: the others stop waiting for its local apps to end. If the node ever boots again,
+it is listed again.
+
+A voter must be replaced first. See: regent voters --help`,
+		Example: `  regent forget node4@lxw`,
+		Args:    arguments("NODE"),
+		PreRunE: readNode(&r),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				doc, err := c.status(ctx)
+				if err == nil {
+					_, err = c.order(ctx, doc, r)
+				}
+				if err != nil {
+					return err
+				}
+				if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {
+					warnf(cmd, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, r.Node)
+				}
+				return printf(cmd, "%s is forgotten\n", r.Node)
+			})
+		},
+	}
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// During an upgrade, some nodes may not know the start and the stop of the whole cluster. The commands then
+// ask each node.
+
+// isOlderNode reports whether a valid order was refused because of an older node. That node calls the
+// order a bad request, and newer nodes name it.
+func isOlderNode(err error) bool {
+	return errors.Is(err, machine.RefuseOlder) || service.Code(err) == service.CodeBadRequest
+}
+
+func (c *client) warnOfOlderNodes() {
+	warnf(c.command, "some nodes run an older regent, so this command lasts only until they restart. After the upgrade, run it again")
+}
+
+// nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on
+// all nodes that are not hidden.
+func nodesToStart(doc *status.Document, a *status.App) (nodes []node.Name) {
+	listed := slices.Concat(a.Nodes...)
+	for _, n := range doc.Nodes {
+		if n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+func (c *client) startOnEach(ctx context.Context, nodes []node.Name, r service.Request) error {
+	if len(nodes) == 0 {
+		return failure("start "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
+	}
+	_, err := c.askAll(ctx, nodes, r)
+	return err
+}
+
+// stopOnEach stops an app where it runs. Then it stops the app on the standbys, so that they don't take
+// over later.
+func (c *client) stopOnEach(ctx context.Context, doc *status.Document, a *status.App) error {
+	var owners, standbys []node.Name
+	for _, n := range doc.Nodes {
+		switch {
+		case n.State != status.NodeUp:
+		case n.Name == a.Node || slices.Contains(a.RunningOn, n.Name):
+			owners = append(owners, n.Name)
+		case slices.Contains(a.StartedOn, n.Name):
+			standbys = append(standbys, n.Name)
+		}
+	}
+	for _, nodes := range [][]node.Name{owners, standbys} {
+		if _, err := c.askAll(ctx, nodes, service.Request{Verb: service.VerbStop, App: a.Name, All: !a.Local()}); err != nil {
+			return err
+		}
+	}
+	return printf(c.command, "%s is stopped\n", a.Name)
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+func newPause() *cobra.Command {
+	var t target
+	duration := days(service.DefaultPause)
+	r := service.Request{Verb: service.VerbPause}
+	cmd := &cobra.Command{
+		Use:   "pause [APP]",
+		Short: "Hold automatic moves for a while",
+		Long: `Holds the automatic moves of one app, or of all apps. A paused app does not fail over, and does not
+move back to a better node. If its node dies, the app stays down until that node is back or the
+pause ends.
+
+A pause never lets an app run twice: a node that loses its lease still kills its apps. Your own
+commands still move apps, and an app that crashes still restarts on its node.`,
+		Example: `  regent pause --for 30m --reason "network maintenance"
+  regent pause myapp`,
+		Args:    optionalArgument("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := setDuration(cmd, &r, duration); err != nil {
+				return err
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				_, after, err := c.orderPause(ctx, r)
+				if err != nil {
+					return err
+				}
+				text := fmt.Sprintf("paused for %v", time.Duration(duration))
+				if p := findPause(after, r.App); p != nil {
+					text = p.Sentence(time.Local)
+				}
+				return printf(cmd, "%s\n", text)
+			})
+		},
+	}
+	cmd.Flags().Var(&duration, "for", "end the pause by itself after `DUR`")
+	addReasonFlag(cmd, &r)
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+func newResume() *cobra.Command {
+	var t target
+	r := service.Request{Verb: service.VerbResume}
+	cmd := &cobra.Command{
+		Use:   "resume [APP]",
+		Short: "End a pause",
+		Long: `Ends the pause of one app, or that of the whole cluster. The command lists the moves that the pause
+has held back. Those that are still due happen now.`,
+		Example: `  regent resume
+  regent resume myapp`,
+		Args:    optionalArgument("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				before, after, err := c.orderPause(ctx, r)
+				if err != nil {
+					return err
+				}
+				return printf(cmd, "%s", resumedText(before, after, r.App))
+			})
+		},
+	}
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+func (c *client) orderPause(ctx context.Context, r service.Request) (before, after *status.Document, err error) {
+	if before, err = c.status(ctx); err == nil {
+		after, err = c.order(ctx, before, r)
+	}
+	return before, after, err
+}
+
+// findPause returns the pause of an app, or that of the whole cluster if app is empty. It returns nil if
+// there is none. The status may be nil.
+func findPause(doc *status.Document, app policy.App) *status.Pause {
+	if doc != nil {
+		if i := slices.IndexFunc(doc.Pauses, func(p status.Pause) bool { return p.Order.Name == string(app) }); i >= 0 {
+			return &doc.Pauses[i]
+		}
+	}
+	return nil
+}
+
+func resumedText(before, after *status.Document, app policy.App) string {
+	var text strings.Builder
+	if p := findPause(before, app); p != nil {
+		fmt.Fprintf(&text, "resumed. %s\n", oneLine(status.HeldBack(p.HeldBack)))
+	} else {
+		text.WriteString("there was no such pause: no change\n")
+	}
+	if after != nil {
+		for _, p := range after.Pauses {
+			text.WriteString("still " + p.Sentence(time.Local) + "\n")
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/node"
+)
+
+func newRestart() *cobra.Command {
+	var f requestFlags
+	r := service.Request{Verb: service.VerbRestart}
+	cmd := &cobra.Command{
+		Use:   "restart APP",
+		Short: "Stop an app and start it again on the same node",
+		Long: `Stops a running app, starts it again on the same node, and waits until it runs. The epoch stays.
+
+The copies of a local app restart one after the other. If one fails, the rest keep running.`,
+		Example: `  regent restart myapp
+  regent restart logger --on node2@lxw`,
+		Args:    arguments("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(*cobra.Command, []string) error {
+			if f.node != "" {
+				return f.send(r, string(r.App)+" restarted on")
+			}
+			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.restart(ctx, r) })
+		},
+	}
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
+	f.bindTimeout(cmd)
+	f.target.bind(cmd)
+	return cmd
+}
+
+func (c *client) restart(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	nodes := a.RunningOn
+	if a.Node != "" {
+		nodes = []node.Name{a.Node}
+	}
+	if len(nodes) == 0 {
+		return refusalBecause(doc, a, "restart", doc.Explain(a).Now)
+	}
+	for _, n := range nodes {
+		if err := c.ask(ctx, n, r, nil); err != nil {
+			return err
+		}
+		if err := printf(c.command, "%s restarted on %s\n", a.Name, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+func newStart() *cobra.Command {
+	var f requestFlags
+	r := service.Request{Verb: service.VerbStart}
+	cmd := &cobra.Command{
+		Use:   "start APP [--on NODE]",
+		Short: "Start an app",
+		Long: `Starts an app in the cluster, and waits until it runs. The first node in the app's list runs the
+app, and the other nodes become standbys. The app stays started when nodes restart, until you
+run "regent stop".
+
+With --on, the command starts the app on one node only, like application:start in Erlang. That
+lasts until the node restarts. If an earlier node in the list is up, the command waits until you
+start the app there too.
+
+--type says what the node does when the app ends and is not restarted.
+If the app has the setting on_crash_loop, that setting decides instead.
+  permanent  the node exits, and a standby takes over
+  transient  like permanent, but only if the app has failed
+  temporary  the node keeps running`,
+		Example: `  regent start myapp
+  regent start myapp --on node2@lxw --type permanent --timeout 1m`,
+		Args:    arguments("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(*cobra.Command, []string) error {
+			if f.node != "" {
+				return f.send(r, fmt.Sprintf("%s started at", r.App))
+			}
+			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.startInCluster(ctx, r) })
+		},
+	}
+	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
+	f.bindOnOrAll(cmd, "start")
+	return cmd
+}
+
+func newStop() *cobra.Command {
+	var f requestFlags
+	r := service.Request{Verb: service.VerbStop}
+	cmd := &cobra.Command{
+		Use:   "stop APP [--on NODE]",
+		Short: "Stop an app",
+		Long: `Stops an app in the cluster, and waits until its processes are gone. The app stays stopped until
+you run "regent start". A node that boots with --start does not start it.
+
+With --on, the command acts on one node only, like application:stop in Erlang. That lasts until
+the node restarts.
+  - If the node runs the app, the app stops. No other node takes over.
+  - If the node is a standby, the app keeps running. This node no longer takes over.`,
+		Example: `  regent stop myapp --reason "restoring its data"
+  regent stop myapp --on node2@lxw`,
+		Args:    arguments("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(*cobra.Command, []string) error {
+			if f.node != "" {
+				return f.send(r, fmt.Sprintf("%s stopped at", r.App))
+			}
+			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.stopInCluster(ctx, r) })
+		},
+	}
+	addReasonFlag(cmd, &r)
+	f.bindOnOrAll(cmd, "stop")
+	markFlagsExclusive(cmd, "on", "reason")
+	return cmd
+}
+
+func (f *requestFlags) bindOnOrAll(cmd *cobra.Command, verb string) {
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", verb+" the app only on `NODE`")
+	cmd.Flags().Bool("all", false, verb+" the app in the whole cluster; this is the default")
+	markFlagsExclusive(cmd, "on", "all")
+	f.bindTimeout(cmd)
+	f.target.bind(cmd)
+}
+
+func (c *client) startInCluster(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	inCluster := r
+	inCluster.Cluster = true
+	after, err := c.order(ctx, doc, inCluster)
+	if isOlderNode(err) {
+		c.warnOfOlderNodes()
+		err = c.startOnEach(ctx, nodesToStart(doc, a), r)
+		after, _ = c.status(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return printf(c.command, "%s\n", startedText(after, a))
+}
+
+// startedText says where an app runs after its start. The status is nil if no node has answered.
+func startedText(doc *status.Document, app *status.App) string {
+	a := findApp(doc, app.Name)
+	switch {
+	case a == nil:
+		return fmt.Sprintf("%s is started", app.Name)
+	case len(a.RunningOn) > 0:
+		return fmt.Sprintf("%s runs on %s", a.Name, joined(a.RunningOn, ", "))
+	case a.Node == "":
+		return fmt.Sprintf("%s is started, but does not run now. See: regent why %[1]s", a.Name)
+	}
+	standbys := slices.DeleteFunc(slices.Clone(a.StartedOn), func(n node.Name) bool { return n == a.Node })
+	return fmt.Sprintf("%s runs on %s; standbys: %s", a.Name, a.Node, cmp.Or(joined(standbys, ", "), "none"))
+}
+
+func (c *client) stopInCluster(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	inCluster := r
+	inCluster.Cluster = true
+	switch _, err = c.order(ctx, doc, inCluster); {
+	case isOlderNode(err):
+		c.warnOfOlderNodes()
+		return c.stopOnEach(ctx, doc, a)
+	case err != nil:
+		return err
+	}
+	for _, n := range doc.Nodes {
+		if a.Local() && (n.State == status.NodeSuspect || n.State == status.NodeDown) {
+			warnf(c.command, "%s does not answer. If it is only cut off, its copy of %s runs until the node is back", n.Name, a.Name)
+		}
+	}
+	return printf(c.command, "%s is stopped, and stays stopped when nodes restart. To start it, run: regent start %[1]s\n", a.Name)
+}

@@ -1,0 +1,265 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// What do "regent start APP" and "regent stop APP" do? Both write an order (order.go), which has two effects:
+//
+//  1. Each node starts or stops the app for itself (followOrder). It does so again after each boot.
+//  2. Some node changes the app's record, and notes the order's serial there (carryOutOrder). That happens
+//     once. So a boot does not start an app again that has ended by itself.
+//
+// A stop is done only when the app's record has its serial. A node that has not read the stop yet can't
+// undo it after that: the node's write must replace that record, and the serial tells it to wait (mayWant).
+
+// runOrder returns the latest start or stop of the app in the whole cluster, or nil.
+func (m *Machine) runOrder(a *app) *policy.Order { return m.groupOrder(a, policy.KeyRun) }
+
+func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.OrderStop) }
+
+// followOrder makes this node a standby of the app, or ends that.
+func (m *Machine) followOrder(a *app) {
+	o := m.runOrder(a)
+	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
+		return
+	}
+	switch {
+	case o.Is(policy.OrderStop) && (a.started || a.order.starts()):
+		m.followStop(a, o)
+	case o.Is(policy.OrderStart) && a.followed != o.Serial && m.mayBeOrderedToStart(a):
+		m.followStart(a, o)
+	}
+}
+
+func (m *Machine) mayBeOrderedToStart(a *app) bool {
+	return !m.cfg.Hidden && m.spec.settled() && m.undefined(a) == nil && (a.Spec == nil || a.listed(m.cfg.Self))
+}
+
+// isNews reports whether this node was a part of the cluster when the app's order was given.
+func (m *Machine) isNews(a *app) bool {
+	return m.session.id != "" && m.orderRecord(policy.Key{Kind: policy.KeyRun, Name: m.runOrder(a).Name}).rev > m.session.firstRev
+}
+
+func (m *Machine) followStart(a *app, o *policy.Order) {
+	news := m.isNews(a)
+	a.followed = o.Serial
+	if news && a.order == orderStop {
+		a.order = orderNone
+	}
+	if !a.started || news && a.failed != "" {
+		if news { // only an operator's command clears a failure, or skips the failover timeout
+			a.failed = ""
+			a.noteOwnerDown()
+		}
+		a.started, a.restartType, a.crashes.down, a.restartAt = true, a.Type, false, 0
+		a.noteReturn()
+	}
+	if b := m.findApp(policy.App(cmp.Or(o.Member, o.Name))); b != nil && o.Type != "" {
+		b.restartType = o.Type
+	}
+	m.markChanged()
+}
+
+func (m *Machine) followStop(a *app, o *policy.Order) {
+	refusal := refuseStopped(a, o)
+	if justBooted := a.followed == 0 && !m.isNews(a) && !m.past.fenced; justBooted && a.boot == bootHolds {
+		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "--start and -eval don't end a stop: " + refusal.Reason})
+	}
+	a.followed, a.intent = o.Serial, nil
+	m.stopHere(a, refusal)
+}
+
+func refuseStopped(a *app, o *policy.Order) *Refusal {
+	return refuse(RefuseStopped, "%s. To start it, run: regent start %s", o.Sentence(nil), a.App)
+}
+
+// startDespiteStop handles a start on this node alone, of an app that is stopped in the whole cluster. An
+// operator's command first ends the stop. A start by a program or a boot option is refused.
+func (m *Machine) startDespiteStop(a *app, c *call) *Refusal {
+	if c.By == "" {
+		return refuseStopped(a, m.runOrder(a))
+	}
+	m.queueOrder(c, policy.Order{Verb: policy.OrderUnstop, Name: string(a.App), By: c.By})
+	return nil
+}
+
+// continueStart begins the start on this node when the stop has ended.
+func (m *Machine) continueStart(c *call) (bool, *Refusal) {
+	if len(c.unwritten) > 0 {
+		return m.orderResult(c)
+	}
+	c.remove()
+	c.orderCall, c.By = orderCall{}, "" // a new stop now wins
+	refusal := m.begin(c)
+	*c.list = append(*c.list, c)
+	return refusal != nil, refusal
+}
+
+// mayWant reports whether this node may write that the app should run, after a start on this node alone.
+func (m *Machine) mayWant(a *app) bool {
+	o := cmp.Or(m.runOrder(a), &policy.Order{})
+	if a.rec != nil && a.rec.Order > o.Serial && m.bucket.seq < a.rev { // the mirror may lack a stop
+		m.bucket.watched = true
+		return false
+	}
+	return !o.Is(policy.OrderStop)
+}
+
+// orderIsDue reports whether this node should carry the app's start or stop into the app's record. A stop
+// is also due if an older regent has undone it.
+func (m *Machine) orderIsDue(a *app) bool {
+	o := m.runOrder(a)
+	if o == nil || o.Is(policy.OrderUnstop) || a.dropped || m.follows(a) || !a.listed(m.cfg.Self) && o.Node != m.cfg.Self && !m.owns(a) {
+		return false
+	}
+	if a.rec == nil {
+		return m.neverRecorded(a)
+	}
+	return a.rec.Order < o.Serial || a.rec.Order == o.Serial && o.Is(policy.OrderStop) && !a.isStopped()
+}
+
+func (m *Machine) carryOutOrder(a *app) {
+	o := m.runOrder(a)
+	if o.Is(policy.OrderStart) && m.endedHere(a) && !a.isStopped() {
+		m.decideOwned(a) // the end may stop the app, and must not undo this start
+		return
+	}
+	m.write(a, OpFollow, func(rec *policy.AppRecord) {
+		rec.Order = o.Serial
+		switch {
+		case o.Is(policy.OrderStop):
+			m.stopInto(a, rec)
+		case a.rec == nil || a.isStopped():
+			startAfresh(rec, policy.FirstWait)
+			rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
+		}
+	})
+}
+
+// refuseClusterStart refuses a start if no node that is up has a command for the app, or if the app needs
+// one that is not started.
+func (m *Machine) refuseClusterStart(a *app) *Refusal {
+	if a.Spec == nil {
+		return cmp.Or(m.undefined(a), m.refuseEarlyStart(a))
+	}
+	var without []node.Name
+	for _, n := range a.Spec.Nodes() {
+		switch why, _ := m.whyUnable(a, n, status.StandingUnstarted); why {
+		case status.StandingUndefined:
+			without = append(without, n)
+		case status.StandingAbsent:
+		default:
+			return m.refuseEarlyStart(a)
+		}
+	}
+	if len(without) == 0 {
+		return nil
+	}
+	return refuse(RefuseUndefined, "%s has no command on %s. Add the command under apps in the configuration, then run: regent reload --all", a.App, status.Join(without, ", "))
+}
+
+// clusterStartResult reports whether the app runs, or waiting longer is pointless. All nodes that are up
+// have followed the order.
+func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
+	if a.Spec == nil {
+		return m.localStartResult(a)
+	}
+	switch rec := a.rec; {
+	case a.newer:
+		return true, &Refusal{RefuseGivenUp, "the record was " + policy.ByNewer}
+	case rec == nil && m.anyMayRun(a), rec != nil && rec.Order < c.order.Serial:
+		return false, nil
+	case a.isStopped() && rec.Error != "":
+		return true, &Refusal{RefuseFailed, rec.Error}
+	case a.isStopped():
+		return !m.live(rec.Owner), nil // the app has run and ended
+	case m.isRunning(a) && !a.startedAgain():
+		return m.liveOwner(a) != "" && !m.live(rec.Next) && !m.awaitsTakeover(a, c), nil
+	case rec != nil && m.failedEverywhere(a, c):
+		return true, &Refusal{RefuseFailed, rec.Error}
+	case m.liveOwner(a) != "":
+		return false, nil
+	case m.refuseStoppedDependency(a) != nil:
+		return true, m.refuseStoppedDependency(a)
+	case !m.anyMayRun(a), m.awaitsReturn(a):
+		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as a node can run it. See: regent why %[1]s", a.App)
+	}
+	return false, nil
+}
+
+// awaitsTakeover reports whether a better node is about to ask for the app, now that it is started there.
+func (m *Machine) awaitsTakeover(a *app, c *call) bool {
+	cause, _ := m.explain(a, m.countWeights())
+	return cause == status.CauseHandOver && !m.passed(c.at.Add(m.cfg.Lease.TTL))
+}
+
+// anyMayRun reports whether some node can run the app now, or as soon as it has joined the cluster.
+func (m *Machine) anyMayRun(a *app) bool {
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
+		why, _ := m.whyUnable(a, n, status.StandingNoSession)
+		return why == ""
+	})
+}
+
+// localStartResult waits until each copy of a local app is up or has failed.
+func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
+	var failure *Refusal
+	for _, n := range m.nodesWhere(a, true, func(AppHeartbeat) bool { return true }) {
+		r, up := m.reportOf(a, n), false
+		if n == m.cfg.Self {
+			r.Crashes, up = m.crashReport(a), a.run.works()
+		} else {
+			up = r.Running && !r.Ending
+		}
+		switch why, text := m.whyUnable(a, n); {
+		case up:
+		case why == status.StandingFailed, why == status.StandingCleanup:
+			failure = refuse(RefuseFailed, "%s: %s", n, text)
+		case why == status.StandingUnstarted && r.Crashes.Down && r.Crashes.Last.Status != 0:
+			failure = refuse(RefuseFailed, "%s: %s", n, r.Crashes.Last.Reason)
+		case why == "" && m.refuseStoppedDependency(a) != nil:
+			return true, m.refuseStoppedDependency(a)
+		case why == "":
+			return false, nil
+		}
+	}
+	return true, failure
+}
+
+// isGoneEverywhere reports whether a stop is in the app's record, and the app's processes are gone. For a
+// local app, that is known only of the nodes that are up.
+func (m *Machine) isGoneEverywhere(a *app) bool {
+	if a.Spec == nil {
+		return len(m.nodesWhere(a, a.run != nil, func(ab AppHeartbeat) bool { return ab.Running })) == 0
+	}
+	if a.rec == nil {
+		return !m.neverRecorded(a) && a.missing != 0 && m.passed(a.missing.Add(m.quarantine())) && !m.inUse(a)
+	}
+	owned := func(b *app) bool { return b.run != nil || b.rec != nil && m.live(b.rec.Owner) }
+	return a.rec.Order >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
+}
+
+// isWanted reports whether the app should run: it is started, and no operator has stopped it. An app that
+// has ended by itself is still wanted, unless it ended without an error.
+func (m *Machine) isWanted(a *app, s *status.App) bool {
+	o, failed := m.runOrder(a), s.LastExit != nil && s.LastExit.Status != 0 && s.Cause == status.CauseEnded
+	switch {
+	case o.Is(policy.OrderStop) || a.dropped:
+		return false
+	case failed || s.State == status.AppFailed:
+		return true
+	case a.Spec == nil:
+		return len(s.StartedOn) > 0 || o.Is(policy.OrderStart) && s.LastExit == nil && a.followed != o.Serial
+	case m.head(a).rec == nil:
+		return len(s.StartedOn) > 0
+	}
+	rec := m.head(a).rec
+	return rec.Want == policy.WantRun || rec.Error != ""
+}

@@ -1,0 +1,106 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// A drained node gives up its apps, and takes no others. Its local apps stop.
+//
+// A drain never stops a distributed app that no other node can run, unless the operator forces it. Such a
+// drain is refused. If two operators drain the last two nodes at the same moment, both orders are written.
+// The app then stays where it is, and moves as soon as it can.
+
+func (m *Machine) isDrained(n node.Name) bool {
+	return orderAbout(m, policy.KeyDrain, n).Is(policy.OrderDrain)
+}
+
+// isDrainedFor reports whether a drain forbids node n to run the app.
+func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
+	if a = m.head(a); !m.isDrained(n) {
+		return false
+	}
+	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.canLeave(a, n)
+}
+
+// home returns the node that runs a distributed app, or ran it last. It is empty if the app is stopped,
+// or has not run since it was started.
+func (a *app) home() node.Name {
+	if a.Spec == nil || a.rec == nil || a.isStopped() || a.startedAgain() {
+		return ""
+	}
+	if a.rec.Owner.Empty() {
+		return a.rec.From
+	}
+	return a.rec.Owner.Node
+}
+
+// canLeave reports whether another node than n can run the app, and is not drained.
+func (m *Machine) canLeave(a *app, n node.Name) bool {
+	return m.refuseStoppedDependency(a) == nil && slices.ContainsFunc(a.Spec.Nodes(), func(other node.Name) bool {
+		return other != n && !m.isDrained(other) && m.candidate(a, other)
+	})
+}
+
+// refuseDrain refuses to drain the last node that can run an app.
+func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
+	var stranded []policy.App
+	for _, a := range m.apps {
+		if force || a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped {
+			continue
+		}
+		owner := m.liveOwner(a)
+		staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
+		needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
+		if needsNode && !m.canLeave(a, n) {
+			stranded = append(stranded, a.App)
+		}
+	}
+	if len(stranded) == 0 {
+		return nil
+	}
+	return refuse(RefuseNowhere, "no other node can run %s, so %s is not drained. To see why, run: regent why %s. To stop such apps, add --force",
+		status.Join(stranded, ", "), n, stranded[0])
+}
+
+// drainResult reports whether all apps are proved gone from node n, and run elsewhere if they can.
+func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) {
+	if mb := m.memberOf[n]; mb != nil && !mb.isUp() && mb.liveSession() != nil { // it may not know of the drain, and claim an app
+		return m.passed(c.at.Add(commandTimeout + m.longest)), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
+	}
+	empty := true
+	for _, a := range m.apps {
+		if a.home() == n && !m.follows(a) && !slices.Contains(c.moved, a) {
+			c.moved = append(c.moved, a)
+		}
+		if !m.isDrainedFor(a, n) {
+			return true, refuse(RefuseNowhere, "%s stays on %s, and moves as soon as another node can run it. See: regent why %[1]s", a.App, n)
+		}
+		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
+		runs := n == m.cfg.Self && a.run != nil || m.reportOf(a, n).Running || m.reportOf(a, n).Run != 0
+		empty = empty && !owns && !runs
+	}
+	if !empty {
+		return false, nil
+	}
+	for _, a := range c.moved {
+		switch {
+		case a.Spec == nil || a.rec == nil || a.isStopped() && a.rec.Error == "" || m.isRunning(a) && m.liveOwner(a) != "":
+		case a.rec.Error != "" && !m.live(a.rec.Owner) && (a.isStopped() || !m.anyUntried(a)):
+			refusal = refuse(RefuseFailed, "%s has left %s, but could not start elsewhere: %s. To move it back, run: regent undrain %[2]s", a.App, n, a.rec.Error)
+		case m.live(a.rec.Owner), m.anyCandidate(a) && m.refuseStoppedDependency(a) == nil && m.heldOn(a) == "" && !m.awaitsReturn(a):
+			return false, nil
+		case !c.Force:
+			refusal = refuse(RefuseNowhere, "%s has left %s, but no node can run it now. See: regent why %[1]s", a.App, n)
+		}
+	}
+	return true, refusal
+}
+
+// anyUntried reports whether some node can run the app, and the app has not failed there.
+func (m *Machine) anyUntried(a *app) bool {
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) && !m.failedOn(a, n) })
+}

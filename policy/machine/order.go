@@ -1,0 +1,301 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// How does an operator's command last? Any node writes the command into the store, as a policy.Order.
+// Every node reads all orders and follows them. So an order needs neither its node nor its caller once it
+// is written. The caller only waits to see the result.
+//
+// This file writes and reads orders. Their effects are in clusterstart.go, drain.go, pause.go and forget.go.
+
+// orderRecord is the record of one key with an order.
+type orderRecord struct {
+	record
+	last *policy.Order // the order with the highest serial; it is kept if the record is lost
+	held []string      // of a pause: the moves that it has held back
+	sent policy.Nonce  // the ID of the last order that this node has sent
+}
+
+// orderCall is the part of a call that writes an order.
+type orderCall struct {
+	order     policy.Order
+	unwritten []*orderRecord // each member of a group has its own record
+}
+
+func (m *Machine) findOrder(k policy.Key) (int, bool) {
+	return slices.BinarySearchFunc(m.orders, k, func(r *orderRecord, k policy.Key) int {
+		return cmp.Or(cmp.Compare(r.key.Kind, k.Kind), cmp.Compare(r.key.Name, k.Name))
+	})
+}
+
+// orderRecord returns the record of a key. It adds the record if it is new.
+func (m *Machine) orderRecord(k policy.Key) *orderRecord {
+	i, found := m.findOrder(k)
+	if !found {
+		m.orders = slices.Insert(m.orders, i, &orderRecord{record: record{key: k}})
+	}
+	return m.orders[i]
+}
+
+// orderAbout returns the latest order of a kind about an app or a node, or nil.
+func orderAbout[N ~string](m *Machine, kind policy.KeyKind, name N) *policy.Order {
+	if i, found := m.findOrder(policy.Key{Kind: kind, Name: string(name)}); found {
+		return m.orders[i].last
+	}
+	return nil
+}
+
+// groupOrder returns the latest order of a kind about any member of the app's group, or nil.
+func (m *Machine) groupOrder(a *app, kind policy.KeyKind) (latest *policy.Order) {
+	for _, b := range m.groupOrSelf(a) {
+		if o := orderAbout(m, kind, b.App); o != nil && (latest == nil || o.Serial > latest.Serial) {
+			latest = o
+		}
+	}
+	return latest
+}
+
+func (m *Machine) learnOrder(c policy.Record) {
+	r := m.orderRecord(c.Key)
+	if !r.update(c, m.now) {
+		return
+	}
+	m.markChanged() // the next heartbeat tells the caller's node that this node follows the order
+	o, was := c.Order, r.last
+	if o == nil || was != nil && o.Serial < was.Serial {
+		return
+	}
+	r.last = o
+	if !was.Is(policy.OrderPause) {
+		r.held = nil
+	}
+	for _, waiting := range m.orderCalls {
+		if i := slices.Index(waiting.unwritten, r); i >= 0 && waiting.order.ID == o.ID {
+			waiting.unwritten, waiting.writtenRev = slices.Delete(waiting.unwritten, i, i+1), c.Rev
+			waiting.order.Serial = o.Serial
+		}
+	}
+	if o.Node == m.cfg.Self && o.ID == r.sent && (was == nil || was.ID != o.ID) {
+		m.emitOrder(r, was)
+	}
+}
+
+// commandOrder checks an operator's order, and queues it.
+func (m *Machine) commandOrder(c *call) *Refusal {
+	o := policy.Order{
+		Verb: policy.OrderVerb(c.Verb), Name: cmp.Or(string(c.Node), string(c.App)),
+		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force,
+	}
+	if c.app != nil && c.Type != "" && m.group(c.app) != nil {
+		o.Member = o.Name
+	}
+	m.queueOrder(c, o)
+	return m.refuseOrder(c)
+}
+
+func (m *Machine) queueOrder(c *call, o policy.Order) {
+	o.Node, o.ID = m.cfg.Self, policy.Nonce(m.cfg.NewID())
+	c.orderCall, c.list = orderCall{order: o}, &m.orderCalls
+	keys := []policy.Key{o.Key()}
+	if c.app != nil {
+		keys = nil
+		for _, b := range m.groupOrSelf(c.app) { // each member keeps the order if the group changes
+			keys = append(keys, policy.Key{Kind: o.Key().Kind, Name: string(b.App)})
+		}
+	}
+	for _, k := range keys {
+		c.unwritten = append(c.unwritten, m.orderRecord(k))
+	}
+	m.markDirty()
+}
+
+// refuseOrder returns why an order must not be written, or nil. It is asked again before each write,
+// because other orders may have come first.
+func (m *Machine) refuseOrder(c *call) *Refusal {
+	o := &c.order
+	if slices.ContainsFunc(c.unwritten, func(r *orderRecord) bool { return r.newer }) {
+		return &Refusal{RefuseGivenUp, "the last such command was " + policy.ByNewer}
+	}
+	switch n := node.Name(o.Name); o.Verb {
+	case policy.OrderStart:
+		return cmp.Or(m.refuseOlderNodes(), m.refuseClusterStart(c.app))
+	case policy.OrderStop, policy.OrderPause:
+		return m.refuseOlderNodes()
+	case policy.OrderDrain:
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseOlderNodes(), m.refuseDrain(n, o.Force))
+	case policy.OrderUndrain:
+		return m.refuseUnknownNode(n)
+	case policy.OrderForget:
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseForget(n))
+	}
+	return nil
+}
+
+func (m *Machine) refuseOlderNodes() *Refusal {
+	for _, mb := range m.members {
+		if mb.canOwn() && mb.known && !mb.heartbeat.Orders {
+			return refuse(RefuseOlder, "%s runs an older regent, which would ignore this command. Upgrade that node first", mb.name)
+		}
+	}
+	return nil
+}
+
+func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
+	mb := m.memberOf[n]
+	listed := slices.ContainsFunc(m.apps, func(a *app) bool { return a.listed(n) })
+	if n == m.cfg.Self || listed || mb != nil && mb.lastRun() != "" || m.isDrained(n) || !m.bucket.ready {
+		return nil
+	}
+	return &Refusal{RefuseNoNode, string(n)}
+}
+
+// decideOrders writes new orders, ends those whose time is over, and writes lost ones again.
+func (m *Machine) decideOrders() {
+	// A store without a quorum may apply a write much later, so a node without a lease writes no order.
+	connected := m.phase == PhaseUp && m.bucket.lost == "" && (m.session.valid(m.now) || m.cfg.Hidden)
+	for _, r := range m.orders {
+		if r.req == nil && !m.isLost(r) && !m.hasExpired(r) && len(m.orderCalls) == 0 || !m.mayWriteShared(&r.record) || !connected {
+			continue
+		}
+		waits := func(c *call) bool { return len(c.unwritten) > 0 && c.unwritten[0] == r }
+		switch i := slices.IndexFunc(m.orderCalls, waits); {
+		case i >= 0:
+			m.writeOrderOf(m.orderCalls[i], r)
+		case m.isLost(r):
+			m.put(&r.record, OpOrder, policy.Record{Order: r.last}, r.rev)
+		case m.hasExpired(r):
+			end := policy.Order{Verb: policy.OrderResume, Reason: "its time is over", Node: m.cfg.Self, ID: policy.Nonce(m.cfg.NewID())}
+			if r.last.Is(policy.OrderDrain) {
+				end.Verb = policy.OrderUndrain
+			}
+			m.writeOrder(r, end)
+		}
+	}
+}
+
+func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
+	if refusal := m.refuseOrder(c); refusal != nil && c.writtenRev == 0 && len(r.open) == 0 {
+		m.finish(c, refusal)
+		m.markDirty()
+		return
+	}
+	o := c.order
+	if c.writtenRev == 0 { // the later members of a group get the serial of the first
+		o.Serial = m.nextSerial(c.app, r.key.Kind)
+	}
+	if c.For > 0 {
+		o.Until = m.cfg.Wall().Add(c.For)
+	}
+	if o.Verb == policy.OrderForget {
+		o.Run = m.member(node.Name(o.Name)).lastRun()
+	}
+	m.writeOrder(r, o)
+}
+
+// nextSerial returns a serial above those of all orders about the app's group. The app may be nil. The
+// result is at least the time of day: a node that is cut off may remember an order from a lost bucket,
+// and the new order must replace that one too.
+func (m *Machine) nextSerial(a *app, kind policy.KeyKind) int64 {
+	serial := max(int64(m.cfg.Wall()), 1)
+	if a == nil {
+		return serial
+	}
+	if last := m.groupOrder(a, kind); last != nil {
+		serial = max(serial, last.Serial+1)
+	}
+	if a.rec != nil && a.rec.Order < policy.SerialMax {
+		serial = max(serial, a.rec.Order+1)
+	}
+	return serial
+}
+
+func (m *Machine) writeOrder(r *orderRecord, o policy.Order) {
+	if r.last != nil {
+		o.Serial = max(o.Serial, r.last.Serial+1)
+	}
+	o.Name, o.At, r.sent = r.key.Name, m.cfg.Wall(), o.ID
+	m.put(&r.record, OpOrder, policy.Record{Order: &o}, r.rev)
+}
+
+// isLost reports whether this node remembers a later order than the store has.
+func (m *Machine) isLost(r *orderRecord) bool {
+	return r.last != nil && !r.newer && (!r.readable() || r.value.Order != r.last)
+}
+
+// hasExpired reports whether this node should end a drain or a pause. Clocks may differ, so only the node
+// that wrote the order goes by the time of day. The others do so only while that node is down. Every
+// node also measures the order's duration from when it has read the order.
+func (m *Machine) hasExpired(r *orderRecord) bool {
+	o := r.last
+	if !o.Is(policy.OrderPause) && !o.Is(policy.OrderDrain) || o.Until == 0 || r.newer {
+		return false
+	}
+	byDate := o.Node == m.cfg.Self || !m.memberOf[o.Node].isUp()
+	return m.passed(r.since.Add(o.Until.Sub(o.At)+time.Second)) || byDate && m.passed(m.now.Add(o.Until.Sub(m.cfg.Wall())))
+}
+
+// emitOrder adds this node's own order to the history. Starts and stops have the events of their apps.
+func (m *Machine) emitOrder(r *orderRecord, was *policy.Order) {
+	o := r.last
+	e := audit.Event{Type: audit.EventType(o.Verb), Detail: o.Details(nil)}
+	switch {
+	case o.Is(policy.OrderDrain), o.Is(policy.OrderUndrain) && was.Is(policy.OrderDrain):
+		e.Node = node.Name(o.Name)
+	case o.Is(policy.OrderPause):
+		e.App = policy.App(o.Name)
+	case o.Is(policy.OrderResume) && was.Is(policy.OrderPause):
+		e.App, e.Detail = policy.App(o.Name), e.Detail+". "+status.HeldBack(r.held)
+	default:
+		return
+	}
+	m.emit(e)
+}
+
+// orderResult reports whether an order is written, and has had its effect.
+func (m *Machine) orderResult(c *call) (bool, *Refusal) {
+	if len(c.unwritten) > 0 {
+		unanswered := c.writtenRev > 0 || c.unwritten[0].hasOpenWrite()
+		return m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)), notWritten(noQuorum, unanswered)
+	}
+	o := orderAbout(m, c.order.Key().Kind, c.order.Name)
+	if c.app != nil {
+		o = m.groupOrder(c.app, o.Key().Kind)
+	}
+	switch behind := m.nodeBehind(c.writtenRev); {
+	case o.Verb != c.order.Verb:
+		return true, refuse(RefuseOvertaken, "this command no longer holds: %s", o.Sentence(nil))
+	case m.bucket.lost != "":
+		return m.passed(m.bucket.lostAt.Add(commandTimeout)), &Refusal{RefuseGivenUp, "the command is stored, but there is no quorum now. The cluster continues when the quorum is back"}
+	case m.bucket.seq < c.writtenRev: // the result depends on what happened before the order
+		m.bucket.watched = true
+		return false, nil
+	case behind != "":
+		return m.passed(c.at.Add(commandTimeout)), refuse(RefuseBehind, "%s can't read the records now, and will follow the command later", behind)
+	case o.Is(policy.OrderStart):
+		return m.clusterStartResult(c.app, c)
+	case o.Is(policy.OrderStop):
+		return m.isGoneEverywhere(c.app), nil
+	case o.Is(policy.OrderDrain):
+		return m.drainResult(node.Name(o.Name), c)
+	}
+	return true, nil
+}
+
+// nodeBehind returns a node that is up and has not read the order at this revision, or "".
+func (m *Machine) nodeBehind(rev policy.Revision) node.Name {
+	for _, mb := range m.members {
+		if mb.isUp() && mb.heartbeat.Phase == PhaseUp && (!mb.known || mb.heartbeat.Orders && mb.heartbeat.Seq < rev) {
+			return mb.name
+		}
+	}
+	return ""
+}

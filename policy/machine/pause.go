@@ -1,0 +1,96 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// A pause holds back the moves that no operator has asked for: a failover, the move after a crash loop,
+// and the return to a better node. It only keeps nodes from claiming an app or asking for it. So a node
+// that loses its lease still kills its apps.
+
+// pauseOf returns the record of the pause that holds the app, or nil.
+func (m *Machine) pauseOf(a *app) *orderRecord {
+	for _, o := range []*policy.Order{orderAbout(m, policy.KeyPause, ""), m.groupOrder(a, policy.KeyPause)} {
+		if o.Is(policy.OrderPause) {
+			i, _ := m.findOrder(o.Key())
+			return m.orders[i]
+		}
+	}
+	return nil
+}
+
+// heldOn returns the only node that may run a paused app. It returns "" if there is no pause, or if a
+// command moves the app.
+func (m *Machine) heldOn(a *app) node.Name {
+	home := a.home()
+	if home == "" || m.pauseOf(a) == nil || a.rec.Next.Command && m.live(a.rec.Next) {
+		return ""
+	}
+	if !a.listed(home) || m.isDrained(home) || !m.permittedOn(a, home) {
+		return ""
+	}
+	return home
+}
+
+// heldMax limits the moves that a node remembers for one pause.
+const heldMax = 50
+
+// noteHeldMoves remembers what would have moved without a pause.
+func (m *Machine) noteHeldMoves() {
+	var load weights
+	for _, a := range m.apps {
+		home := m.heldOn(a)
+		if home == "" || m.follows(a) {
+			continue
+		}
+		if load == nil {
+			load = m.countWeights()
+		}
+		to, what := m.chosen(a, load), "return"
+		if to == "" || m.cause(a, to) != status.CausePaused {
+			continue
+		}
+		if m.liveOwner(a) == "" {
+			if what = "failover"; !a.rec.Owner.Empty() && !m.timeoutOver(a) {
+				continue
+			}
+		}
+		text := fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to)
+		if r := m.pauseOf(a); len(r.held) < heldMax && !slices.Contains(r.held, text) {
+			r.held = append(slices.Clip(r.held), text) // a status may share the list
+		}
+	}
+}
+
+// pauses lists the pauses that are in force.
+func (m *Machine) pauses() (all []status.Pause) {
+	for _, r := range m.orders {
+		if r.last.Is(policy.OrderPause) {
+			all = append(all, status.Pause{Order: r.last, HeldBack: r.held})
+		}
+	}
+	return all
+}
+
+// addOrders adds to the status of an app what operators have ordered.
+func (m *Machine) addOrders(a *app, s *status.App) {
+	if o := m.runOrder(a); !o.Is(policy.OrderUnstop) {
+		s.Order = o
+	}
+	if s.Order.Is(policy.OrderStop) && s.State != status.AppStopping && s.Cause != status.CauseStuck && s.Node == "" && len(s.RunningOn) == 0 {
+		s.State, s.Cause, s.FailoverAt, s.NextAttempt = status.AppStopped, status.CauseStopped, 0, 0
+		s.Since = s.Order.At
+	}
+	s.Paused = a.Spec != nil && m.pauseOf(a) != nil
+	if s.Cause == status.CausePaused && s.State == status.AppFailingOver {
+		s.State, s.FailoverAt = status.AppWaiting, 0
+	}
+	if s.Cause == status.CauseFailback {
+		s.Failback = new(m.nextFailback(a))
+	}
+}

@@ -1,0 +1,89 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Pause is a pause that is in force. Order.Name is the app, or empty for the whole cluster.
+type Pause struct {
+	Order    *policy.Order `json:"order"`
+	HeldBack []string      `json:"held_back,omitempty"` // the moves that the answering node has seen the pause prevent
+}
+
+// HeldBack says which moves a pause has prevented.
+func HeldBack(moves []string) string {
+	if len(moves) == 0 {
+		return "The pause has held back no move"
+	}
+	return "The pause has held back " + Join(moves, ", ")
+}
+
+// Sentence says that the pause is in force, and how to end it.
+func (p Pause) Sentence(zone *time.Location) string {
+	what := "no app moves by itself"
+	if p.Order.Name != "" {
+		what = p.Order.Name + " does not move by itself"
+	}
+	text := fmt.Sprintf("PAUSED: %s, not even if its node dies (%s)", what, p.Order.Details(zone))
+	if len(p.HeldBack) > 0 {
+		text += ". " + HeldBack(p.HeldBack)
+	}
+	return oneLine(text + ". To end the pause, run: " + ResumeCommand(p.Order))
+}
+
+// Failback says when an app moves back to a better node.
+type Failback struct {
+	Node    node.Name   `json:"node"`
+	At      policy.Time `json:"at"`
+	Setting string      `json:"setting"` // the key of "failback" that makes the app wait longest
+}
+
+// orderRule explains a state that an operator's order or the setting "failback" has caused. Otherwise it
+// returns "".
+func (a *App) orderRule(d *Document) string {
+	switch f := a.Failback; {
+	case a.Order.Is(policy.OrderStop) && (a.Cause == CauseStopped || a.Cause == CauseStopping):
+		return fmt.Sprintf("%s. It stays stopped, also when nodes restart. To start it, run: regent start %s", a.Order.Sentence(d.Zone), a.Name)
+	case a.Cause == CausePaused:
+		return fmt.Sprintf("%s would move, but a pause holds it (%s). To end the pause, run: %s. To move only this app, run: regent takeover %[1]s",
+			a.Name, d.pauseOf(a).Details(d.Zone), ResumeCommand(d.pauseOf(a)))
+	case a.Cause == CauseFailback && f != nil:
+		return fmt.Sprintf("%s moves back to %s at %s, not earlier, because of failback.%s. To move it now, run: regent takeover %[1]s --to %[2]s",
+			a.Name, f.Node, d.TimeText(f.At), f.Setting)
+	}
+	return ""
+}
+
+// pauseOf returns the pause that holds an app. The order is empty if there is none.
+func (d *Document) pauseOf(a *App) *policy.Order {
+	for _, p := range d.Pauses {
+		if name := policy.App(p.Order.Name); name == "" || name == a.Name || slices.Contains(a.Together, name) {
+			return p.Order
+		}
+	}
+	return &policy.Order{}
+}
+
+// ResumeCommand returns the command that ends a pause.
+func ResumeCommand(pause *policy.Order) string {
+	return strings.TrimSpace("regent resume " + pause.Name)
+}
+
+// OrderLines has one line for each pause and each drained node.
+func (d *Document) OrderLines() (lines []string) {
+	for _, p := range d.Pauses {
+		lines = append(lines, p.Sentence(d.Zone))
+	}
+	for _, n := range d.Nodes {
+		if n.Drain != nil {
+			lines = append(lines, oneLine(fmt.Sprintf("%s. To end that, run: regent undrain %s", n.Drain.Sentence(d.Zone), n.Name)))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,226 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+func drain(n node.Name) machine.Command {
+	return machine.Command{Verb: machine.VerbDrain, Node: n + "@h"}
+}
+
+func undrain(n node.Name) machine.Command {
+	return machine.Command{Verb: machine.VerbUndrain, Node: n + "@h"}
+}
+
+var (
+	pause  = machine.Command{Verb: machine.VerbPause, For: time.Hour}
+	resume = machine.Command{Verb: machine.VerbResume}
+)
+
+func running(t *testing.T, change func(*policy.Spec)) *cluster {
+	app := startedAtBoot(distributedApp(myappSpec))
+	if change != nil {
+		change(app.Spec)
+	}
+	c := clusterWith(t, app)
+	c.bootAll()
+	c.wantOn("n1")
+	return c
+}
+
+func TestDrainLastsThroughRestarts(t *testing.T) {
+	c := running(t, func(s *policy.Spec) { s.Timeout = policy.Infinite })
+	c.node("n1").slowStop = 3 * time.Second
+	c.order("n3", drain("n1"), "ok")
+	c.wantOn("n2")
+	c.wantTraced("START myapp takeover from=n1")
+	c.order("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "regent undrain n1@h")
+	c.powerOff()
+	c.bootAll()
+	c.wantOn("n2")
+	c.order("n2", undrain("n1"), "ok")
+	c.run(time.Second)
+	c.wantOn("n1")
+}
+
+func TestDrainEndsByItself(t *testing.T) {
+	c := running(t, nil)
+	timed := drain("n1")
+	timed.For = time.Minute
+	c.order("n3", timed, "ok")
+	c.node("n3").kill()
+	c.run(55 * time.Second)
+	c.wantOn("n2")
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+}
+
+func TestDrainOfADeadNodeSkipsTheFailoverTimeout(t *testing.T) {
+	c := running(t, func(s *policy.Spec) { s.Timeout = policy.Infinite })
+	c.node("n1").kill()
+	c.order("n3", drain("n1"), "ok")
+	c.wantOn("n2")
+}
+
+func TestDrainStopsLocalApps(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(localApp))
+	c.bootAll()
+	c.node("n1").slowStop = 3 * time.Second
+	c.order("n3", drain("n1"), "ok")
+	c.wantOn("n2 n3")
+	c.order("n3", undrain("n1"), "ok")
+	c.run(time.Second)
+	c.wantOn("n1 n2 n3")
+}
+
+func TestLastNodeIsDrainedOnlyByForce(t *testing.T) {
+	c := running(t, nil)
+	c.order("n1", drain("n3"), "ok")
+	c.order("n1", drain("n1"), "ok")
+	c.order("n1", drain("n2"), "no other node can run myapp")
+	c.wantOn("n2")
+	forced := drain("n2")
+	forced.Force = true
+	c.order("n1", forced, "ok")
+	c.wantOn("")
+	c.order("n1", startInCluster, "runs as soon as a node can run it")
+	c.order("n1", undrain("n3"), "ok")
+	c.run(time.Second)
+	c.wantOn("n3")
+}
+
+func TestTwoDrainsAtOnceStopNoApp(t *testing.T) {
+	c := running(t, nil)
+	c.order("n1", drain("n3"), "ok")
+	c.node("n1").step(drain("n1"))
+	c.node("n2").step(drain("n2"))
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+	c.wantTraced("myapp stays on n1@h")
+	c.order("n1", undrain("n3"), "ok")
+	c.run(time.Second)
+	c.wantOn("n3")
+}
+
+func TestDrainReportsAnAppThatStartsNowhereElse(t *testing.T) {
+	c := running(t, nil)
+	c.node("n2").failStart, c.node("n3").failStart = 9, 9
+	c.order("n3", drain("n1"), "could not start elsewhere")
+}
+
+func TestPauseHoldsAFailover(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	c.node("n1").kill()
+	c.run(time.Minute)
+	c.wantOn("")
+	c.wantWhy("n3", "a pause holds it")
+	c.node("n1").boot()
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(time.Minute)
+	c.wantOn("")
+	c.order("n3", resume, "ok")
+	c.run(time.Second)
+	c.wantOn("n2")
+	c.wantTraced("The pause has held back the failover of myapp from n1@h to n2@h")
+}
+
+func TestPauseHoldsAReturnUntilItsTimeIsOver(t *testing.T) {
+	c := running(t, nil)
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.order("n2", machine.Command{Verb: machine.VerbPause, App: "myapp", For: time.Minute}, "ok")
+	c.node("n1").boot()
+	c.run(55 * time.Second)
+	c.wantOn("n2")
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+	c.wantTraced("its time is over. The pause has held back the return of myapp from n2@h to n1@h")
+}
+
+func TestPauseNeverHoldsSafety(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	c.node("n1").disconnect()
+	c.wantOn("")
+	c.node("n1").reconnect()
+	c.wantOn("n1")
+}
+
+func TestCommandsMoveAPausedApp(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	c.order("n2", drain("n1"), "ok")
+	c.wantOn("n2")
+	c.order("n2", machine.Command{Verb: machine.VerbPermit, App: "myapp"}, "ok")
+	c.wantOn("n3")
+	c.order("n2", undrain("n1"), "ok")
+	c.node("n3").kill()
+	c.run(time.Minute)
+	c.order("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "ok")
+	c.wantOn("n1")
+}
+
+func TestPausedCrashLoopStaysOnItsNode(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	c.node("n1").crash("myapp", false)
+	c.run(5 * time.Second)
+	c.wantOn("")
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+}
+
+func TestNodeThatComesAndGoesTakesNoAppBack(t *testing.T) {
+	c := running(t, func(s *policy.Spec) { s.Failback.HealthyFor = policy.Duration(time.Minute) })
+	n1 := c.node("n1")
+	n1.disconnect()
+	for range 5 { // these cuts are too short to end the lease
+		n1.cut = false
+		n1.snapshot()
+		c.run(40 * time.Second)
+		c.wantOn("n2")
+		c.wantWhy("n3", "myapp moves back to n1@h at ")
+		n1.cut = true
+		c.run(1500 * time.Millisecond)
+	}
+	n1.reconnect()
+	c.run(3 * time.Second)
+	c.wantOn("n1")
+}
+
+// The clock of the test cluster begins at 01:00.
+func TestAppMovesBackOnlyInItsWindow(t *testing.T) {
+	c := running(t, func(s *policy.Spec) { s.Failback.Window = "01:05-01:10" })
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.node("n1").boot()
+	c.run(4 * time.Minute)
+	c.wantOn("n2")
+	c.wantWhy("n2", "at 1970-01-01 01:05:00 UTC, not earlier, because of failback.window")
+	c.run(time.Minute)
+	c.wantOn("n1")
+}
+
+func TestAppMovesBackOnlySoOftenInAnHour(t *testing.T) {
+	c := running(t, func(s *policy.Spec) { s.Failback.MaxPerHour = 2 })
+	for _, want := range []string{"n1", "n1", "n2"} {
+		c.node("n1").kill()
+		c.run(10 * time.Second)
+		c.node("n1").boot()
+		c.run(10 * time.Second)
+		c.wantOn(want)
+	}
+	c.order("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "ok")
+	if strings.Count(c.trace.String(), "n1 START myapp") != 4 {
+		c.failWithTrace("a command did not move the app back")
+	}
+}

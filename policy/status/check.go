@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -42,11 +43,16 @@ func (d *Document) Check() Verdict {
 }
 
 // Lacks reports whether an app should run and does not.
-func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && d.shouldRun(a) }
+func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && a.shouldRun() }
 
-// shouldRun reports whether an operator expects the app to run.
-func (d *Document) shouldRun(a *App) bool {
+// shouldRun reports whether an operator expects the app to run. An older node does not report Wanted,
+// so the state counts too.
+func (a *App) shouldRun() bool {
 	switch {
+	case a.Order.Is(policy.OrderStop):
+		return false
+	case a.Wanted:
+		return true
 	case a.State == AppStopping:
 		return a.Cause != CauseStopping && a.Cause != CauseStore
 	case a.State != AppStopped:
@@ -62,6 +68,8 @@ func (d *Document) trouble(a *App) string {
 	switch {
 	case a.Cause == CauseStore && (!d.Quorum.OK || a.State == AppBlocked):
 		return "there is no quorum"
+	case a.Cause == CausePaused:
+		return "a pause holds its failover"
 	case a.State == AppFailed:
 		return "it has failed"
 	case a.State == AppBackoff:
@@ -74,7 +82,12 @@ func (d *Document) trouble(a *App) string {
 
 // weaknesses lists everything that needs attention, except the apps that don't run.
 func (d *Document) weaknesses() []string {
-	all := d.Notices()
+	all := slices.Concat(d.Notices(), d.OrderLines())
+	for _, p := range d.Files {
+		if p.Kind == string(policy.FilesBroken) { // files that only differ may be meant so
+			all = append(all, oneLine(p.Text+". "+p.Hint))
+		}
+	}
 	for _, n := range d.neededNodes() {
 		switch state := d.nodeState(n); {
 		case state == NodeSyncing:
@@ -90,7 +103,7 @@ func (d *Document) weaknesses() []string {
 		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
-			case StandingAbsent, StandingSyncing: // listed above
+			case StandingAbsent, StandingSyncing, StandingDrained: // listed above
 			case StandingDenied, StandingHidden: // the operator wants this
 			default:
 				all = append(all, fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, oneLine(standby.Text)))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -40,6 +41,13 @@ func TestCheck(t *testing.T) {
 		{"a voter is down", func(d *Document, _ *App) { d.Quorum.Up, d.Nodes = d.Quorum.Up[:2], d.Nodes[:2] }, Degraded, "2 of 3 voters are up. Start n3@h. If one more"},
 		{"a standby has a full disk", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDisk }, Degraded, "n2@h is not ready to take over"},
 		{"a health check fails", func(_ *Document, a *App) { a.Check = "health check failed" }, Degraded, "web: health check failed"},
+		{"paused", func(d *Document, _ *App) { d.Pauses = []Pause{{Order: &policy.Order{Verb: policy.OrderPause}}} }, Degraded, "regent resume"},
+		{"drained", func(d *Document, _ *App) { d.Nodes[2].Drain = &policy.Order{Verb: policy.OrderDrain, Name: "n3@h"} }, Degraded, "regent undrain n3@h"},
+		{"stopped by an operator after a crash", func(d *Document, a *App) {
+			ended(Exit{Status: 3})(d, a)
+			a.Order = &policy.Order{Verb: policy.OrderStop}
+		}, AllWell, ""},
+		{"all its nodes are gone", func(_ *Document, a *App) { a.State, a.Cause, a.Node, a.Wanted = AppStopped, CauseUnstarted, "", true }, AppDown, "web should run"},
 		{"stopped by a crash loop", ended(Exit{Status: 3, Cause: ExitCause{Kind: ExitStatus, CrashLoop: true}}), AppDown, "web should run, but it has ended"},
 		{"went to the background", ended(Exit{Cause: ExitCause{Kind: ExitBackground}}), AppDown, "regent why web"},
 		{"the quorum is lost", func(d *Document, a *App) {
@@ -69,6 +77,19 @@ func TestForecastInWords(t *testing.T) {
 		d := healthy()
 		if got := d.Forecast(c.without...)[0].Sentence(); got != c.want {
 			t.Errorf("without %v: %s", c.without, got)
+		}
+	}
+}
+
+func TestForecastRespectsPauseAndDrain(t *testing.T) {
+	for want, change := range map[string]func(*App){
+		"regent resume": func(a *App) { a.Paused = true },
+		"n2@h: drained": func(a *App) { a.Candidates[1].Standing = StandingDrained },
+	} {
+		d := healthy()
+		change(&d.Apps[0])
+		if f := d.Forecast("n1@h")[0]; f.Fate != FateHomeless || !strings.Contains(f.Reason, want) {
+			t.Errorf("%+v, want no home and %q", f, want)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (d *Document) Forecast(without ...node.Name) []Forecast {
 		switch {
 		case a.Local():
 			f.forecastLocal(a, without)
-		case a.Node == "" && a.State != AppFailingOver:
+		case a.Node == "" && a.State != AppFailingOver && a.Cause != CausePaused:
 			f.Fate = FateIdle
 		case noQuorum != "":
 			f.Fate, f.Reason = FateHomeless, noQuorum
@@ -132,6 +132,8 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	switch {
 	case next == "":
 		return homeless("no other node can run it%s", a.obstacles(without))
+	case a.Paused:
+		return homeless("a pause holds its failover. To end the pause, run: %s", ResumeCommand(d.pauseOf(a)))
 	case a.TimeoutMS == nil && (a.Node == "" || slices.Contains(slices.Concat(a.Nodes...), a.Node)):
 		return homeless("its failover timeout is infinity. You would have to run: regent takeover %s --to %s", a.Name, next)
 	}

@@ -201,7 +201,7 @@ const (
 )
 
 const (
-	toStart = "To start it, run: regent start {app} --all"
+	toStart = "To start it, run: regent start {app}"
 	toMove  = "To move it, run: regent takeover {app} --to NODE"
 )
 
@@ -232,7 +232,7 @@ var causeWords = map[Cause]string{
 	CauseProof:     "the owner is silent. The standbys wait until the old copy is certainly dead",
 	CauseTimeout:   "the owner is dead. Another node starts {app} when the failover timeout is over",
 	CauseInfinite:  "the failover timeout is infinity, so {app} waits until its previous owner can run it again. " + toMove,
-	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app} --all",
+	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app}",
 	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
 	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a pause. " +
 		"To try at once, run: regent reset {app}",

@@ -122,6 +122,8 @@ func (in Cancel) apply(m *Machine) {
 	c := calls[i]
 	c.remove()
 	switch a := c.app; {
+	case len(c.unwritten) > 0:
+		m.giveUpOrder(c, callerLeft)
 	case c.order.Verb != "": // an order that is written stays in force
 	case a == nil:
 		m.dropChange(c, notWritten(callerLeft, m.spec.hasOpenWrite()))

@@ -263,8 +263,10 @@ func (m *Machine) emitOrder(r *orderRecord, was *policy.Order) {
 // orderResult reports whether an order is written, and has had its effect.
 func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	if len(c.unwritten) > 0 {
-		unanswered := c.writtenRev > 0 || c.unwritten[0].hasOpenWrite()
-		return m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)), notWritten(noQuorum, unanswered)
+		if m.phase != PhaseUp || !m.passed(c.at.Add(commandTimeout)) {
+			return false, nil
+		}
+		return true, m.giveUpOrder(c, noQuorum)
 	}
 	o := orderAbout(m, c.order.Key().Kind, c.order.Name)
 	if c.app != nil {
@@ -288,6 +290,13 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return m.drainResult(node.Name(o.Name), c)
 	}
 	return true, nil
+}
+
+// giveUpOrder tells the history that an order was not written, and returns the answer for its caller.
+func (m *Machine) giveUpOrder(c *call, why string) *Refusal {
+	refusal := notWritten(why, c.writtenRev > 0 || c.unwritten[0].hasOpenWrite())
+	m.emit(audit.Event{Type: audit.Command, App: c.App, Node: m.cfg.Self, Detail: string(c.Verb) + " given up: " + refusal.Reason})
+	return refusal
 }
 
 // nodeBehind returns a node that is up and has not read the order at this revision, or "".

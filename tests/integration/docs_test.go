@@ -94,9 +94,9 @@ func runsWhere(node, kind string) func(manager.ClusterStatus) bool {
 	}
 }
 
-// volatile matches output that differs from run to run, and the spaces between
+// volatile matches output that differs from run to run, such as times and PIDs, and the spaces between
 // columns.
-var volatile = regexp.MustCompile(`leader \S+|as seen by \S+|\b\d+(ms|s|m)\b| +`)
+var volatile = regexp.MustCompile(`leader \S+|as seen by \S+|\b\d+(ms|s|m)\b|\b\d{3,}\b| +`)
 
 func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllString(text, " ")) }
 

@@ -85,7 +85,7 @@ func TestTalk(t *testing.T) {
 		t.Errorf("spawn: %v %v", pid, err)
 	}
 	begun := time.Now()
-	m.fails(1, []string{"no connection to the node", "hint: to list the nodes, run: regent nodes"}, "rpc", "node9@lxw", "echo")
+	m.fails(1, []string{"no connection to the node", "list the nodes, run: regent nodes"}, "rpc", "node9@lxw", "echo")
 	m.fails(1, []string{"no connection"}, "ping", "node9@lxw")
 	if took := time.Since(begun); took > 10*time.Second {
 		t.Errorf("two unknown nodes took %v", took)

@@ -97,10 +97,11 @@ func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
 // drainedText says where the apps of node n have gone. The status after the drain may be nil.
 func drainedText(before, after *status.Document, n node.Name) string {
 	var text strings.Builder
+	unseen := after != nil && mayRunLocalAppsUnseen(after, n)
 	for _, was := range before.Apps {
 		now := findApp(after, was.Name)
 		switch {
-		case slices.Contains(was.RunningOn, n):
+		case slices.Contains(was.RunningOn, n) && !unseen:
 			fmt.Fprintf(&text, "%s has stopped on %s: it is a local app\n", was.Name, n)
 		case now == nil || now.Node == was.Node || was.Node != n && (was.Node != "" || now.From != n):
 		case now.Node == "":
@@ -109,7 +110,11 @@ func drainedText(before, after *status.Document, n node.Name) string {
 			fmt.Fprintf(&text, "%s has moved to %s\n", was.Name, now.Node)
 		}
 	}
-	fmt.Fprintf(&text, "%s is drained: it runs no app. To end that, run: regent undrain %[1]s\n", n)
+	state := "it runs no app"
+	if unseen {
+		state = "it does not answer. If it is only cut off, its local apps run until it is back"
+	}
+	fmt.Fprintf(&text, "%s is drained: %s. To end that, run: regent undrain %[1]s\n", n, state)
 	if after == nil {
 		return text.String()
 	}
@@ -117,6 +122,13 @@ func drainedText(before, after *status.Document, n node.Name) string {
 		fmt.Fprintf(&text, "WARNING: don't stop %s now, because %s\n", n, problem)
 	}
 	return text.String()
+}
+
+func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {
+	silent := func(n status.Node) bool {
+		return n.Name == name && (n.State == status.NodeSuspect || n.State == status.NodeDown)
+	}
+	return slices.ContainsFunc(doc.Nodes, silent) && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Local() })
 }
 
 func newUndrain() *cobra.Command {

@@ -67,6 +67,14 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 	m.markChanged()
 }
 
+// followAsNewStandby follows an earlier start when a new specification adds this node to the app's list.
+// That is no command: it moves nothing, and skips no failover timeout.
+func (m *Machine) followAsNewStandby(a *app) {
+	take, atStart := a.take, a.silence.atStart
+	m.followOrder(a)
+	a.take, a.silence.atStart, a.noTakeoverIn = take, atStart, m.session.id
+}
+
 func (m *Machine) followStop(a *app, o *policy.Order) {
 	refusal := refuseStopped(a, o)
 	if justBooted := a.followed == 0 && !m.isNews(a) && !m.past.fenced; justBooted && a.boot == bootHolds {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -38,11 +39,51 @@ func (a *app) home() node.Name {
 	return a.rec.Owner.Node
 }
 
-// canLeave reports whether another node than n can run the app, and is not drained.
+// canLeave reports whether the app can start without node n. That needs its dependencies too (see after.go).
 func (m *Machine) canLeave(a *app, n node.Name) bool {
-	return m.refuseStoppedDependency(a) == nil && slices.ContainsFunc(a.Spec.Nodes(), func(other node.Name) bool {
-		return other != n && !m.isDrained(other) && m.candidate(a, other)
+	toStart := []*app{a}
+	for i := 0; i < len(toStart); i++ {
+		if !m.hasOtherNode(toStart[i], n) {
+			return false
+		}
+		for _, b := range m.needs(toStart[i]) {
+			switch b = m.head(b); {
+			case b.isStopped():
+				return false
+			case b.home() != n && m.isRunning(b) && !m.isDrained(b.home()): // it stays where it is
+			case b.home() != n && m.isTiedToItsNode(b):
+				return false
+			case !slices.Contains(toStart, b):
+				toStart = append(toStart, b)
+			}
+		}
+	}
+	return true
+}
+
+// hasOtherNode reports whether another node than n can run the app, and is not drained.
+func (m *Machine) hasOtherNode(a *app, n node.Name) bool {
+	nodes := m.startedOn(a)
+	if a.Spec != nil {
+		nodes = a.Spec.Nodes()
+	}
+	return slices.ContainsFunc(nodes, func(other node.Name) bool {
+		if other == n || m.isDrained(other) {
+			return false
+		}
+		why, _ := m.whyUnable(a, other)
+		return why == ""
 	})
+}
+
+// isTiedToItsNode reports whether a pause or an infinite failover timeout keeps the app for a node that is down
+// or can't run it.
+func (m *Machine) isTiedToItsNode(a *app) bool {
+	home := a.home()
+	if home == "" || !a.listed(home) || m.isDrained(home) || m.candidate(a, home) {
+		return false
+	}
+	return m.heldOn(a) != "" || a.Spec.Timeout == policy.Infinite && m.ended(a.rec.Owner)
 }
 
 // refuseDrain refuses to drain the last node that can run an app.
@@ -66,6 +107,15 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 		status.Join(stranded, ", "), n, stranded[0])
 }
 
+// noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.
+func (m *Machine) noteAppsToMove(c *call) {
+	for _, a := range m.apps {
+		if a.home() == c.Node && !m.follows(a) && !slices.Contains(c.moved, a) {
+			c.moved = append(c.moved, a)
+		}
+	}
+}
+
 // drainResult reports whether all apps are proved gone from node n, and run elsewhere if they can.
 func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) {
 	if mb := m.memberOf[n]; mb != nil && !mb.isUp() && mb.liveSession() != nil { // it may not know of the drain, and claim an app
@@ -73,14 +123,12 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	}
 	empty := true
 	for _, a := range m.apps {
-		if a.home() == n && !m.follows(a) && !slices.Contains(c.moved, a) {
-			c.moved = append(c.moved, a)
-		}
-		if !m.isDrainedFor(a, n) {
+		if !m.isDrainedFor(a, n) && (m.live(m.head(a).rec.Owner) || m.awaitedApp(m.head(a)) == nil) {
 			return true, refuse(RefuseNowhere, "%s stays on %s, and moves as soon as another node can run it. See: regent why %[1]s", a.App, n)
 		}
 		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
-		runs := n == m.cfg.Self && a.run != nil || m.reportOf(a, n).Running || m.reportOf(a, n).Run != 0
+		r := m.reportOf(a, n)
+		runs := n == m.cfg.Self && a.run != nil || r.Running || r.Ending || r.Run != 0
 		empty = empty && !owns && !runs
 	}
 	if !empty {
@@ -91,10 +139,10 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 		case a.Spec == nil || a.rec == nil || a.isStopped() && a.rec.Error == "" || m.isRunning(a) && m.liveOwner(a) != "":
 		case a.rec.Error != "" && !m.live(a.rec.Owner) && (a.isStopped() || !m.anyUntried(a)):
 			refusal = refuse(RefuseFailed, "%s has left %s, but could not start elsewhere: %s. To move it back, run: regent undrain %[2]s", a.App, n, a.rec.Error)
-		case m.live(a.rec.Owner), m.anyCandidate(a) && m.refuseStoppedDependency(a) == nil && m.heldOn(a) == "" && !m.awaitsReturn(a):
+		case m.live(a.rec.Owner), m.canLeave(a, n) && !m.isTiedToItsNode(a):
 			return false, nil
 		case !c.Force:
-			refusal = refuse(RefuseNowhere, "%s has left %s, but no node can run it now. See: regent why %[1]s", a.App, n)
+			refusal = cmp.Or(refusal, refuse(RefuseNowhere, "%s has left %s, but no node can run it now. See: regent why %[1]s", a.App, n))
 		}
 	}
 	return true, refusal

@@ -128,6 +128,8 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	switch n := node.Name(o.Name); o.Verb {
 	case policy.OrderStart:
 		return cmp.Or(m.refuseOlderNodes(), m.refuseClusterStart(c.app))
+	case policy.OrderUnstop: // a start that is refused must not end the stop
+		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app))
 	case policy.OrderStop, policy.OrderPause:
 		return m.refuseOlderNodes()
 	case policy.OrderDrain:
@@ -189,6 +191,10 @@ func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
 		return
 	}
 	o := c.order
+	if o.Is(policy.OrderUnstop) && c.writtenRev == 0 && !m.isOrderedToStop(c.app) { // another command has ended the stop
+		c.unwritten = nil
+		return
+	}
 	if c.writtenRev == 0 { // the later members of a group get the serial of the first
 		o.Serial = m.nextSerial(c.app, r.key.Kind)
 	}
@@ -232,14 +238,15 @@ func (m *Machine) isLost(r *orderRecord) bool {
 }
 
 // hasExpired reports whether this node should end a drain or a pause. Clocks may differ, so only the node
-// that wrote the order goes by the time of day. The others do so only while that node is down. Every
-// node also measures the order's duration from when it has read the order.
+// that wrote the order goes by the time of day. Another node does so only while that node is down, and
+// only if it has joined after the order. Every node also measures the order's duration from when it has
+// read the order.
 func (m *Machine) hasExpired(r *orderRecord) bool {
 	o := r.last
 	if !o.Is(policy.OrderPause) && !o.Is(policy.OrderDrain) || o.Until == 0 || r.newer {
 		return false
 	}
-	byDate := o.Node == m.cfg.Self || !m.memberOf[o.Node].isUp()
+	byDate := o.Node == m.cfg.Self || !m.memberOf[o.Node].isUp() && r.rev < m.session.firstRev
 	return m.passed(r.since.Add(o.Until.Sub(o.At)+time.Second)) || byDate && m.passed(m.now.Add(o.Until.Sub(m.cfg.Wall())))
 }
 
@@ -262,6 +269,9 @@ func (m *Machine) emitOrder(r *orderRecord, was *policy.Order) {
 
 // orderResult reports whether an order is written, and has had its effect.
 func (m *Machine) orderResult(c *call) (bool, *Refusal) {
+	if c.order.Is(policy.OrderDrain) {
+		m.noteAppsToMove(c)
+	}
 	if len(c.unwritten) > 0 {
 		if m.phase != PhaseUp || !m.passed(c.at.Add(commandTimeout)) {
 			return false, nil

@@ -25,13 +25,14 @@ func (m *Machine) pauseOf(a *app) *orderRecord {
 }
 
 // heldOn returns the only node that may run a paused app. It returns "" if there is no pause, or if a
-// command moves the app.
+// command moves the app. Such a move lasts until the app has started on some node.
 func (m *Machine) heldOn(a *app) node.Name {
 	home := a.home()
 	if home == "" || m.pauseOf(a) == nil || a.rec.Next.Command && m.live(a.rec.Next) {
 		return ""
 	}
-	if !a.listed(home) || m.isDrained(home) || !m.permittedOn(a, home) {
+	moveFailed := a.rec.Owner.Empty() && a.rec.Error != "" && a.rec.StartType == policy.StartTakeover
+	if moveFailed || !a.listed(home) || m.isDrained(home) || !m.permittedOn(a, home) {
 		return ""
 	}
 	return home

@@ -214,12 +214,15 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 // takeover that the node already wanted continues.
 func (m *Machine) relist(a *app, s *policy.Spec) {
 	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTakeover(a)
+	wasListed := a.listed(m.cfg.Self)
 	a.Spec, a.noTakeoverIn = s, m.session.id
 	switch {
 	case !a.listed(m.cfg.Self):
 		a.take = takeNone // this node may not run the app any more
 	case takes:
 		a.noTakeoverIn = ""
+	case !wasListed:
+		m.followAsNewStandby(a)
 	}
 }
 

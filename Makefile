@@ -35,8 +35,9 @@ upgrade: ## upgrades from the last version with another format, and to a future 
 	go test ./tests/integration -count=1 -run 'TestUpgrade$$' -long -timeout 5m $(TESTFLAGS)
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
-long: ## wrong dates, and attacks with messages
+long: ## wrong dates, attacks with messages, and every change of the voters
 	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
+	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.

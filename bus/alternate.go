@@ -36,7 +36,7 @@ func (c *Conn) dialAlternate() {
 	defer c.alternate.dialing.Unlock()
 	var attempts sync.WaitGroup
 	var found atomic.Bool
-	for _, addr := range c.access.URLs() {
+	for _, addr := range c.Servers() {
 		if addr == c.NATS().ConnectedUrl() || c.ctx.Err() != nil {
 			continue
 		}

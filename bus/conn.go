@@ -74,6 +74,7 @@ type Conn struct {
 	keyless      atomic.Bool
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternate    alternate
+	servers      atomic.Pointer[[]string] // see SetServers
 }
 
 // Dial tries all servers until one accepts the login, or ctx ends, or Options tell it to give up.
@@ -85,6 +86,7 @@ func Dial(ctx context.Context, a cred.Access, o Options) (*Conn, error) {
 	}
 	c := &Conn{access: a, opts: o, log: newLimitedLog(o.Logger), closed: make(chan struct{})}
 	c.keyless.Store(o.Keyless)
+	c.servers.Store(new(a.URLs()))
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, c.cancel) // ctx cancels attempts only while Dial runs
 	if err := c.connect(ctx); err != nil {
@@ -296,6 +298,17 @@ func Refuses(err error) bool {
 
 // NATS returns the connection of nats.go. Don't close it and don't replace its handlers.
 func (c *Conn) NATS() *nats.Conn { return c.nc.Load() }
+
+// Servers returns the servers of Dial, or of the last SetServers.
+func (c *Conn) Servers() []string { return slices.Clone(*c.servers.Load()) }
+
+// SetServers replaces the servers for later reconnects. The connection stays where it is.
+func (c *Conn) SetServers(urls []string) error {
+	if c.servers.Store(&urls); c.access.InProcess != nil {
+		return nil
+	}
+	return c.NATS().SetServerPool(urls)
+}
 
 // Redial reconnects with the current cookie, and waits until that is done. Subscriptions are kept.
 func (c *Conn) Redial(ctx context.Context) error {

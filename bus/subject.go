@@ -49,6 +49,9 @@ func (c Cluster) Death(n node.Name) string { return c.subject("cert", token(n)) 
 // Ping is the subject on which n answers pings.
 func (c Cluster) Ping(n node.Name) string { return c.subject("node", token(n), "ping") }
 
+// Voters is where a node answers the questions of other nodes about the voters.
+func (c Cluster) Voters(n node.Name) string { return c.subject("node", token(n), "voters") }
+
 // Messages is the subject of messages to the processes of n.
 func (c Cluster) Messages(n node.Name) string { return c.subject("node", token(n), "msg") }
 

@@ -85,6 +85,13 @@ func (o *Options) marker() marker {
 	return m
 }
 
+// WasStandalone reports whether a standalone server has written the data directory. It must stay standalone.
+func WasStandalone(dir string) bool {
+	var found marker
+	data, err := os.ReadFile(filepath.Join(dir, markerFile))
+	return err == nil && json.Unmarshal(data, &found) == nil && found.Mode == "standalone"
+}
+
 func (m marker) String() string { return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster) }
 
 // ensure writes the marker into a new data directory, or checks that an old one has the same marker.

@@ -37,9 +37,12 @@ type Options struct {
 	ClusterListen    string // host:port to bind
 	ClusterAdvertise string // host:port announced to other voters; empty: the bound address
 
-	// Voters are all voters, including this one: an odd number, and the same list on every voter.
-	// With one voter or none, the server runs standalone.
-	Voters []Peer
+	// Voters are all voters, including this one. At the first start they are an odd number, and the same
+	// list on every voter. A single voter without ClusterListen runs standalone, and can never get others.
+	Voters     []Peer
+	OnlyVoters bool     // the cluster has booted before; the cluster port refuses servers that are not in Voters
+	Joins      []string // for a new voter of a running cluster: the voters that it joins
+	NoNodes    bool     // see RefuseNodes
 
 	OnPeer    func(name string, up bool) // called when a route to another voter opens or closes; must not block
 	OnRefusal func(RefusalCause)         // called for each refusal, by several goroutines; must return soon
@@ -52,7 +55,9 @@ type Options struct {
 // ErrOptions is wrapped by errors about Options.
 var ErrOptions = errors.New("invalid server options")
 
-func (o *Options) clustered() bool { return len(o.Voters) > 1 }
+func (o *Options) clustered() bool {
+	return len(o.Voters) > 1 || len(o.Voters) == 1 && o.ClusterListen != ""
+}
 
 func (o *Options) validate() error {
 	_, clientPort := splitAddr(o.ClientListen)
@@ -62,7 +67,7 @@ func (o *Options) validate() error {
 		return errors.New("name, authority and data directory are required")
 	case clientPort < 0:
 		return fmt.Errorf("client listen address %q: expected host:port", o.ClientListen)
-	case n > 0 && n%2 == 0:
+	case n > 0 && n%2 == 0 && !o.OnlyVoters:
 		return fmt.Errorf("%d voters are no safer than %d; expected an odd number", n, n-1)
 	case n > 0 && !slices.ContainsFunc(o.Voters, func(p Peer) bool { return p.Name == o.Name }):
 		return fmt.Errorf("%s is not among the voters", o.Name)
@@ -101,7 +106,7 @@ const writeDeadline = 2 * time.Second
 // even if more space becomes free later.
 const diskMax = 1 << 60 // bytes
 
-func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
+func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionState) error) (*server.Options, error) {
 	leaf := func(a *cred.Authority) (tls.Certificate, error) { return a.NewLeaf(o.Name, o.Hosts...) }
 	_, badLeaf := leaf(o.Authority)
 	token, noToken := o.Authority.OperatorJWT()
@@ -148,7 +153,7 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 	host, port = splitAddr(o.ClusterListen)
 	admitRoute := func(cs tls.ConnectionState) error {
 		<-accounts.loaded
-		return rejectClientCerts(cs)
+		return cmp.Or(rejectClientCerts(cs), admit(cs))
 	}
 	so.Cluster = server.ClusterOpts{
 		Name:          o.Authority.Cluster(),
@@ -170,6 +175,15 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		so.Routes = append(so.Routes, &url.URL{Scheme: "nats-route", Host: p.ClusterAddr})
 	}
 	return so, nil
+}
+
+// admitVoter refuses former voters. JetStream would make any server with a route a member again.
+func (s *Server) admitVoter(cs tls.ConnectionState) error {
+	name := cs.PeerCertificates[0].Subject.CommonName
+	if list := s.voters.Load(); list.only && name != probeName && !list.has(name) {
+		return fmt.Errorf("%s is not a voter", name)
+	}
+	return nil
 }
 
 // rejectClientCerts refuses client certificates at the cluster port, because a server trusts everything

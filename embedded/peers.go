@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -28,7 +29,7 @@ func (s *Server) Peers() []string { return slices.Clone(*s.peers.Load()) }
 func (s *Server) Missing() []string {
 	have := s.Peers()
 	var missing []string
-	for _, p := range s.options.Voters {
+	for _, p := range s.voters.Load().peers {
 		if p.Name != s.options.Name && !slices.Contains(have, p.Name) {
 			missing = append(missing, p.Name)
 		}
@@ -49,6 +50,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 				counted, named = n, now
 				s.updatePeers()
 			}
+			s.keepCompanion()
 			if t.takesTurns && now.Sub(campaigned) > t.campaignMax && s.replaceLostLeaders() {
 				campaigned = time.Now()
 			}
@@ -97,7 +99,9 @@ func (s *Server) connectedVoters() []string {
 	}
 	var names []string
 	for _, r := range routes.Routes {
-		names = append(names, r.RemoteName)
+		if r.RemoteName != "" && !strings.HasSuffix(r.RemoteName, companionSuffix) {
+			names = append(names, r.RemoteName)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -129,7 +133,7 @@ func (s *Server) Ready() bool { return s.Leader() != "" && s.nats.JetStreamIsCur
 func (s *Server) transferLeadership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
-	for s.nats.Running() && len(s.connectedVoters()) > len(s.options.Voters)/2 && !s.stepDownAll() && ctx.Err() == nil {
+	for s.nats.Running() && len(s.connectedVoters()) > len(s.voters.Load().peers)/2 && !s.stepDownAll() && ctx.Err() == nil {
 		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/url"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -99,7 +100,8 @@ type clientPort struct {
 	limitedPort
 	tls   *tls.Config
 	open  <-chan struct{} // clients wait until this is closed
-	taken atomic.Bool     // the server uses this listener
+	nodes *nodeConns
+	taken atomic.Bool // the server uses this listener
 }
 
 // startOnClientPort starts nats-server with regent's listener. The server closes it at its shutdown.
@@ -112,7 +114,7 @@ func (s *Server) startOnClientPort(config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config, open: s.accounts.loaded}
+	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config, open: s.accounts.loaded, nodes: &s.nodes}
 	*listener = port
 	s.nats.Start()
 	if !port.taken.Load() { // the start has failed, and Shutdown would wait forever for the accept loop
@@ -135,7 +137,7 @@ func (p *clientPort) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &clientConn{Conn: tls.Server(conn, p.tls), log: p.log, release: release}, nil
+	return &clientConn{Conn: tls.Server(conn, p.tls), log: p.log, release: release, nodes: p.nodes}, nil
 }
 
 // clientConn is a connection to the client port, as nats-server sees it. The server first writes its
@@ -144,6 +146,7 @@ type clientConn struct {
 	*tls.Conn
 	log     *serverLog
 	release func()
+	nodes   *nodeConns
 
 	greeted atomic.Bool // the server has begun to read; from now on everything is encrypted
 	in      io.Reader
@@ -183,7 +186,7 @@ func (c *clientConn) handshake() (io.Reader, error) {
 		return nil, err
 	}
 	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
-		return c.Conn, nil
+		return c.Conn, c.nodes.add(c)
 	}
 	return newFilter(c.Conn, c.logFiltered), nil
 }
@@ -194,11 +197,38 @@ func (c *clientConn) logFiltered(err error) {
 
 // Close does not wait for the TLS close alert, which can take 5 s, because the server holds a lock here.
 func (c *clientConn) Close() error {
+	c.nodes.open.Delete(c)
 	go func() {
 		_ = c.Conn.Close()
 		c.release()
 	}()
 	return nil
+}
+
+// nodeConns are the connections of nodes, except those inside this process.
+type nodeConns struct {
+	refused atomic.Bool
+	open    sync.Map // the keys are *clientConn
+}
+
+func (n *nodeConns) add(c *clientConn) error {
+	if !strings.Contains(c.ConnectionState().PeerCertificates[0].Subject.CommonName, "@") { // not the name of a node
+		return nil
+	}
+	if n.open.Store(c, nil); n.refused.Load() {
+		return io.EOF
+	}
+	return nil
+}
+
+// RefuseNodes closes and refuses the connections of all other nodes. People
+// and apps stay connected. Pass false to undo this.
+func (s *Server) RefuseNodes(refuse bool) {
+	if s.nodes.refused.Store(refuse); refuse {
+		for c := range s.nodes.open.Range {
+			_ = c.(*clientConn).NetConn().Close()
+		}
+	}
 }
 
 // createRoute hands a connection from another server to nats-server. It returns after the TLS handshake.

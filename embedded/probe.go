@@ -19,6 +19,9 @@ import (
 // ErrOtherCookie means that a probed server has another cookie or belongs to another cluster.
 var ErrOtherCookie = errors.New("other cookie or other cluster")
 
+// probeName is the name in the certificate of a probe.
+const probeName = "probe"
+
 // ProbePeer returns the name of the voter whose cluster port is at addr. Both sides verify
 // certificates. The probed server sees a route that opens and closes.
 func ProbePeer(ctx context.Context, a *cred.Authority, addr string) (name string, err error) {
@@ -35,7 +38,7 @@ func ProbePeer(ctx context.Context, a *cred.Authority, addr string) (name string
 func readName(ctx context.Context, a *cred.Authority, addr string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	leaf, err := a.NewLeaf("probe")
+	leaf, err := a.NewLeaf(probeName)
 	if err != nil {
 		return "", err
 	}

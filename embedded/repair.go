@@ -118,7 +118,7 @@ func (s *Server) RestartJetStream() error {
 // result is also true for a moment while a stream is being deleted.
 func (s *Server) LacksFiles(stream string) bool {
 	group := s.detail(stream).RaftGroup
-	return group != "" && (isMissing(s.logDir(group)) || isMissing(s.messagesDir(stream)))
+	return lookupRaftNode(s.nats, group) != nil && (isMissing(s.logDir(group)) || isMissing(s.messagesDir(stream)))
 }
 
 // metaGroup is the raft group that agrees on the list of streams.

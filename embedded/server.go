@@ -43,6 +43,9 @@ type Server struct {
 
 	damagedLogs atomic.Pointer[[]string] // raft groups in which checkLogs has found damage
 	peers       atomic.Pointer[[]string] // see Peers
+	voters      atomic.Pointer[voterList]
+	companion   *server.Server // nil: not needed
+	nodes       nodeConns
 }
 
 // startMax is how long the server may take to open both ports after it has loaded its data.
@@ -65,6 +68,8 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	}
 	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock}
 	s.peers.Store(new([]string))
+	s.SetVoters(o.Voters, o.OnlyVoters)
+	s.RefuseNodes(o.NoNodes)
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if err := s.start(ctx); err != nil {
 		s.Close()
@@ -85,10 +90,13 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.checkLogs(); err != nil {
 		return err
 	}
+	if err := s.seedGroup(); err != nil {
+		return fmt.Errorf("write the list of voters: %w", err)
+	}
 
 	timing := chooseTiming(o.raftTiming(), o.Logger)
 	s.accounts = newAccounts(o.Authority, o.Apps, o.Revoked)
-	so, err := o.serverOptions(s.accounts)
+	so, err := o.serverOptions(s.accounts, s.admitVoter)
 	if err == nil {
 		s.nats, err = server.NewServer(so)
 	}
@@ -109,8 +117,11 @@ func (s *Server) start(ctx context.Context) error {
 	case !o.clustered():
 		return nil
 	}
+	if err := s.takeClusterPort(ctx); err != nil {
+		return err
+	}
 	s.background.Go(func() { s.watchPeers(ctx, timing) })
-	return s.takeClusterPort(ctx)
+	return nil
 }
 
 // Authority returns the authority of the options, or of the last ChangeCookie. Use it to make
@@ -135,6 +146,9 @@ func (s *Server) ClientURL() string {
 func (s *Server) Access(u cred.User) cred.Access {
 	return cred.Access{Embedded: true, InProcess: s.nats}.WithCookie(s.accounts.current, u)
 }
+
+// InProcessConn returns a connection for a client inside this process.
+func (s *Server) InProcessConn() (net.Conn, error) { return s.nats.InProcessConn() }
 
 // Shutdown hands the streams that this server leads to other voters, stops the server and unlocks
 // the data directory. If ctx ends first, Shutdown returns the cause and the server stops in the
@@ -166,6 +180,7 @@ func (s *Server) Close() {
 			s.nats.Shutdown()
 			s.nats.WaitForShutdown()
 		}
+		s.stopCompanion()
 		_ = s.lock.Close() // the kernel frees a lock even if this fails
 	})
 }

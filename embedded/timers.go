@@ -38,6 +38,12 @@ var lostQuorumInterval time.Duration
 //go:linkname lostQuorumCheck github.com/nats-io/nats-server/v2/server.lostQuorumCheck
 var lostQuorumCheck time.Duration
 
+// peerRemoveTimeout is how long JetStream ignores a removed server: 5 minutes. The cluster port keeps
+// former voters out, so regent shortens this time. A former voter can then become a voter again at once.
+//
+//go:linkname peerRemoveTimeout github.com/nats-io/nats-server/v2/server.peerRemoveTimeout
+var peerRemoveTimeout time.Duration
+
 // raftTiming has a value for each timer.
 type raftTiming struct {
 	electionMin, electionMax    time.Duration // a follower starts an election after this much silence
@@ -84,7 +90,7 @@ func (t raftTiming) staggerByRank(rank int, fsync time.Duration) raftTiming {
 
 func (o *Options) raftTiming() raftTiming {
 	t := timingFor(o.Lease)
-	if !o.clustered() {
+	if len(o.Voters) <= 1 {
 		return t
 	}
 	fsync := SlowSync(o.DataDir, t.electionMin/20)
@@ -126,7 +132,7 @@ var (
 // chooseTiming sets the raft timers before the first server of this process starts, and returns them.
 func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 	chooseOnce.Do(func() {
-		chosen = t
+		chosen, peerRemoveTimeout = t, 2*time.Second
 		if currentTiming() == stockTiming {
 			t.apply()
 		} else {

@@ -26,7 +26,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
-		if m := snap.newest[key]; key != identityKey && key != probeKey && m.howDeleted() == "" {
+		if m := snap.newest[key]; key != identityKey && key != probeKey && key != RosterKey && m.howDeleted() == "" {
 			all = append(all, Entry{key, m.Seq, m.Data})
 		}
 	}
@@ -78,7 +78,7 @@ func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, er
 // merge combines a key's current value with the backup's. The new value is valid only if r.Changed is set.
 func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	switch key, isRecord := keyOf(e.Key); {
-	case e.Key == identityKey || e.Key == probeKey:
+	case e.Key == identityKey || e.Key == probeKey || e.Key == RosterKey:
 		r.What = "skipped: it belongs to the old bucket"
 	case e.Key == LoginsKey:
 		return mergeLogins(now.value(), e.Value)

@@ -37,7 +37,7 @@ func (s *Store) bucketConfig() jetstream.StreamConfig {
 		MaxMsgsPerSubject:  revisions,
 		MaxMsgSize:         MaxValue + headerRoom,
 		Storage:            jetstream.FileStorage,
-		Replicas:           cmp.Or(s.opts.Replicas, 3),
+		Replicas:           cmp.Or(s.wantedReplicas(), 3),
 		Duplicates:         dedupe,
 		DenyDelete:         true,
 		AllowRollup:        true,
@@ -81,9 +81,6 @@ func (s *Store) checkSettings(got jetstream.StreamConfig) error {
 	diff("mirror", got.Mirror != nil, false)
 	diff("sources", len(got.Sources), 0)
 	diff("subject_transform", got.SubjectTransform != nil, false)
-	if s.opts.Replicas != 0 && got.Replicas > want.Replicas {
-		diff("num_replicas", got.Replicas, want.Replicas)
-	}
 	if len(d) > 0 {
 		return fmt.Errorf("%w: %s", ErrForeignBucket, strings.Join(d, "; "))
 	}
@@ -109,9 +106,12 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	if err := s.checkSettings(info.Config); err != nil {
 		return err
 	}
+	if err := s.checkReplicas(ctx, info.Config.Replicas); err != nil {
+		return err
+	}
 	first := s.replicas.Swap(int64(info.Config.Replicas)) == 0
 	clustered := info.Cluster != nil && info.Cluster.Name != ""
-	if first && clustered && info.Config.Replicas == 1 && s.opts.Replicas == 0 && s.opts.Warn != nil {
+	if first && clustered && info.Config.Replicas == 1 && s.wantedReplicas() == 0 && s.opts.Warn != nil {
 		s.opts.Warn("the bucket has one replica in a cluster of NATS servers: if "+info.Cluster.Leader+" goes down, all apps stop",
 			"if there are three servers, run: nats stream edit "+s.records.name+" --replicas 3")
 	}
@@ -128,7 +128,7 @@ func (s *Store) ensureBucket(ctx context.Context, waitedEnough bool) error {
 	}
 	want := s.bucketConfig()
 	err = s.records.create(ctx, want)
-	if s.opts.Replicas == 0 && errors.Is(err, ErrTooFewServers) && (waitedEnough || hasCode(err, codeNotClustered)) {
+	if s.wantedReplicas() == 0 && errors.Is(err, ErrTooFewServers) && (waitedEnough || hasCode(err, codeNotClustered)) {
 		want.Replicas = 1
 		err = s.records.create(ctx, want)
 	}
@@ -168,7 +168,7 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	if err != nil {
 		return err
 	}
-	if s.checkSettings(info.Config) == nil {
+	if s.checkSettings(info.Config) == nil && !errors.Is(s.checkReplicas(ctx, info.Config.Replicas), ErrForeignBucket) {
 		return s.checkBucket(ctx) // another node has replaced the bucket
 	}
 	for subject := range info.State.Subjects {

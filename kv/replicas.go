@@ -89,18 +89,50 @@ func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	return err
 }
 
-// Grow raises the replicas of the bucket and of the event stream to Options.Replicas, after voters
-// were added. It fails with ErrTooFewServers until the new voters are up. It may be repeated.
-func (s *Store) Grow(ctx context.Context) error {
+// Resize sets the number of replicas of the bucket and of the event stream. It fails with
+// ErrTooFewServers until there are enough servers. It may be repeated.
+func (s *Store) Resize(ctx context.Context, replicas int) error {
 	for _, stream := range []stream{s.records, s.events} {
 		info, err := stream.info(ctx, "")
-		if err == nil && info.Config.Replicas < s.opts.Replicas {
-			info.Config.Replicas = s.opts.Replicas
+		if err == nil && info.Config.Replicas != replicas {
+			info.Config.Replicas = replicas
 			err = stream.update(ctx, info.Config)
 		}
 		if err != nil {
-			return wrap(err, "grow %s", stream.name)
+			return wrap(err, "resize %s", stream.name)
 		}
 	}
 	return nil
+}
+
+// Owns reports whether a stream is the bucket's or the history's.
+func Owns(cluster, stream string) bool {
+	s := newStore(nil, Options{Cluster: cluster})
+	return stream == s.records.name || stream == s.events.name
+}
+
+// wantedReplicas returns the number of copies for a new bucket; 0: any.
+func (s *Store) wantedReplicas() int {
+	if s.opts.Voters != nil {
+		return s.opts.Voters()
+	}
+	return s.opts.Replicas
+}
+
+// checkReplicas refuses a bucket with more replicas than there are voters. This node may have missed a
+// change of the voters, so the bucket's own roster counts too.
+func (s *Store) checkReplicas(ctx context.Context, got int) error {
+	want := s.wantedReplicas()
+	if want == 0 || got <= want {
+		return nil
+	}
+	r, _, err := s.ReadRoster(ctx)
+	if err != nil || got <= r.Replicas {
+		return err
+	}
+	info, err := s.records.info(ctx, "")
+	if err != nil || info.Config.Replicas != got { // a change has ended between the two reads
+		return cmp.Or(err, ErrNoAnswer)
+	}
+	return fmt.Errorf("%w: num_replicas is %d, expected %d", ErrForeignBucket, got, want)
 }

@@ -104,7 +104,7 @@ func TestGrowAddsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // a second call must be harmless
-		await(t, "grown", func() bool { return three.Grow(t.Context()) == nil })
+		await(t, "grown", func() bool { return three.Resize(t.Context(), 3) == nil })
 	}
 	js, err := jetstream.New(nc)
 	if err != nil {

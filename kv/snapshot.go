@@ -33,7 +33,6 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 		return nil, wrap(err, "snapshot")
 	}
 	if probeErr != nil {
-		info.Config.Replicas = 0 // skip the check of the replica count, which can't make the probe fail
 		if err := s.checkSettings(info.Config); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
 		}

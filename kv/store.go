@@ -28,9 +28,10 @@ type Options struct {
 	APIPrefix string // prefix of the JetStream API; empty: "$JS.API". A domain has "$JS.NAME.API"
 
 	// Replicas is the number of copies of the bucket. Open accepts an existing bucket with fewer (see
-	// Grow), but not with more. 0 accepts any bucket, and creates one with 3 replicas if there are enough
+	// Resize), but not with more. 0 accepts any bucket, and creates one with 3 replicas if there are enough
 	// servers.
 	Replicas int
+	Voters   func() int // if set, it replaces Replicas: the voters can change
 
 	Fingerprint string          // identifies the cookie; Open fails if the bucket has another fingerprint
 	Accepted    []string        // other fingerprints that the bucket may have while the cookie changes

@@ -282,7 +282,7 @@ func (a *apps) markBroken(apps []machine.AppConfig) {
 
 // appLogins makes a NATS login for each instance, and renews the logins when the cookie changes.
 type appLogins struct {
-	urls      []string // this node's own server is first
+	urls      func() []string // this node's own server is first
 	authority *cred.CurrentAuthority
 
 	// mu is held while a login is made, so that renew() misses no login. Never hold it during a write:
@@ -320,7 +320,7 @@ func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
 		return err
 	}
 	s.NATS = &run.NATS{
-		URL: strings.Join(l.urls, ","), Inbox: rights.Inbox, Store: rights.Store,
+		URL: strings.Join(l.urls(), ","), Inbox: rights.Inbox, Store: rights.Store,
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
 	}
 	return nil
@@ -353,7 +353,7 @@ func (l *appLogins) forCommand(ctx context.Context, s run.Start, dir string, own
 	}
 	in := func(name string) string { return filepath.Join(dir, name) }
 	return osproc.NATS{
-		URL: strings.Join(l.urls, ","), Inbox: rights.Inbox,
+		URL: strings.Join(l.urls(), ","), Inbox: rights.Inbox,
 		Creds: in(cred.FileCreds), CA: in(cred.FileCA), Cert: in(cred.FileCert), Key: in(cred.FileKey),
 	}, login.Write(dir)
 }

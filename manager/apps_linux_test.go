@@ -25,7 +25,7 @@ func TestRenewedLoginIsStillReadable(t *testing.T) {
 	}
 	first, second := twoAuthorities(t)
 	dir := t.TempDir()
-	logins := appLogins{authority: cred.NewCurrentAuthority(first)}
+	logins := appLogins{urls: func() []string { return nil }, authority: cred.NewCurrentAuthority(first)}
 	if _, err := logins.forCommand(t.Context(), run.Start{App: "web", Cluster: "default"}, dir, osproc.User{Name: "nobody"}); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestLoginsOfEndedInstancesAreForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		logins := appLogins{authority: cred.NewCurrentAuthority(authority)}
+		logins := appLogins{urls: func() []string { return nil }, authority: cred.NewCurrentAuthority(authority)}
 		ctx, end := context.WithCancel(t.Context())
 		s := &run.Start{App: "web", Cluster: "default"}
 		err := errors.Join(logins.forGo(ctx, s), logins.forGo(t.Context(), s))
@@ -78,7 +78,7 @@ func twoAuthorities(t *testing.T) (first, second *cred.Authority) {
 func TestHangingLoginFileBlocksNoOtherApp(t *testing.T) {
 	t.Parallel()
 	first, second := twoAuthorities(t)
-	logins, s := appLogins{authority: cred.NewCurrentAuthority(first)}, run.Start{App: "web", Cluster: "default"}
+	logins, s := appLogins{urls: func() []string { return nil }, authority: cred.NewCurrentAuthority(first)}, run.Start{App: "web", Cluster: "default"}
 	hangs, repaired, renewed := make(chan struct{}), make(chan struct{}), make(chan error)
 	for range 2 {
 		if _, _, err := logins.create(t.Context(), s, func(*cred.Login) error { hangs <- struct{}{}; <-repaired; return syscall.EIO }); err != nil {
@@ -101,7 +101,7 @@ func TestHangingLoginFileBlocksNoOtherApp(t *testing.T) {
 func TestStartsDuringARenewalGetTheNewLogin(t *testing.T) {
 	t.Parallel()
 	first, second := twoAuthorities(t)
-	logins := appLogins{authority: cred.NewCurrentAuthority(first)}
+	logins := appLogins{urls: func() []string { return nil }, authority: cred.NewCurrentAuthority(first)}
 	start := func() (caFile string) {
 		login, err := logins.forCommand(t.Context(), run.Start{App: "web", Cluster: "default"}, t.TempDir(), osproc.User{})
 		if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/voters"
 )
 
 // Errors of the calls. Test them with errors.Is. Most have the name of an error of OTP's application
@@ -40,7 +41,7 @@ var (
 	ErrBlocked               error = machine.RefuseBlocked        // the app's cleanup has failed on this node: reset the app
 	ErrInUse                 error = machine.RefuseInUse          // stop the app first
 	ErrTooManyApps           error = machine.RefuseTooMany        // the specification does not fit into its record
-	ErrVoters                error = machine.RefuseVoters         // the voters can't change while nodes run
+	ErrVoters                error = machine.RefuseVoters         // the key servers names other voters than the cluster has
 	ErrClosing               error = machine.RefuseClosing        // the node is stopping
 	ErrBehind                error = machine.RefuseBehind         // not all nodes have the new specification yet
 	ErrGivenUp               error = machine.RefuseGivenUp        // there was no quorum in time
@@ -270,35 +271,35 @@ type Applied = service.ConfigReply
 // failover or command, and when a better node returns. Afterwards, a node that starts with another
 // specification exits with code 6.
 //
-// Errors: ErrVoters if c has other voters, ErrInUse if an app that is started would no longer be
+// Errors: ErrVoters if c lists other voters under servers, ErrInUse if an app that is started would no longer be
 // distributed, ErrOvertaken, ErrConfig, and those of Call.
 func (n *Node) ApplyConfig(ctx context.Context, c *Config) (Applied, error) {
-	var voters []node.Name // stays empty on an external NATS: no node is a voter there
-	if !n.plan.external {
-		var err error
-		if voters, err = c.Voters(n.Name()); err != nil {
-			return Applied{}, fmt.Errorf("%w: %w", ErrConfig, err)
-		}
+	var listed []node.Name
+	if len(c.Servers) > 0 {
+		listed, _ = c.Voters(n.Name()) // LoadConfig has checked the list
 	}
-	return n.apply(ctx, voters, c.Specs)
+	return n.apply(ctx, listed, c.Specs)
 }
 
-func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spec) (Applied, error) {
+// apply changes the specification. listed are the voters under the key "servers".
+func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spec) (Applied, error) {
 	if len(specs) == 0 {
 		return Applied{}, fmt.Errorf("%w: no app is distributed", ErrConfig)
 	}
 	if err := CheckSpecs(specs); err != nil {
 		return Applied{}, err
 	}
-	if n.plan.external {
-		voters = nil
-	}
-	rec := &policy.SpecRecord{Digest: policy.Digest(n.opts.Cluster, voters, specs), Voters: voters, Specs: specs}
 	if !n.running.Load() {
 		return Applied{}, ErrNotRunning
 	}
+	stored := cmp.Or(n.store.specification(ctx), n.plan.spec)
+	if now := n.roster.get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
+		return Applied{}, &machine.Refusal{Kind: machine.RefuseVoters, Reason: fmt.Sprintf(
+			"the running nodes have the voters %v, but the new configuration has %v. To change the voters, run first: %s", now, listed, voters.Command(listed))}
+	}
+	rec := &policy.SpecRecord{Digest: policy.Digest(n.opts.Cluster, stored.Voters, specs), Voters: stored.Voters, Specs: specs}
 	done := Applied{Changed: []string{}}
-	for _, d := range config.CompareSpecs(cmp.Or(n.store.specification(ctx), n.plan.spec).Specs, specs) {
+	for _, d := range config.CompareSpecs(stored.Specs, specs) {
 		done.Changed = append(done.Changed, d.Change())
 	}
 	detail := "applied: " + cmp.Or(strings.Join(done.Changed, "; "), "no change")
@@ -351,9 +352,6 @@ func describeSpecDiff(theirs, ours *policy.SpecRecord) string {
 	for _, d := range config.CompareSpecs(theirs.Specs, ours.Specs) {
 		texts = append(texts, fmt.Sprintf("%s (first the cluster's value, then this node's)", d))
 	}
-	if !slices.Equal(theirs.Voters, ours.Voters) {
-		texts = append(texts, fmt.Sprintf("voters differ: %v and %v (first the cluster's value, then this node's)", theirs.Voters, ours.Voters))
-	}
 	if len(texts) == 0 {
 		return ""
 	}
@@ -379,7 +377,7 @@ func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState
 		return CookieState{}, ErrNotRunning
 	}
 	return n.cookies.change(ctx, want, cookieUsers{
-		conn: n.conn, server: n.server, store: n.store, apps: n.appLogins,
+		conn: n.conn, server: n.seat.server.Load, store: n.store, apps: n.appLogins,
 		renewWarden: n.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
 	})
 }

@@ -39,7 +39,6 @@ func TestDifferencesOfSpecificationsAreExplained(t *testing.T) {
 		{"order", "[node3@lxw, node1@lxw]", "[node1@lxw, node3@lxw]", "c: "},
 		{"mode", "takeover: never", "takeover: exclusive", "c: takeover differs: "},
 		{"phases", "[init, {go: x}]", "[init]", "a: start_phases differs: "},
-		{"voters", "hosts:", "servers: [node1@lxw]\nhosts:", "voters differ: [node1@lxw node2@lxw node3@lxw] and [node1@lxw]"},
 		{"app gone", "  - {app: c, timeout: 0s, nodes: [node3@lxw, node1@lxw]}\n", "", "c"},
 	} {
 		yaml := strings.Replace(manyApps, c.old, c.new, 1)

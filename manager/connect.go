@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"regexp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -101,6 +102,27 @@ func (c *connections) redialAll(ctx context.Context, limit time.Duration) error 
 	return c.Redial(ctx)
 }
 
+// setServers gives all connections the current voters. It reports whether these have changed.
+func (c *connections) setServers(urls []string) bool {
+	if slices.Equal(urls, c.Servers()) {
+		return false
+	}
+	for _, conn := range append(slices.Clone(c.extra), c.Conn) {
+		_ = conn.SetServers(urls) // fails only for a malformed URL, or a closed connection
+	}
+	return true
+}
+
+// leaveServer moves the connections away from this node's server, which is about to stop.
+func (c *connections) leaveServer(ctx context.Context, log *slog.Logger) {
+	if c.access.InProcess == nil {
+		return
+	}
+	if err := c.redialAll(ctx, time.Second); err != nil {
+		log.Debug("could not connect to another server yet", "err", err)
+	}
+}
+
 // Close closes all connections.
 func (c *connections) Close() {
 	for _, conn := range c.extra {
@@ -111,7 +133,7 @@ func (c *connections) Close() {
 
 // wardenLogin returns the current login for the warden, which reads it with cred.Import.
 func (c *connections) wardenLogin() []byte {
-	a := c.access
+	a := c.access.At(c.Servers()...)
 	if c.opts.Keyless {
 		a = a.WithCookie(nil, cred.Cluster)
 	}
@@ -148,19 +170,19 @@ func lacksAddress(host string) bool {
 // probeVoters finds out why the node gets no session. It returns an Exit if the other voters refuse
 // this node's cookie, or if another node listens at a voter's address. Otherwise it returns nil when
 // the node has a session.
-func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.CurrentAuthority, a *agent.Agent) *Exit {
+func probeVoters(ctx context.Context, r *roster, a *agent.Agent) *Exit {
 	var refusedSince time.Time
 	for agent.Sleep(ctx, time.Second) && a.Status().Session == "" {
 		var accepted, refused atomic.Bool
 		var wrongName atomic.Pointer[Exit]
 		var probes sync.WaitGroup
 		round, cancel := context.WithTimeout(ctx, 3*time.Second)
-		for _, v := range voters {
+		for _, v := range r.peers(r.get()) {
 			if v.Name == string(a.Status().Node) {
 				continue
 			}
 			probes.Go(func() {
-				switch name, err := embedded.ProbePeer(round, keys.Get(), v.ClusterAddr); {
+				switch name, err := embedded.ProbePeer(round, r.keys.Get(), v.ClusterAddr); {
 				case name == v.Name:
 					accepted.Store(true)
 				case errors.Is(err, embedded.ErrOtherCookie):
@@ -193,10 +215,10 @@ func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.Current
 
 // leaveCutOffServer connects the node to another server whenever its current server can't reach the
 // store. Without this, the node would still renew its lease through another server, but would see no
-// changes of the records. Voters don't call this function: they stay on their own server.
-func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log *slog.Logger) {
+// changes of the records. A connection inside this process stays where it is.
+func leaveCutOffServer(ctx context.Context, conn *connections, own *seat, a *agent.Agent, log *slog.Logger) {
 	for agent.Sleep(ctx, time.Second) {
-		if !a.Status().Detour {
+		if !a.Status().Detour || conn.access.InProcess != nil && own.server.Load() != nil {
 			continue
 		}
 		log.Warn("the NATS server of this node can't reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())

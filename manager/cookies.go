@@ -160,7 +160,7 @@ func (c *cookies) authorityFor(s CookieState) *cred.Authority {
 // cookieUsers are the parts of a node that must learn of new cookies.
 type cookieUsers struct {
 	conn        *connections
-	server      *embedded.Server // nil: the node is not a voter
+	server      func() *embedded.Server // the result is nil if the node is not a voter
 	store       *store
 	apps        *appLogins
 	renewWarden func(login json.RawMessage)
@@ -202,13 +202,14 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 	if err := c.save(c.memory.After(c.state, want)); err != nil {
 		return err
 	}
-	if u.server != nil {
-		if err := u.server.ChangeCookie(a); err != nil {
+	server := u.server()
+	if server != nil {
+		if err := server.ChangeCookie(a); err != nil {
 			return err
 		}
 	}
 	c.authority.Set(a)
-	if u.server != nil && want.Also == "" { // remove streams only after the server refuses the old cookie
+	if server != nil && want.Also == "" { // remove streams only after the server refuses the old cookie
 		if err := u.store.removeForeignStreams(ctx); err != nil {
 			return err
 		}

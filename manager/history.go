@@ -12,6 +12,6 @@ func (n *Node) readOwnHistory(q audit.PageQuery) (audit.Page, error) {
 		lines, err := agent.ReadJournal(n.dir.path)
 		return audit.ReadPage(q, 1, uint64(len(lines)), func(i uint64) []byte { return lines[i-1] }), err
 	}
-	first, last, load := n.server.Messages(kv.HistoryStream(n.opts.Cluster))
+	first, last, load := n.seat.server.Load().Messages(kv.HistoryStream(n.opts.Cluster))
 	return audit.ReadPage(q, first, last, load), nil
 }

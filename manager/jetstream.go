@@ -32,17 +32,23 @@ const (
 // store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish
 // its wait for other nodes at boot before JetStream has a quorum.
 type store struct {
-	nc     *nats.Conn
-	opts   kv.Options
-	log    *slog.Logger
-	fatal  func(error) // called if the bucket can never be opened
-	loaded func()      // called when the whole bucket was read; changes before that may have been missed
-	opened atomic.Pointer[kv.Store]
+	nc         *nats.Conn
+	opts       kv.Options
+	log        *slog.Logger
+	fatal      func(error) // called if the bucket can never be opened
+	loaded     func()      // called when the whole bucket was read; changes before that may have been missed
+	recovering func() bool // see voters.Roster.Recovering; may be nil
+	opened     atomic.Pointer[kv.Store]
 }
 
 var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open yet")
 
+var errRecovering = service.Errorf(service.CodeUnavailable, "the cluster is being recovered")
+
 func (s *store) bucket() (*kv.Store, error) {
+	if s.recovering != nil && s.recovering() {
+		return nil, errRecovering
+	}
 	if b := s.opened.Load(); b != nil {
 		return b, nil
 	}
@@ -190,7 +196,7 @@ func (s *store) watchLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	}
 }
 
-// checkLeader gives new voters a copy of the records, and replaces a leader that owns apps or does
+// checkLeader replaces a leader that owns apps or does
 // not answer. It returns true if it has changed something.
 func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) bool {
 	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
@@ -202,9 +208,6 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	b := s.opened.Load()
 	to, better := betterLeader(q, a.Status())
 	switch {
-	case q.Leader == s.opts.Node && q.Servers < s.opts.Replicas:
-		s.log.Info("this node has asked JetStream to copy the records to more voters", "from", q.Servers, "to", s.opts.Replicas, "err", b.Grow(ctx))
-		return true
 	case better && s.hasCompleteCopy(ctx, to): // step down, below
 	case !better && leaderStuck(q, lease, a.Fence()):
 		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)

@@ -28,13 +28,13 @@ type loginList struct {
 	path    string
 	log     *slog.Logger
 	bucket  func() (*kv.Store, error) // fails until the store is open
-	server  *embedded.Server          // nil: this node has no server
 	servers func() access.Servers
 	news    chan struct{} // has a value if the list may have changed
 
 	changing sync.Mutex // held during change(), so that an older list never replaces a newer one
 	onDisk   access.Logins
-	refused  []string // public keys that the server refuses
+	server   *embedded.Server // nil: this node has no server
+	refused  []string         // public keys that the server refuses
 
 	mu      sync.Mutex
 	entries access.Logins // writers must also hold the mutex "changing"
@@ -178,6 +178,21 @@ func (l *loginList) adopt(all access.Logins) error {
 	}
 	l.onDisk = all
 	return nil
+}
+
+// startServer calls start() with the revoked keys. The new server then gets all later revocations.
+func (l *loginList) startServer(start func(revoked []string) (*embedded.Server, error)) (err error) {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	l.refused = l.entries.RevokedKeys()
+	l.server, err = start(l.refused)
+	return err
+}
+
+func (l *loginList) forgetServer() {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	l.server = nil
 }
 
 // loginsEvery is how often the node reads the list if it hears of no change.

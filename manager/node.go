@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -29,6 +30,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -46,6 +48,8 @@ type Node struct {
 	agent    *agent.Agent
 	metrics  *web.Metrics
 	reporter *reporter
+	roster   *roster
+	seat     *seat
 
 	connected chan struct{}
 	running   atomic.Bool          // true from when Connected is closed until Run returns
@@ -57,9 +61,8 @@ type Node struct {
 	appLogins *appLogins // nil with an external NATS
 	cookies   *cookies
 	logins    *loginList
-	server    *embedded.Server // nil: the node is not a voter
+	voters    *voterChanges // nil with an external NATS
 	conn      *connections
-	url       string
 	bus       *bus.Bus
 	store     *store
 	guard     *guard
@@ -90,7 +93,9 @@ func New(opts Options) (n *Node, err error) {
 	n.agent = agent.New(agent.Options{
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
-	n.reporter = &reporter{opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
+	n.roster = &roster{self: n.Name(), cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
+	n.seat = &seat{roster: n.roster, opts: &n.opts}
+	n.reporter = &reporter{roster: n.roster, opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
 
@@ -102,8 +107,16 @@ func (n *Node) Name() node.Name { return node.Name(n.opts.Name) }
 // wait for Run too.
 func (n *Node) Connected() <-chan struct{} { return n.connected }
 
-// URL is the NATS address for clients on this host. It is valid once Connected is closed.
-func (n *Node) URL() string { return n.url }
+// URL is the NATS address for clients on this host. It is valid once Connected is closed. It changes
+// if the voters change, and is empty while the node has no connection.
+func (n *Node) URL() string {
+	select {
+	case <-n.connected:
+		return n.seat.url(n.conn.NATS())
+	default:
+		return ""
+	}
+}
 
 // Run runs the node. It returns when the node and everything that it started have ended. When ctx
 // ends, the node stops its apps and closes its session. Other nodes then start the apps after their
@@ -116,7 +129,7 @@ func (n *Node) Run(ctx context.Context) Exit {
 func (n *Node) run(ctx context.Context) Exit {
 	defer n.close()
 	for _, step := range []func(context.Context) error{
-		n.openDisk, n.openHTTP, n.openCredentials, n.openServer, n.openConnection, n.openGuard, n.openProcesses, n.openBus, n.openService,
+		n.checkFirstBoot, n.openDisk, n.openHTTP, n.openCredentials, n.openServer, n.openConnection, n.openGuard, n.openProcesses, n.openBus, n.openVoters, n.openService,
 	} {
 		if err := step(ctx); err != nil && ctx.Err() != nil {
 			return Exit{Code: ExitOK, Reason: "told to stop"}
@@ -144,8 +157,8 @@ func (n *Node) run(ctx context.Context) Exit {
 
 // expectStop runs when the node is told to stop.
 func (n *Node) expectStop() {
-	if n.server != nil {
-		n.server.ExpectStop()
+	if server := n.seat.server.Load(); server != nil {
+		server.ExpectStop()
 	}
 	embedded.MarkStopping(n.dir.lock)
 }
@@ -165,6 +178,23 @@ func (n *Node) close() {
 	}
 	n.cleanups = nil
 	n.running.Store(false)
+}
+
+// checkFirstBoot refuses a new node whose configuration can't found a cluster, unless the cluster runs
+// already. It comes first, so that the refused node leaves no data directory behind.
+func (n *Node) checkFirstBoot(ctx context.Context) error {
+	if n.plan.noVoters == nil {
+		return nil
+	}
+	if _, err := os.Stat(n.opts.DataDir); err == nil {
+		return nil // openServer decides
+	}
+	keys, err := cred.Derive(n.opts.Cookie, n.opts.Cluster)
+	if err != nil {
+		return err
+	}
+	n.roster.dir, n.roster.keys = n.opts.DataDir, cred.NewCurrentAuthority(keys)
+	return n.roster.open(ctx, &n.plan)
 }
 
 func (n *Node) openDisk(context.Context) (err error) {
@@ -216,25 +246,29 @@ func (n *Node) openCredentials(context.Context) (err error) {
 	return err
 }
 
-func (n *Node) openServer(ctx context.Context) (err error) {
-	if !n.plan.voter {
+// openServer finds the voters, and starts a server if this node is one of them.
+func (n *Node) openServer(ctx context.Context) error {
+	if n.plan.external {
 		return nil
 	}
-	n.reporter.measureDisk(n.dir.path)
-	o := n.plan.server
-	o.Authority, o.DataDir, o.Logger = n.cookies.authority.Get(), filepath.Join(n.dir.path, "nats"), n.log
-	o.Apps, o.Revoked, o.OnRefusal = n.knownApps, n.logins.entries.RevokedKeys(), n.countRefusal
-	o.OnPeer = func(name string, up bool) {
-		if !up && n.running.Load() { // that voter has ended or is cut off
+	n.roster.dir, n.roster.keys = n.dir.path, n.cookies.authority
+	if err := n.roster.open(ctx, &n.plan); err != nil {
+		return err
+	}
+	if n.roster.seated() {
+		n.reporter.measureDisk(n.dir.path)
+	}
+	n.seat.cookies, n.seat.logins = n.cookies, n.logins
+	n.seat.hooks = embedded.Options{Lease: n.plan.electionLease(), Apps: n.knownApps, OnRefusal: n.countRefusal, OnPeer: func(name string, up bool) {
+		if !up && n.running.Load() && slices.Contains(n.roster.get().Target(), node.Name(name)) { // that voter has ended or is cut off
 			n.agent.Post(machine.Disconnected{Node: node.Name(name)})
 			n.procs.lost(node.Name(name))
 		}
-	}
-	if n.server, err = startServer(ctx, o); err != nil {
+	}}
+	n.onClose(func() { n.seat.stop(func() {}) })
+	if err := n.seat.apply(ctx, func() {}); !errors.Is(err, errRosterUnsaved) { // the node tries that again later
 		return err
 	}
-	n.onClose(func() { stopServer(n.server, n.log) })
-	n.logins.server, n.url = n.server, n.server.ClientURL()
 	return nil
 }
 
@@ -254,14 +288,22 @@ func (n *Node) knownApps() []string {
 func (n *Node) countRefusal(r embedded.RefusalCause) { n.metrics.CountRefusal(string(r)) }
 
 func (n *Node) openConnection(ctx context.Context) (err error) {
-	login := n.plan.login.WithCookie(n.cookies.authority, cred.Cluster)
+	login := n.opts.NATS
+	if !n.plan.external {
+		login = Access{Embedded: true}.At(n.roster.urls()...)
+	}
+	login = login.WithCookie(n.cookies.authority, cred.Cluster)
 	o := kv.Options{
 		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.memory.Identity, Recreate: true,
-		OwnAccount: !n.plan.external, Replicas: len(n.plan.voters), APIPrefix: login.JetStream,
+		OwnAccount: !n.plan.external, Voters: n.roster.replicas, APIPrefix: login.JetStream,
 		Warn: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
-	if n.server != nil {
-		login.InProcess, o.Current = n.server.Access(cred.Cluster).InProcess, n.server.Ready
+	if n.seat.server.Load() != nil {
+		login.InProcess = n.seat
+	}
+	o.Current = func() bool {
+		server := n.seat.server.Load()
+		return server == nil || server.Ready()
 	}
 	if a := n.cookies.authority.Get(); n.plan.external { // the voters' servers check the cookie themselves
 		o.Fingerprint, o.Accepted, o.WaitFor = a.Fingerprint(), a.Fingerprints(), externalWait
@@ -275,10 +317,9 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.conn.Close)
-	n.url = cmp.Or(n.url, n.conn.NATS().ConnectedUrl())
 	o.Alternate = n.conn.Alternate
 	n.store = &store{
-		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake,
+		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, recovering: func() bool { return n.roster.get().Recovering },
 		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
 	}
 	n.logins.bucket = n.store.bucket
@@ -291,11 +332,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	}
 	n.onClose(n.guard.close)
 	if !n.plan.external {
-		urls := n.plan.login.URLs() // apps get all servers, because this node's server stops with the node
-		if n.server != nil {
-			urls[0] = n.url
-		}
-		n.appLogins = &appLogins{urls: urls, authority: n.cookies.authority}
+		n.appLogins = &appLogins{urls: n.seat.urls, authority: n.cookies.authority}
 	}
 	n.onClose(n.apps.prepare(n.guard, n.appLogins))
 	return nil
@@ -336,6 +373,27 @@ func (n *Node) openBus(context.Context) error {
 	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
 }
 
+// openVoters listens for changes of the voters, and for the questions of other nodes about them.
+func (n *Node) openVoters(ctx context.Context) error {
+	if n.plan.external {
+		return nil
+	}
+	n.voters = &voterChanges{
+		seat: n.seat, roster: n.roster, store: n.store, agent: n.agent, log: n.log, apps: n.knownApps,
+		after: time.Duration(n.opts.Config.ReplaceVoterAfter),
+		leave: func() { n.conn.leaveServer(ctx, n.log) },
+		follow: func() {
+			if n.conn.setServers(n.roster.urls()) {
+				n.guard.warden.Renew(n.conn.wardenLogin())
+			}
+		},
+	}
+	n.store.loaded = func() { n.logins.wake(); n.voters.reread() }
+	_, noChanges := n.conn.NATS().Subscribe("regent."+n.opts.Cluster+".kv."+kv.RosterKey, func(*nats.Msg) { n.voters.reread() })
+	_, noQuestions := n.conn.NATS().Subscribe(n.roster.cluster.Voters(n.Name()), n.seat.answer)
+	return cmp.Or(noChanges, noQuestions) // the subscriptions end with the connection
+}
+
 // openService starts to answer requests. The service doesn't need JetStream, so it also answers without
 // a quorum, and while the booting node waits for other nodes.
 func (n *Node) openService(ctx context.Context) error {
@@ -364,9 +422,14 @@ func (n *Node) openService(ctx context.Context) error {
 func (n *Node) machineConfig() machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
-		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.plan.firstBoot,
+		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.get().Current(),
 		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory,
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
+	}
+	if n.plan.external {
+		c.FirstBoot = n.opts.Config.Nodes()
+	} else {
+		c.TakesSpec = len(n.plan.spec.Specs) == 0 && !slices.Contains(n.plan.guess.Voters, n.Name())
 	}
 	n.apps.markBroken(c.Apps)
 	for i, a := range c.Apps {
@@ -390,21 +453,25 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.onClose(tasks.Wait)
 	n.onClose(cancel)
 
-	var own *replica
-	if n.server != nil {
-		own = newReplica(n.Name(), n.plan.voters, n.server, n.store, n.log)
-		tasks.Go(func() { own.run(ctx, func() { n.agent.Post(machine.DiskDoubted{}) }) })
-	} else {
-		tasks.Go(func() { leaveCutOffServer(ctx, n.conn.Conn, n.agent, n.log) })
+	if n.voters != nil {
+		n.seat.watchCopy(ctx, n.store, func() { n.agent.Post(machine.DiskDoubted{}) })
 	}
-	n.reporter.connected(n.bus, n.store, own)
+	tasks.Go(func() { leaveCutOffServer(ctx, n.conn, n.seat, n.agent, n.log) })
+	n.reporter.connected(n.bus, n.store, n.seat)
 	n.running.Store(true)
 	close(n.connected)
 
 	if !n.plan.external {
+		tasks.Go(func() { n.voters.run(ctx) })
+		tasks.Go(func() {
+			n.roster.keepSearching(ctx, func() bool {
+				server := n.seat.server.Load()
+				return n.agent.Status().Session == "" && !n.opts.Hidden || !n.conn.NATS().IsConnected() || server != nil && len(server.Missing()) > 0
+			})
+		})
 		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
 		tasks.Go(func() {
-			if exit := probeVoters(ctx, n.plan.server.Voters, n.cookies.authority, n.agent); exit != nil {
+			if exit := probeVoters(ctx, n.roster, n.agent); exit != nil {
 				n.end(*exit)
 			}
 		})
@@ -465,6 +532,7 @@ var exits = []struct {
 	{ErrOptions, ExitConfig, ""},
 	{ErrConfig, ExitConfig, ""},
 	{embedded.ErrOptions, ExitConfig, ""},
+	{errOtherCluster, ExitConfig, hintOtherCluster},
 	{ErrCookieDropped, ExitRefused, "copy the cluster's cookie file to this machine. To compare two machines, run on both: regent cookie show"},
 	{kv.ErrOtherCookie, ExitRefused, ""},
 	{kv.ErrNoRights, ExitRefused, ""},
@@ -483,6 +551,9 @@ func exitFor(err error, external bool) Exit {
 	if external && errors.Is(err, bus.ErrRefused) {
 		const hint = "check the credentials: --creds, --nkey, --context, or the password or token in the URL. To log in with the cookie, give the server its key: regent cookie creds --stanza"
 		return Exit{Code: ExitRefused, Reason: err.Error(), Hint: hint}
+	}
+	if d, ok := errors.AsType[config.Diagnostic](err); ok {
+		return Exit{Code: ExitConfig, Reason: d.Error(), Hint: d.Hint}
 	}
 	for _, e := range exits {
 		if errors.Is(err, e.err) {

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
 // LoadConfig reads configuration files, as Erlang terms or YAML. If several files set the same key,
@@ -188,14 +189,12 @@ func (o *Options) warnIfNeverRuns(log *slog.Logger) {
 
 // plan is what a node derives from its options and its configuration. It never changes.
 type plan struct {
-	external  bool // the node uses an external NATS, and there are no voters
-	voter     bool
-	voters    []node.Name
-	firstBoot []node.Name // the nodes that may remember an earlier bucket
+	external  bool             // the node uses an external NATS, and there are no voters
+	guess     voters.Roster    // the voters if the cluster boots for the first time
+	noVoters  error            // why the guess is empty; nil: the node waits for a running cluster
+	addresses []config.Address // the port map
 	lease     policy.Lease
 	spec      *policy.SpecRecord
-	login     Access           // without the cookie; a voter's own server comes first
-	server    embedded.Options // if this node is not a voter, only Voters is set
 }
 
 func newPlan(o *Options) (p plan, err error) {
@@ -207,52 +206,45 @@ func newPlan(o *Options) (p plan, err error) {
 	if p.lease, err = c.Timing(p.external); err != nil {
 		return p, err
 	}
-	if p.external {
-		p.login, p.firstBoot = o.NATS, c.Nodes()
-	} else {
-		err = p.findVoters(o, self)
+	if !p.external {
+		err = p.guessVoters(c, self)
 	}
-	p.spec = &policy.SpecRecord{Node: self, Digest: policy.Digest(o.Cluster, p.voters, c.Specs), Voters: p.voters, Specs: c.Specs}
+	p.spec = &policy.SpecRecord{Node: self, Digest: policy.Digest(o.Cluster, p.guess.Voters, c.Specs), Voters: p.guess.Voters, Specs: c.Specs}
 	return p, err
 }
 
-func (p *plan) findVoters(o *Options, self node.Name) (err error) {
-	if p.voters, err = o.Config.Voters(self); err != nil {
+func (p *plan) guessVoters(c *Config, self node.Name) (err error) {
+	if c.ClientOnly(self) {
+		p.addresses = c.NamedAddresses()
+		return nil
+	}
+	if p.addresses, err = c.PortMap(self, ResolveHost); err != nil {
 		return err
 	}
-	addresses, err := o.Config.PortMap(self, ResolveHost)
-	if err != nil {
-		return err
-	}
-	var urls []string
-	for _, a := range addresses {
-		if !slices.Contains(p.voters, a.Node) {
-			continue
-		}
-		p.server.Voters = append(p.server.Voters, embedded.Peer{Name: string(a.Node), ClusterAddr: a.Cluster})
-		if a.Node == self {
-			urls = slices.Insert(urls, 0, "tls://"+a.Client)
-			p.planServer(o, a)
-		} else {
-			urls = append(urls, "tls://"+a.Client)
+	first, err := c.Voters(self)
+	var seats []voters.Seat
+	for _, a := range p.addresses {
+		if slices.Contains(first, a.Node) {
+			seats = append(seats, voters.Seat(a))
 		}
 	}
-	if len(urls) == 0 {
-		return errors.New("no node of the configuration runs a server: name nodes in distributed, or voters in servers")
+	if p.guess = voters.Guess(seats); len(seats) == 0 {
+		p.noVoters = fmt.Errorf("%w: %w", ErrConfig, cmp.Or(err, errors.New("no node of the configuration runs a server: name nodes in distributed, or voters in servers")))
 	}
-	p.voter, p.firstBoot, p.login = slices.Contains(p.voters, self), p.voters, Access{Embedded: true}.At(urls...)
 	return nil
 }
 
-// planServer chooses where this node's server listens: where the options say, else on the address
+// electionLease returns the part of the lease in which apps survive an election.
+func (p *plan) electionLease() time.Duration { return p.lease.TTL - p.lease.Cleanup - p.lease.Reset }
+
+// serverOptions chooses where this node's server listens: where the options say, else on the address
 // that the configuration has for the node, else on all interfaces.
-func (p *plan) planServer(o *Options, a config.Address) {
+func (o *Options) serverOptions(a voters.Seat) (s embedded.Options) {
 	configured := o.Config.Addresses[a.Node]
 	if o.Config.Hosts[a.Node.Host()] != "" {
-		configured = a
+		configured = config.Address(a)
 	}
-	s := &p.server
-	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL-p.lease.Cleanup-p.lease.Reset, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
+	s.Name, s.Hosts = o.Name, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
 	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
 	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
 		s.ClientListen = onAllInterfaces(a.Client)
@@ -260,6 +252,7 @@ func (p *plan) planServer(o *Options, a config.Address) {
 	if s.ClusterListen = cmp.Or(o.ClusterListen, configured.Cluster); s.ClusterListen == "" {
 		s.ClusterListen = onAllInterfaces(a.Cluster)
 	}
+	return s
 }
 
 func hostOf(checkedAddr string) string {

@@ -44,14 +44,16 @@ func planned(t *testing.T, o Options, yaml string) plan {
 }
 
 func TestStartupPlanOfAVoter(t *testing.T) {
+	c := configured(t, threeNodes)
 	p := planned(t, Options{Name: "node2@lxw"}, threeNodes)
-	if !p.voter || len(p.voters) != 3 || !slices.Equal(p.firstBoot, p.voters) || p.external {
-		t.Errorf("voter %t of %v, first boot %v", p.voter, p.voters, p.firstBoot)
+	r := &roster{self: "node2@lxw", config: c}
+	if r.value.Store(&p.guess); !r.seated() || len(p.guess.Voters) != 3 || p.external {
+		t.Errorf("voters %v", p.guess.Voters)
 	}
-	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(p.login.URLs(), want) {
-		t.Errorf("servers %v, want its own first: %v", p.login.URLs(), want)
+	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(r.urls(), want) {
+		t.Errorf("servers %v, want its own first: %v", r.urls(), want)
 	}
-	if v := p.server.Voters; len(v) != 3 || v[2] != (embedded.Peer{Name: "node3@lxw", ClusterAddr: "127.0.0.1:6224"}) {
+	if v := r.peers(p.guess); len(v) != 3 || v[2] != (embedded.Peer{Name: "node3@lxw", ClusterAddr: "127.0.0.1:6224"}) {
 		t.Errorf("voters of the server: %v", v)
 	}
 	if p.lease.TTL != policy.EmbeddedTTL {
@@ -61,8 +63,8 @@ func TestStartupPlanOfAVoter(t *testing.T) {
 
 func TestStartupPlanOfANonVoter(t *testing.T) {
 	p := planned(t, Options{Name: "extra@lxw"}, threeNodes)
-	if p.voter || p.server.Name != "" || len(p.login.URLs()) != 3 {
-		t.Errorf("voter %t, server %q, servers %v", p.voter, p.server.Name, p.login.URLs())
+	if _, voter := p.guess.Seat("extra@lxw"); voter || len(p.guess.Seats) != 3 {
+		t.Errorf("voters %v", p.guess.Seats)
 	}
 	if voter := planned(t, Options{Name: "node1@lxw"}, threeNodes); voter.spec.Digest != p.spec.Digest {
 		t.Error("nodes with one configuration have different digests")
@@ -74,15 +76,23 @@ func TestStartupPlanOfANonVoter(t *testing.T) {
 
 func TestStartupPlanWithoutDistribution(t *testing.T) {
 	p := planned(t, Options{Name: "solo@localhost"}, `apps: {here: {command: [cat]}}`)
-	if !p.voter || len(p.voters) != 1 || len(p.login.URLs()) != 1 {
-		t.Errorf("voter %t of %v at %v", p.voter, p.voters, p.login.URLs())
+	if _, voter := p.guess.Seat("solo@localhost"); !voter || len(p.guess.Seats) != 1 {
+		t.Errorf("voters %v", p.guess.Seats)
+	}
+}
+
+// Two voters are an error only if no cluster runs yet. Run finds that out.
+func TestTwoVotersCantFoundACluster(t *testing.T) {
+	p := planned(t, Options{Name: self}, "distributed:\n  - {app: a, timeout: 0s, nodes: [node1@lxw, node2@lxw]}\nhosts: {lxw: 127.0.0.1}")
+	if exit := exitFor(p.noVoters, false); len(p.guess.Seats) != 0 || exit.Code != ExitConfig || !strings.Contains(exit.Reason, "cluster.yaml:") {
+		t.Errorf("voters %v, exit %+v", p.guess.Seats, exit)
 	}
 }
 
 func TestStartupPlanWithExternalNATS(t *testing.T) {
 	p := planned(t, Options{Name: "node1@lxw", NATS: Access{Server: "nats://a:4222, nats://b:4222"}}, threeNodes)
-	if p.voter || !p.external || !slices.Equal(p.login.URLs(), []string{"nats://a:4222", "nats://b:4222"}) || len(p.firstBoot) != 3 {
-		t.Errorf("voter %t, external %t, servers %v, first boot %v", p.voter, p.external, p.login.URLs(), p.firstBoot)
+	if !p.external || len(p.guess.Seats) != 0 {
+		t.Errorf("external %t, voters %v", p.external, p.guess.Seats)
 	}
 	if p.lease.TTL != policy.ExternalTTL {
 		t.Errorf("lease %v", p.lease.TTL)
@@ -120,7 +130,8 @@ func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 		{"other bases", "h", "hosts: {h: 127.0.0.9}\nports: {client: 5000, cluster: 7000}", "", "",
 			"127.0.0.9:5000", "127.0.0.9:7000", "127.0.0.9:5000", "127.0.0.9:7000"},
 	} {
-		s := planned(t, Options{Name: "n@" + c.host, Listen: c.listen, ClusterListen: c.clusterListen}, one(c.host, c.more)).server
+		o := Options{Name: "n@" + c.host, Listen: c.listen, ClusterListen: c.clusterListen, Config: configured(t, one(c.host, c.more))}
+		s := o.serverOptions(planned(t, o, one(c.host, c.more)).guess.Seats[0])
 		if s.ClientListen != c.client || s.ClusterListen != c.cluster {
 			t.Errorf("%s: binds %s and %s, want %s and %s", c.what, s.ClientListen, s.ClusterListen, c.client, c.cluster)
 		}
@@ -163,7 +174,6 @@ func TestInvalidOptionsAreRefusedBeforeStart(t *testing.T) {
 		{"cluster name", Options{Name: self, Cluster: "a b"}, threeNodes, ErrOptions, "a b"},
 		{"long name in a short cluster", Options{Name: "n@a.b"}, threeNodes, ErrConfig, "cluster.yaml:4:39"},
 		{"hidden and distributed", Options{Name: self, Hidden: true}, threeNodes, ErrConfig, "cluster.yaml:"},
-		{"two voters", Options{Name: self}, "distributed:\n  - {app: a, timeout: 0s, nodes: [node1@lxw, node2@lxw]}\nhosts: {lxw: 127.0.0.1}", ErrConfig, "cluster.yaml:"},
 		{"lease", Options{Name: self}, threeNodes + "lease: 1s\n", ErrConfig, "cluster.yaml:8:8"},
 		{"unknown host", Options{Name: "n@no-such-host-at-all"}, "distributed: [{app: a, timeout: 0s, nodes: [n@no-such-host-at-all]}]", ErrConfig, "--host no-such-host-at-all=ADDRESS"},
 		{"external without URL", Options{Name: self, NATS: Access{Server: " , "}}, threeNodes, ErrOptions, "no server URL"},

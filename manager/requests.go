@@ -58,7 +58,7 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	}
 	who, err := h.logins.identify(ctx, asker, !service.OnlyReads(verb), h.hasLease())
 	switch {
-	case verb == service.VerbStatus && errors.Is(err, errLoginsUnread):
+	case (verb == service.VerbStatus || verb == service.VerbVoters) && errors.Is(err, errLoginsUnread):
 		return who, nil // without a quorum the node can't read the logins, but operators still need the status
 	case err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb):
 		// NATS normally blocks such a request. It gets here if an external NATS lists the user's key in
@@ -93,6 +93,8 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		return nil, nil // handle() has written the event
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return nil, h.changeConnections(ctx, r)
+	case service.VerbVoters, service.VerbSetVoters, service.VerbRecover:
+		return h.node.voters.handle(ctx, r)
 	case service.VerbConfig:
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:

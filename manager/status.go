@@ -40,6 +40,7 @@ var errHTTP = errors.New("http")
 type reporter struct {
 	opts    *Options
 	plan    *plan
+	roster  *roster
 	agent   *agent.Agent
 	log     *slog.Logger
 	sources atomic.Pointer[statusSources] // nil until the node is connected
@@ -50,12 +51,12 @@ type reporter struct {
 }
 
 type statusSources struct {
-	bus     *bus.Bus
-	store   *store
-	replica *replica // nil: the node is not a voter
+	bus   *bus.Bus
+	store *store
+	seat  *seat
 }
 
-func (r *reporter) connected(b *bus.Bus, s *store, own *replica) {
+func (r *reporter) connected(b *bus.Bus, s *store, own *seat) {
 	r.sources.Store(&statusSources{b, s, own})
 	l := r.plan.lease
 	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
@@ -67,7 +68,7 @@ func (r *reporter) connected(b *bus.Bus, s *store, own *replica) {
 // status combines what the node knows with the state of the store. It also works if the store does not
 // answer.
 func (r *reporter) status(ctx context.Context) status.Document {
-	quorum := status.Quorum{Servers: len(r.plan.voters), Mode: status.Embedded}
+	quorum := status.Quorum{Servers: len(r.roster.get().Current()), Mode: status.Embedded}
 	if r.plan.external {
 		quorum.Mode = status.External
 	}
@@ -77,11 +78,11 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	}
 	q, _ := s.store.quorum(ctx) // after an error, q.OK is false
 	quorum.OK, quorum.Servers, quorum.Leader = q.OK, cmp.Or(q.Servers, quorum.Servers), q.Leader
-	quorum.Behind = s.replica.behind(clock{}.Now())
+	quorum.Behind = s.seat.replica.Load().behind(clock{}.Now())
 	r.awaitFirstStatus(ctx)
 	st := r.agent.Status()
 	if !r.plan.external {
-		quorum.Voters = slices.Sorted(slices.Values(r.plan.voters))
+		quorum.Voters = r.roster.get().Current()
 		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
 		if quorum.Leader == string(st.Node) && len(quorum.Up) < quorum.Needed() {
 			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone
@@ -93,8 +94,8 @@ func (r *reporter) status(ctx context.Context) status.Document {
 // reaches reports whether a voter is up. This needs no leader: a voter looks at its connections to the
 // other voters, and any other node at their heartbeats.
 func (s *statusSources) reaches(voter node.Name, st *machine.Status) bool {
-	if s.replica != nil {
-		return voter == st.Node || slices.Contains(s.replica.server.Peers(), string(voter))
+	if server := s.seat.server.Load(); server != nil {
+		return voter == st.Node || slices.Contains(server.Peers(), string(voter))
 	}
 	return slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == voter && n.State.Alive() })
 }
@@ -165,7 +166,7 @@ func (r *reporter) Unready() (why []string) {
 	if !r.sharedStatus(httpStatusAge).Quorum.OK {
 		why = append(why, "no quorum")
 	}
-	if behind := s.replica.behind(now); behind != "" {
+	if behind := s.seat.replica.Load().behind(now); behind != "" {
 		why = append(why, "this node's copy of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)

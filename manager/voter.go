@@ -83,7 +83,7 @@ const notCompared = "not compared with the leader's copy yet"
 // deleted.
 type replica struct {
 	self   node.Name
-	others []node.Name // the other voters
+	voters func() []node.Name
 	server *embedded.Server
 	store  *store
 	log    *slog.Logger
@@ -112,14 +112,17 @@ type refetchResult struct {
 	text string    // shown in the status until the next attempt
 }
 
-func newReplica(self node.Name, voters []node.Name, server *embedded.Server, s *store, log *slog.Logger) *replica {
-	r := &replica{self: self, server: server, store: s, log: log}
-	r.others = slices.DeleteFunc(slices.Clone(voters), func(n node.Name) bool { return n == self })
+func newReplica(self node.Name, voters func() []node.Name, server *embedded.Server, s *store, log *slog.Logger) *replica {
+	r := &replica{self: self, voters: voters, server: server, store: s, log: log}
 	r.lastCheck.Store(&copyCheck{clock{}.Now(), "not checked yet"})
-	if len(r.others) > 0 {
+	if len(r.others()) > 0 {
 		r.fault.Store(notCompared)
 	}
 	return r
+}
+
+func (r *replica) others() []node.Name {
+	return slices.DeleteFunc(r.voters(), func(n node.Name) bool { return n == r.self })
 }
 
 // behind says why the copy is incomplete. It returns "" if the copy is complete or r is nil.
@@ -180,8 +183,10 @@ func (r *replica) repair(ctx context.Context) {
 		}
 		if r.server.HasDamagedLogs() {
 			r.repairLogs(ctx)
-		} else if records != nil && len(r.others) > 0 {
+		} else if records != nil && len(r.others()) > 0 {
 			r.repairCopy(ctx, records)
+		} else if records != nil { // the other voters have left, so there is nothing to compare with
+			r.fault.Store(r.damage)
 		}
 	}
 }
@@ -317,7 +322,7 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 // that don't.
 func (r *replica) othersComplete(ctx context.Context) bool {
 	var missing []string
-	for _, n := range r.others {
+	for _, n := range r.others() {
 		if !r.store.hasCompleteCopy(ctx, n) {
 			missing = append(missing, string(n))
 		}
@@ -329,8 +334,9 @@ func (r *replica) othersComplete(ctx context.Context) bool {
 }
 
 func (r *replica) stepDown(ctx context.Context, records *kv.Store) {
-	if i := slices.IndexFunc(r.others, func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) }); i >= 0 {
-		_ = records.StepDown(ctx, string(r.others[i])) // the next check tries again
+	others := r.others()
+	if i := slices.IndexFunc(others, func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) }); i >= 0 {
+		_ = records.StepDown(ctx, string(others[i])) // the next check tries again
 	}
 }
 

@@ -19,7 +19,7 @@ type SpecRecord struct {
 	Session Session      `json:"session"`
 	Digest  string       `json:"digest"`            // hash of the cluster's name, Voters and Specs; nodes compare their files with it
 	Applied bool         `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
-	Voters  []node.Name  `json:"voters"`            // sorted
+	Voters  []node.Name  `json:"voters"`            // of the first boot, sorted; older versions compare them; see package voters for the current ones
 	Specs   []Spec       `json:"apps"`              // from the configuration files, sorted by app
 	Loaded  []Spec       `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
 	Before  []string     `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
@@ -37,6 +37,15 @@ func Digest(cluster string, voters []node.Name, specs []Spec) string {
 	}
 	sum := sha256.Sum256([]byte(b.String()))
 	return hex.EncodeToString(sum[:16])
+}
+
+// WithVoters returns the record with other voters, and the digest for them.
+func (r *SpecRecord) WithVoters(cluster string, voters []node.Name) SpecRecord {
+	next := *r
+	if !slices.Equal(r.Voters, voters) {
+		next.Voters, next.Digest = voters, Digest(cluster, voters, r.Specs)
+	}
+	return next
 }
 
 // Same reports whether r and o agree on everything that must be the same on all nodes. It does not

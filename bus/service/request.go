@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
 // The verbs of requests. docs/api.md says what each one does.
@@ -38,8 +39,11 @@ const (
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
 	VerbReload     = "reload" // the reply is a ReloadReply
-	VerbCookie     = "cookie" // the reply is an access.Cookies
-	VerbLogin      = "login"  // the reply is a LoginReply
+	VerbVoters     = "voters" // the reply is a voters.Report
+	VerbSetVoters  = "setvoters"
+	VerbRecover    = "recover" // the reply is a voters.Recovery
+	VerbCookie     = "cookie"  // the reply is an access.Cookies
+	VerbLogin      = "login"   // the reply is a LoginReply
 	VerbRecord     = "record"
 	VerbAllow      = "allow"
 	VerbConnect    = "connect"
@@ -73,6 +77,9 @@ var verbs = map[string]struct {
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
+	VerbVoters:     {nil, func(Request) error { return nil }},
+	VerbSetVoters:  {[]string{"voters", "lose_data"}, checkVoters},
+	VerbRecover:    {[]string{"lost"}, func(Request) error { return nil }},
 	VerbCookie:     {[]string{"use", "also"}, checkCookie},
 	VerbLogin:      {[]string{"add", "revoke"}, checkLogin},
 	VerbRecord:     {[]string{"command"}, checkRecord},
@@ -105,7 +112,9 @@ type Request struct {
 	Voters []node.Name        `json:"voters,omitempty"`
 	Apps   policy.StrictSpecs `json:"apps,omitempty"`
 
-	Plan string `json:"plan,omitempty"` // reload: apply this plan; empty: only make a plan
+	Plan     string      `json:"plan,omitempty"`      // reload: apply this plan; empty: only make a plan
+	LoseData bool        `json:"lose_data,omitempty"` // remove dead voters even if they have the only copy of a stream
+	Lost     []node.Name `json:"lost,omitempty"`      // the voters that a recovery gives up; empty: only say what would happen
 
 	Use  string `json:"use,omitempty"`  // fingerprint of the cookie that the node must present
 	Also string `json:"also,omitempty"` // fingerprint of a second cookie that the node must accept
@@ -125,7 +134,7 @@ type Request struct {
 }
 
 // OnlyReads reports whether a verb changes nothing. Such a request needs no quorum, and may come often.
-func OnlyReads(verb string) bool { return verb == VerbStatus || verb == VerbLogs }
+func OnlyReads(verb string) bool { return verb == VerbStatus || verb == VerbLogs || verb == VerbVoters }
 
 // Summary describes the request for the history. It is empty if the request changes nothing.
 func (r Request) Summary() string {
@@ -136,6 +145,12 @@ func (r Request) Summary() string {
 		return fmt.Sprintf("%s %t", r.Verb, *r.Permitted)
 	case r.Node != "":
 		return r.Verb + " " + string(r.Node)
+	case r.Verb == VerbSetVoters && r.LoseData:
+		return "change the voters to " + voters.List(r.Voters) + ", even if data is lost"
+	case r.Verb == VerbSetVoters:
+		return "change the voters to " + voters.List(r.Voters)
+	case r.Verb == VerbRecover && len(r.Lost) == 0:
+		return ""
 	case r.Add != nil:
 		return fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
 	case r.Revoke != "":
@@ -297,6 +312,11 @@ func checkConfig(r Request) error {
 		return errors.New(`field "apps": no app is distributed`)
 	}
 	return nil
+}
+
+func checkVoters(r Request) error {
+	_, err := voters.CheckList(r.Voters)
+	return err
 }
 
 func checkCookie(r Request) error {

@@ -54,7 +54,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
 	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
-	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newReload(), newCookie(), newBackup(), newRestore(), newVersion())
+	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
 	addExitCodes(root)
 	return root
@@ -67,6 +67,7 @@ var leastRole = map[string]access.Role{
 	"status": access.Viewer,
 	"nodes":  access.Viewer,
 	"apps":   access.Viewer,
+	"voters": access.Viewer, // a change needs access.Admin
 	"why":    access.Viewer,
 	"plan":   access.Viewer,
 	"events": access.Viewer,
@@ -86,6 +87,7 @@ var leastRole = map[string]access.Role{
 	"resume":   access.Operator,
 
 	"forget":         access.Admin,
+	"recover":        access.Admin,
 	"verify":         access.Admin,
 	"config show":    access.Admin,
 	"reload":         access.Admin,

@@ -31,8 +31,8 @@ The command does not apply the rest of FILE. Each node reads its commands, envir
 users from its own file. The output names such keys if they differ from what a node uses.
 To apply them, copy FILE to every machine and run: regent reload --all
 
-Stop an app before you remove it from "distributed". This command can't change the voters: if
-FILE names other voters, the exit code is 6.`,
+Stop an app before you remove it from "distributed". This command never changes the voters. If
+"servers" names other voters, the exit code is 6. To change them, run: regent voters NODE...`,
 		Example: `  regent config apply cluster.yaml
   regent config apply node1.config apps.config --json`,
 		Args: arguments("FILE", "..."),
@@ -62,7 +62,8 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 		return err
 	}
 	request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
-	if doc.Quorum.Mode == status.Embedded {
+	// An older node, which names no voters in its status, needs the default voters too.
+	if doc.Quorum.Mode == status.Embedded && (len(cfg.Servers) > 0 || len(doc.Quorum.Voters) == 0) {
 		if request.Voters, err = cfg.Voters(""); err != nil {
 			return err
 		}

@@ -65,7 +65,14 @@ func (c *client) specificationText(ctx context.Context) (yaml string, err error)
 		case record.Config == nil:
 			return errors.New("the cluster has no specification yet: start a node")
 		}
-		yaml = config.SpecsYAML(record.Config.Voters, record.Config.Effective())
+		roster, _, err := s.ReadRoster(ctx)
+		if err != nil {
+			return err
+		}
+		if !roster.Fixed() {
+			roster.Voters = record.Config.Voters
+		}
+		yaml = config.SpecsYAML(roster.Target(), record.Config.Effective())
 		return nil
 	})
 	return yaml, err

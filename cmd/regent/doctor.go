@@ -233,15 +233,21 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, loadErr e
 	if f.noSecrets {
 		c.Warnings = support.Positions(c.Warnings)
 	}
-	checks := doctor.Config(c, self, cluster.external)
+	checks := doctor.Config(c, self, cluster.external, cluster.voters)
 	if self != "" || len(cluster.machines) == 0 { // otherwise this machine may run no node at all
 		checks = append(checks, doctor.Programs(c, self, cluster.machines[self])...)
 	}
 	voters, err := c.Voters(self)
-	if cluster.external || err != nil {
+	if cluster.external || err != nil && cluster.voters == nil {
 		return checks
 	}
 	addresses, err := c.PortMap(self, manager.ResolveHost)
+	if cluster.voters != nil { // the configuration counts only at the first boot
+		voters, addresses, err = nil, nil, nil
+		for _, a := range cluster.voters {
+			voters, addresses = append(voters, a.Node), append(addresses, c.Override(a))
+		}
+	}
 	if err != nil {
 		return append(checks, failedCheck("ports", err, "give the addresses of the hosts with --host, REGENT_HOSTS, or the key hosts"))
 	}
@@ -255,6 +261,7 @@ type clusterChecks struct {
 	checks   []doctor.Check
 	external bool // the cluster seems to use an external NATS
 	up       []node.Name
+	voters   []config.Address // nil: no voter has named them
 	machines map[node.Name]*checkup.Machine
 }
 
@@ -304,6 +311,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 		}
 		copies = doctor.Copies(ctx, doc, voters, c.svc.Status)
 	})
+	all.Go(func() { r.voters = c.voterAddresses(ctx, doc.Quorum) })
 	answers := doctor.Examine(ctx, c.svc.Call, r.up)
 	all.Wait()
 	for _, a := range answers {

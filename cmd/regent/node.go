@@ -13,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -40,7 +42,7 @@ Exit codes:
   2  a flag or the configuration is wrong
   3  a mandatory node did not start in time (sync_nodes_mandatory)
   4  the other nodes have a different cookie
-  6  the other nodes are configured with different apps, lists of nodes or voters
+  6  the other nodes are configured with different apps or lists of nodes
   7  another running node has the same name
   8  a permanent app ended`,
 		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
@@ -193,23 +195,38 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 	case <-ctx.Done():
 		return
 	}
-	file := nodefile.File{Node: n.Name(), Cluster: f.Cluster, URL: n.URL()}
+	file := nodefile.File{Node: n.Name(), Cluster: f.Cluster}
 	for _, name := range f.config {
 		if path, err := filepath.Abs(name); err == nil {
 			file.Config = append(file.Config, path)
 		}
 	}
-	remove, err := nodefile.Write(file)
-	if err != nil {
-		f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)
-	} else {
-		defer remove()
-	}
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	written := make(chan struct{})
+	writing.Go(func() { f.keepNodeFile(ctx, n, file, sync.OnceFunc(func() { close(written) })) })
+	<-written
 	runEval(ctx, n, f.eval, func(c evalCall, err error) {
 		f.Logger.Error("an expression of -eval has failed", "expression", c.Text, "err", err)
 		n.Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
 	})
-	<-ctx.Done()
+}
+
+// keepNodeFile writes the node file again whenever the node has another server.
+func (f *nodeFlags) keepNodeFile(ctx context.Context, n *manager.Node, file nodefile.File, written func()) {
+	remove := func() {}
+	defer func() { remove() }()
+	for running := true; running; running = bus.Sleep(ctx, 200*time.Millisecond) {
+		if url := n.URL(); url != file.URL && url != "" {
+			file.URL = url
+			if removeNew, err := nodefile.Write(file); err != nil {
+				f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)
+			} else {
+				remove = removeNew
+			}
+		}
+		written()
+	}
 }
 
 func (f *nodeFlags) nodeName() (node.Name, error) {

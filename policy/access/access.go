@@ -30,9 +30,9 @@ var Roles = []Role{Viewer, Operator, Admin}
 
 // verbs lists each request under the lowest role that may send it.
 var verbs = map[Role][]string{
-	Viewer:   {"status"},
+	Viewer:   {"status", "voters"},
 	Operator: {"start", "stop", "takeover", "permit", "reset", "restart", "drain", "undrain", "pause", "resume", "logs"},
-	Admin:    {"load", "config", "reload", "forget", "allow", "connect", "disconnect"},
+	Admin:    {"load", "config", "reload", "forget", "setvoters", "recover", "allow", "connect", "disconnect"},
 	Holder:   {"login", "record"},
 }
 

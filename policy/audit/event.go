@@ -105,5 +105,6 @@ const (
 	Pause          EventType = "pause"
 	Resume         EventType = "resume"
 	Config         EventType = "config"
+	Voters         EventType = "voters"
 	Command        EventType = "command"
 )

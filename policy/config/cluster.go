@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Voters returns the voters, sorted. These nodes run JetStream. Voters uses the first of these lists that
+// Voters returns the voters for the first boot, sorted. These nodes run JetStream. Voters uses the first of these lists that
 // is not empty:
 //
 //   - the key "servers"
@@ -101,6 +101,54 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 		addresses = append(addresses, a)
 	}
 	return addresses, nil
+}
+
+// ClientOnly reports whether the configuration only says where other nodes are. Such a node never founds a cluster.
+func (c *Config) ClientOnly(self node.Name) bool {
+	others := slices.ContainsFunc(sortedKeys(c.Addresses), func(n node.Name) bool { return n != self })
+	return others && len(c.Specs)+len(c.Servers)+len(c.Sync.Mandatory)+len(c.Sync.Optional) == 0 && c.Arbiter == ""
+}
+
+// NamedAddresses returns the entries of the key "addresses". A missing address has the first port of its host.
+func (c *Config) NamedAddresses() (all []Address) {
+	for _, n := range sortedKeys(c.Addresses) {
+		all = append(all, c.OwnAddress(n, nil))
+	}
+	return all
+}
+
+// Override returns where this node dials a voter, given the address that the cluster has stored. The keys
+// "addresses" and "hosts" win, so that a voter can move. The port map does not: it shifts when nodes are added.
+func (c *Config) Override(stored Address) Address {
+	at := func(named, addr string) string {
+		if host := c.Hosts[stored.Node.Host()]; host != "" {
+			_, port := splitPort(addr)
+			addr = joinPort(host, port)
+		}
+		return cmp.Or(named, addr)
+	}
+	named := c.Addresses[stored.Node]
+	return Address{stored.Node, at(named.Client, stored.Client), at(named.Cluster, stored.Cluster)}
+}
+
+// OwnAddress returns a node's entry in the port map. A node that has none gets the first ports of its host.
+func (c *Config) OwnAddress(self node.Name, portMap []Address) Address {
+	if i := slices.IndexFunc(portMap, func(a Address) bool { return a.Node == self }); i >= 0 {
+		return portMap[i]
+	}
+	return c.Override(Address{self, joinPort(self.Host(), c.Ports.Client), joinPort(self.Host(), c.Ports.Cluster)})
+}
+
+// NextPort returns an address with its port raised by one.
+func NextPort(addr string) string {
+	host, port := splitPort(addr)
+	return joinPort(host, port+1)
+}
+
+func splitPort(addr string) (host string, port int) {
+	i := strings.LastIndex(addr, ":")
+	port, _ = strconv.Atoi(addr[i+1:])
+	return addr[:max(i, 0)], port
 }
 
 func joinPort(host string, port int) string {

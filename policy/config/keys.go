@@ -20,31 +20,32 @@ import (
 
 // Config holds the settings of all configuration files together.
 type Config struct {
-	Rules       policy.Rules
-	RulesGiven  bool // a file sets "rules"
-	Sync        policy.Sync
-	Specs       []policy.Spec       // the distributed apps, sorted
-	Permissions map[policy.App]bool // an app without an entry is permitted
-	NetTicktime time.Duration       // 0: not set
-	Hosts       map[string]string   // the address for the host part of node names
-	Ports       Ports
-	Addresses   map[node.Name]Address
-	Lease       time.Duration // 0: the default, see Timing
-	KVOutage    time.Duration // 0: the default, see Timing
-	Watchdog    string        // path of the device; empty: none
-	Servers     []node.Name   // empty: the default, see Voters
-	Arbiter     node.Name
-	AllowExec   bool
-	Cookies     map[node.Name]Foreign
-	Apps        []App                        // all apps that are defined or distributed, sorted
-	Env         map[string]map[string]string // JSON by application and key (OTP: application:get_env/2)
-	Warnings    []Diagnostic
+	Rules             policy.Rules
+	RulesGiven        bool // a file sets "rules"
+	Sync              policy.Sync
+	Specs             []policy.Spec       // the distributed apps, sorted
+	Permissions       map[policy.App]bool // an app without an entry is permitted
+	NetTicktime       time.Duration       // 0: not set
+	Hosts             map[string]string   // the address for the host part of node names
+	Ports             Ports
+	Addresses         map[node.Name]Address
+	Lease             time.Duration // 0: the default, see Timing
+	KVOutage          time.Duration // 0: the default, see Timing
+	Watchdog          string        // path of the device; empty: none
+	Servers           []node.Name   // empty: the default, see Voters
+	Arbiter           node.Name
+	ReplaceVoterAfter policy.Timeout
+	AllowExec         bool
+	Cookies           map[node.Name]Foreign
+	Apps              []App                        // all apps that are defined or distributed, sorted
+	Env               map[string]map[string]string // JSON by application and key (OTP: application:get_env/2)
+	Warnings          []Diagnostic
 
 	at positions
 }
 
 func newConfig() *Config {
-	return &Config{Ports: Ports{Client: 4222, Cluster: 6222}, Hosts: map[string]string{}, Env: map[string]map[string]string{}}
+	return &Config{ReplaceVoterAfter: policy.Timeout(10 * time.Minute), Ports: Ports{Client: 4222, Cluster: 6222}, Hosts: map[string]string{}, Env: map[string]map[string]string{}}
 }
 
 // keys returns the keys at the top of a YAML file. In Erlang they are in the section regent, except
@@ -71,9 +72,11 @@ func (c *Config) keys() []key {
 		{"watchdog", text(&c.Watchdog, "a device such as /dev/watchdog"),
 			"A device that [resets the machine](apps.md#what-if-a-process-cant-be-killed) if an app can't be killed. It adds 11 s to this node's lease."},
 		{"servers", servers(c),
-			"The [voters](#voters)."},
+			"The [voters](#voters) at the first boot."},
 		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),
 			"One more voter, which runs no app."},
+		{"replace_voter_after", timeout(&c.ReplaceVoterAfter, time.Second),
+			"A spare node [replaces a voter](operations.md#changing-voters) that is down for this long. `infinity` turns that off."},
 		{"allow_exec", boolean(&c.AllowExec),
 			"Whoever may send [messages](embed/messaging.md) to this node may also run programs on it."},
 		{"cookies", cookies(&c.Cookies), ""},

@@ -147,7 +147,7 @@ const (
 	RefuseInUse          RefusalKind = "running"   // the app must be stopped before this change
 	RefuseMismatch       RefusalKind = "distribution mismatch"
 	RefuseTooMany        RefusalKind = "too many apps"
-	RefuseVoters         RefusalKind = "specification differs" // the voters can't change while nodes run
+	RefuseVoters         RefusalKind = "specification differs" // only "regent voters" changes the voters
 	RefuseBehind         RefusalKind = "applied, but not on all nodes"
 	RefuseBlocked        RefusalKind = "blocked" // a cleanup has failed on this node
 	RefuseNowhere        RefusalKind = "no node can run the app"

@@ -65,6 +65,7 @@ type Config struct {
 	Apps          []AppConfig // sorted by name
 	Sync          policy.Sync
 	Specification *policy.SpecRecord // what this node's files say; required
+	TakesSpec     bool               // the files list no distributed apps: the node uses whatever the cluster has
 
 	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time
 	NewCluster bool        // the operator says that no other node runs

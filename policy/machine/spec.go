@@ -53,6 +53,13 @@ func (m *Machine) learnSpec(c policy.Record) {
 	if rec == nil {
 		return
 	}
+	if m.cfg.TakesSpec && s.adopted == 0 {
+		s.current, m.heartbeat.changed = *rec, true
+	}
+	if !slices.Equal(rec.Voters, s.current.Voters) { // the voters in a node's files don't count after the first boot
+		s.current, m.heartbeat.changed = s.current.WithVoters(m.cfg.Cluster, rec.Voters), true
+		s.files = m.cfg.Specification.WithVoters(m.cfg.Cluster, rec.Voters).Digest
+	}
 	if rec.Digest != s.current.Digest && rec.Same(&s.current) {
 		s.current.Digest, m.heartbeat.changed = rec.Digest, true // same content, another digest: use the record's digest
 	}
@@ -76,8 +83,6 @@ func (m *Machine) decideSpec() {
 	switch {
 	case !s.readable(): // damaged or deleted
 		m.repairSpec()
-	case rec != nil && m.movesVoters(rec):
-		m.decideOwnSpec(rec)
 	case m.filesDisagree():
 		m.joinApplied(rec)
 	case m.ownSpecIsNewer(rec):
@@ -104,7 +109,7 @@ func (m *Machine) decideDigest() {
 		return // the cluster's specification is not read yet
 	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
 		return
-	case rec.Applied && s.adopted > 0 && slices.Equal(rec.Voters, s.current.Voters):
+	case rec.Applied && s.adopted > 0:
 		return // this node will adopt the stored specification
 	case !rec.Applied && m.mustWithdraw():
 		return // decideOwnSpec ends this node when it has a session
@@ -123,14 +128,6 @@ func (m *Machine) decideDigest() {
 // replace it. That happens if the record was lost and then rewritten by a node that had missed a change.
 func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
-}
-
-// movesVoters reports whether this node's files differ from the applied specification only in the
-// voters. Such a node may replace the record if no live node uses it: to change voters, all nodes
-// are restarted.
-func (m *Machine) movesVoters(rec *policy.SpecRecord) bool {
-	return rec.Applied && rec.Digest != m.spec.current.Digest && m.spec.adopted == 0 && !m.cfg.Hidden &&
-		!slices.Equal(rec.Voters, m.spec.current.Voters) && policy.SameSpecs(rec.Specs, m.spec.current.Specs)
 }
 
 // decideOwnSpec writes this node's specification if there is no other, or if no live node uses the
@@ -165,11 +162,11 @@ func (m *Machine) othersRememberSpec() bool {
 }
 
 func (m *Machine) writeOwnSpec() {
+	if m.cfg.TakesSpec && m.spec.adopted == 0 {
+		return
+	}
 	own := m.spec.current
 	rec := m.spec.stored()
-	if rec != nil && m.movesVoters(rec) {
-		own.Applied, own.Loaded = true, rec.Loaded
-	}
 	if rec != nil && m.spec.readable() && !own.Supersedes(rec) { // a specification from different files replaces the record
 		own.Serial, own.Before = max(own.Serial, rec.NextSerial()), slices.Concat(rec.Before, own.Before)
 		own.Follow(rec.Digest)
@@ -215,22 +212,21 @@ func (m *Machine) knownFiles() bool {
 func (m *Machine) filesDisagree() bool {
 	rec := m.spec.stored()
 	return rec != nil && rec.Applied && rec.Digest != m.spec.current.Digest &&
-		!m.spec.joined && !m.cfg.Hidden && !m.movesVoters(rec)
+		!m.spec.joined && !m.cfg.Hidden
 }
 
 // joinApplied handles a node whose files differ from the applied specification. It adopts the
 // applied one if the cluster knows its files, or if no other node is up: after a power failure, one
-// forgotten file must not keep the cluster down. Otherwise, or if the voters differ, it exits.
+// forgotten file must not keep the cluster down. Otherwise it exits.
 func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	used, unheard := m.liveNodeUses(rec)
-	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
 	switch {
-	case voters && (m.knownFiles() || !used && !unheard):
+	case m.knownFiles() || !used && !unheard:
 		detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
 			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
 		m.adopt(rec)
-	case voters && !used: // wait, because a node that was not heard yet may use this specification
+	case !used: // wait, because a node that was not heard yet may use this specification
 	default:
 		m.exit(exitDigest, "the specification differs from the one applied by "+string(rec.Node), digestHint)
 	}

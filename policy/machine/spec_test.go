@@ -9,10 +9,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A booting node must use the specification in the store, even if its own files differ and no other
-// node is up. The list of voters is the exception. If no running node uses the stored list, the
-// booting node replaces it, and keeps all other stored settings (B-10).
-func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
+// The voters in a node's files don't count once the cluster has a specification (B-10).
+func TestOtherDefaultVotersChangeNothing(t *testing.T) {
 	others := []node.Name{n1, n2, "n4@h"}
 	loaded := policy.Spec{App: "loaded", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}}}
 	boot := func(t *testing.T, timeout time.Duration) *rig {
@@ -29,21 +27,11 @@ func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
 		r.snapshot()
 		return r
 	}
-	t.Run("other voters", func(t *testing.T) {
-		r := boot(t, 5*time.Second)
+	for _, timeout := range []time.Duration{5 * time.Second, 9 * time.Second} {
+		r := boot(t, timeout)
 		r.ok(r.write(OpRegister))
-		rec := r.write(OpSpec).Write.Record.Config
-		if !rec.Applied || rec.Digest != "ours" || !slices.Equal(rec.Voters, others) || len(rec.Loaded) != 1 || rec.Node != n2 {
-			t.Errorf("it writes %+v", rec)
+		if s := &r.m.spec; r.exit != nil || !s.inForce() || !slices.Equal(s.current.Voters, []node.Name{n1, n2, n3}) || len(s.current.Loaded) != 1 {
+			t.Errorf("timeout %v: exit %+v, specification %+v", timeout, r.exit, s.current)
 		}
-		if r.exit != nil {
-			t.Errorf("exit %+v", r.exit)
-		}
-	})
-	t.Run("other voters and another failover timeout", func(t *testing.T) {
-		r := boot(t, 9*time.Second)
-		if r.exit == nil || r.exit.Code != exitDigest {
-			t.Errorf("exit %+v", r.exit)
-		}
-	})
+	}
 }

@@ -25,9 +25,6 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 	if c.Spec != nil {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
 	}
-	if now := m.spec.current.Voters; !slices.Equal(now, c.Apply.Voters) {
-		return refuse(RefuseVoters, "the running nodes have the voters %v, but the new configuration has %v. List the current voters under servers, or stop all nodes first", now, c.Apply.Voters)
-	}
 	for _, s := range c.Apply.Specs {
 		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s)); refusal != nil {
 			return refusal
@@ -83,6 +80,9 @@ func (m *Machine) decideChange() {
 		return
 	}
 	c := s.changes[0]
+	if c.Apply != nil {
+		c.Apply = new(c.Apply.WithVoters(m.cfg.Cluster, s.current.Voters))
+	}
 	connected := m.session.valid(m.now) || m.cfg.Hidden
 	if c.isIn(s.stored()) && len(s.open) == 0 && connected && m.bucket.lost == "" { // an old mirror proves nothing
 		s.written()

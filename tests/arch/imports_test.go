@@ -35,6 +35,7 @@ var libraries = map[string][]string{
 	"github.com/goccy/go-yaml/...":             {"policy/config/tree"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/errgroup":               {"kv"},
+	"github.com/klauspost/compress/s2":         {"embedded"},
 	"github.com/minio/highwayhash":             {"embedded"},
 	"github.com/nats-io/nats.go/...":           {"bus/...", "kv", "embedded", "manager", "cmd/regent/..."},
 	"github.com/nats-io/nats-server/v2/server": {"embedded"},

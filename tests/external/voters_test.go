@@ -3,13 +3,11 @@
 package external
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/natscli"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -163,85 +160,6 @@ func TestBackupMovesClusterToExternalNATS(t *testing.T) {
 	v.stopAll()
 }
 
-// TestBackupOfOneVoterRestoresOnThree: a store with a single voter can't grow to several voters. So the test
-// creates a new store and restores a backup into it.
-func TestBackupOfOneVoterRestoresOnThree(t *testing.T) {
-	t.Parallel()
-	v := newVoters(t, three...)
-	v.configure("node1")
-	v.boot(three)
-	v.healthy("node1", 1, three...)
-	v.must("start", app, "--all", "--server", v.tls("node1"))
-	v.waitStart(patience, 1, []string{"node1"}, "normal")
-	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
-	before := v.waitStart(patience, 2, []string{"node2"}, "takeover").epoch
-	v.must("backup", v.path("cluster.json"), "--server", v.tls("node1"))
-	v.stopAll()
-
-	v.configure(three...)
-	n := v.node("node1")
-	n.exits(30*time.Second, 1)
-	if said := n.said(); !strings.Contains(said, "backup") || !strings.Contains(said, "hint: ") {
-		t.Errorf("the store of one voter as one of three:\n%s", said)
-	}
-	v.remove(filepath.Join(v.data("node1"), "nats"))
-	v.boot(three, "--new-cluster")
-	v.healthy("node2", 3, three...)
-	v.must("restore", v.path("cluster.json"), "--server", v.tls("node2"))
-	v.must("start", app, "--all", "--server", v.tls("node2"))
-	v.restarted(v.tls("node2"), before)
-	v.stopAll()
-}
-
-// TestStoreGrowsFromThreeVotersToFive restarts all nodes with a configuration that has two more voters. The store
-// grows by itself. A specification that was applied before must still be in use afterwards.
-func TestStoreGrowsFromThreeVotersToFive(t *testing.T) {
-	t.Parallel()
-	five := append(slices.Clone(three), "node4", "node5")
-	v := newVoters(t, five...)
-	v.configure(three...)
-	v.boot(five)
-	v.healthy("node1", 3, five...)
-	v.must("start", app, "--all", "--server", v.tls("node1"))
-	before := v.epoch(v.tls("node1"))
-	v.waitForCopies("node1", 3)
-	applied := v.config
-	v.config = strings.Replace(applied, "timeout: 1s", "timeout: 2s", 1)
-	v.configure(three...)
-	if out := v.must("config", "apply", v.path("cluster.yaml"), "--server", v.tls("node1")); !strings.Contains(out, "myapp: timeout from 1s to 2s") {
-		t.Errorf("config apply said\n%s", out)
-	}
-	v.configure(five...)
-	if code := v.nodes["node5"].terminate(); code != 0 {
-		t.Errorf("node5 ended with %d after SIGTERM", code)
-	}
-	v.node("node5").exits(30*time.Second, 6) // the others still have three voters
-	v.stopAll()
-
-	v.boot(five, "--start", app)
-	v.healthy("node4", 5, five...)
-	v.restarted(v.tls("node4"), before)
-	now := v.config
-	v.config = applied
-	v.configure(five...)
-	v.nodes["node5"].kill()
-	v.node("node5").exits(30*time.Second, 6) // the applied specification is still in use
-	v.config = now
-	v.configure(five...)
-	v.boot([]string{"node5"}, "--start", app)
-	v.healthy("node4", 5, five...)
-	v.waitForCopies("node4", 5)
-	// Now two of the first three voters may be down.
-	v.nodes["node2"].kill()
-	v.nodes["node3"].kill()
-	within(t, 30*time.Second, "a quorum of three of five", func() bool {
-		_, _, code := v.run("permit", app, "true", "--on", "node5@lxw", "--server", v.tls("node5"), "--timeout", "5s")
-		out, _, _ := v.run("status", "--json", "--server", v.tls("node5"))
-		return code == 0 && strings.Contains(out, `"quorum":{"ok":true,"servers":5`)
-	})
-	v.stopAll()
-}
-
 // TestReplacingAVoterStopsNoApp: the machine of a voter is lost. A new machine with the same name and address
 // and an empty disk takes its place. No other node restarts and no app stops. Then the voter moves
 // to another address, and the other nodes restart one after the other.
@@ -287,48 +205,6 @@ func (v *voters) waitForCopies(asked string, servers int) {
 		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has the right settings and %d replicas", servers)) &&
 			strings.Contains(out, "copies: every voter has a complete copy")
 	})
-}
-
-// TestVoterCanBeRenamedWithAFullRestart gives a voter another name. All nodes restart, and the nats CLI removes the old
-// name from JetStream's group.
-func TestVoterCanBeRenamedWithAFullRestart(t *testing.T) {
-	t.Parallel()
-	nats := natscli.Path(t)
-	v := newVoters(t, append(slices.Clone(three), "node4")...)
-	v.configure(three...)
-	v.boot(three)
-	v.healthy("node1", 3, three...)
-	v.must("start", app, "--all", "--server", v.tls("node1"))
-	before := v.epoch(v.tls("node1"))
-	v.waitForCopies("node1", 3)
-	v.stopAll()
-	v.remove(v.data("node3"))
-
-	v.configure("node1", "node2", "node4")
-	now := []string{"node1", "node2", "node4"}
-	v.boot(now, "--start", app)
-	v.healthy("node4", 3, now...)
-	v.must("cookie", "creds", "--server", v.tls("node1"), "--context", "regent-sys", "--system")
-	c := &cli{world: v.world, nats: nats, context: "regent-sys"}
-	// The streams can have leaders before JetStream's own group has one. Only that leader removes a peer.
-	js := streams(t, v.holder(oldCookie, "node1"))
-	within(t, 30*time.Second, "JetStream's group has a leader", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := js.AccountInfo(ctx)
-		return err == nil
-	})
-	// After the restart the servers no longer know the name of the old voter.
-	var gone []string
-	within(t, 30*time.Second, "the old name is offline in JetStream's group", func() bool {
-		gone = regexp.MustCompile(`unknown at this time \(peerID: (\w+)\)`).FindStringSubmatch(c.output("server", "report", "jetstream"))
-		return gone != nil
-	})
-	c.output("server", "cluster", "peer-remove", gone[1], "--force")
-	v.healthy("node4", 3, now...)
-	v.waitForCopies("node4", 3)
-	v.restarted(v.tls("node4"), before)
-	v.stopAll()
 }
 
 // TestRestartWithNewCookieKeepsRecords restarts all nodes with another cookie. The records stay, and the old cookie

@@ -29,6 +29,8 @@
 // rule or leaves the cluster stuck. So they show why the protocol is as it is, and that
 // the models notice mistakes.
 //
+// Package voterchange is different: it runs the real policy/voters against a small model of JetStream.
+//
 // # What is left out, and why that is sound
 //
 // The lease model counts time in ticks. Any number of steps may happen between two ticks. Fence is the

@@ -39,6 +39,25 @@ func Free(t testing.TB, n int) []int {
 	return ports
 }
 
+// Consecutive returns the first of n consecutive ports on which nobody listens.
+func Consecutive(t testing.TB, n int) int {
+	t.Helper()
+	given.Lock()
+	defer given.Unlock()
+	for p, run := lowest+rand.IntN((highest-lowest)/2), 0; p < highest; p++ {
+		if ours, err := hold(p); given.ports[p] || err != nil || !ours || !free(p) {
+			run = 0
+			continue
+		}
+		given.ports[p] = true
+		if run++; run == n {
+			return p - n + 1
+		}
+	}
+	t.Fatalf("no %d consecutive ports are free", n)
+	return 0
+}
+
 // Addrs returns n different loopback addresses on which nobody listens.
 func Addrs(t testing.TB, n int) []string {
 	t.Helper()

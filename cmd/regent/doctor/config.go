@@ -14,8 +14,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Config checks the configuration of a node. The node's name may be empty.
-func Config(c *config.Config, self node.Name, external bool) []Check {
+// Config checks the configuration of a node. The node's name may be empty. The voters of a running
+// cluster replace those of the configuration.
+func Config(c *config.Config, self node.Name, external bool, running []config.Address) []Check {
 	checks := []Check{ok("configuration", "apps %d, nodes %s", len(c.Apps), names(c.Nodes()))}
 	for _, w := range c.Warnings {
 		checks = append(checks, warning("configuration", w.Hint, "%s: %s", w.Position, w.Message))
@@ -33,6 +34,12 @@ func Config(c *config.Config, self node.Name, external bool) []Check {
 		return checks
 	}
 	voters, err := c.Voters(self)
+	if running != nil {
+		voters, err = nil, nil
+		for _, a := range running {
+			voters = append(voters, a.Node)
+		}
+	}
 	if err != nil {
 		return append(checks, failed("voters", "for details, run: regent config check FILE", "%v", err))
 	}

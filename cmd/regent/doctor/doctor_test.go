@@ -67,17 +67,17 @@ func results(checks []Check, name string) (all []Result) {
 
 func TestConfigCheckFindsBadVotersNameAndLease(t *testing.T) {
 	two := load(t, "distributed:\n  - {app: a, nodes: [n1@h, n2@h]}\n")
-	checks := Config(two, "n9@h", false)
+	checks := Config(two, "n9@h", false, nil)
 	for name, want := range map[string]Result{"configuration": OK, "lease": OK, "voters": Failed, "name": Warning} {
 		if got := results(checks, name); len(got) != 1 || got[0] != want {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
-	if got := results(Config(two, "n1@h", true), "voters"); got != nil {
+	if got := results(Config(two, "n1@h", true, nil), "voters"); got != nil {
 		t.Errorf("voters with an external NATS: %v", got)
 	}
 	short := load(t, "lease: 1s\ndistributed:\n  - {app: a, nodes: [n1@h]}\n")
-	if got := results(Config(short, "", false), "lease"); got[0] != Failed {
+	if got := results(Config(short, "", false, nil), "lease"); got[0] != Failed {
 		t.Errorf("a short lease: %v", got)
 	}
 }

@@ -1,0 +1,285 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/voters"
+)
+
+func newVoters() *cobra.Command {
+	var t target
+	r := service.Request{Verb: service.VerbSetVoters}
+	cmd := &cobra.Command{
+		Use:   "voters [NODE…]",
+		Short: "Show the voters, or change them while everything runs",
+		Long: `The voters keep the records of the cluster. Without arguments, this command shows them.
+
+To change the voters, name all nodes that should be voters afterwards: 1, 3 or 5. These nodes
+must be running. No app stops. The data of apps moves to the new voters too.
+
+The command returns when each new voter has a complete copy. If you interrupt the command, the
+cluster finishes the change. To undo a change that waits for a dead node, name the old voters.
+
+A majority of the voters must be up. If the majority is lost for good, run: regent recover`,
+		Example: `  regent voters
+  regent voters node1@a node2@b node4@d`,
+		Args: arguments("..."),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			for _, arg := range args {
+				r.Voters = append(r.Voters, node.Name(arg))
+			}
+			if len(args) > 0 || r.LoseData {
+				if r.Voters, err = voters.CheckList(r.Voters); err != nil {
+					return usage("voters", "%w", err)
+				}
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				if len(args) > 0 {
+					return c.changeVoters(ctx, r)
+				}
+				report, err := c.voterReport(ctx)
+				if err != nil {
+					return err
+				}
+				return printResult(cmd, report, votersText(report))
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, "remove a dead voter even if it has the only copy of an app's stream")
+	addJSONFlag(cmd)
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+// findVoter returns a voter that is up.
+func (c *client) findVoter(ctx context.Context) (node.Name, status.Quorum, error) {
+	doc, err := c.status(ctx)
+	switch {
+	case err != nil:
+		return "", status.Quorum{}, err
+	case doc.Quorum.Mode == status.External:
+		return "", doc.Quorum, failure(title(c.command), "the cluster uses an external NATS, so it has no voters").withHint("to see the servers, run: regent doctor")
+	case slices.Contains(doc.Quorum.Up, doc.Node):
+		return doc.Node, doc.Quorum, nil
+	}
+	return cmp.Or(cmp.Or(doc.Quorum.Up...), node.Name(c.nc.ConnectedServerName())), doc.Quorum, nil
+}
+
+// voterReport asks until a voter answers. During a change, a voter may stop its server at any time.
+func (c *client) voterReport(ctx context.Context) (report voters.Report, _ error) {
+	for begun := time.Now(); ; {
+		n, _, err := c.findVoter(ctx)
+		if err != nil {
+			return report, err
+		}
+		attempt, cancel := context.WithTimeout(ctx, 2*service.AskMax)
+		err = c.svc.Call(attempt, n, service.Request{Verb: service.VerbVoters}, &report)
+		cancel()
+		if err == nil || service.Code(err) == service.CodeForbidden || time.Since(begun) > reachMax || !bus.Sleep(ctx, retryPause) {
+			return report, requestError(n, service.VerbVoters, err)
+		}
+	}
+}
+
+// voterAddresses returns the voters with their addresses, or nil if the first voter that is up does not name them.
+func (c *client) voterAddresses(ctx context.Context, q status.Quorum) (all []config.Address) {
+	ctx, cancel := context.WithTimeout(ctx, 2*service.AskMax)
+	defer cancel()
+	var report voters.Report
+	if len(q.Up) > 0 && c.svc.Call(ctx, q.Up[0], service.Request{Verb: service.VerbVoters}, &report) == nil {
+		for _, v := range report.Voters {
+			all = append(all, config.Address(v.Seat))
+		}
+	}
+	return all
+}
+
+func (c *client) changeVoters(ctx context.Context, r service.Request) error {
+	n, quorum, err := c.findVoter(ctx)
+	if err != nil {
+		return err
+	}
+	if 2*len(quorum.Up) <= len(quorum.Voters) && !quorum.OK {
+		return &ExitError{
+			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", counted(len(quorum.Voters)/2+1, "voter"), voters.List(quorum.Down())),
+			Hint: "start a voter that is down. If they are lost for good, run: regent recover",
+		}
+	}
+	if e, failed := errors.AsType[*ExitError](c.ask(ctx, n, r, nil)); failed {
+		e.What = "voters"
+		return e
+	}
+	report, err := c.awaitVoters(ctx, r.Voters)
+	if err != nil {
+		return err
+	}
+	return printResult(c.command, report, votersText(report))
+}
+
+// awaitVoters waits until a change is done.
+func (c *client) awaitVoters(ctx context.Context, want []node.Name) (voters.Report, error) {
+	done := func() {}
+	defer func() { done() }()
+	for agreed := time.Now(); ; bus.Sleep(ctx, retryPause) {
+		report, err := c.voterReport(ctx)
+		var now []node.Name
+		for _, v := range report.Voters {
+			now = append(now, v.Node)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return report, failure(title(c.command), "%w", context.Cause(ctx)).withHint("the cluster keeps working on the change. To watch it, run: regent voters")
+		case err != nil, len(report.Want) == 0 && slices.Equal(now, want):
+			return report, err
+		case slices.Equal(report.Want, want):
+			agreed = time.Now()
+		case time.Since(agreed) > reachMax/2: // a voter may hear of the change a moment later
+			return report, failure(title(c.command), "somebody else has chosen other voters").withHint("to see them, run: regent voters")
+		}
+		text, _ := strings.CutPrefix(report.Step, "waiting for ")
+		if text == report.Step {
+			text = strings.TrimSuffix("the change of voters: "+text, ": ")
+		}
+		done()
+		done = waitsFor(ctx, step{text: text})
+	}
+}
+
+func votersText(r voters.Report) string {
+	var rows [][]string
+	var lines []string
+	var up, down []node.Name
+	for _, v := range r.Voters {
+		state, copy := "down", ""
+		if v.Up {
+			up, state, copy = append(up, v.Node), "up", "incomplete"
+		} else {
+			down = append(down, v.Node)
+		}
+		if v.Complete {
+			copy = "complete"
+		}
+		rows = append(rows, []string{string(v.Node), v.Role, state, copy, v.Client, v.Cluster})
+		if len(v.OnlyCopy) > 0 {
+			lines = append(lines, fmt.Sprintf("%s has the only copy of: %s", v.Node, strings.Join(v.OnlyCopy, ", ")))
+		}
+	}
+	after := time.Duration(r.AfterMS) * time.Millisecond
+	switch {
+	case !r.Quorum && 2*len(up) <= len(r.Voters):
+		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", joined(down, " or ")))
+	case len(r.Want) > 0:
+		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), r.Step))
+	case len(down) > 0:
+		list := voters.Command(up)
+		for i := range down {
+			list += " " + string(slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[i])
+		}
+		lines = append(lines, r.Notes...)
+		if len(r.Notes) == 0 && r.AfterMS >= 0 {
+			lines = append(lines, fmt.Sprintf("A spare replaces a voter that has been down for %v.", after))
+		}
+		lines = append(lines, fmt.Sprintf("To replace %s now, run: %s", voters.List(down), list))
+	case len(r.Spares) > 0:
+		lines = append(lines, "Spares: "+voters.List(r.Spares))
+	}
+	return table("NODE ROLE STATE COPY CLIENT CLUSTER", rows) + strings.Join(append(lines, ""), "\n")
+}
+
+func newRecover() *cobra.Command {
+	var t target
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Bring back a cluster whose majority of voters is lost for good",
+		Long: `Lets the voters that are left continue alone. The command first says what this risks, and asks.
+
+Use it only if the other voters will never come back. If one of them can start again, start it:
+then nothing is lost.
+
+The voters that are left may lack the last writes, of the cluster and of apps. All apps start
+again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
+		Example: `  regent recover
+  regent recover --yes`,
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			return t.run(forRequests, func(ctx context.Context, c *client) error { return c.recover(ctx, yes) })
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask: I promise that the lost voters are switched off")
+	t.bindTimeout(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+func (c *client) recover(ctx context.Context, yes bool) error {
+	n, _, err := c.findVoter(ctx)
+	if err != nil {
+		return err
+	}
+	var plan voters.Recovery
+	ask := func(confirmed []node.Name) error { // c.ask would wait for a quorum
+		for begun := time.Now(); ; {
+			err := c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecover, Lost: confirmed}, &plan)
+			if service.Code(err) != service.CodeUnavailable || time.Since(begun) > reachMax || !bus.Sleep(ctx, retryPause) {
+				return requestError(n, service.VerbRecover, err)
+			}
+		}
+	}
+	if err := ask(nil); err != nil {
+		return err
+	}
+	if err := printf(c.command, "%s", recoveryText(plan)); err != nil {
+		return err
+	}
+	if !yes && !c.confirmed(ctx, "Type yes to promise this and to recover: ") {
+		return failure("recover", "not confirmed, so nothing has changed").withHint("to recover without the question, run: regent recover --yes")
+	}
+	if err := ask(plan.Lost); err != nil {
+		return err
+	}
+	if _, err := c.awaitVoters(ctx, plan.Voters); err != nil {
+		return err
+	}
+	return printf(c.command, "Recovered. The voters are now: %s. The apps start in a few seconds.\nTo add voters, run: %s NEW NEW\n", voters.List(plan.Voters), voters.Command(plan.Voters))
+}
+
+func (c *client) confirmed(ctx context.Context, prompt string) bool {
+	defer waitsForUser(ctx)()
+	fmt.Fprint(c.command.ErrOrStderr(), prompt)
+	text, _ := runInterruptibly(ctx, func() (string, error) { return bufio.NewReader(c.command.InOrStdin()).ReadString('\n') })
+	if !strings.HasSuffix(text, "\n") {
+		fmt.Fprintln(c.command.ErrOrStderr())
+	}
+	return slices.Contains([]string{"yes", "y"}, strings.ToLower(strings.TrimSpace(text)))
+}
+
+func recoveryText(plan voters.Recovery) string {
+	lost := voters.List(plan.Lost)
+	text := fmt.Sprintf("The cluster will continue with %s, and give up %s.\n\nThe risks:\n", voters.List(plan.Voters), lost)
+	text += "  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n"
+	if len(plan.AtRisk) > 0 {
+		text += "  - These may lack their last writes: " + strings.Join(plan.AtRisk, ", ") + "\n"
+	}
+	if len(plan.Gone) > 0 {
+		text += "  - These lose all their data: " + strings.Join(plan.Gone, ", ") + "\n"
+	}
+	return text + "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.\n\n" +
+		"You promise that these voters are switched off: " + lost + ".\n" +
+		"You also promise to empty their data directories before they start again.\n"
+}

@@ -1,0 +1,288 @@
+package embedded
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unsafe"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/cred"
+)
+
+// This file shows and changes who belongs to JetStream's meta group. It decides nothing.
+
+// SetVoters changes Options.Voters and Options.OnlyVoters of the running server. New voters dial this
+// server, so it needs no routes to them. JetStream forgets the names of dead servers, so pass those of former voters too.
+func (s *Server) SetVoters(voters []Peer, onlyVoters bool, former ...string) {
+	s.voters.Store(&voterList{slices.Clone(voters), onlyVoters, former})
+}
+
+type voterList struct {
+	peers  []Peer
+	only   bool
+	former []string // names that may still be members
+}
+
+func (l *voterList) has(name string) bool {
+	return slices.ContainsFunc(l.peers, func(p Peer) bool { return p.Name == name })
+}
+
+// Standalone reports whether the server runs without a cluster port. No voter can join such a server.
+func (s *Server) Standalone() bool { return !s.options.clustered() }
+
+// unnamed begins the name of a member that is known only by its raft id.
+const unnamed = "peer "
+
+// peerID returns the id by which raft knows a server.
+func peerID(name string) string {
+	if id, ok := strings.CutPrefix(name, unnamed); ok {
+		return id
+	}
+	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	id := sha256.Sum256([]byte(name))
+	for i := range id {
+		id[i] = digits[int(id[i])%len(digits)]
+	}
+	return string(id[:8])
+}
+
+// names returns the sorted names for raft ids.
+func (s *Server) names(ids []string) (names []string) {
+	known := slices.Concat(s.Peers(), s.voters.Load().former)
+	for _, p := range s.voters.Load().peers {
+		known = append(known, p.Name)
+	}
+	for _, id := range ids {
+		if i := slices.IndexFunc(known, func(name string) bool { return peerID(name) == id }); i >= 0 {
+			names = append(names, known[i])
+		} else {
+			names = append(names, unnamed+id)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// seedGroup tells an empty server who the members of its group are. Without that, a single voter would
+// wait for a second one, and two new voters could elect each other and replace the cluster's list of streams.
+func (s *Server) seedGroup() error {
+	members, path := s.options.Joins, filepath.Join(s.logDir(metaGroup), "peers.idx")
+	if !s.options.clustered() || len(members) == 0 && len(s.options.Voters) > 1 || !isMissing(path) {
+		return nil
+	}
+	members = append(slices.Clone(members), s.options.Name)
+	data := binary.LittleEndian.AppendUint32(nil, uint32(len(members))) // the size of the group
+	data = binary.LittleEndian.AppendUint32(data, uint32(len(members))) // the number of ids that follow
+	for _, name := range members {
+		data = append(data, peerID(name)...)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return cred.WriteSecret(path, append(data, 0, 0))
+}
+
+// Members returns the members of the meta group, as far as this server knows.
+func (s *Server) Members() []string {
+	if s.Standalone() {
+		return []string{s.options.Name}
+	}
+	if meta := lookupRaftNode(s.nats, metaGroup); meta != nil {
+		return s.names(meta.PeerNames())
+	}
+	return nil
+}
+
+// Placement says where a stream or a durable consumer is stored.
+type Placement struct {
+	Item
+	Replicas int      // from its settings
+	Placed   []string // servers that have a copy or are about to get one
+	Holders  []string // servers whose copies count for its majority
+	Moving   bool
+}
+
+// Item names a stream, or a consumer of it. The zero Item stands for everything.
+type Item struct {
+	Account  string `json:"account,omitempty"`
+	Stream   string `json:"stream,omitempty"`
+	Consumer string `json:"consumer,omitempty"`
+}
+
+// assignedGroup is a raft group in a snapshot of the meta group.
+type assignedGroup struct {
+	Peers   []string
+	Desired *struct{ Peers, Members []string }
+}
+
+// Placements lists the streams and durable consumers of all accounts. It reads this server's copy of the meta
+// group's list, because no public API shows a stream whose servers are all down.
+func (s *Server) Placements() (all []Placement, _ error) {
+	js := jetStreamOf(s.nats)
+	switch {
+	case s.Standalone():
+		return nil, nil
+	case js == nil || lookupRaftNode(s.nats, metaGroup) == nil:
+		return nil, errJetStreamOff
+	}
+	data, _, _, err := metaSnapshot(js)
+	if err != nil || len(data) == 0 {
+		return nil, err
+	}
+	var streams []struct {
+		Client    server.ClientInfo
+		Stream    server.StreamConfig
+		Group     assignedGroup
+		Consumers []struct {
+			Name     string
+			Consumer server.ConsumerConfig
+			Group    assignedGroup
+		}
+	}
+	if data, err = s2.Decode(nil, data); err == nil {
+		err = json.Unmarshal(data, &streams)
+	}
+	for _, st := range streams {
+		item := Item{Account: st.Client.Account, Stream: st.Stream.Name}
+		if st.Client.Service != "" {
+			item.Account = st.Client.Service
+		}
+		all = append(all, s.placement(item, st.Stream.Replicas, st.Group))
+		for _, c := range st.Consumers {
+			if item.Consumer = c.Name; c.Consumer.Durable != "" {
+				all = append(all, s.placement(item, c.Consumer.Replicas, c.Group))
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b Placement) int { return strings.Compare(fmt.Sprint(a.Item), fmt.Sprint(b.Item)) })
+	return all, err
+}
+
+func (s *Server) placement(item Item, replicas int, g assignedGroup) Placement {
+	p := Placement{Item: item, Replicas: replicas, Placed: s.names(g.Peers), Holders: s.names(g.Peers), Moving: g.Desired != nil}
+	if p.Moving {
+		p.Placed = s.names(slices.Concat(g.Peers, g.Desired.Peers))
+		if len(g.Desired.Members) > 0 {
+			p.Holders = s.names(g.Desired.Members)
+		}
+	}
+	return p
+}
+
+// Incomplete lists this server's incomplete copies, of all accounts. See WhyIncomplete.
+func (s *Server) Incomplete() (items []Item) {
+	if !s.Ready() {
+		return []Item{{}}
+	}
+	for _, e := range s.nats.Healthz(&server.HealthzOptions{Details: true}).Errors {
+		items = append(items, Item{e.Account, e.Stream, e.Consumer})
+	}
+	return items
+}
+
+// Evacuate asks JetStream to move all copies away from a member. JetStream may move nothing, and still
+// report success.
+func (s *Server) Evacuate(ctx context.Context, member string) error {
+	return s.askLeader(ctx, server.JSApiEvacuateServer, member)
+}
+
+// Remove removes a member from the meta group and from all streams. A stream that has its only copy
+// there starts again empty. If the member is this server, Remove only passes the leadership on.
+func (s *Server) Remove(ctx context.Context, member string) error {
+	if meta := lookupRaftNode(s.nats, metaGroup); meta != nil && member == s.options.Name {
+		return meta.StepDown()
+	}
+	return s.askLeader(ctx, server.JSApiRemoveServer, member)
+}
+
+func (s *Server) askLeader(ctx context.Context, subject, member string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	login, err := s.Access(cred.System).Options(s.options.Name + " (voters)")
+	if err != nil {
+		return err
+	}
+	nc, err := nats.Connect(s.ClientURL(), append(login, nats.NoReconnect())...)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	msg, err := nc.RequestWithContext(ctx, subject, fmt.Appendf(nil, `{"peer_id":%q}`, peerID(member)))
+	if err != nil {
+		return err
+	}
+	var reply server.ApiResponse
+	if err := json.Unmarshal(msg.Data, &reply); err != nil {
+		return err
+	}
+	return reply.ToError()
+}
+
+// Refill lets JetStream give each stream the copies that it lacks. JetStream does that by itself, but never
+// on a server that it has once evacuated, even if that server has left and joined again. No API makes it forget.
+func (s *Server) Refill() error {
+	js := jetStreamOf(s.nats)
+	if js == nil || !s.nats.JetStreamIsLeader() {
+		return errJetStreamOff
+	}
+	field, _ := reflect.TypeFor[server.Server]().FieldByName("js") // an atomic.Pointer, whose first field has the type [0]*jetStream
+	fields := reflect.NewAt(field.Type.Field(0).Type.Elem().Elem(), unsafe.Pointer(js)).Elem()
+	mu := (*sync.RWMutex)(fields.FieldByName("mu").Addr().UnsafePointer())
+	mu.Lock()
+	defer mu.Unlock()
+	cluster := fields.FieldByName("cluster")
+	if cluster.IsNil() {
+		return errJetStreamOff
+	}
+	for _, streams := range cluster.Elem().FieldByName("streams").Seq2() {
+		for _, stream := range streams.Seq2() {
+			if group := stream.Elem().FieldByName("Group"); !group.IsNil() {
+				*(*[]string)(group.Elem().FieldByName("Excluded").Addr().UnsafePointer()) = nil
+			}
+		}
+	}
+	reconcilePeerAssignments(js, nil)
+	return nil
+}
+
+var errJetStreamOff = errors.New("JetStream is off")
+
+// Rescue lets so many servers elect a leader of the meta group, although they are no majority. If the other
+// members still run, there are then two clusters.
+func (s *Server) Rescue(servers int) error {
+	meta := lookupRaftNode(s.nats, metaGroup)
+	if meta == nil {
+		return errJetStreamOff
+	}
+	if meta.QuorumNeeded() <= servers {
+		return nil
+	}
+	_, _, err := meta.RescueQuorum(servers)
+	return err
+}
+
+// jetStream stands for the unexported type of that name in nats-server.
+type jetStream struct{}
+
+//go:linkname jetStreamOf github.com/nats-io/nats-server/v2/server.(*Server).getJetStream
+func jetStreamOf(*server.Server) *jetStream
+
+//go:linkname reconcilePeerAssignments github.com/nats-io/nats-server/v2/server.(*jetStream).reconcilePeerAssignments
+func reconcilePeerAssignments(js *jetStream, onlyPeers map[string]struct{})
+
+//go:linkname metaSnapshot github.com/nats-io/nats-server/v2/server.(*jetStream).metaSnapshot
+func metaSnapshot(*jetStream) (data []byte, streams, consumers int, err error)

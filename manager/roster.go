@@ -1,0 +1,316 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
+)
+
+// How does a node know the voters? It uses the newest roster from its disk, from other voters and from
+// the store. Its configuration counts only if there is none, at the first boot of the cluster.
+
+const (
+	rosterFile  = "voters.json"
+	serverDir   = "nats"
+	askPeerMax  = time.Second     // for a connection to another node, and its answer
+	searchEvery = 2 * time.Second // while the node lacks a session or a voter
+	searchMax   = 8               // addresses from the configuration that one repeated search tries
+)
+
+// roster is this node's copy of the list of voters.
+type roster struct {
+	self      node.Name
+	cluster   bus.Cluster
+	config    *Config
+	addresses []config.Address // of all nodes of the configuration
+	dir       string
+	keys      *cred.CurrentAuthority
+	log       *slog.Logger
+	news      chan struct{} // has a value if there may be something to do
+
+	value atomic.Pointer[voters.Roster]
+}
+
+// get returns the roster; it is empty with an external NATS.
+func (r *roster) get() voters.Roster {
+	if v := r.value.Load(); v != nil {
+		return *v
+	}
+	return voters.Roster{}
+}
+
+func (r *roster) seated() bool {
+	_, ok := r.get().Seat(r.self)
+	return ok
+}
+
+func (r *roster) wake() {
+	select {
+	case r.news <- struct{}{}:
+	default:
+	}
+}
+
+// learn takes a roster if it is newer. If trusted is set, it also takes the roster of another cluster
+// with the same name and cookie.
+func (r *roster) learn(next voters.Roster, trusted bool) {
+	for next.Check() == nil {
+		old := r.value.Load()
+		if !next.Supersedes(*old) && (!trusted || !next.Foreign(*old)) {
+			return
+		}
+		if r.value.CompareAndSwap(old, &next) {
+			r.wake()
+			return
+		}
+	}
+}
+
+var errOtherCluster = errors.New("the data directory belongs to another cluster with the same name")
+
+// open finds the voters before the node starts a server. A node that is no voter waits until it reaches one.
+func (r *roster) open(ctx context.Context, p *plan) error {
+	first, stored := p.guess, voters.Roster{}
+	if own := slices.IndexFunc(r.addresses, func(a config.Address) bool { return a.Node == r.self }); own >= 0 && embedded.WasStandalone(filepath.Join(r.dir, serverDir)) {
+		first = voters.Guess([]voters.Seat{voters.Seat(r.addresses[own])})
+	}
+	r.value.Store(&first)
+	if found, err := readJSON(filepath.Join(r.dir, rosterFile), &stored); found && cmp.Or(err, stored.Check()) != nil {
+		r.log.Warn("the list of voters on this node's disk is damaged: the node asks the other nodes", "file", rosterFile, "err", cmp.Or(err, stored.Check()))
+	} else {
+		r.learn(stored, false)
+	}
+	for warned := false; ; warned = true {
+		reached, err := r.search(ctx, len(r.addresses))
+		switch now := r.get(); {
+		case err != nil:
+			return err
+		case len(now.Seats) == 0 && p.noVoters != nil:
+			return p.noVoters
+		case reached || r.seated():
+			if listed, _ := r.config.Voters(r.self); len(r.config.Servers) > 0 && !slices.Equal(listed, now.Target()) {
+				r.log.Warn("the key servers counts only at the first boot: the voters are "+voters.List(now.Target()), "hint", "to change them, run: "+voters.Command(listed))
+			}
+			return nil
+		case !warned:
+			r.log.Warn("waiting for a NATS server", "voters", voters.List(now.Seated()))
+		}
+		if !agent.Sleep(ctx, 100*time.Millisecond) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// search asks for newer rosters at all voters, and at so many other addresses of the configuration.
+// It reports whether the server of a voter has answered.
+func (r *roster) search(ctx context.Context, others int) (reached bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
+	defer cancel()
+	known := r.urls()
+	urls := slices.Clone(known)
+	for _, i := range rand.Perm(len(r.addresses))[:min(others, len(r.addresses))] {
+		urls = append(urls, "tls://"+r.addresses[i].Client)
+	}
+	slices.Sort(urls)
+	urls = slices.Compact(urls)
+	type result struct {
+		reached bool
+		roster  voters.Roster
+	}
+	results := make(chan result, len(urls))
+	for _, url := range urls {
+		go func() {
+			conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
+			found := result{reached: (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url)}
+			if err == nil {
+				a, _ := r.ask(ctx, conn.NATS(), node.Name(conn.NATS().ConnectedServerName()), question{})
+				found.roster = a.Roster
+				conn.Close()
+			}
+			results <- found
+		}()
+	}
+	for range urls {
+		select {
+		case <-ctx.Done():
+			return reached, nil
+		case found := <-results:
+			if _, theirs := found.roster.Seat(r.self); found.roster.Foreign(r.get()) && r.seated() && !theirs {
+				return true, fmt.Errorf("%w: its voters are %s, but a running cluster has the voters %s", errOtherCluster, voters.List(r.get().Target()), voters.List(found.roster.Target()))
+			}
+			r.learn(found.roster, !r.seated())
+			reached = reached || found.reached || found.roster.Fixed()
+		}
+	}
+	return reached, nil
+}
+
+// keepSearching finds the voters again if they have changed while this node was cut off.
+func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
+	for warned := false; ; {
+		wait := searchEvery
+		if !r.get().Fixed() {
+			wait /= 4
+		}
+		if !agent.Sleep(ctx, wait) {
+			return
+		}
+		if !troubled() {
+			continue
+		}
+		if _, err := r.search(ctx, searchMax); err != nil && !warned {
+			warned = true
+			r.log.Error(err.Error(), "hint", hintOtherCluster)
+		}
+	}
+}
+
+const hintOtherCluster = "to join the running cluster, start this node with an empty data directory. To keep both clusters, give one of them another --cluster name"
+
+// seats returns the seats with the addresses that this node dials.
+func (r *roster) seats(of voters.Roster) (seats []voters.Seat) {
+	for _, s := range of.Seats {
+		seats = append(seats, voters.Seat(r.config.Override(config.Address(s))))
+	}
+	return seats
+}
+
+// urls returns the servers for clients: this node's own first, and those that are about to stop last.
+func (r *roster) urls() (urls []string) {
+	now := r.get()
+	rank := func(s voters.Seat) int {
+		switch {
+		case s.Node == r.self:
+			return 0
+		case slices.Contains(now.Target(), s.Node):
+			return 1
+		}
+		return 2
+	}
+	seats := r.seats(now)
+	slices.SortStableFunc(seats, func(a, b voters.Seat) int { return rank(a) - rank(b) })
+	for _, s := range seats {
+		urls = append(urls, "tls://"+s.Client)
+	}
+	return urls
+}
+
+func (r *roster) peers(of voters.Roster) (peers []embedded.Peer) {
+	for _, s := range r.seats(of) {
+		peers = append(peers, embedded.Peer{Name: string(s.Node), ClusterAddr: s.Cluster})
+	}
+	return peers
+}
+
+// replicas returns how many copies a new bucket gets. It is 0 with an external NATS.
+func (r *roster) replicas() int {
+	now := r.get()
+	if now.Recovering {
+		return now.Replicas
+	}
+	return min(len(now.Current()), len(now.Target()))
+}
+
+// question is what one node asks another about the voters. It needs no quorum.
+type question struct {
+	Roster *voters.Roster `json:"roster,omitempty"` // only voters tell their roster
+	Copies bool           `json:"copies,omitempty"` // which of your copies are incomplete?
+	Offer  bool           `json:"offer,omitempty"`  // where would your server listen?
+	Taken  []voters.Seat  `json:"taken,omitempty"`  // addresses that an offer must avoid
+}
+
+type answer struct {
+	Roster     voters.Roster   `json:"roster"`               // the node acts on this roster
+	Incomplete []embedded.Item `json:"incomplete,omitempty"` // see question.Copies
+	Seat       voters.Seat     `json:"seat,omitzero"`        // see question.Offer
+	Spare      bool            `json:"spare,omitempty"`      // the node may become a voter without a command
+	Objection  string          `json:"objection,omitempty"`  // why the node can't take part in a change
+}
+
+func (r *roster) ask(ctx context.Context, nc *nats.Conn, n node.Name, q question) (a answer, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
+	defer cancel()
+	if now := r.get(); now.Fixed() && r.seated() {
+		q.Roster = &now
+	}
+	body, _ := json.Marshal(q) // names and numbers always encode
+	msg, err := nc.RequestWithContext(ctx, r.cluster.Voters(n), body)
+	if err == nil {
+		err = json.Unmarshal(msg.Data, &a)
+	}
+	return a, err
+}
+
+// askAll returns the answers of the nodes that answer.
+func (r *roster) askAll(ctx context.Context, nc *nats.Conn, nodes []node.Name, q question) map[node.Name]answer {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	answers := map[node.Name]answer{}
+	for _, n := range nodes {
+		asking.Go(func() {
+			if a, err := r.ask(ctx, nc, n, q); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[n] = a
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+// offer returns free addresses for a server of this node. It counts the ports up from those of the port
+// map, unless the configuration or a flag names them.
+func (r *roster) offer(o *Options, taken []voters.Seat) (voters.Seat, error) {
+	seat := voters.Seat(r.config.OwnAddress(r.self, r.addresses))
+	var used []string
+	for _, s := range taken {
+		used = append(used, s.Client, s.Cluster)
+	}
+	named := r.config.Addresses[r.self]
+	for _, port := range []struct {
+		addr    *string
+		fixed   string
+		cluster bool
+	}{{&seat.Client, cmp.Or(o.Listen, named.Client), false}, {&seat.Cluster, cmp.Or(o.ClusterListen, named.Cluster), true}} {
+		for tries := 0; ; tries++ {
+			so := o.serverOptions(seat)
+			if port.cluster {
+				so.ClientListen = so.ClusterListen
+			}
+			l, err := net.Listen("tcp", so.ClientListen)
+			if err == nil {
+				_ = l.Close()
+			}
+			if err == nil && !slices.Contains(used, *port.addr) {
+				break
+			}
+			if port.fixed != "" || tries == 100 {
+				return seat, cmp.Or(err, fmt.Errorf("another voter has the address %s", *port.addr))
+			}
+			*port.addr = config.NextPort(*port.addr)
+		}
+		used = append(used, *port.addr)
+	}
+	return seat, nil
+}

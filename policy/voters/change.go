@@ -1,0 +1,122 @@
+package voters
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// CheckList returns the sorted list, or an error if these nodes can't be the voters of any cluster.
+func CheckList(names []node.Name) ([]node.Name, error) {
+	names = slices.Sorted(slices.Values(names))
+	for i, n := range names {
+		if _, err := node.Parse(string(n)); err != nil {
+			return nil, err
+		}
+		if i > 0 && names[i-1] == n {
+			return nil, fmt.Errorf("%s is named twice", n)
+		}
+	}
+	if n := len(names); n != 1 && n != 3 && n != 5 {
+		return nil, fmt.Errorf("a cluster has 1, 3 or 5 voters, not %d. Name all nodes that should be voters afterwards", n)
+	}
+	return names, nil
+}
+
+// Change returns the roster that begins a change to the wanted voters, or why that is refused. The list
+// must come from CheckList. The caller adds the seats of new voters. With loseData, the operator gives
+// up the data that only lost voters have.
+func Change(r Roster, s State, want []node.Name, loseData bool) (Roster, error) {
+	blocked := len(without(r.Seated(), s.Up)) > 0
+	lost := without(without(s.Members, want), s.Up)
+	down := without(without(want, without(want, r.Seated())), s.Up)
+	switch risk := s.AtRisk(lost); {
+	case slices.Equal(want, r.Target()) && (!r.Changing() || !loseData):
+		return r, nil
+	case r.Recovering:
+		return r, errors.New("the cluster is being recovered. To watch that, run: regent voters")
+	case r.Changing() && !blocked && !slices.Equal(want, r.Want):
+		return r, fmt.Errorf("the voters are being changed to %s. Wait until that is done. To watch it, run: regent voters", List(r.Want))
+	case len(down) > 0:
+		return r, fmt.Errorf("%s is down. Start it, or name another node in its place", List(down))
+	case len(risk) > 0 && !loseData:
+		return r, fmt.Errorf("%s is down, and may have the only copy of: %s. Start that node again. To give up this data, run: %s --lose-data",
+			List(lost), strings.Join(risk, ", "), Command(want))
+	}
+	r.Want, r.Replicas, r.Abandoned = want, max(r.Replicas, len(want)), nil
+	if loseData {
+		r.Abandoned = lost
+	}
+	return r, nil
+}
+
+// Replacement says whether a lost voter should be replaced now, and by which spare. downFor says how long
+// each voter has been down. A negative limit means never. The result is empty if nothing should be
+// done; why then says what prevents an overdue replacement.
+func Replacement(r Roster, s State, downFor map[node.Name]time.Duration, limit time.Duration, spares []node.Name) (lost, spare node.Name, why string) {
+	i := slices.IndexFunc(r.Voters, func(n node.Name) bool { return !slices.Contains(s.Up, n) && downFor[n] >= limit })
+	if i < 0 || limit < 0 || r.Changing() || s.Leader == "" {
+		return "", "", ""
+	}
+	lost, spares = r.Voters[i], without(spares, r.Seated())
+	switch risk := s.AtRisk([]node.Name{lost}); {
+	case len(risk) > 0:
+		why = "it may have the only copy of " + strings.Join(risk, ", ")
+	case len(spares) == 0:
+		why = "no spare node is up"
+	case s.unsettled() != "":
+		why = "the cluster waits for " + s.unsettled()
+	}
+	if why != "" {
+		return "", "", fmt.Sprintf("%s is not replaced automatically: %s", lost, why)
+	}
+	// Two voters on one machine would be lost together.
+	neighbours := func(n node.Name) int {
+		return len(slices.DeleteFunc(without(r.Voters, []node.Name{lost}), func(v node.Name) bool { return v.Host() != n.Host() }))
+	}
+	return lost, slices.MinFunc(spares, func(a, b node.Name) int { return cmp.Or(cmp.Compare(neighbours(a), neighbours(b)), cmp.Compare(a, b)) }), ""
+}
+
+// Replace returns the roster that begins to replace one voter.
+func (r Roster) Replace(lost node.Name, spare Seat) Roster {
+	r.Want = append(without(r.Voters, []node.Name{lost}), spare.Node)
+	slices.Sort(r.Want)
+	return r.WithSeat(spare)
+}
+
+// Recovery says what "regent recover" does.
+type Recovery struct {
+	Lost   []node.Name `json:"lost"`    // the voters that are given up
+	Voters []node.Name `json:"voters"`  // the voters afterwards
+	AtRisk []string    `json:"at_risk"` // the streams that may lack their last writes
+	Gone   []string    `json:"gone"`    // the streams that have no copy left
+}
+
+// Recover returns the roster with which the voters that are up continue alone, or why that is refused.
+func Recover(r Roster, s State) (Roster, Recovery, error) {
+	plan := Recovery{Lost: without(s.Members, s.Up), AtRisk: []string{}, Gone: []string{}}
+	left := without(r.Seated(), without(r.Seated(), s.Up))
+	if s.Leader != "" || 2*len(plan.Lost) < len(s.Members) {
+		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, run: regent voters NODE...")
+	}
+	for _, st := range s.Streams {
+		switch gone := len(without(st.Holders, plan.Lost)) == 0; {
+		case gone && st.Own:
+			return r, plan, errors.New("no voter that is up has a copy of the records. Start a lost voter, or restore a backup")
+		case gone:
+			plan.Gone = append(plan.Gone, st.Name)
+		default:
+			plan.AtRisk = append(plan.AtRisk, State{Up: s.Up, Streams: []Stream{st}}.AtRisk(plan.Lost)...)
+		}
+	}
+	plan.Voters = left[:len(left)-1+len(left)%2] // two voters are no safer than one
+	r = r.withoutSeats(without(r.Seated(), left)...)
+	r.Era, r.Recovering, r.Want, r.Abandoned = r.Era+1, true, plan.Voters, plan.Lost
+	r.Replicas = max(r.Replicas, len(r.Want))
+	return r, plan, nil
+}

@@ -1,0 +1,93 @@
+package voters
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/node"
+)
+
+func nodes(text string) (names []node.Name) {
+	for _, name := range strings.Fields(text) {
+		names = append(names, node.Name(name+"@"+name[:1]))
+	}
+	return names
+}
+
+// cluster returns three voters, of which some are up, and an app with a stream on the given voters.
+func cluster(up, app string) (Roster, State) {
+	all := nodes("a b c")
+	r := Guess([]Seat{{Node: all[0]}, {Node: all[1]}, {Node: all[2]}})
+	s := State{Members: all, Up: nodes(up), Streams: []Stream{
+		{Name: "records", Own: true, Replicas: 3, Placed: all, Holders: all, Complete: nodes(up)},
+		{Name: "orders", Placed: nodes(app), Holders: nodes(app), Complete: nodes(up)},
+	}}
+	if len(s.Up) > 1 {
+		s.Leader = s.Up[0]
+	}
+	return r, s
+}
+
+func TestChangeIsRefusedWithAReason(t *testing.T) {
+	for _, c := range []struct{ up, app, busy, want, refusal string }{
+		{"a b", "a", "", "a b d", ""},
+		{"a b", "c", "", "a b d", "only copy of: orders"},
+		{"a b", "a", "", "a c d", "c@c is down"},
+		{"a b c", "a", "a", "a b d", "being changed to a@a"},
+		{"a b", "a", "c", "a", ""}, // the first change waits for a dead node
+	} {
+		r, s := cluster(c.up, c.app)
+		r.Want = nodes(c.busy)
+		next, err := Change(r, s, nodes(c.want), false)
+		if c.refusal == "" && (err != nil || !slices.Equal(next.Want, nodes(c.want))) || c.refusal != "" && (err == nil || !strings.Contains(err.Error(), c.refusal)) {
+			t.Errorf("%+v: %v, %v", c, next.Want, err)
+		}
+	}
+}
+
+func TestOnlyTheNamedDataIsGivenUp(t *testing.T) {
+	r, s := cluster("a b", "c")
+	r, err := Change(r, s, nodes("a"), true)
+	if step := Next(r, s); err != nil || step.Action != Remove || step.Node != "c@c" {
+		t.Errorf("%+v, %v", step, err)
+	}
+	if _, s = cluster("a c", "b"); Next(r, s).Action != Wait {
+		t.Errorf("another voter has died with an only copy: %+v", Next(r, s))
+	}
+}
+
+func TestReplacementNeedsTimeASpareAndAnotherCopy(t *testing.T) {
+	for _, c := range []struct {
+		app, spares, spare, why string
+		limit                   time.Duration
+	}{
+		{"a", "a2 d", "d@d", "", time.Minute}, // not on the machine of another voter
+		{"a", "d", "", "", time.Hour},
+		{"a", "d", "", "", -1},
+		{"a", "", "", "no spare", time.Minute},
+		{"c", "d", "", "only copy of orders", time.Minute},
+	} {
+		r, s := cluster("a b", c.app)
+		_, spare, why := Replacement(r, s, map[node.Name]time.Duration{"c@c": 2 * time.Minute}, c.limit, nodes(c.spares))
+		if string(spare) != c.spare || !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
+			t.Errorf("%+v: %q, %q", c, spare, why)
+		}
+	}
+}
+
+func TestRecoverNeedsALostMajorityAndNamesTheLoss(t *testing.T) {
+	if _, _, err := Recover(cluster("a b", "a")); err == nil {
+		t.Error("a cluster with a majority is recovered")
+	}
+	old, s := cluster("a", "b")
+	old.ID = "x"
+	r, plan, err := Recover(old, s)
+	if old.Serial += 100; err != nil || !r.Recovering || !r.Supersedes(old) || !slices.Equal(r.Seated(), nodes("a")) {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if !slices.Equal(plan.Gone, []string{"orders"}) || !slices.Equal(plan.AtRisk, []string{"records"}) {
+		t.Errorf("%+v", plan)
+	}
+}

@@ -1,0 +1,56 @@
+package voters
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// Report is what "regent voters" shows.
+type Report struct {
+	Schema  int         `json:"schema"`
+	Voters  []Voter     `json:"voters"`
+	Quorum  bool        `json:"quorum"`
+	Want    []node.Name `json:"want"`             // the voters after the change; empty: there is no change
+	Step    string      `json:"step,omitempty"`   // what the change does or waits for
+	Spares  []node.Name `json:"spares"`           // the nodes that can replace a lost voter automatically
+	AfterMS int64       `json:"replace_after_ms"` // -1: never
+	Notes   []string    `json:"notes"`
+}
+
+// Voter is one line of a Report.
+type Voter struct {
+	Seat
+	Up       bool     `json:"up"`
+	Role     string   `json:"role"`      // voter, joining or leaving
+	Complete bool     `json:"complete"`  // it has complete copies of the records and of all its other streams
+	OnlyCopy []string `json:"only_copy"` // the streams of apps that no other voter has
+}
+
+// Describe returns the part of a Report that follows from the roster and the state.
+func Describe(r Roster, s State) Report {
+	report := Report{Schema: 1, Quorum: s.Leader != "", Want: append([]node.Name{}, r.Want...), Spares: []node.Name{}, Notes: []string{}}
+	if r.Changing() {
+		report.Step = Next(r, s).Why
+	}
+	for _, seat := range r.Seats {
+		n := seat.Node
+		v := Voter{Seat: seat, Up: slices.Contains(s.Up, n), Role: "voter", OnlyCopy: []string{}}
+		if !slices.Contains(r.Target(), n) {
+			v.Role = "leaving"
+		} else if !slices.Contains(r.Voters, n) {
+			v.Role = "joining"
+		}
+		v.Complete = v.Up && len(s.Streams) > 0
+		for _, st := range s.Streams {
+			if (st.Own || slices.Contains(st.Placed, n)) && !slices.Contains(st.Complete, n) {
+				v.Complete = false
+			}
+			if !st.Own && len(r.Seats) > 1 && slices.Equal(st.Holders, []node.Name{n}) {
+				v.OnlyCopy = append(v.OnlyCopy, st.Name)
+			}
+		}
+		report.Voters = append(report.Voters, v)
+	}
+	return report
+}

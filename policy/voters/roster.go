@@ -1,0 +1,152 @@
+// Package voters decides who the voters are, and how they change while the cluster runs.
+//
+// The Roster says which nodes run a NATS server. Change, Replacement and Recover make a new roster.
+// Next then gives one step at a time, until JetStream matches the roster. Next depends only on the
+// roster and on what JetStream shows now, so any voter can continue a change that another has begun.
+package voters
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Roster is the value of the key "voters". Each node also keeps it on its disk, because a node must
+// know the voters before it can read the store.
+type Roster struct {
+	V      policy.VersionField `json:"v"`
+	ID     string              `json:"id"`            // random, chosen at the first boot; empty: the roster is only a guess from a node's files
+	Era    int64               `json:"era,omitempty"` // the number of recoveries
+	Serial int64               `json:"serial"`        // grows with each write
+
+	Voters   []node.Name `json:"voters"`         // sorted; during a change, the voters before it
+	Want     []node.Name `json:"want,omitempty"` // sorted; the voters after the change; empty: there is no change
+	Seats    []Seat      `json:"seats"`          // the nodes that run a server now, sorted
+	Replicas int         `json:"replicas"`       // the most copies that the records may have
+
+	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
+	Recovering bool        `json:"recovering,omitempty"` // no node may write until the step Fence is done
+
+	Extra policy.Extra `json:"-"`
+}
+
+// Seat is a node that runs a server, and the addresses at which others reach that server.
+type Seat struct {
+	Node    node.Name `json:"node"`
+	Client  string    `json:"client"`
+	Cluster string    `json:"cluster"`
+}
+
+// Guess returns the roster of a cluster that has not booted yet. The seats must be sorted.
+func Guess(seats []Seat) Roster {
+	r := Roster{Seats: seats, Replicas: len(seats)}
+	r.Voters = r.Seated()
+	return r
+}
+
+// Founded reports whether JetStream has formed with the voters of a guess, so that the guess may become the
+// cluster's roster. A member that is down may be left over from an earlier configuration.
+func Founded(guess Roster, members, up []node.Name) bool {
+	others := without(members, guess.Voters)
+	return len(without(guess.Voters, members)) == 0 && len(without(others, up)) == len(others)
+}
+
+// Fixed reports whether the roster comes from the cluster, and not from a node's files.
+func (r Roster) Fixed() bool { return r.ID != "" }
+
+// Changing reports whether a change has begun and is not done.
+func (r Roster) Changing() bool { return len(r.Want) > 0 }
+
+// Target returns the nodes that should be voters.
+func (r Roster) Target() []node.Name {
+	if r.Changing() {
+		return r.Want
+	}
+	return r.Voters
+}
+
+// Seated returns the nodes that run a server.
+func (r Roster) Seated() (names []node.Name) {
+	for _, s := range r.Seats {
+		names = append(names, s.Node)
+	}
+	return names
+}
+
+// Seat returns the seat of a node, if it has one.
+func (r Roster) Seat(n node.Name) (Seat, bool) {
+	if i := slices.IndexFunc(r.Seats, func(s Seat) bool { return s.Node == n }); i >= 0 {
+		return r.Seats[i], true
+	}
+	return Seat{}, false
+}
+
+// Current returns the voters that count now: those from before the change that have not left yet.
+// If all of these have left, it returns the new ones.
+func (r Roster) Current() []node.Name {
+	if old := without(r.Voters, without(r.Voters, r.Seated())); len(old) > 0 {
+		return old
+	}
+	return r.Seated()
+}
+
+// Supersedes reports whether r is a later roster of the same cluster than o, or o is only a guess.
+func (r Roster) Supersedes(o Roster) bool {
+	return r.Fixed() && (!o.Fixed() || r.ID == o.ID && cmp.Or(cmp.Compare(r.Era, o.Era), cmp.Compare(r.Serial, o.Serial)) > 0)
+}
+
+// Foreign reports whether the rosters belong to two clusters that have booted separately.
+func (r Roster) Foreign(o Roster) bool { return r.Fixed() && o.Fixed() && r.ID != o.ID }
+
+// WithSeat returns the roster with a new or changed seat.
+func (r Roster) WithSeat(seat Seat) Roster {
+	r.Seats = append(r.withoutSeats(seat.Node).Seats, seat)
+	slices.SortFunc(r.Seats, func(a, b Seat) int { return cmp.Compare(a.Node, b.Node) })
+	return r
+}
+
+func (r Roster) withoutSeats(names ...node.Name) Roster {
+	r.Seats = slices.DeleteFunc(slices.Clone(r.Seats), func(s Seat) bool { return slices.Contains(names, s.Node) })
+	return r
+}
+
+// Check returns an error if a stored or received roster makes no sense. No node may act on such a roster.
+func (r Roster) Check() error {
+	if !r.Fixed() || len(r.Voters) == 0 || len(r.Target())%2 == 0 || r.Replicas < len(r.Target()) {
+		return errors.New("the list of voters is incomplete")
+	}
+	if missing := without(r.Target(), r.Seated()); len(missing) > 0 {
+		return errors.New("there is no address for " + List(missing))
+	}
+	for _, s := range r.Seats {
+		if _, err := node.Parse(string(s.Node)); err != nil {
+			return err
+		}
+		if !strings.Contains(s.Client, ":") || !strings.Contains(s.Cluster, ":") {
+			return errors.New("an address of " + string(s.Node) + " has no port")
+		}
+	}
+	return nil
+}
+
+func without(all, some []node.Name) []node.Name {
+	return slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool { return slices.Contains(some, n) })
+}
+
+// List returns names for a message.
+func List(names []node.Name) string { return joined(names, ", ") }
+
+// Command returns the command that makes these nodes the voters.
+func Command(names []node.Name) string { return "regent voters " + joined(names, " ") }
+
+func joined(names []node.Name, between string) string {
+	var texts []string
+	for _, n := range names {
+		texts = append(texts, string(n))
+	}
+	return strings.Join(texts, between)
+}

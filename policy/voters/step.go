@@ -1,0 +1,154 @@
+package voters
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// State is JetStream as one voter sees it.
+type State struct {
+	Leader  node.Name   // of the group that keeps the list of streams; empty: there is no quorum
+	Members []node.Name // of that group
+	Up      []node.Name // this voter, and the servers that it is connected to
+	Streams []Stream    // of all accounts
+}
+
+// Stream is a stream or a durable consumer, of the cluster or of an app.
+type Stream struct {
+	Name     string      // for people
+	Own      bool        // the records or the history: each voter must have a copy
+	Replicas int         // how many copies its settings ask for
+	Placed   []node.Name // the servers that have a copy or are about to get one
+	Holders  []node.Name // the servers whose copies count for its majority
+	Complete []node.Name // the servers that say that their copy is complete
+	Moving   bool        // JetStream is changing the holders
+}
+
+// Action is the kind of a Step.
+type Action string
+
+// The actions, in the order in which a change needs them.
+const (
+	Rest     Action = ""         // JetStream matches the roster
+	Wait     Action = "wait"     // see Step.Why
+	Fence    Action = "fence"    // make the recovered records safe to use, then write Roster.After
+	Resize   Action = "resize"   // give the cluster's own streams one copy for each voter of Roster.Target
+	Evacuate Action = "evacuate" // ask JetStream to move all copies away from Step.Node
+	Remove   Action = "remove"   // remove Step.Node from JetStream; copies that are still there are lost
+	Dismiss  Action = "dismiss"  // write Roster.After, so that Step.Node stops its server
+	Refill   Action = "refill"   // ask JetStream to give each stream as many copies as its settings ask for
+	Finish   Action = "finish"   // write Roster.After: the change is done
+)
+
+// Step is the next thing to do. A step may fail without a word, so the caller looks at the state again
+// after each one.
+type Step struct {
+	Action Action
+	Node   node.Name
+	Why    string // what happens, for people
+}
+
+// Next returns the next step towards the voters that the roster asks for.
+func Next(r Roster, s State) Step {
+	want := r.Target()
+	leaving := without(s.Members, want)
+	lost := without(leaving, s.Up)
+	if s.Leader == "" {
+		return wait("a majority of the voters")
+	}
+	// The new voters come first, so that the number of copies never drops without need.
+	if absent := without(want, s.Members); len(absent) > 0 && r.Changing() {
+		return wait("%s to join", List(absent))
+	}
+	// Lost voters go before living ones: JetStream would wait for ever to move a copy to a lost voter.
+	if len(lost) > 0 {
+		if risk := s.AtRisk(lost); len(risk) > 0 && len(s.AtRisk(without(lost, r.Abandoned))) > 0 {
+			return wait("%s to come back: without it, data would be lost of %s", List(lost), strings.Join(risk, ", "))
+		}
+		return Step{Remove, lost[0], fmt.Sprintf("removing %s, which is down", lost[0])}
+	}
+	if r.Recovering {
+		return Step{Action: Fence, Why: "raising the epochs of all apps"}
+	}
+	if gone := without(without(r.Seated(), want), s.Members); len(gone) > 0 {
+		return Step{Dismiss, gone[0], fmt.Sprintf("stopping the server of %s", gone[0])}
+	}
+	resize := slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && st.Replicas != len(want) })
+	if down := without(want, s.Up); len(down) > 0 && (resize || len(leaving) > 0) {
+		return wait("%s, which is down", List(down))
+	}
+	if resize {
+		return Step{Action: Resize, Why: fmt.Sprintf("changing the number of copies to %d", len(want))}
+	}
+	if len(leaving) == 0 && !r.Changing() {
+		return Step{}
+	}
+	if why := s.unsettled(); why != "" {
+		return wait("%s", why)
+	}
+	if len(leaving) == 0 {
+		up := len(without(want, without(want, s.Up)))
+		if i := slices.IndexFunc(s.Streams, func(st Stream) bool { return len(st.Placed) < min(st.Replicas, up) }); i >= 0 {
+			return Step{Action: Refill, Why: "making more copies of " + s.Streams[i].Name}
+		}
+		if slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && len(without(want, st.Holders)) > 0 }) {
+			return wait("each voter to get a copy of the records")
+		}
+		return Step{Action: Finish, Why: "finishing"}
+	}
+	// JetStream reports success even if it has moved nothing. So only the streams show that a voter is empty.
+	n := leaving[0]
+	if slices.ContainsFunc(s.Streams, func(st Stream) bool { return slices.Contains(st.Placed, n) }) {
+		return Step{Evacuate, n, fmt.Sprintf("moving the copies away from %s", n)}
+	}
+	return Step{Remove, n, fmt.Sprintf("removing %s", n)}
+}
+
+func wait(format string, args ...any) Step {
+	return Step{Action: Wait, Why: "waiting for " + fmt.Sprintf(format, args...)}
+}
+
+// After returns the roster to write for the steps Fence, Dismiss and Finish.
+func (r Roster) After(step Step) Roster {
+	switch step.Action {
+	case Fence:
+		r.Recovering = false
+	case Dismiss:
+		r = r.withoutSeats(step.Node)
+	case Finish:
+		r.Voters, r.Replicas, r.Want, r.Abandoned = r.Want, len(r.Want), nil, nil
+	}
+	return r
+}
+
+// unsettled names a copy that a living server is still making, or returns "".
+func (s State) unsettled() string {
+	for _, st := range s.Streams {
+		down := without(st.Placed, s.Up)
+		if behind := without(without(st.Placed, down), st.Complete); len(behind) > 0 {
+			return fmt.Sprintf("%s to complete its copy of %s", List(behind), st.Name)
+		}
+		if st.Moving && len(down) == 0 {
+			return "JetStream to move " + st.Name
+		}
+	}
+	return ""
+}
+
+// AtRisk names the streams that may lose acknowledged writes if the lost servers are removed. Each such
+// write is on a majority of the holders. So it is safe only if half of the holders are still up.
+func (s State) AtRisk(lost []node.Name) (names []string) {
+	for _, st := range s.Streams {
+		left := without(st.Holders, without(st.Holders, s.Up))
+		if st.Moving { // a new holder may have the log, but not yet the messages
+			left = without(left, without(left, st.Complete))
+		}
+		if affected := len(without(st.Holders, lost)) < len(st.Holders); affected && 2*len(left) < len(st.Holders) {
+			names = append(names, st.Name)
+		}
+	}
+	return names
+}

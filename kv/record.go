@@ -203,12 +203,17 @@ func decodePermit(key policy.Key, value []byte) (r *policy.PermitRecord, err err
 	return r, checkNames(slices.Sorted(maps.Keys(r.Nodes))...)
 }
 
+// orderMax limits the bytes of an order, because every status repeats it.
+const orderMax = 2 << 10
+
 func decodeOrder(key policy.Key, value []byte) (o *policy.Order, err error) {
 	o = &policy.Order{}
 	switch o.Extra, err = policy.DecodeObject(value, o); {
 	case err != nil:
 		return nil, fmt.Errorf("not an order: %w", err)
-	case o.Serial <= 0 || o.Serial > policy.SerialMax:
+	case len(value) > orderMax:
+		return nil, fmt.Errorf("an order can't have %d bytes", len(value))
+	case o.Serial <= 0:
 		return nil, fmt.Errorf("the serial %d of an order is impossible", o.Serial)
 	case o.Key().Kind == "" && o.Verb != "":
 		return nil, ErrNewer

@@ -402,7 +402,7 @@ func (n *Node) openService(ctx context.Context) error {
 		return err
 	}
 	h := requestHandler{
-		node: n, logins: n.logins, logs: n.apps.logs,
+		node: n, logins: n.logins, logs: n.apps.logs, reads: newTurns(),
 		examiner:    &examiner{opts: &n.opts, config: n.agent.Config, apps: n.apps, guard: n.guard},
 		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },

@@ -19,6 +19,7 @@ type requestHandler struct {
 	node        *Node
 	logins      *loginList
 	logs        *applog.Logs
+	reads       *turns
 	examiner    *examiner
 	isCookieKey func(key string) bool // reports whether a key is derived from the cookie
 	hasLease    func() bool
@@ -73,6 +74,11 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbStatus:
 		switch {
 		case r.History != nil:
+			done, err := h.reads.take(ctx, who.Name)
+			if err != nil {
+				return nil, err
+			}
+			defer done()
 			return h.node.readOwnHistory(*r.History)
 		case r.Examine == service.ExamineMachine:
 			return h.examiner.examine(), nil

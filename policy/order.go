@@ -93,6 +93,9 @@ func (o *Order) Details(zone *time.Location) string {
 	return text
 }
 
-// SerialMax is the highest serial that a stored order may have. Every program reads it from JSON without
-// rounding, and the next serial can't overflow.
-const SerialMax = 1 << 52
+// ImpossibleSerial reports whether a serial is so far ahead of the clock that it must be damaged. Real
+// serials are about the time of day, so the next one can't overflow.
+func ImpossibleSerial(serial int64, now Time) bool {
+	const millennium = 1000 * 365 * 24 * 60 * 60 * 1000
+	return serial > int64(now)+millennium
+}

@@ -113,11 +113,19 @@ func (m *Machine) continueStart(c *call) (bool, *Refusal) {
 // mayWant reports whether this node may write that the app should run, after a start on this node alone.
 func (m *Machine) mayWant(a *app) bool {
 	o := cmp.Or(m.runOrder(a), &policy.Order{})
-	if a.rec != nil && a.rec.Order > o.Serial && m.bucket.seq < a.rev { // the mirror may lack a stop
+	if m.carriedOut(a) > o.Serial && m.bucket.seq < a.rev { // the mirror may lack a stop
 		m.bucket.watched = true
 		return false
 	}
 	return !o.Is(policy.OrderStop)
+}
+
+// carriedOut returns the serial of the last order in the app's record, or 0.
+func (m *Machine) carriedOut(a *app) int64 {
+	if a.rec == nil || policy.ImpossibleSerial(a.rec.Order, m.cfg.Wall()) {
+		return 0
+	}
+	return a.rec.Order
 }
 
 // orderIsDue reports whether this node should carry the app's start or stop into the app's record. A stop
@@ -130,7 +138,7 @@ func (m *Machine) orderIsDue(a *app) bool {
 	if a.rec == nil {
 		return m.neverRecorded(a)
 	}
-	return a.rec.Order < o.Serial || a.rec.Order == o.Serial && o.Is(policy.OrderStop) && !a.isStopped()
+	return m.carriedOut(a) < o.Serial || a.rec.Order == o.Serial && o.Is(policy.OrderStop) && !a.isStopped()
 }
 
 func (m *Machine) carryOutOrder(a *app) {
@@ -182,7 +190,7 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 	switch rec := a.rec; {
 	case a.newer:
 		return true, &Refusal{RefuseGivenUp, "the record was " + policy.ByNewer}
-	case rec == nil && m.anyMayRun(a), rec != nil && rec.Order < c.order.Serial:
+	case rec == nil && m.anyMayRun(a), rec != nil && m.carriedOut(a) < c.order.Serial:
 		return false, nil
 	case a.isStopped() && rec.Error != "":
 		return true, &Refusal{RefuseFailed, rec.Error}
@@ -251,7 +259,7 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 		return !m.neverRecorded(a) && a.missing != 0 && m.passed(a.missing.Add(m.quarantine())) && !m.inUse(a)
 	}
 	owned := func(b *app) bool { return b.run != nil || b.rec != nil && m.live(b.rec.Owner) }
-	return a.rec.Order >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
+	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
 }
 
 // isWanted reports whether the app should run: it is started, and no operator has stopped it. An app that

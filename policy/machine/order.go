@@ -65,6 +65,9 @@ func (m *Machine) groupOrder(a *app, kind policy.KeyKind) (latest *policy.Order)
 }
 
 func (m *Machine) learnOrder(c policy.Record) {
+	if c.Order != nil && policy.ImpossibleSerial(c.Order.Serial, m.cfg.Wall()) {
+		c.Order, c.Damaged = nil, "its serial is impossible"
+	}
 	r := m.orderRecord(c.Key)
 	if !r.update(c, m.now) {
 		return
@@ -94,6 +97,9 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 	o := policy.Order{
 		Verb: policy.OrderVerb(c.Verb), Name: cmp.Or(string(c.Node), string(c.App)),
 		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force,
+	}
+	if c.Node != "" && m.refuseUnknownNode(c.Node) != nil { // before a record is made for that name
+		return m.refuseUnknownNode(c.Node)
 	}
 	if c.app != nil && c.Type != "" && m.group(c.app) != nil {
 		o.Member = o.Name
@@ -218,10 +224,7 @@ func (m *Machine) nextSerial(a *app, kind policy.KeyKind) int64 {
 	if last := m.groupOrder(a, kind); last != nil {
 		serial = max(serial, last.Serial+1)
 	}
-	if a.rec != nil && a.rec.Order < policy.SerialMax {
-		serial = max(serial, a.rec.Order+1)
-	}
-	return serial
+	return max(serial, m.carriedOut(a)+1)
 }
 
 func (m *Machine) writeOrder(r *orderRecord, o policy.Order) {

@@ -71,7 +71,7 @@ func (m *Machine) noteHeldMoves() {
 // pauses lists the pauses that are in force.
 func (m *Machine) pauses() (all []status.Pause) {
 	for _, r := range m.orders {
-		if r.last.Is(policy.OrderPause) {
+		if r.last.Is(policy.OrderPause) && (r.key.Name == "" || m.findApp(policy.App(r.key.Name)) != nil) {
 			all = append(all, status.Pause{Order: r.last, HeldBack: r.held})
 		}
 	}

@@ -220,7 +220,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 		s.State = status.NodeSuspect
 	}
 	if !s.State.Alive() {
-		s.Since = m.downSince(mb)
+		s.Joined, s.Since = s.Since, m.downSince(mb)
 	}
 	return s, true
 }

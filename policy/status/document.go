@@ -119,7 +119,7 @@ func (d *Document) dropUnconfiguredNodes(servers []node.Name) {
 	if len(strangers) <= strangersMax {
 		return
 	}
-	slices.SortStableFunc(strangers, func(a, b Node) int { return cmp.Compare(b.Since, a.Since) })
+	slices.SortStableFunc(strangers, func(a, b Node) int { return cmp.Compare(max(b.Since, b.Joined), max(a.Since, a.Joined)) })
 	dropped := map[node.Name]bool{}
 	for _, n := range strangers[strangersMax:] {
 		dropped[n.Name] = true
@@ -180,6 +180,7 @@ type Node struct {
 	Version string         `json:"version"`
 	Drained bool           `json:"drained"`
 	Drain   *policy.Order  `json:"drain,omitempty"`
+	Joined  policy.Time    `json:"-"` // when its last session or process began
 	Running []policy.App   `json:"running"`
 	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
 	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown

@@ -396,7 +396,7 @@ func (c Candidate) words() string {
 // oneLine removes line breaks and control characters: the text may come from any program.
 func oneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
-	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
 }
 
 // Join is strings.Join for lists of names.

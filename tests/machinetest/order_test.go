@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -231,4 +232,22 @@ func TestForget(t *testing.T) {
 	if nodes := c.document("n2").Nodes; len(nodes) != 3 {
 		t.Errorf("after the node's return the status lists %v", nodes)
 	}
+}
+
+func TestImpossibleSerialBlocksNoOrder(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	forged := &policy.Order{Verb: policy.OrderStop, Name: "myapp", Serial: math.MaxInt64}
+	rec := *c.records[policy.AppKey("myapp")].App
+	rec.Order = math.MaxInt64
+	for _, record := range []policy.Record{{Key: forged.Key(), Order: forged}, {Key: policy.AppKey("myapp"), App: &rec}} {
+		c.rev++
+		c.put(record)
+	}
+	c.run(time.Second)
+	c.wantOn("n1")
+	c.order("n2", stopInCluster, "ok")
+	c.wantOn("")
+	c.order("n3", startInCluster, "ok")
+	c.wantOn("n1")
 }

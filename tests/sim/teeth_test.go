@@ -597,7 +597,7 @@ var packageTeeth = []tooth{
 		{inMachine + "crashstatus.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
 	}},
 	{name: "orders: a node with an old mirror undoes a stop", pkg: "tests/machinetest", by: "TestNodeWithAnOldMirrorDoesNotUndoAStop", edits: []edit{
-		{inMachine + "clusterstart.go", "a.rec.Order > o.Serial && ", "a.rec.Order > o.Serial && false && "},
+		{inMachine + "clusterstart.go", "m.carriedOut(a) > o.Serial && ", "m.carriedOut(a) > o.Serial && false && "},
 	}},
 	{name: "orders: a lost order is not written again", pkg: "tests/machinetest", by: "TestOrdersSurviveTheLossOfTheBucket", edits: []edit{
 		{inMachine + "order.go", "return r.last != nil && !r.newer", "return false && !r.newer"},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/checkup"
 )
 
 // ErrNoCommand means that a Command is empty.
@@ -98,11 +99,17 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 	}
 	for _, text := range slices.Concat(call.args, call.env) {
 		if strings.Contains(text, "\x00") { // system calls can't pass a zero byte
-			return execCall{}, fmt.Errorf("command: %q has a zero byte: %w", text, syscall.EINVAL)
+			return execCall{}, fmt.Errorf("command: an argument or a variable has a zero byte: %w", syscall.EINVAL)
 		}
 	}
 	var err error
-	if call.path, err = lookPath(c.Args[0], c.Dir, env["PATH"]); err != nil {
+	call.path, err = lookPath(c.Args[0], c.Dir, env["PATH"])
+	if name := checkup.ProgramName(c.Args); err != nil && name != c.Args[0] { // everybody may read this error, and the rest may be a password
+		for errors.Unwrap(err) != nil {
+			err = errors.Unwrap(err)
+		}
+		return execCall{}, fmt.Errorf("command: %q: %w. There is no shell: write each argument as an item of the list", name, err)
+	} else if err != nil {
 		return execCall{}, fmt.Errorf("command: %w", err)
 	}
 	return call, nil

@@ -121,6 +121,7 @@ func TestFailedStartHasAReadableError(t *testing.T) {
 		{"no interpreter", Command{Args: []string{write("script", "#!/no/such/shell\n", 0o755)}}, fs.ErrNotExist, "interpreter"},
 		{"directory missing", Command{Args: []string{"true"}, Dir: dir + "/none"}, fs.ErrNotExist, dir + "/none"},
 		{"directory is a file", Command{Args: []string{"true"}, Dir: plain}, syscall.ENOTDIR, plain},
+		{"a shell line", Command{Args: []string{"/no/tool --password=x"}}, syscall.ENOENT, `command: "/no/tool…": no such file or directory. There`},
 		{"NUL in an argument", Command{Args: []string{"true", "a\x00"}}, syscall.EINVAL, "zero byte"},
 		{"too long", Command{Args: []string{"true", strings.Repeat("x", 1<<18)}}, syscall.E2BIG, "true"},
 	} {

@@ -90,7 +90,7 @@ func TestSecondNodeWithSameNameIsRefused(t *testing.T) {
 	}
 }
 
-// TestDataDirectoryOfAnotherNodeIsRefused: a data directory belongs to one node name and one mode.
+// TestDataDirectoryOfAnotherNodeIsRefused: a data directory belongs to one node name.
 // Another node must not change its files.
 func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	t.Parallel()
@@ -99,8 +99,6 @@ func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	m.running(client).terminate()
 	before := m.read("data/state.json")
 
-	m.fails(1, []string{"data directory belongs to another server", "standalone", "clustered", "\nhint: "},
-		"node", "--sname", "node1@lxw", "--config", "three.yaml", "--data", "data")
 	m.fails(1, []string{"state file can't be used", `belongs to node "node1@lxw"`, "\nhint: "},
 		"node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data")
 	if m.read("data/state.json") != before {

@@ -175,14 +175,14 @@ func (o *Options) Check() error {
 
 // warnIfNeverRuns warns if the node's name is probably a mistake.
 func (o *Options) warnIfNeverRuns(log *slog.Logger) {
-	self := node.Name(o.Name)
-	for name := range o.Apps {
-		if _, distributed := o.Config.Spec(App(name)); !distributed {
-			return
+	self, what := node.Name(o.Name), "anything"
+	for _, a := range o.allApps() {
+		if _, distributed := o.Config.Spec(a.Name); !distributed {
+			what = "anything but local apps"
 		}
 	}
-	if !o.Hidden && o.Config.NeverRuns(self) {
-		log.Warn(fmt.Sprintf("%s is in the list of no app, so it will never run anything. %s", self, config.SuggestNode(self, o.Config.DistributedNodes())),
+	if !o.Hidden && o.Config.IsUnlisted(self) {
+		log.Warn(fmt.Sprintf("%s is in the list of no app, so it will never run %s. %s", self, what, config.SuggestNode(self, o.Config.DistributedNodes())),
 			"hint", "start the node with a name from distributed (NAME@HOST), or add this name there and run: regent config apply FILE")
 	}
 }

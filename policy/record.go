@@ -182,8 +182,9 @@ type AppRecord struct {
 	// change of the specification does not move a running app. Empty: not known.
 	Spec string `json:"spec,omitempty"`
 
-	Order     int64  `json:"order,omitempty"`     // the serial of the last start or stop of the whole cluster that set Want
-	Failbacks []Time `json:"failbacks,omitempty"` // when the app moved back to a better node; only with Failback.MaxPerHour
+	Order     int64  `json:"order,omitempty"`      // the serial of the last start or stop of the whole cluster that set Want
+	StoppedBy string `json:"stopped_by,omitempty"` // who has stopped the app with a command to one node; for display only
+	Failbacks []Time `json:"failbacks,omitempty"`  // when the app moved back to a better node; only with Failback.MaxPerHour
 
 	Ended     []EndedNode `json:"ended,omitempty"`
 	StartType StartType   `json:"start_type"` // the start type that was passed to the owner's instance

@@ -118,6 +118,9 @@ func drainedText(before, after *status.Document, n node.Name) string {
 	if after == nil {
 		return text.String()
 	}
+	if drain := findNode(after, n).Drain; drain != nil && drain.Until != 0 {
+		fmt.Fprintf(&text, "the drain ends by itself at %s\n", before.TimeText(drain.Until))
+	}
 	if problem := after.QuorumLoss(n); problem != "" {
 		fmt.Fprintf(&text, "WARNING: don't stop %s now, because %s\n", n, problem)
 	}

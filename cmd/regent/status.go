@@ -202,7 +202,11 @@ func statusText(d *status.Document, colours palette) string {
 	for _, p := range d.Files {
 		b.WriteString(colours.paint(toneWarning, oneLine(p.Text+". "+p.Hint)) + "\n")
 	}
-	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes, colours) + "\n")
+	nodes := d.Nodes
+	if !d.Quorum.OK { // a node that has just booted can't read which nodes there were
+		nodes = knownNodes(d)
+	}
+	b.WriteString("\n" + nodeTable(nodes, d.MoreNodes, colours) + "\n")
 	if len(d.Apps) == 0 {
 		return b.String() + "no apps\n"
 	}

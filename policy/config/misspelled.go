@@ -11,10 +11,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// NeverRuns reports whether a node has nothing to do: it is in no app's list, is no voter, and has no local app.
-func (c *Config) NeverRuns(self node.Name) bool {
-	hasRole := slices.Contains(c.DistributedNodes(), self) || slices.Contains(c.Servers, self) || c.Arbiter == self
-	return len(c.Specs) > 0 && !hasRole && !slices.ContainsFunc(c.Apps, func(a App) bool { return a.Local && len(a.Command) > 0 })
+// IsUnlisted reports whether a node is in no app's list and is no voter, although some app is distributed.
+func (c *Config) IsUnlisted(self node.Name) bool {
+	return len(c.Specs) > 0 && !slices.Contains(c.DistributedNodes(), self) && !slices.Contains(c.Servers, self) && c.Arbiter != self
 }
 
 // SuggestNode returns a sentence with the listed node that was probably meant, or else with the listed nodes.

@@ -69,12 +69,12 @@ func TestPlanReload(t *testing.T) {
 func TestMisspelledNames(t *testing.T) {
 	c := fromYAML(t, webList+"arbiter: z@z\napps: {web: {command: [web]}}")
 	for name, want := range map[node.Name]string{"n2@vm": "Did you mean n2@b?", "n9@c": "Did you mean n3@c?", "other@host": "n1@a, n2@b, n3@c"} {
-		if got := SuggestNode(name, c.DistributedNodes()); !c.NeverRuns(name) || !strings.Contains(got, want) {
+		if got := SuggestNode(name, c.DistributedNodes()); !c.IsUnlisted(name) || !strings.Contains(got, want) {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
-	if c.NeverRuns("n1@a") || c.NeverRuns("z@z") || fromYAML(t, webList+"apps: {job: {command: [job]}}").NeverRuns("n9@a") {
-		t.Error("a node with a task gets a warning")
+	if c.IsUnlisted("n1@a") || c.IsUnlisted("z@z") || !fromYAML(t, webList+"apps: {job: {command: [job]}}").IsUnlisted("n9@a") {
+		t.Error("a node of a list or a voter gets a warning, or a local app hides the warning")
 	}
 	if w := fromYAML(t, strings.Replace(webList, "web", "wbe", 1)+"apps: {web: {command: [web]}}").Warnings; len(w) != 1 || !strings.Contains(w[0].Message, "Did you mean web?") {
 		t.Errorf("warnings: %v", w)

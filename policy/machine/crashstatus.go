@@ -89,6 +89,8 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords
 	})
 	switch {
+	case s.State == status.AppStopped && m.phase == PhaseUp && !m.bucket.ready && m.disk.remembers(): // it may start when the records are read
+		s.State, s.Cause = status.AppWaiting, status.CauseStore
 	case s.State != status.AppWaiting && s.State != status.AppFailingOver:
 	case a.rec != nil && m.cannotReadStore() && !m.session.valid(m.now):
 		s.State, s.FailoverAt, s.Error = status.AppBlocked, 0, fmt.Sprintf("no quorum: %s can't reach the store", m.cfg.Self)

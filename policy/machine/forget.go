@@ -23,11 +23,11 @@ func (m *Machine) isForgotten(mb *member) bool {
 	return o != nil && o.Run == mb.lastRun() && !mb.isUp() && mb.liveSession() == nil
 }
 
-func (m *Machine) refuseForget(n node.Name) *Refusal {
+func (m *Machine) refuseForget(n node.Name, voters []node.Name) *Refusal {
 	switch mb := m.memberOf[n]; {
 	case n == m.cfg.Self || mb.isUp():
 		return refuse(RefuseNodeInUse, "%s is up. Stop that node first", n)
-	case slices.Contains(m.spec.current.Voters, n):
+	case slices.Contains(voters, n):
 		return refuse(RefuseNodeInUse, "%s is a voter. Replace it first. See: regent voters --help", n)
 	case mb != nil && (mb.liveSession() != nil || mb.newer):
 		return refuse(RefuseNodeInUse, "%s is silent, but its lease has not ended. Try again in a few seconds", n)

@@ -117,6 +117,7 @@ type (
 		All       bool               // stop: on all nodes, whichever owns the app
 		Cluster   bool               // start, stop: on all nodes, and until the opposite command
 		Node      node.Name          // for drain, undrain and forget
+		Voters    []node.Name        // forget: the present voters, which the machine does not know
 		For       time.Duration      // drain, pause: end by itself after this time; 0: never
 		Force     bool               // drain: also stop apps that no other node can run
 		Reason    string             // the operator's words

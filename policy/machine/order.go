@@ -104,7 +104,9 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 	if c.app != nil && c.Type != "" && m.group(c.app) != nil {
 		o.Member = o.Name
 	}
-	m.queueOrder(c, o)
+	if m.queueOrder(c, o); !m.mayOrder() {
+		return nil // this node's knowledge may be out of date; writeOrderOf checks the order later
+	}
 	return m.refuseOrder(c)
 }
 
@@ -143,7 +145,7 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	case policy.OrderUndrain:
 		return m.refuseUnknownNode(n)
 	case policy.OrderForget:
-		return cmp.Or(m.refuseUnknownNode(n), m.refuseForget(n))
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseForget(n, c.Voters))
 	}
 	return nil
 }
@@ -166,12 +168,16 @@ func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
 	return &Refusal{RefuseNoNode, string(n)}
 }
 
+// mayOrder reports whether this node may write an order. It needs a lease, because a store without a quorum
+// may apply a write much later.
+func (m *Machine) mayOrder() bool {
+	return m.phase == PhaseUp && m.bucket.lost == "" && (m.session.valid(m.now) || m.cfg.Hidden)
+}
+
 // decideOrders writes new orders, ends those whose time is over, and writes lost ones again.
 func (m *Machine) decideOrders() {
-	// A store without a quorum may apply a write much later, so a node without a lease writes no order.
-	connected := m.phase == PhaseUp && m.bucket.lost == "" && (m.session.valid(m.now) || m.cfg.Hidden)
 	for _, r := range m.orders {
-		if r.req == nil && !m.isLost(r) && !m.hasExpired(r) && len(m.orderCalls) == 0 || !m.mayWriteShared(&r.record) || !connected {
+		if r.req == nil && !m.isLost(r) && !m.hasExpired(r) && len(m.orderCalls) == 0 || !m.mayWriteShared(&r.record) || !m.mayOrder() {
 			continue
 		}
 		waits := func(c *call) bool { return len(c.unwritten) > 0 && c.unwritten[0] == r }

@@ -87,6 +87,9 @@ func (m *Machine) addOrders(a *app, s *status.App) {
 		s.State, s.Cause, s.FailoverAt, s.NextAttempt = status.AppStopped, status.CauseStopped, 0, 0
 		s.Since = s.Order.At
 	}
+	if head := m.head(a); head.isStopped() {
+		s.StoppedBy = head.rec.StoppedBy
+	}
 	s.Paused = a.Spec != nil && m.pauseOf(a) != nil
 	if s.Cause == status.CausePaused && s.State == status.AppFailingOver {
 		s.State, s.FailoverAt = status.AppWaiting, 0

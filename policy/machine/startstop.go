@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -14,6 +15,7 @@ type commanded struct {
 	started     bool // this node runs the app, or is a standby (OTP: started)
 	boot        bootState
 	order       order
+	stoppedBy   string             // the operator who gave the latest stop
 	restartType policy.RestartType // from the latest start or takeover
 }
 
@@ -147,7 +149,7 @@ func (m *Machine) requestStart(a *app) {
 
 // startAfresh removes from rec what is left of the app's runs before its stop.
 func startAfresh(rec *policy.AppRecord, first policy.First) {
-	rec.First, rec.Error, rec.Ended = first, "", nil
+	rec.First, rec.Error, rec.Ended, rec.StoppedBy = first, "", nil, ""
 	rec.StartType, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
 }
 
@@ -253,7 +255,7 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	m.intend(a, c)
 	m.stopHere(a, &Refusal{RefuseStopped, string(a.App)})
 	if a.Spec != nil && (owner || c.All) {
-		a.order = orderStop
+		a.order, a.stoppedBy = orderStop, c.By
 	}
 	return nil
 }
@@ -276,7 +278,12 @@ func (m *Machine) requestStop(a *app) {
 	if a.rec.Want == policy.WantStopped && a.rec.First == policy.FirstNone && m.skipWrite(a) {
 		return
 	}
-	m.write(a, OpStopWant, func(rec *policy.AppRecord) { m.stopInto(a, rec) })
+	m.write(a, OpStopWant, func(rec *policy.AppRecord) {
+		m.stopInto(a, rec)
+		if a.order == orderStop && a.stoppedBy != "" {
+			rec.StoppedBy = fmt.Sprintf("on %s by %s", m.cfg.Self, a.stoppedBy)
+		}
+	})
 }
 
 func (m *Machine) stopInto(a *app, rec *policy.AppRecord) {

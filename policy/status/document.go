@@ -82,7 +82,7 @@ func (d *Document) shortenTexts() {
 	var texts []*string
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		texts = append(texts, &a.Error, &a.StatusText, &a.Check)
+		texts = append(texts, &a.Error, &a.StoppedBy, &a.StatusText, &a.Check)
 		if a.LastExit != nil {
 			texts = append(texts, &a.LastExit.Reason)
 		}
@@ -227,10 +227,11 @@ type App struct {
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
-	Wanted   bool          `json:"wanted"`          // the app should run: it was started, and neither stopped nor ended without an error
-	Order    *policy.Order `json:"order,omitempty"` // the last start or stop in the whole cluster
-	Paused   bool          `json:"paused,omitempty"`
-	Failback *Failback     `json:"failback,omitempty"` // set while the app waits to move back
+	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error
+	Order     *policy.Order `json:"order,omitempty"`      // the last start or stop in the whole cluster
+	StoppedBy string        `json:"stopped_by,omitempty"` // after a stop on one node: on which node, and by whom
+	Paused    bool          `json:"paused,omitempty"`
+	Failback  *Failback     `json:"failback,omitempty"` // set while the app waits to move back
 
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
 	NextAttempt policy.Time `json:"next_attempt"` // set while all nodes that could run the app are in backoff

@@ -50,6 +50,8 @@ func (a *App) orderRule(d *Document) string {
 	switch f := a.Failback; {
 	case a.Order.Is(policy.OrderStop) && (a.Cause == CauseStopped || a.Cause == CauseStopping):
 		return fmt.Sprintf("%s. It stays stopped, also when nodes restart. To start it, run: regent start %s", a.Order.Sentence(d.Zone), a.Name)
+	case a.StoppedBy != "" && a.Cause == CauseStopped:
+		return fmt.Sprintf("%s was stopped at %s %s. To start it, run: regent start %[1]s", a.Name, d.TimeText(a.Since), a.StoppedBy)
 	case a.Cause == CausePaused:
 		return fmt.Sprintf("%s would move, but a pause holds it (%s). To end the pause, run: %s. To move only this app, run: regent takeover %[1]s",
 			a.Name, d.pauseOf(a).Details(d.Zone), ResumeCommand(d.pauseOf(a)))

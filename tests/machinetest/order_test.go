@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -222,6 +223,7 @@ func TestForget(t *testing.T) {
 	c.node("n3").kill()
 	c.run(10 * time.Second)
 	c.order("n1", forget, "ok")
+	c.order("n1", machine.Command{Verb: machine.VerbForget, Node: "n3@h", Voters: []node.Name{"n3@h"}}, "n3@h is a voter")
 	if nodes := c.document("n2").Nodes; len(nodes) != 2 {
 		t.Errorf("the status lists %v", nodes)
 	}
@@ -250,4 +252,33 @@ func TestImpossibleSerialBlocksNoOrder(t *testing.T) {
 	c.wantOn("")
 	c.order("n3", startInCluster, "ok")
 	c.wantOn("n1")
+}
+
+func TestWhyNamesWhoHasStoppedAnAppOnOneNode(t *testing.T) {
+	c := running(t, nil)
+	c.order("n1", machine.Command{Verb: machine.VerbStop, App: "myapp", By: "bob"}, "ok")
+	c.wantWhy("n2", "on n1@h by bob. To start it")
+}
+
+func TestDrainWithoutAQuorumGivesNoFalseReason(t *testing.T) {
+	c := running(t, nil)
+	c.node("n1").disconnect()
+	c.order("n1", drain("n1"), "no answer")
+	c.run(20 * time.Second)
+	c.wantTraced("n1 reply 1: given up")
+}
+
+func TestNodeThatBootsWithoutAQuorumCallsNoAppStopped(t *testing.T) {
+	forBothKinds(t, func(t *testing.T, app machine.AppConfig, _ string) {
+		c := clusterWith(t, app)
+		c.voters = 3
+		c.bootAll()
+		c.order("n1", startInCluster, "ok")
+		c.powerOff()
+		c.node("n1").boot()
+		c.run(10 * time.Second)
+		if a := c.document("n1").Apps[0]; a.State != status.AppWaiting || a.Cause != status.CauseStore {
+			t.Errorf("the app is %s, because: %s", a.State, a.Cause)
+		}
+	})
 }

@@ -24,7 +24,7 @@ const Removed = "(removed)"
 // causes have types of their own, and always stay. A new field is removed until somebody lists it here.
 var ownTexts = []string{
 	"Document.Cluster", "Document.Waiting", "Quorum.Leader", "Quorum.Behind", "Node.Host", "Node.Version",
-	"Event.Op", "Event.Clock", "Caller.Name", "Caller.From", "Order.Name", "Order.By", "Pause.HeldBack", "Failback.Setting",
+	"Event.Op", "Event.Clock", "Caller.Name", "Caller.From", "Order.Name", "Order.By", "App.StoppedBy", "Pause.HeldBack", "Failback.Setting",
 }
 
 // withoutFreeText returns a deep copy. It drops unexported fields, which hold what a newer version has

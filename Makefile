@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short examples soak vm night clean
+.PHONY: build demo demo-fast test external scripted-night upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short examples soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -30,6 +30,10 @@ test: ## run this after each change; needs only Go, takes about four minutes
 
 external: ## whole clusters: external NATS, other voters, new cookies
 	go test ./tests/external -count=1 -parallel 4 -timeout 15m $(TESTFLAGS)
+
+# TESTFLAGS=-rewrite updates the golden files in tests/external/testdata/night.
+scripted-night: ## an operator's bad night, with the words that the operator sees
+	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
 
 upgrade: ## upgrades from the last version with another format, and to a future version
 	go test ./tests/integration -count=1 -run 'TestUpgrade$$' -long -timeout 5m $(TESTFLAGS)
@@ -115,7 +119,7 @@ soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external upgrade long race lint model sim teeth conformance chaos examples soak vm fuzz bench demo
+NIGHT = test external scripted-night upgrade long race lint model sim teeth conformance chaos examples soak vm fuzz bench demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

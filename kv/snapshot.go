@@ -30,19 +30,19 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 	probe, probeErr := s.Probe(ctx)
 	info, err := s.records.info(ctx, s.prefix+">")
 	if err != nil {
-		return nil, wrap(err, "snapshot")
+		return nil, wrap(err, "read the records")
 	}
 	if probeErr != nil {
 		if err := s.checkSettings(info.Config); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
 		}
-		return nil, wrap(probeErr, "snapshot")
+		return nil, wrap(probeErr, "read the records")
 	}
 	snap := &snapshot{info.Created, policy.Revision(info.State.LastSeq), map[string]message{}}
 	if snap.seq < probe {
 		return nil, fmt.Errorf("snapshot: %w: the server that answers is behind: it has changes up to number %d, the leader up to %d", ErrNoQuorum, snap.seq, probe)
 	}
-	return snap, wrap(s.fillSnapshot(ctx, snap, info.State.Subjects), "snapshot")
+	return snap, wrap(s.fillSnapshot(ctx, snap, info.State.Subjects), "read the records")
 }
 
 // fillSnapshot reads the newest message of each subject, and then all changes that have happened

@@ -70,7 +70,14 @@ func (s stream) call(ctx context.Context, verb string, req, resp any) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.attempt)
 	defer cancel()
-	return wrap(s.request(ctx, &nats.Msg{Subject: s.api + "." + verb, Data: body}, resp, ErrNoJetStream), "%s", verb)
+	err = s.request(ctx, &nats.Msg{Subject: s.api + "." + verb, Data: body}, resp, ErrNoJetStream)
+	switch { // operators read these errors, so name the verb only if the error itself explains nothing
+	case errors.Is(err, ErrNoQuorum):
+		return ErrNoQuorum
+	case isAny(err, ErrRejected, errUnclear, ErrNoRights):
+		return wrap(err, "%s", verb)
+	}
+	return err
 }
 
 // object is the JSON body of a request to the JetStream API.
@@ -99,7 +106,7 @@ func (s stream) info(ctx context.Context, filter string) (*jetstream.StreamInfo,
 	case err != nil:
 		return nil, err
 	case resp.Cluster != nil && resp.Cluster.Leader == "": // a follower has answered, and its state may be old
-		return nil, fmt.Errorf("%s: %w", verb, ErrNoQuorum)
+		return nil, ErrNoQuorum
 	case resp.Total > len(resp.State.Subjects):
 		return nil, fmt.Errorf("%s: %w: there are %d keys, but one answer holds only %d", verb, ErrRejected, resp.Total, len(resp.State.Subjects))
 	}

@@ -109,7 +109,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 			return p.noVoters
 		case reached || r.seated():
 			if listed, _ := r.config.Voters(r.self); len(r.config.Servers) > 0 && !slices.Equal(listed, now.Target()) {
-				r.log.Warn("the key servers counts only at the first boot: the voters are "+voters.List(now.Target()), "hint", "to change them, run: "+voters.Command(listed))
+				r.log.Warn("the key servers counts only at the first boot: the voters are "+voters.List(now.Target()), "hint", "write these voters into the file. Only if the file is right, run: "+voters.Command(listed))
 			}
 			return nil
 		case !warned:

@@ -159,7 +159,7 @@ func describeMissing(files []*ownFile, silent []node.Name) *audit.Missing {
 		return append([]node.Name{}, slices.Compact(names)...)
 	}
 	read, silent = sorted(read), sorted(silent)
-	text := []string{"no quorum: the history comes from the own files of " + joined(read, ", ")}
+	text := []string{"no quorum: the history comes from the files of " + joined(read, ", ")}
 	if len(read) == 0 {
 		text[0] = "no quorum, and no node has sent its own files. The whole history is missing"
 	}

@@ -60,7 +60,7 @@ func (c *client) resetAll(ctx context.Context, r service.Request) error {
 		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
 	}
 	if err == nil && a.State == status.AppStopped {
-		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s --all\n", r.App)
+		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s\n", r.App)
 	}
 	return err
 }

@@ -48,7 +48,7 @@ more than half a second, raise --skew.`,
 				if err := printResult(cmd, doc, text); err != nil || len(r.Findings) == 0 {
 					return err
 				}
-				const hint = "docs/troubleshooting.md explains each violation. To keep the evidence, use: nats stream backup"
+				const hint = "docs/reference.md explains each violation. To keep the evidence, use: nats stream backup"
 				return failure("verify", "%s", counted(len(r.Findings), "violation")).withHint(hint)
 			})
 		},

@@ -171,8 +171,11 @@ func votersText(r voters.Report) string {
 		} else {
 			down = append(down, v.Node)
 		}
-		if v.Complete {
+		switch {
+		case v.Complete:
 			copy = "complete"
+		case v.Up && !r.Quorum: // only a leader can tell
+			copy = "unknown"
 		}
 		rows = append(rows, []string{string(v.Node), v.Role, state, copy, v.Client, v.Cluster})
 		if len(v.OnlyCopy) > 0 {

@@ -171,7 +171,8 @@ func (h *history) writeStore(store func(audit.Event) bool) {
 		h.mu.Unlock()
 	}
 	if h.waiting > 0 {
-		h.log.Warn("the last events are not in the history yet: the node adds them after its next start", "events", h.waiting)
+		// This is normal when all nodes stop: the last ones have no quorum.
+		h.log.Info("the last events are not in the history yet: the node adds them after its next start", "events", h.waiting)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // Metrics counts what one node has done and seen since it started. The methods may be called from
-// any goroutine and never block. docs/operations.md explains the metrics.
+// any goroutine and never block. docs/reference.md explains the metrics.
 type Metrics struct {
 	registry *prometheus.Registry
 

@@ -72,12 +72,26 @@ func PlanReload(node Running, files *Config) Reload {
 	before, after, wanted := node.Config.nodeSettings(), r.Config.nodeSettings(), files.nodeSettings()
 	for _, key := range before.Differing(wanted) {
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], wanted[key])}
+		if key == "addresses" { // all entries would fill the screen
+			c.Detail = "the entry of " + strings.Join(differingAddresses(node.Config, files), ", ")
+		}
 		if after[key] != wanted[key] {
 			c.Effect, c.Advice = NotApplied, Advice(key)
 		}
 		r.Changes = append(r.Changes, c)
 	}
 	return r
+}
+
+// differingAddresses returns the nodes whose entries in the key "addresses" differ.
+func differingAddresses(a, b *Config) (nodes []string) {
+	for _, n := range slices.Concat(sortedKeys(a.Addresses), sortedKeys(b.Addresses)) {
+		if a.Addresses[n] != b.Addresses[n] {
+			nodes = append(nodes, string(n))
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 func (c *Config) cleanupsFit(l policy.Lease) bool {
@@ -185,6 +199,7 @@ func (r Reload) FileState() policy.FileState {
 		switch {
 		case c.Effect.Applies():
 			return policy.FilesChanged
+		case c.Key == "servers", c.Key == "arbiter": // a restart would not apply them either
 		case c.Key != "distributed": // the state machine compares the specification
 			state = policy.FilesPartly
 		}

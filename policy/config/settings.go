@@ -113,7 +113,7 @@ func CompareOwn(a, b *Config) (keys []string) {
 func Advice(key string) string {
 	switch app := AppOf(key); {
 	case key == "servers", key == "arbiter":
-		return "To change the voters, see: regent voters --help"
+		return "The key counts only at the first boot. To change the voters, see: regent voters --help"
 	case key == "permissions":
 		return "Run: regent permit APP true|false --on NODE"
 	case key == "application_env", app != "" && key != appKey(app)+".logs":

@@ -102,7 +102,7 @@ func (m *Machine) localAppIsStopped(a *app) bool {
 }
 
 func needsStart(a, dependency *app) *Refusal {
-	return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", dependency.App, a.App)
+	return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s", dependency.App, a.App)
 }
 
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call

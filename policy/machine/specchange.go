@@ -50,7 +50,7 @@ func (m *Machine) refuseInUse(a *app, what string) *Refusal {
 	if m.mayRunUnseen(a) && len(m.startedOn(a)) == 0 && a.run == nil {
 		use = "may still run, because its record is lost or damaged,"
 	}
-	return refuse(RefuseInUse, "%s %s and %s; stop it first: regent stop %[1]s --all", a.App, use, what)
+	return refuse(RefuseInUse, "%s %s and %s; stop it first: regent stop %[1]s", a.App, use, what)
 }
 
 func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
@@ -62,7 +62,7 @@ func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 		return nil
 	}
 	if a.Spec == nil {
-		return refuse(RefuseInUse, "%s runs as a local app; stop it first: regent stop %[1]s --all", s.App)
+		return refuse(RefuseInUse, "%s runs as a local app; stop it first: regent stop %[1]s", s.App)
 	}
 	return refuse(RefuseMismatch, "%s is started with the specification %s, but the request has %s. Stop the app first", s.App, a.Spec.Term(), s.Term())
 }

@@ -56,7 +56,7 @@ func runsSomewhere(a *app) bool {
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	switch {
 	case !runsSomewhere(a) && m.heldOn(a) == "":
-		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s --all", a.App)
+		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s", a.App)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
 	case m.unclean(a) != nil:

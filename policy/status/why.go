@@ -344,7 +344,7 @@ var standingWords = map[Standing]string{
 	StandingUndefined: "its configuration has no command for the app",
 	StandingNoRecords: "it can't read the records",
 	StandingCleanup:   "the cleanup failed there: {error}",
-	StandingDisk:      "it can't write its state file, which a start needs",
+	StandingDisk:      "it can't write to its data directory: the disk is full or read-only",
 	StandingNewer:     "a newer regent has written the record. Upgrade this node",
 	StandingFailed:    "the app failed there: {error}",
 	StandingPriority:  "could run it, but comes later in the list",

@@ -16,13 +16,13 @@ import (
 
 // The documents that users and operators read.
 const (
-	protocol        = "docs/dev/protocol.md"
-	semantics       = "docs/erlang/semantics.md"
-	configuration   = "docs/configuration.md"
-	operations      = "docs/operations.md"
-	troubleshooting = "docs/troubleshooting.md"
-	wire            = "docs/dev/wire.md"
-	goAPI           = "docs/embed/README.md"
+	protocol      = "docs/dev/protocol.md"
+	semantics     = "docs/erlang/semantics.md"
+	configuration = "docs/configuration.md"
+	operations    = "docs/operations.md"
+	reference     = "docs/reference.md"
+	wire          = "docs/dev/wire.md"
+	goAPI         = "docs/embed/README.md"
 )
 
 // mentions fails the test if one of the words is not in code style in the document. doc may name
@@ -122,16 +122,16 @@ func TestEventFieldsDocumented(t *testing.T) {
 
 // The documents must list every kind of problem that "regent verify" reports.
 func TestFindingsDocumented(t *testing.T) {
-	mentions(t, troubleshooting, "kind of finding", valuesOf(constants(t, "policy/audit", "FindingKind", "")))
+	mentions(t, reference, "kind of finding", valuesOf(constants(t, "policy/audit", "FindingKind", "")))
 }
 
 // TestMetricsDocumented checks that the documents have all metrics, and no others.
 func TestMetricsDocumented(t *testing.T) {
 	names := regexp.MustCompile(`regent_\w+`).FindAllString(read(t, "manager/web/metrics.go"), -1)
-	mentions(t, operations, "metric", names)
-	for _, name := range regexp.MustCompile(`\bregent_[a-z_]+\b`).FindAllString(codeOf(read(t, operations)), -1) {
+	mentions(t, reference, "metric", names)
+	for _, name := range regexp.MustCompile(`\bregent_[a-z_]+\b`).FindAllString(codeOf(read(t, reference)), -1) {
 		if !slices.Contains(names, name) {
-			t.Errorf("%s has the metric %s, which does not exist", operations, name)
+			t.Errorf("%s has the metric %s, which does not exist", reference, name)
 		}
 	}
 }
@@ -262,13 +262,13 @@ func TestExitCodesDocumented(t *testing.T) {
 			}
 		}
 	}
-	_, table, _ := strings.Cut(read(t, troubleshooting), "## Exit codes")
+	_, table, _ := strings.Cut(read(t, reference), "## Exit codes")
 	var documented []int
 	for _, m := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(table, -1) {
 		documented = append(documented, number(m[1]))
 	}
 	if !slices.Equal(program, documented) {
-		t.Errorf("%s lists the exit codes %v, cmd/regent has %v", troubleshooting, documented, program)
+		t.Errorf("%s lists the exit codes %v, cmd/regent has %v", reference, documented, program)
 	}
 }
 

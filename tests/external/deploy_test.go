@@ -41,7 +41,7 @@ func TestDeploySingle(t *testing.T) {
 	said := tr.run("regent cookie creds --role operator --name alice --dir alice --server nats://nats.example:4222")
 	tr.typed("nats-server --signal reload")
 	s.letIn(said)
-	tr.run("regent stop myapp --all --creds alice")
+	tr.run("regent stop myapp --creds alice")
 	tr.look(deployPage, "regent events --creds alice | grep alice")
 	tr.run("regent cookie revoke alice")
 	tr.look(deployPage, "regent doctor --server nats://nats.example:4222")
@@ -163,8 +163,8 @@ func rotates(machines []*computer) {
 		}
 	}
 	tr.at = machines[1]
-	tr.look(operationsPage, "regent apps")
-	tr.check(operationsPage, "rotation")
+	tr.look(proceduresPage, "regent apps")
+	tr.check(proceduresPage, "rotation")
 }
 
 // newMachines makes network namespaces with the addresses 10.0.0.1, 10.0.0.2 and so on.

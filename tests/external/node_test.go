@@ -4,6 +4,7 @@ package external
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +36,7 @@ type world struct {
 	names   []string
 	config  string   // without the list of servers
 	env     []string // extra environment variables for commands
+	program string   // the binary of new nodes; empty means regentPath
 }
 
 const app = "myapp"
@@ -116,7 +118,7 @@ type regentProcess struct {
 func (w *world) launch(name string, args ...string) *regentProcess {
 	w.t.Helper()
 	l := &regentProcess{t: w.t, name: name, out: w.path(name + ".out"), err: w.path(name + ".err")}
-	cmd := exec.Command(regentPath, args...)
+	cmd := exec.Command(cmp.Or(w.program, regentPath), args...)
 	cmd.Dir, cmd.Env = w.dir, w.environ()
 	stdout, err1 := os.OpenFile(l.out, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	stderr, err2 := os.OpenFile(l.err, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)

@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "update the transcripts in the docs")
 
 const (
 	deployPage     = "../../docs/deploy.md"
-	operationsPage = "../../docs/operations.md"
+	proceduresPage = "../../docs/procedures.md"
 )
 
 // pageLock keeps parallel tests from writing a documentation page at the same

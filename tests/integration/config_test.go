@@ -69,7 +69,7 @@ func TestConfigApply(t *testing.T) {
 	m.write("voters.yaml", swapped+"servers: [node1@lxw]\n")
 	m.fails(6, []string{"specification differs: the running nodes have the voters [node1@lxw node2@lxw node3@lxw]", "the new configuration has [node1@lxw]"}, append([]string{"config", "apply", "voters.yaml"}, at...)...)
 	m.write("out.yaml", strings.Replace(swapped, "app: myapp", "app: other", 1))
-	m.fails(1, []string{"running: myapp is started", "regent stop myapp --all"}, append([]string{"config", "apply", "out.yaml"}, at...)...)
+	m.fails(1, []string{"running: myapp is started", "regent stop myapp"}, append([]string{"config", "apply", "out.yaml"}, at...)...)
 	m.write("none.yaml", "hosts: {lxw: 127.0.0.1}\n")
 	m.fails(2, []string{"none.yaml has no distributed apps"}, append([]string{"config", "apply", "none.yaml"}, at...)...)
 	m.write("bad.yaml", "distributed: [{app: myapp, timeout: -1s, nodes: [a@b]}]")

@@ -179,7 +179,7 @@ func (c *cli) requests() {
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.stop", `{"app":"nosuchapp"}`}, `"code":404,"error":"not loaded: unknown app nosuchapp"`)
 }
 
-// TestBackupAndRestoreOfAppData follows "Backup and restore" of docs/operations.md.
+// TestBackupAndRestoreOfAppData follows "Backup and restore" of docs/procedures.md.
 func TestBackupAndRestoreOfAppData(t *testing.T) {
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t)}

@@ -158,8 +158,8 @@ func (d *demo) shortAbsence() {
 
 func (d *demo) stopApp() {
 	d.heading("6. Stop")
-	d.say("$ regent stop myapp --all")
-	out, err := d.command(d.ctx, "stop", "myapp", "--all").CombinedOutput()
+	d.say("$ regent stop myapp")
+	out, err := d.command(d.ctx, "stop", "myapp").CombinedOutput()
 	d.require(err == nil, "regent stop: %w: %s", err, out)
 	d.await(5*time.Second, "the app is stopped everywhere", func() error {
 		all := d.instances()

@@ -130,6 +130,7 @@ func (m *Machine) lacksDisk(a *app) bool {
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
 	kind     failureKind   // valid while failed is set
+	culprit  policy.App    // the app that has failed; in a group, that may be a follower
 	tryAgain Instant       // when this node may be chosen again
 	pause    time.Duration // current backoff after a failure
 	retries  bool          // the pause is over, and heartbeats say so
@@ -153,6 +154,7 @@ const (
 
 // failedHere notes that the app has failed on this node, and begins the pause before the node may retry.
 func (m *Machine) failedHere(a *app, why string) {
+	m.head(a).culprit = a.App
 	if m.follows(a) {
 		a, why = m.head(a), a.blame(why)
 	}
@@ -194,9 +196,17 @@ func (m *Machine) clearFailure(a *app) {
 func (m *Machine) mayTryAgain(a *app, n node.Name) bool {
 	owner := m.liveOwner(a)
 	if n == m.cfg.Self {
-		return m.passed(a.tryAgain) && (owner == "" || owner == n)
+		return m.retryIsDue(a, n) && (owner == "" || owner == n)
 	}
-	return a.startedAgain() || m.memberOf[n].apps[a.App].Retry && owner == ""
+	return a.startedAgain() || m.retryIsDue(a, n) && owner == ""
+}
+
+// retryIsDue reports whether the pause after the app's failure on node n is over.
+func (m *Machine) retryIsDue(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return m.passed(a.tryAgain)
+	}
+	return m.reportOf(a, n).Retry
 }
 
 // decideFailure notes failures from before this node was up, and tells the others when a pause is over.

@@ -96,7 +96,9 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 		owner := m.liveOwner(a)
 		staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
 		needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
-		if needsNode && !m.canLeave(a, n) {
+		// A dependency that is still starting may never get ready. In a repeated drain, it may be on its way from n.
+		wouldWait := owner == n && !m.isDrained(n) && m.awaitedApp(a) != nil
+		if wouldWait || needsNode && !m.canLeave(a, n) {
 			stranded = append(stranded, a.App)
 		}
 	}

@@ -81,6 +81,11 @@ func (m *Machine) learnOrder(c policy.Record) {
 	if !was.Is(policy.OrderPause) {
 		r.held = nil
 	}
+	if o.Is(policy.OrderUndrain) && was.Is(policy.OrderDrain) && node.Name(o.Name) == m.cfg.Self {
+		for _, a := range m.apps {
+			a.allowReturn()
+		}
+	}
 	for _, waiting := range m.orderCalls {
 		if i := slices.Index(waiting.unwritten, r); i >= 0 && waiting.order.ID == o.ID {
 			waiting.unwritten, waiting.writtenRev = slices.Delete(waiting.unwritten, i, i+1), c.Rev

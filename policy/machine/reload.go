@@ -102,7 +102,10 @@ func (m *Machine) undefine(a *app) {
 
 // renew restarts an app, and forgets the failures of its old command.
 func (m *Machine) renew(a *app) {
-	a.crashes, a.failure, a.Broken, a.restartAt = crashes{}, failure{recalled: true}, "", 0
+	if head := m.head(a); head.culprit == a.App {
+		head.failure = failure{recalled: true}
+	}
+	a.crashes, a.Broken, a.restartAt = crashes{}, "", 0
 	if a.claim != nil {
 		a.claim.restart = 0
 	}

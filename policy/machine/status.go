@@ -234,7 +234,7 @@ func (m *Machine) appStatus(a *app) status.App {
 	if a.Spec == nil {
 		s.RunningOn = m.nodesWhere(a, a.run != nil && a.run.up, func(ab AppHeartbeat) bool { return ab.Running })
 		if len(s.RunningOn) > 0 {
-			s.State = status.AppRunning
+			s.State, s.DownOn = status.AppRunning, m.lackingLocalCopy(a, s.RunningOn)
 		} else if a.failed != "" {
 			s.State = status.AppFailed
 		}
@@ -278,6 +278,15 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	s.Epoch = cmp.Or(m.givenEpoch(a, s.Node), s.Epoch)
 	return s
+}
+
+// lackingLocalCopy returns the nodes that are up and should run a local app, but don't.
+func (m *Machine) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
+	wanted := func(ab AppHeartbeat) bool { return ab.Started || ab.Crashes.Down && ab.Crashes.Last.Status != 0 }
+	here := wanted(AppHeartbeat{Started: a.started, Crashes: CrashReport{Last: a.crashes.last, Down: a.crashes.down}})
+	return slices.DeleteFunc(m.nodesWhere(a, here, wanted), func(n node.Name) bool {
+		return slices.Contains(runningOn, n) || !m.permittedOn(a, n) || m.isDrained(n)
+	})
 }
 
 // pidOn returns the process of the app's instance on node n; 0: unknown.

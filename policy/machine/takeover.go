@@ -194,7 +194,7 @@ func (m *Machine) expireReturn(a *app, wants bool) {
 func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }
 
 // allowReturn is like noteReturn, but an app that a command has placed stays there. It is called when a
-// reset has made this node able to run the app again.
+// reset or an undrain has made this node able to run the app again.
 func (a *app) allowReturn() { a.noTakeoverIn = "" }
 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier

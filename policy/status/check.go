@@ -101,6 +101,9 @@ func (d *Document) weaknesses() []string {
 		if a.State == AppRunning && a.Check != "" {
 			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, oneLine(a.Check)))
 		}
+		if len(a.DownOn) > 0 && a.shouldRun() {
+			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
+		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
 			case StandingAbsent, StandingSyncing, StandingDrained: // listed above

@@ -218,6 +218,7 @@ type App struct {
 	StartedOn  []node.Name        `json:"started_on"`
 	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
 	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
+	DownOn     []node.Name        `json:"down_on,omitempty"`    // the nodes that should run a local app too, but don't
 	PID        int                `json:"pid,omitempty"`        // of the app's command, on Node
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
 	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
@@ -246,7 +247,7 @@ func (a *App) clone() App {
 	c := *a
 	c.StartedOn, c.RunningOn = sorted(a.StartedOn), slices.Clone(a.RunningOn)
 	c.Permitted, c.Candidates = maps.Clone(a.Permitted), slices.Clone(a.Candidates)
-	c.Together, c.After = slices.Clone(a.Together), slices.Clone(a.After)
+	c.Together, c.After, c.DownOn = slices.Clone(a.Together), slices.Clone(a.After), slices.Clone(a.DownOn)
 	c.Nodes = [][]node.Name{}
 	for _, group := range a.Nodes {
 		c.Nodes = append(c.Nodes, sorted(group))

@@ -128,7 +128,7 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	homeless := func(format string, args ...any) Forecast {
 		return Forecast{App: a.Name, Fate: FateHomeless, Now: a.Node, Reason: fmt.Sprintf(format, args...)}
 	}
-	next := a.choose(load, without)
+	next := a.choose(load, without, Candidate.mayClaim)
 	switch {
 	case next == "":
 		return homeless("no other node can run it%s", a.obstacles(without))
@@ -153,8 +153,8 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
 	next, load := map[policy.App]node.Name{}, d.load()
 	for i := range d.Apps {
-		if a := &d.Apps[i]; a.Node == of && d.head(a) == a {
-			next[a.Name] = a.choose(load, []node.Name{of})
+		if a := &d.Apps[i]; a.Node == of && d.head(a) == a && d.canLeave(a, of) {
+			next[a.Name] = a.choose(load, []node.Name{of}, Candidate.mayClaim)
 			load[next[a.Name]]++
 		}
 	}
@@ -166,16 +166,42 @@ func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
 	return next
 }
 
-// Successor returns the best node for one app, other than the node that runs it; empty: there is none.
-func (d *Document) Successor(a *App) node.Name {
-	return d.head(a).choose(d.load(), []node.Name{a.Node})
+// canLeave reports whether a drain may take the app off its node: another node is ready for the app, and
+// all its dependencies run now, and can do so without that node.
+func (d *Document) canLeave(a *App, of node.Name) bool {
+	toStart := []*App{a}
+	for i := 0; i < len(toStart); i++ {
+		if b := toStart[i]; len(except(b.RunningOn, []node.Name{of})) == 0 && d.Successor(b) == "" {
+			return false
+		}
+		for _, j := range d.needs(toStart[i]) {
+			switch b := &d.Apps[j]; {
+			case b.State != AppRunning:
+				return false
+			case (b.Node == of || slices.Contains(b.RunningOn, of)) && !slices.Contains(toStart, b):
+				toStart = append(toStart, b)
+			}
+		}
+	}
+	return true
 }
 
+// Successor returns the best node for one app, other than the node that runs it; empty: there is none.
+func (d *Document) Successor(a *App) node.Name {
+	return d.head(a).choose(d.load(), []node.Name{a.Node}, Candidate.isReady)
+}
+
+// isReady reports whether the node could take the app from its owner.
+func (c Candidate) isReady() bool { return !c.Standing.Unable() }
+
+// mayClaim reports whether the node could get the app once the app is free.
+func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
+
 // choose returns the node that gets the app if the given nodes don't count.
-func (a *App) choose(load map[node.Name]int, without []node.Name) node.Name {
+func (a *App) choose(load map[node.Name]int, without []node.Name, counts func(Candidate) bool) node.Name {
 	var able []node.Name
 	for _, c := range a.Candidates {
-		if !c.Standing.Unable() {
+		if counts(c) {
 			able = append(able, c.Node)
 		}
 	}

@@ -382,6 +382,7 @@ type Candidate struct {
 	Standing Standing  `json:"standing"`
 	Weight   int       `json:"weight"` // number of distributed apps that the node owns
 	Error    string    `json:"error,omitempty"`
+	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 }
 
 // Sentence names the node and its standing.

@@ -1,0 +1,123 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// Does the cluster do what a dry run, a forecast or a check has said?
+
+// crashedOnN1 makes a cluster whose app has left n1 in a crash loop, and has run well on n2 since.
+func crashedOnN1(t *testing.T) *cluster {
+	c := running(t, nil)
+	c.node("n1").crash("myapp", false)
+	c.run(5 * time.Minute)
+	c.wantOn("n2")
+	return c
+}
+
+func TestForecastCountsANodeThatMayTryAgain(t *testing.T) {
+	for _, at := range []string{"n1", "n3"} {
+		c := crashedOnN1(t)
+		f := c.node(at).document().Forecast("n2@h")[0]
+		c.node("n2").kill()
+		c.run(10 * time.Second)
+		c.wantOn(f.Then.Base())
+	}
+}
+
+func TestDryRunCountsANodeThatMayTryAgain(t *testing.T) {
+	c := crashedOnN1(t)
+	next := c.node("n3").document().Successors("n2@h")["myapp"]
+	c.order("n3", drain("n2"), "ok")
+	c.wantOn(next.Base())
+}
+
+func TestDryRunKnowsDependencies(t *testing.T) {
+	onlyOnN1 := func(c *cluster) { c.order("n1", machine.Command{Verb: machine.VerbStart, App: "db"}, "ok") }
+	localDB := machine.AppConfig{App: "db", Defined: true, Type: policy.Temporary}
+	for name, test := range map[string]struct {
+		db     machine.AppConfig
+		before func(*cluster)
+		answer string
+	}{
+		"down":            {startedAtBoot(distributedApp(specOf("db", "n3"))), func(c *cluster) { c.node("n3").kill() }, "no other node"},
+		"can't move":      {startedAtBoot(distributedApp(specOf("db", "n1"))), func(*cluster) {}, "no other node"},
+		"moves too":       {startedAtBoot(distributedApp(specOf("db", "n1", "n3"))), func(*cluster) {}, "ok"},
+		"local, only one": {localDB, onlyOnN1, "no other node"},
+		"local, on all":   {startedAtBoot(localDB), func(*cluster) {}, "ok"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := needing(t, test.db)
+			test.before(c)
+			c.run(10 * time.Second)
+			next := c.node("n2").document().Successors("n1@h")["myapp"]
+			if c.order("n2", drain("n1"), test.answer); (next != "") != (test.answer == "ok") {
+				t.Errorf("the dry run says %q, and the drain %q", next, test.answer)
+			}
+		})
+	}
+}
+
+func TestDrainKeepsAnAppWhoseDependencyIsNotReady(t *testing.T) {
+	c := needing(t, startedAtBoot(distributedApp(specOf("db", "n3"))))
+	c.node("n3").kill()
+	c.node("n3").slowStart = time.Hour
+	c.node("n3").boot()
+	c.run(10 * time.Second)
+	c.order("n2", drain("n1"), "no other node can run myapp")
+	c.wantOn("n1")
+}
+
+func TestUndrainMovesAnAppBackAfterAConfigApply(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", drain("n1"), "ok")
+	c.applyAt("n2", specOf("myapp", "n1", "n2"))
+	c.order("n2", undrain("n1"), "ok")
+	c.run(5 * time.Second)
+	c.wantOn("n1")
+}
+
+func TestReloadOfOtherAppsKeepsACrashLoop(t *testing.T) {
+	c := crashedOnN1(t)
+	c.reloadAll([]policy.App{"base"}, append(c.apps, distributedApp(baseSpec))...)
+	c.wantOn("n2")
+}
+
+func TestCheckNamesALocalAppThatIsDownOnOneNode(t *testing.T) {
+	app := startedAtBoot(localApp)
+	app.OnCrashLoop = policy.CrashNextNode
+	c := clusterWith(t, app)
+	c.bootAll()
+	c.order("n3", machine.Command{Verb: machine.VerbPermit, App: "myapp"}, "ok")
+	c.run(time.Second)
+	if v := c.node("n1").document().Check(); v.Level != status.AllWell {
+		t.Errorf("the operator has forbidden the app on n3, but the check says %+v", v)
+	}
+	c.node("n2").failStart = 99
+	c.node("n2").crash("myapp", false)
+	c.run(time.Minute)
+	c.wantOn("n1")
+	if v := c.node("n1").document().Check(); v.Level != status.Degraded || !strings.Contains(v.Reasons[0], "n2@h") {
+		t.Errorf("the app fails on n2, but the check says %+v", v)
+	}
+}
+
+func TestReloadForgetsOnlyTheFailureOfTheChangedMember(t *testing.T) {
+	for changed, want := range map[policy.App]string{"base": "n2", "myapp": "n1"} {
+		apps := []machine.AppConfig{startedAtBoot(distributedApp(baseSpec)), startedAtBoot(distributedApp(myappSpec))}
+		apps[0].Spec.Together, apps[1].Spec.Together = []policy.App{"base", "myapp"}, []policy.App{"base", "myapp"}
+		c := clusterWith(t, apps...)
+		c.bootAll()
+		c.node("n1").crash("myapp", false)
+		c.run(5 * time.Second)
+		c.wantOn("n2")
+		c.reloadAll([]policy.App{changed}, apps...)
+		c.wantOn(want)
+	}
+}

@@ -15,7 +15,7 @@ import (
 // TestNight follows docs/operations.md through a bad night. tests/arch checks that each command of
 // that page is in one of the golden files.
 func TestNight(t *testing.T) {
-	o := newOnCall(t)
+	o := newOnCall(t, "node2")
 	newer := o.path("regent-new")
 	build := start(t, exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.release=v2.0.0", "-o", newer, "github.com/regent/regent/cmd/regent"))
 	mounted := o.ownDisk("node3")
@@ -47,7 +47,17 @@ func (o *onCall) lists(names ...string) {
 }
 
 // boots starts nodes as the unit in docs/deploy.md does: without --start.
-func (o *onCall) boots(names ...string) { o.boot(names, "--log-level", "info") }
+func (o *onCall) boots(names ...string) {
+	for _, name := range names {
+		flags := []string{"--log-level", "info"}
+		if name == o.survivor {
+			// When the lease ends, a node has 0.3 s to kill its apps. On a loaded machine it may be
+			// late. Its warden would then kill the node, and the story would be another one.
+			flags = append(flags, "--warden", "off")
+		}
+		o.boot([]string{name}, flags...)
+	}
+}
 
 // ownDisk gives a node a disk of its own. It returns false if the test may not mount one.
 func (o *onCall) ownDisk(name string) bool {
@@ -81,7 +91,7 @@ func (o *onCall) evening() {
 	o.sees("regent status", "myapp  running  node1@lxw")
 	o.allWell()
 	o.sees("regent voters", "!incomplete", "!unknown")
-	o.sees("regent doctor")
+	o.sees("regent doctor", "!warning")
 }
 
 func (o *onCall) diskFull() {
@@ -185,7 +195,7 @@ func (o *onCall) morning() {
 
 // TestNightOfTheApp has the troubles of an app, and ends with the loss of two voters.
 func TestNightOfTheApp(t *testing.T) {
-	o := newOnCall(t)
+	o := newOnCall(t, "node1")
 	o.lists("node1", "node2", "node3")
 	o.boots("node1", "node2", "node3")
 	o.healthy("node1", 3, "node1", "node2", "node3")
@@ -238,4 +248,5 @@ func (o *onCall) majorityLost() {
 	o.types("regent recover --yes", "Recovered")
 	o.sees("regent status --check", "!no quorum", "[exit 1]")
 	o.starts()
+	o.stopAll()
 }

@@ -20,17 +20,18 @@ var scripted = flag.Bool("night", false, "run the scripted night; takes a minute
 // testdata/night, with the commands and the words that the operator sees.
 type onCall struct {
 	*voters
-	golden string // what the chapter's file holds
-	seen   string // what the operator has seen in this chapter
+	survivor string // the voter that is left when the quorum is lost
+	golden   string // what the chapter's file holds
+	seen     string // what the operator has seen in this chapter
 }
 
-func newOnCall(t *testing.T) *onCall {
+func newOnCall(t *testing.T, survivor string) *onCall {
 	t.Helper()
 	if !*scripted {
 		t.Skip("run it with: make scripted-night")
 	}
 	t.Parallel()
-	return &onCall{voters: newVoters(t, "node1", "node2", "node3")}
+	return &onCall{voters: newVoters(t, "node1", "node2", "node3"), survivor: survivor}
 }
 
 // chapter runs one part of the story, and compares it with its file.

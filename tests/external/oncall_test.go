@@ -149,7 +149,7 @@ var nightly = []struct {
 	// A node can learn of a death in several ways, and the first one counts.
 	{regexp.MustCompile(`(?m)^  TIME .* is suspect .*\n`), ""},
 	{regexp.MustCompile(`TIME +\+Ns`), "TIME"},
-	{regexp.MustCompile(`proved by (its warden|node\d@lxw on the same host)`), "proved by PROOF"},
+	{regexp.MustCompile(`proved by (its warden|node\d@lxw on the same host)( \(an earlier run: .*\))?`), "proved by PROOF"},
 	// Without a quorum, the first of these turns into the second after one more lease.
 	{regexp.MustCompile(`(?m)(up, but it has no lease|it can't read the records)$`), "NO LEASE OR NO RECORDS"},
 	{regexp.MustCompile(`(pid|PID|process)([ =])\d+`), "$1${2}N"},

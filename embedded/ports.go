@@ -205,14 +205,15 @@ func (c *clientConn) Close() error {
 	return nil
 }
 
-// nodeConns are the connections of nodes, except those inside this process.
+// nodeConns are the connections of other nodes.
 type nodeConns struct {
+	self    string // a node that has become a voter while it ran reaches its own server through the port
 	refused atomic.Bool
 	open    sync.Map // the keys are *clientConn
 }
 
 func (n *nodeConns) add(c *clientConn) error {
-	if !strings.Contains(c.ConnectionState().PeerCertificates[0].Subject.CommonName, "@") { // not the name of a node
+	if name := c.ConnectionState().PeerCertificates[0].Subject.CommonName; name == n.self || !strings.Contains(name, "@") { // only names of nodes have an @
 		return nil
 	}
 	if n.open.Store(c, nil); n.refused.Load() {

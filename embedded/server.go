@@ -66,7 +66,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock}
+	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock, nodes: nodeConns{self: o.Name}}
 	s.peers.Store(new([]string))
 	s.SetVoters(o.Voters, o.OnlyVoters)
 	s.RefuseNodes(o.NoNodes)

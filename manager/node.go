@@ -94,7 +94,11 @@ func New(opts Options) (n *Node, err error) {
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
 	n.roster = &roster{self: n.Name(), cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
-	n.seat = &seat{roster: n.roster, opts: &n.opts}
+	n.seat = &seat{roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
+	n.roster.quorum = func() bool {
+		server := n.seat.server.Load()
+		return server != nil && server.Leader() != ""
+	}
 	n.reporter = &reporter{roster: n.roster, opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
@@ -533,6 +537,7 @@ var exits = []struct {
 	{ErrConfig, ExitConfig, ""},
 	{embedded.ErrOptions, ExitConfig, ""},
 	{errOtherCluster, ExitConfig, hintOtherCluster},
+	{errRefounded, ExitConfig, hintRefounded},
 	{ErrCookieDropped, ExitRefused, "copy the cluster's cookie file to this machine. To compare two machines, run on both: regent cookie show"},
 	{kv.ErrOtherCookie, ExitRefused, ""},
 	{kv.ErrNoRights, ExitRefused, ""},

@@ -47,6 +47,7 @@ type roster struct {
 	keys      *cred.CurrentAuthority
 	log       *slog.Logger
 	news      chan struct{} // has a value if there may be something to do
+	quorum    func() bool   // this node's server sees a leader
 
 	value atomic.Pointer[voters.Roster]
 }
@@ -87,6 +88,23 @@ func (r *roster) learn(next voters.Roster, trusted bool) {
 }
 
 var errOtherCluster = errors.New("the data directory belongs to another cluster with the same name")
+
+var errRefounded = errors.New("a voter has founded a new cluster, perhaps because it has lost its disk")
+
+// conflict returns an error if this node must not run beside the cluster of another node.
+func (r *roster) conflict(theirs voters.Roster, quorum bool) error {
+	own := r.get()
+	_, included := theirs.Seat(r.self)
+	switch {
+	case !r.seated() || !theirs.Foreign(own):
+		return nil
+	case own.Displaces(theirs):
+		return fmt.Errorf("%w: %s runs alone, but this node has the data of the voters %s", errRefounded, voters.List(theirs.Seated()), voters.List(own.Target()))
+	case !included, quorum && theirs.Displaces(own):
+		return fmt.Errorf("%w: its voters are %s, but a running cluster has the voters %s", errOtherCluster, voters.List(own.Target()), voters.List(theirs.Target()))
+	}
+	return nil
+}
 
 // open finds the voters before the node starts a server. A node that is no voter waits until it reaches one.
 func (r *roster) open(ctx context.Context, p *plan) error {
@@ -135,7 +153,7 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	urls = slices.Compact(urls)
 	type result struct {
 		reached bool
-		roster  voters.Roster
+		answer
 	}
 	results := make(chan result, len(urls))
 	for _, url := range urls {
@@ -143,8 +161,7 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
 			found := result{reached: (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url)}
 			if err == nil {
-				a, _ := r.ask(ctx, conn.NATS(), node.Name(conn.NATS().ConnectedServerName()), question{})
-				found.roster = a.Roster
+				found.answer, _ = r.ask(ctx, conn.NATS(), node.Name(conn.NATS().ConnectedServerName()), question{})
 				conn.Close()
 			}
 			results <- found
@@ -155,11 +172,11 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 		case <-ctx.Done():
 			return reached, nil
 		case found := <-results:
-			if _, theirs := found.roster.Seat(r.self); found.roster.Foreign(r.get()) && r.seated() && !theirs {
-				return true, fmt.Errorf("%w: its voters are %s, but a running cluster has the voters %s", errOtherCluster, voters.List(r.get().Target()), voters.List(found.roster.Target()))
+			if err := r.conflict(found.Roster, found.Quorum); err != nil {
+				return true, err
 			}
-			r.learn(found.roster, !r.seated())
-			reached = reached || found.reached || found.roster.Fixed()
+			r.learn(found.Roster, !r.seated())
+			reached = reached || found.reached || found.Roster.Fixed()
 		}
 	}
 	return reached, nil
@@ -180,12 +197,15 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 		}
 		if _, err := r.search(ctx, searchMax); err != nil && !warned {
 			warned = true
-			r.log.Error(err.Error(), "hint", hintOtherCluster)
+			r.log.Error(err.Error(), "hint", exitFor(err, false).Hint)
 		}
 	}
 }
 
 const hintOtherCluster = "to join the running cluster, start this node with an empty data directory. To keep both clusters, give one of them another --cluster name"
+
+const hintRefounded = "to keep the old data, stop that voter and start the other voters. Then start that voter with an empty data directory. " +
+	"Only if the new cluster is wanted, start this node with an empty data directory"
 
 // seats returns the seats with the addresses that this node dials.
 func (r *roster) seats(of voters.Roster) (seats []voters.Seat) {
@@ -234,6 +254,7 @@ func (r *roster) replicas() int {
 // question is what one node asks another about the voters. It needs no quorum.
 type question struct {
 	Roster *voters.Roster `json:"roster,omitempty"` // only voters tell their roster
+	Quorum bool           `json:"quorum,omitempty"` // the voters of that roster have a leader
 	Copies bool           `json:"copies,omitempty"` // which of your copies are incomplete?
 	Offer  bool           `json:"offer,omitempty"`  // where would your server listen?
 	Taken  []voters.Seat  `json:"taken,omitempty"`  // addresses that an offer must avoid
@@ -241,6 +262,7 @@ type question struct {
 
 type answer struct {
 	Roster     voters.Roster   `json:"roster"`               // the node acts on this roster
+	Quorum     bool            `json:"quorum,omitempty"`     // see question.Quorum
 	Incomplete []embedded.Item `json:"incomplete,omitempty"` // see question.Copies
 	Seat       voters.Seat     `json:"seat,omitzero"`        // see question.Offer
 	Spare      bool            `json:"spare,omitempty"`      // the node may become a voter without a command
@@ -251,7 +273,7 @@ func (r *roster) ask(ctx context.Context, nc *nats.Conn, n node.Name, q question
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 	defer cancel()
 	if now := r.get(); now.Fixed() && r.seated() {
-		q.Roster = &now
+		q.Roster, q.Quorum = &now, r.quorum()
 	}
 	body, _ := json.Marshal(q) // names and numbers always encode
 	msg, err := nc.RequestWithContext(ctx, r.cluster.Voters(n), body)

@@ -29,6 +29,7 @@ type seat struct {
 	hooks   embedded.Options // the lease and the callbacks for each server
 	cookies *cookies
 	logins  *loginList
+	fatal   func(error) // ends the node
 
 	server    atomic.Pointer[embedded.Server] // nil: the node is not a voter
 	replica   atomic.Pointer[replica]
@@ -204,8 +205,11 @@ func (s *seat) answer(msg *nats.Msg) {
 	}
 	if q.Roster != nil {
 		s.roster.learn(*q.Roster, false)
+		if err := s.roster.conflict(*q.Roster, q.Quorum); err != nil && q.Roster.Displaces(s.roster.get()) {
+			s.fatal(err)
+		}
 	}
-	var a answer
+	a := answer{Quorum: s.roster.quorum()}
 	if applied := s.applied.Load(); applied != nil {
 		a.Roster = *applied
 	}

@@ -171,13 +171,21 @@ func texts(names []node.Name) (all []string) {
 func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error {
 	r, leader := v.roster.get(), server.Leader()
 	downFor := v.countDown(r, server)
-	if r.Recovering && leader == "" {
-		return v.rescue(ctx, server, r)
+	switch {
+	case r.Recovering && leader == "":
+		if err := v.recoveryBegun(ctx, r, r.Seated()); err != nil {
+			return err
+		}
+		return server.Rescue(len(r.Seats))
+	case r.Recovering: // only the records had lost their majority, or the rescue is done
+		if err := v.recoveryBegun(ctx, r, append(names(server.Peers()), v.roster.self)); err != nil {
+			return err
+		}
 	}
 	if leader != string(v.roster.self) || server.Standalone() {
 		return nil
 	}
-	overdue := slices.ContainsFunc(r.Voters, func(n node.Name) bool { return v.after >= 0 && downFor[n] > v.after })
+	overdue := slices.ContainsFunc(r.Target(), func(n node.Name) bool { return v.after >= 0 && downFor[n] > v.after })
 	if q, _ := v.store.quorum(ctx); !r.Changing() && !overdue && slices.Equal(names(server.Members()), r.Voters) && cmp.Or(q.Servers, len(r.Voters)) == len(r.Voters) {
 		v.said = ""
 		return nil
@@ -190,7 +198,7 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 		return err
 	}
 	step := voters.Next(r, state)
-	if step.Action != voters.Rest {
+	if step.Action != voters.Rest && (step.Action != voters.Wait || !overdue) { // otherwise replace() says why
 		v.say(slog.LevelInfo, "voters: "+step.Why)
 	}
 	switch {
@@ -200,11 +208,11 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 		return server.Refill()
 	case step.Action == voters.Remove:
 		return server.Remove(ctx, string(step.Node))
-	case step.Action == voters.Wait, unread != nil:
+	case step.Action == voters.Wait && !overdue, unread != nil:
 		return unread
 	case step.Action == voters.Resize:
 		return v.store.opened.Load().Resize(ctx, len(r.Target()))
-	case step.Action == voters.Rest:
+	case step.Action == voters.Rest, step.Action == voters.Wait:
 		return v.replace(ctx, r, rev, state, downFor)
 	case step.Action == voters.Fence:
 		if err := v.store.opened.Load().FenceLostWrites(ctx); err != nil {
@@ -222,7 +230,7 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 func (v *voterChanges) countDown(r voters.Roster, server *embedded.Server) map[node.Name]time.Duration {
 	missing, since, downFor := names(server.Missing()), map[node.Name]time.Time{}, map[node.Name]time.Duration{}
 	for _, n := range missing {
-		if 2*len(missing) < len(r.Seats) {
+		if 2*len(missing) < len(r.Seats) || server.Leader() != "" {
 			since[n] = cmp.Or(v.downSince[n], time.Now())
 			downFor[n] = time.Since(since[n])
 		}
@@ -231,15 +239,15 @@ func (v *voterChanges) countDown(r voters.Roster, server *embedded.Server) map[n
 	return downFor
 }
 
-// rescue lets the voters that are left elect a leader, once none of them lets a node write.
-func (v *voterChanges) rescue(ctx context.Context, server *embedded.Server, r voters.Roster) error {
-	answers := v.roster.askAll(ctx, v.store.nc, r.Seated(), question{})
-	for _, n := range r.Seated() {
-		if answers[n].Roster.Era != r.Era {
+// recoveryBegun tells voters of the recovery. It returns an error while one of them may still let nodes write.
+func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, at []node.Name) error {
+	answers := v.roster.askAll(ctx, v.store.nc, at, question{})
+	for _, n := range at {
+		if _, seated := r.Seat(n); seated && answers[n].Roster.Era != r.Era {
 			return fmt.Errorf("%s has not begun the recovery yet", n)
 		}
 	}
-	return server.Rescue(len(r.Seats))
+	return nil
 }
 
 // look returns the state of JetStream.

@@ -57,13 +57,13 @@ func Change(r Roster, s State, want []node.Name, loseData bool) (Roster, error) 
 
 // Replacement says whether a lost voter should be replaced now, and by which spare. downFor says how long
 // each voter has been down. A negative limit means never. The result is empty if nothing should be
-// done; why then says what prevents an overdue replacement.
+// done; why then says what prevents an overdue replacement. A new voter that is lost during a change is replaced too.
 func Replacement(r Roster, s State, downFor map[node.Name]time.Duration, limit time.Duration, spares []node.Name) (lost, spare node.Name, why string) {
-	i := slices.IndexFunc(r.Voters, func(n node.Name) bool { return !slices.Contains(s.Up, n) && downFor[n] >= limit })
-	if i < 0 || limit < 0 || r.Changing() || s.Leader == "" {
+	i := slices.IndexFunc(r.Target(), func(n node.Name) bool { return !slices.Contains(s.Up, n) && downFor[n] >= limit })
+	if i < 0 || limit < 0 || r.Recovering || s.Leader == "" || r.Changing() && Next(r, s).Action != Wait {
 		return "", "", ""
 	}
-	lost, spares = r.Voters[i], without(spares, r.Seated())
+	lost, spares = r.Target()[i], without(spares, r.Seated())
 	switch risk := s.AtRisk([]node.Name{lost}); {
 	case len(risk) > 0:
 		why = "it may have the only copy of " + strings.Join(risk, ", ")
@@ -77,14 +77,14 @@ func Replacement(r Roster, s State, downFor map[node.Name]time.Duration, limit t
 	}
 	// Two voters on one machine would be lost together.
 	neighbours := func(n node.Name) int {
-		return len(slices.DeleteFunc(without(r.Voters, []node.Name{lost}), func(v node.Name) bool { return v.Host() != n.Host() }))
+		return len(slices.DeleteFunc(without(r.Target(), []node.Name{lost}), func(v node.Name) bool { return v.Host() != n.Host() }))
 	}
 	return lost, slices.MinFunc(spares, func(a, b node.Name) int { return cmp.Or(cmp.Compare(neighbours(a), neighbours(b)), cmp.Compare(a, b)) }), ""
 }
 
 // Replace returns the roster that begins to replace one voter.
 func (r Roster) Replace(lost node.Name, spare Seat) Roster {
-	r.Want = append(without(r.Voters, []node.Name{lost}), spare.Node)
+	r.Want = append(without(r.Target(), []node.Name{lost}), spare.Node)
 	slices.Sort(r.Want)
 	return r.WithSeat(spare)
 }
@@ -100,8 +100,14 @@ type Recovery struct {
 // Recover returns the roster with which the voters that are up continue alone, or why that is refused.
 func Recover(r Roster, s State) (Roster, Recovery, error) {
 	plan := Recovery{Lost: without(s.Members, s.Up), AtRisk: []string{}, Gone: []string{}}
-	left := without(r.Seated(), without(r.Seated(), s.Up))
-	if s.Leader != "" || 2*len(plan.Lost) < len(s.Members) {
+	left := among(among(r.Seated(), s.Up), s.Members) // a new voter that has not joined has no vote
+	if len(left) == 0 || !slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own }) {
+		return r, plan, errors.New("the voter that answers has no copy of the records. Start a lost voter, ask another voter with --server, or restore a backup")
+	}
+	// During a change, the records have other holders than the list of streams. Each of them needs a majority.
+	outvoted := func(all []node.Name) bool { return 2*len(among(all, s.Up)) <= len(all) }
+	stranded := r.Changing() && slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
+	if !stranded && (s.Leader != "" || !outvoted(s.Members)) {
 		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, run: regent voters NODE...")
 	}
 	for _, st := range s.Streams {
@@ -114,7 +120,7 @@ func Recover(r Roster, s State) (Roster, Recovery, error) {
 			plan.AtRisk = append(plan.AtRisk, State{Up: s.Up, Streams: []Stream{st}}.AtRisk(plan.Lost)...)
 		}
 	}
-	plan.Voters = left[:len(left)-1+len(left)%2] // two voters are no safer than one
+	plan.Voters = left[:min(len(left)-1+len(left)%2, 5)] // two voters are no safer than one
 	r = r.withoutSeats(without(r.Seated(), left)...)
 	r.Era, r.Recovering, r.Want, r.Abandoned = r.Era+1, true, plan.Voters, plan.Lost
 	r.Replicas = max(r.Replicas, len(r.Want))

@@ -91,3 +91,18 @@ func TestRecoverNeedsALostMajorityAndNamesTheLoss(t *testing.T) {
 		t.Errorf("%+v", plan)
 	}
 }
+
+func TestRecoverDuringAChange(t *testing.T) {
+	r, s := cluster("a d", "a")
+	s.Leader, r = "", r.Replace("c@c", Seat{Node: "d@d"})
+	if next, _, err := Recover(r, s); err != nil || !slices.Equal(next.Seated(), nodes("a")) {
+		t.Errorf("d has not joined, so the rescue must not wait for its vote: %v, %v", next.Seated(), err)
+	}
+	s.Leader, s.Members, s.Up, r = "a@a", nodes("a b c d e"), nodes("a d e"), r.WithSeat(Seat{Node: "e@e"})
+	if _, plan, err := Recover(r, s); err != nil || !slices.Equal(plan.Voters, nodes("a d e")) {
+		t.Errorf("only the records have lost their majority: %+v, %v", plan, err)
+	}
+	if _, _, err := Recover(r, State{Members: nodes("a d"), Up: nodes("d")}); err == nil {
+		t.Error("a voter without records is recovered")
+	}
+}

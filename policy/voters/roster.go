@@ -102,6 +102,12 @@ func (r Roster) Supersedes(o Roster) bool {
 // Foreign reports whether the rosters belong to two clusters that have booted separately.
 func (r Roster) Foreign(o Roster) bool { return r.Fixed() && o.Fixed() && r.ID != o.ID }
 
+// Displaces reports whether o may have been founded by mistake, by a voter of r that has lost its disk and
+// has the only seat in its own files. Such a cluster must stop if r has a quorum. Otherwise each app runs twice.
+func (r Roster) Displaces(o Roster) bool {
+	return r.Foreign(o) && len(o.Seats) == 1 && len(r.Seats) > 1 && slices.Contains(r.Seated(), o.Seats[0].Node)
+}
+
 // WithSeat returns the roster with a new or changed seat.
 func (r Roster) WithSeat(seat Seat) Roster {
 	r.Seats = append(r.withoutSeats(seat.Node).Seats, seat)
@@ -136,6 +142,8 @@ func (r Roster) Check() error {
 func without(all, some []node.Name) []node.Name {
 	return slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool { return slices.Contains(some, n) })
 }
+
+func among(all, some []node.Name) []node.Name { return without(all, without(all, some)) }
 
 // List returns names for a message.
 func List(names []node.Name) string { return joined(names, ", ") }

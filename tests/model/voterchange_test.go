@@ -19,6 +19,7 @@ func TestChangeOfVotersLosesNoWrite(t *testing.T) {
 		"another single voter":       {From: 0b1, To: 0b10, App: 0b1},
 		"a living voter is replaced": {From: 0b111, To: 0b1011, App: 0b100},
 		"a lost voter is replaced":   {From: 0b111, To: 0b1011, App: 0b111, Lost: 0b100},
+		"a lost spare is replaced":   {From: 0b111, To: 0b10011, App: 0b111, Lost: 0b1100, Dropped: 0b1000},
 	} {
 		m.Deaths = 2
 		t.Run(name, func(t *testing.T) { holds(t, &m) })

@@ -52,6 +52,7 @@ type Model struct {
 	From, To Set
 	App      Set // the servers of the app's stream
 	Lost     Set // dead for good
+	Dropped  Set // new voters that were replaced before they had joined
 	Deaths   uint8
 	Flaw     Flaw
 }
@@ -73,7 +74,7 @@ type stream struct {
 
 // First implements model.System.
 func (m *Model) First() State {
-	s := State{seats: m.From | m.To, members: m.From, up: (m.From | m.To) &^ m.Lost}
+	s := State{seats: m.From | m.To | m.Dropped, members: m.From, up: (m.From | m.To) &^ m.Lost}
 	for i, at := range []Set{m.From, m.App} {
 		s.streams[i] = stream{replicas: int8(at.count()), holders: at, latest: at}
 	}
@@ -87,7 +88,7 @@ func (m *Model) Broken(s *State) string {
 			return "an acknowledged write is lost"
 		}
 	}
-	if s.done && (s.members != m.To || s.streams[0].holders != m.To) {
+	if s.done && (s.members != m.To || s.seats != m.To || s.streams[0].holders != m.To) {
 		return "the change is reported as done too early"
 	}
 	return ""

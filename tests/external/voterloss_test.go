@@ -1,0 +1,177 @@
+//go:build linux
+
+package external
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	policyvoters "github.com/regent/regent/policy/voters"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// This file has the losses that hit a cluster during or after a change of its voters.
+
+// changeTo returns the roster with which a change begins. The nodes need not run, so the change can get stuck.
+func (v *voters) changeTo(names string) []byte {
+	v.t.Helper()
+	var r policyvoters.Roster
+	within(v.t, patience, "node1 has stored the voters", func() bool {
+		data, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
+		return json.Unmarshal(data, &r) == nil
+	})
+	for _, name := range strings.Fields(names) {
+		if v.addresses[name][0] == 0 {
+			v.place(name)
+		}
+		n, ports := node.Name(name+"@lxw"), v.addresses[name]
+		r = r.WithSeat(policyvoters.Seat{Node: n, Client: fmt.Sprint("127.0.0.1:", ports[0]), Cluster: fmt.Sprint("127.0.0.1:", ports[1])})
+		r.Want = append(r.Want, n)
+	}
+	r.Replicas, r.Serial = max(r.Replicas, len(r.Want)), r.Serial+1
+	data, _ := json.Marshal(r)
+	return data
+}
+
+func (v *voters) beginChange(names string) {
+	v.t.Helper()
+	js, roster := streams(v.t, v.holder(testcookie.Of("external"), "node1")), v.changeTo(names)
+	within(v.t, patience, "the change is stored", func() bool {
+		_, err := js.Publish(v.t.Context(), "$KV.regent_default.voters", roster)
+		return err == nil
+	})
+}
+
+// The file still names node1 as the only voter. So node1 founds a new cluster if it has lost its disk and reaches nobody.
+func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, three...)
+	v.configure("node1")
+	v.boot(three)
+	v.healthy("node1", 1, three...)
+	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
+	for _, name := range three {
+		v.nodes[name].kill()
+	}
+	v.remove(v.data("node1"))
+	signal := func(name string, s syscall.Signal) {
+		if err := v.nodes[name].Process.Signal(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	refused := func(name, text string) {
+		t.Helper()
+		within(t, 30*time.Second, name+" ends and says: "+text, func() bool { return v.nodes[name].ended() && strings.Contains(v.nodes[name].said(), text) })
+	}
+	v.boot([]string{"node1"})
+	within(t, 30*time.Second, "node1 has founded a cluster", func() bool {
+		_, err := os.Stat(filepath.Join(v.data("node1"), "voters.json"))
+		return err == nil
+	})
+	v.boot([]string{"node2"})
+	refused("node2", "to keep the old data, stop that voter")
+
+	signal("node1", syscall.SIGSTOP)
+	v.boot([]string{"node2", "node3"})
+	v.healthy("node2", 3, "node2", "node3")
+	signal("node1", syscall.SIGCONT)
+	refused("node1", "a running cluster has the voters node1@lxw, node2@lxw, node3@lxw")
+
+	v.remove(v.data("node1"))
+	v.boot([]string{"node1"})
+	v.awaitVoters("node1 node2 node3")
+}
+
+func TestSpareReplacesASpareThatNeverJoins(t *testing.T) {
+	t.Parallel()
+	four := append(slices.Clone(three), "node4")
+	v := newVoters(t, four...)
+	v.config += "replace_voter_after: 3s\n"
+	v.configure(three...)
+	v.boot(four)
+	v.healthy("node1", 3, four...)
+	v.awaitVoters("node1 node2 node3")
+	v.beginChange("node1 node2 node9")
+	v.nodes["node3"].kill()
+	v.awaitVoters("node1 node2 node4")
+}
+
+// The new voters have joined, but have no copies yet. So most servers are up, while the records have no majority.
+func TestRecoverDuringAChange(t *testing.T) {
+	t.Parallel()
+	five := append(slices.Clone(three), "node4", "node5")
+	v := newVoters(t, five...)
+	v.config = strings.Replace(v.config, "lease: 20s", "lease: 6s", 1) // the recovery waits for two leases
+	v.configure(three...)
+	v.boot(five, "--start", app)
+	v.healthy("node1", 3, five...)
+	v.restarted(v.tls("node1"), 0)
+	v.awaitVoters("node1 node2 node3")
+	before := v.epoch(v.tls("node1"))
+	v.beginChange("node4 node5 node9")
+	within(t, time.Minute, "two new voters have joined", func() bool {
+		report, _ := v.report()
+		return report.Step == "waiting for node9@lxw to join"
+	})
+	v.nodes["node1"].kill()
+	v.nodes["node2"].kill()
+	within(t, 30*time.Second, "recover asks", func() bool {
+		out, _, _ := v.runWith("no\n", "recover")
+		return strings.Contains(out, "switched off: node1@lxw, node2@lxw")
+	})
+	v.must("recover", "--yes")
+	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
+	v.awaitVoters("node3 node4 node5")
+}
+
+// The only voter dies before the new ones have joined. It would give its store up if they could recover.
+func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, three...)
+	v.configure("node1")
+	v.boot(three)
+	v.healthy("node1", 1, three...)
+	roster := v.changeTo("node1 node2 node3")
+	for _, name := range three {
+		v.nodes[name].kill()
+	}
+	for _, name := range three {
+		v.write("state/regent/"+name+"@lxw/voters.json", string(roster))
+	}
+	v.boot(three[1:])
+	within(t, 30*time.Second, "recover refuses", func() bool {
+		out, errOut, _ := v.runWith("no\n", "recover", "--server", v.tls("node2"))
+		if strings.Contains(out, "will continue") {
+			t.Fatalf("recover offers to continue without any records:\n%s", out)
+		}
+		return strings.Contains(errOut, "has no copy of the records")
+	})
+	v.boot(three[:1])
+	v.awaitVoters("node1 node2 node3")
+}
+
+// The survivor has not restarted since it became a voter, so it reaches its own server through the client port.
+func TestRecoverOnANewVoter(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, three...)
+	v.configure("node1")
+	v.boot(three)
+	v.healthy("node1", 1, three...)
+	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
+	v.nodes["node1"].kill()
+	v.nodes["node2"].kill()
+	within(t, 30*time.Second, "recover asks", func() bool {
+		out, _, _ := v.runWith("no\n", "recover")
+		return strings.Contains(out, "switched off: node1@lxw, node2@lxw")
+	})
+	v.must("recover", "--yes", "--timeout", "30s")
+}

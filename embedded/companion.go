@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/url"
 
@@ -46,8 +47,19 @@ func (s *Server) startCompanion() error {
 	so.Host, so.Port, so.ClientAdvertise, so.MaxConn, so.AllowNonTLS = "127.0.0.1", server.RANDOM_PORT, "", -1, false
 	so.Cluster.Host, so.Cluster.Port, so.Cluster.Advertise, so.Cluster.NoAdvertise = "127.0.0.1", server.RANDOM_PORT, "", true
 	so.Routes = []*url.URL{{Scheme: "nats-route", Host: net.JoinHostPort(host, port)}}
-	if s.companion, err = server.NewServer(so); err == nil {
-		s.companion.Start()
+	if s.companion, err = server.NewServer(so); err != nil {
+		return err
+	}
+	s.companion.Start()
+	if !s.companion.ReadyForConnections(startMax) {
+		s.stopCompanion()
+		return errors.New("the ports of its second server on 127.0.0.1 do not open")
+	}
+	// The companion only dials. Each connection that it accepted would cost the voter a file descriptor.
+	_, clients := stopAccepting(s.companion, "listener")
+	_, routes := stopAccepting(s.companion, "routeListener")
+	if err = errors.Join(clients, routes); err != nil {
+		s.stopCompanion()
 	}
 	return err
 }

@@ -237,17 +237,22 @@ func (s *Server) RefuseNodes(refuse bool) {
 //go:linkname createRoute github.com/nats-io/nats-server/v2/server.(*Server).createRoute
 func createRoute(s *server.Server, conn net.Conn, dialed *url.URL, _ server.RouteType, gossip byte, account string) unsafe.Pointer
 
-// takeClusterPort accepts the connections to the cluster port until ctx ends.
-func (s *Server) takeClusterPort(ctx context.Context) error {
-	listener, err := listenerOf(s.nats, "routeListener")
+// stopAccepting stops an accept loop of a server that is ready, with a deadline in the past. Closing the
+// listener instead would make the loop retry without a pause.
+func stopAccepting(ns *server.Server, field string) (*net.TCPListener, error) {
+	listener, err := listenerOf(ns, field)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	theirs := (*listener).(*net.TCPListener)
-	// Stop nats-server's accept loop with a deadline in the past. Closing the listener instead would
-	// make the loop retry without a pause. Do this first, because duplicating the socket below briefly
-	// puts it into blocking mode.
-	if err := theirs.SetDeadline(time.Unix(1, 0)); err != nil {
+	return theirs, theirs.SetDeadline(time.Unix(1, 0))
+}
+
+// takeClusterPort accepts the connections to the cluster port until ctx ends.
+func (s *Server) takeClusterPort(ctx context.Context) error {
+	// Do this first, because duplicating the socket below briefly puts it into blocking mode.
+	theirs, err := stopAccepting(s.nats, "routeListener")
+	if err != nil {
 		return err
 	}
 	file, err := theirs.File()

@@ -383,7 +383,7 @@ func (n *Node) openVoters(ctx context.Context) error {
 		return nil
 	}
 	n.voters = &voterChanges{
-		seat: n.seat, roster: n.roster, store: n.store, agent: n.agent, log: n.log, apps: n.knownApps,
+		seat: n.seat, roster: n.roster, store: n.store, agent: n.agent, log: n.log, apps: n.knownApps, looks: newTurns(),
 		after: time.Duration(n.opts.Config.ReplaceVoterAfter),
 		leave: func() { n.conn.leaveServer(ctx, n.log) },
 		follow: func() {
@@ -394,7 +394,13 @@ func (n *Node) openVoters(ctx context.Context) error {
 	}
 	n.store.loaded = func() { n.logins.wake(); n.voters.reread() }
 	_, noChanges := n.conn.NATS().Subscribe("regent."+n.opts.Cluster+".kv."+kv.RosterKey, func(*nats.Msg) { n.voters.reread() })
-	_, noQuestions := n.conn.NATS().Subscribe(n.roster.cluster.Voters(n.Name()), n.seat.answer)
+	answers := newTurns() // not those of the looks: a question can't wait that long
+	_, noQuestions := n.conn.NATS().Subscribe(n.roster.cluster.Voters(n.Name()), func(question *nats.Msg) {
+		if done, err := answers.take(context.WithoutCancel(ctx), ""); err == nil {
+			defer done()
+			n.seat.answer(question)
+		}
+	})
 	return cmp.Or(noChanges, noQuestions) // the subscriptions end with the connection
 }
 

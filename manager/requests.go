@@ -74,12 +74,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbStatus:
 		switch {
 		case r.History != nil:
-			done, err := h.reads.take(ctx, who.Name)
-			if err != nil {
-				return nil, err
-			}
-			defer done()
-			return h.node.readOwnHistory(*r.History)
+			return inTurn(ctx, h.reads, who.Name, func() (any, error) { return h.node.readOwnHistory(*r.History) })
 		case r.Examine == service.ExamineMachine:
 			return h.examiner.examine(), nil
 		case r.Examine == service.ExamineClock:
@@ -87,7 +82,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		}
 		return h.node.sharedStatus()
 	case service.VerbLogs:
-		return h.logs.Read(ctx, r.App, r.LogQuery)
+		return inTurn(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
 		if r.Use == "" {
 			return h.node.CookieState()
@@ -100,7 +95,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return nil, h.changeConnections(ctx, r)
 	case service.VerbVoters, service.VerbSetVoters, service.VerbRecover:
-		return h.node.voters.handle(ctx, r)
+		return h.node.voters.handle(ctx, r, who.Name)
 	case service.VerbConfig:
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:

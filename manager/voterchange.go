@@ -40,6 +40,7 @@ type voterChanges struct {
 	agent   *agent.Agent
 	log     *slog.Logger
 	apps    func() []string
+	looks   *turns        // for the list of all streams and consumers, which an app can make large
 	after   time.Duration // replace a voter that is down for so long; negative: never
 	leave   func()        // moves this node's connections away from its own server
 	follow  func()        // gives the current addresses to all users of NATS in this node
@@ -105,7 +106,9 @@ func (v *voterChanges) read(ctx context.Context) (newest, stored voters.Roster, 
 		return newest, stored, 0, errNotOpen
 	}
 	stored, rev, err = b.ReadRoster(ctx)
-	v.roster.learn(stored, !v.roster.get().Recovering)
+	if !v.roster.get().Rejects(stored) {
+		v.roster.learn(stored, false)
+	}
 	return v.roster.get(), stored, rev, err
 }
 
@@ -116,6 +119,9 @@ func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 	defer cancel()
 	next.Serial++
+	if err := next.Check(); err != nil {
+		return err
+	}
 	switch outcome, err := v.store.opened.Load().WriteRoster(ctx, next, rev); outcome {
 	case policy.OutcomeOK:
 		v.roster.learn(next, false)
@@ -127,8 +133,8 @@ func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy
 	}
 }
 
-// sync reads the stored roster. A voter writes it at the first boot, after the store has lost it, and if
-// its own address has changed.
+// sync reads the stored roster. A voter writes it at the first boot, after the store has lost or damaged it,
+// and if its own address has changed.
 func (v *voterChanges) sync(ctx context.Context) error {
 	r, stored, rev, err := v.read(ctx)
 	server := v.seat.server.Load()
@@ -136,8 +142,11 @@ func (v *voterChanges) sync(ctx context.Context) error {
 	if err != nil || r.Recovering {
 		return err
 	}
+	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
+		_, err = v.roster.search(ctx, 0)
+	}
 	if server == nil || !seated {
-		return nil
+		return err
 	}
 	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
 	switch {
@@ -147,6 +156,10 @@ func (v *voterChanges) sync(ctx context.Context) error {
 			return fmt.Errorf("JetStream has the members %v", members)
 		}
 		r.ID = uuid.NewString()
+	case r.Rejects(stored) && server.Leader() != string(own.Node): // two voters that disagree must not write in turn
+		return errors.New("the leader has not repaired the list of voters yet")
+	case r.Rejects(stored):
+		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
 	case moved == own && !r.Supersedes(stored):
 		return nil
 	}
@@ -193,7 +206,7 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 	// Without a quorum of the records the roster can't change, so this node's copy is good enough.
 	_, _, rev, unread := v.read(ctx)
 	r = v.roster.get()
-	state, err := v.look(ctx, server, r)
+	state, err := v.look(ctx, server, "")
 	if err != nil {
 		return err
 	}
@@ -250,13 +263,18 @@ func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, at []
 	return nil
 }
 
-// look returns the state of JetStream.
-func (v *voterChanges) look(ctx context.Context, server *embedded.Server, r voters.Roster) (voters.State, error) {
-	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.roster.self)}
+// look returns the state of JetStream. Different askers take turns.
+func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker string) (voters.State, error) {
+	leave, err := v.looks.enter(ctx, "all of "+asker) // an asker's second look begins after the first has ended
+	if err != nil {
+		return voters.State{}, err
+	}
+	defer leave()
 	// Read the streams before and after the answers. An answer says nothing about a copy that was placed later.
-	before, err := server.Placements()
+	before, err := inTurn(ctx, v.looks, asker, server.Placements)
+	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.roster.self)}
 	answers := v.roster.askAll(ctx, v.store.nc, s.Up, question{Copies: true})
-	placements, later := server.Placements()
+	placements, later := inTurn(ctx, v.looks, asker, server.Placements)
 	id := v.roster.keys.Get().Identity()
 	owners := map[string]string{}
 	for _, app := range v.apps() {
@@ -326,7 +344,7 @@ func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.
 }
 
 // handle carries out the requests about voters. Only a voter can.
-func (v *voterChanges) handle(ctx context.Context, req service.Request) (any, error) {
+func (v *voterChanges) handle(ctx context.Context, req service.Request, login string) (any, error) {
 	if v == nil {
 		return nil, service.Errorf(service.CodeRefused, "the cluster uses an external NATS, so it has no voters")
 	}
@@ -340,7 +358,7 @@ func (v *voterChanges) handle(ctx context.Context, req service.Request) (any, er
 		_, _, rev, unread = v.read(ctx)
 	}
 	r := v.roster.get()
-	state, err := v.look(ctx, server, r)
+	state, err := v.look(ctx, server, req.Verb+" "+login)
 	if err = cmp.Or(unread, err); err != nil {
 		return nil, service.Errorf(service.CodeUnavailable, "%v", err)
 	}

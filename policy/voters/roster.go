@@ -8,7 +8,9 @@ package voters
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/regent/regent/policy"
@@ -128,15 +130,52 @@ func (r Roster) Check() error {
 	if missing := without(r.Target(), r.Seated()); len(missing) > 0 {
 		return errors.New("there is no address for " + List(missing))
 	}
-	for _, s := range r.Seats {
-		if _, err := node.Parse(string(s.Node)); err != nil {
-			return err
+	if min(r.Serial, r.Era) < 0 || max(r.Serial, r.Era) > countMax {
+		return errors.New("the list of voters has an impossible serial or era")
+	}
+	for _, names := range [][]node.Name{r.Voters, r.Want, r.Seated()} {
+		for i, n := range names {
+			if _, err := node.Parse(string(n)); err != nil {
+				return err
+			}
+			if slices.Contains(names[:i], n) {
+				return errors.New("the list of voters names " + string(n) + " twice")
+			}
 		}
-		if !strings.Contains(s.Client, ":") || !strings.Contains(s.Cluster, ":") {
-			return errors.New("an address of " + string(s.Node) + " has no port")
+	}
+	for i, s := range r.Seats {
+		if !isAddress(s.Client) || !isAddress(s.Cluster) {
+			return errors.New("an address of " + string(s.Node) + " is not HOST:PORT")
+		}
+		if slices.ContainsFunc(r.Seats[:i], func(o Seat) bool { return o.Cluster == s.Cluster }) {
+			return errors.New("two voters have the address " + s.Cluster)
 		}
 	}
 	return nil
+}
+
+var hostAndPort = regexp.MustCompile(`^(?:\[(.+)\]|([^:\[]+)):(\d+)$`)
+
+// isAddress accepts the addresses that a configuration may have.
+func isAddress(text string) bool {
+	m := hostAndPort.FindStringSubmatch(text)
+	if m == nil {
+		return false
+	}
+	_, badHost := node.Parse("x@" + m[1] + m[2])
+	port, badPort := strconv.ParseUint(m[3], 10, 16)
+	return badHost == nil && badPort == nil && port > 0
+}
+
+const (
+	countMax = 1 << 53 // the highest serial and era
+	leapMax  = 1 << 32 // no node misses so many writes; a larger leap could end just below countMax
+)
+
+// Rejects reports whether a node with the roster r must treat the stored roster as damaged, although it
+// passes Check. A store never changes its cluster, so another ID is damage too.
+func (r Roster) Rejects(stored Roster) bool {
+	return r.Foreign(stored) || r.Fixed() && max(stored.Serial-r.Serial, stored.Era-r.Era) > leapMax
 }
 
 func without(all, some []node.Name) []node.Name {

@@ -1,0 +1,91 @@
+package security
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy/voters"
+	"github.com/regent/regent/tests/embeddedtest"
+)
+
+// An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it.
+func TestRequestsForVotersTakeTurns(t *testing.T) {
+	const consumers, each, requests = 64, 30_000, 64
+	c := startCluster(t)
+	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
+	for i := 0; i < consumers && err == nil; i++ {
+		_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	var asking sync.WaitGroup
+	for range requests {
+		asking.Go(func() {
+			defer cancel() // one answer is enough
+			if err := client.Call(ctx, c.nodes[0].Name(), service.Request{Verb: service.VerbVoters}, new(voters.Report)); err != nil && ctx.Err() != context.Canceled {
+				t.Error(err)
+			}
+		})
+	}
+	most, stacks := 0, make([]byte, 8<<20)
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		most = max(most, strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "embedded.(*Server).Placements("))
+	}
+	asking.Wait()
+	if most == 0 || most > len(c.nodes) {
+		t.Errorf("the nodes have read the list %d times at once", most)
+	}
+}
+
+func TestVotersRepairADamagedRoster(t *testing.T) {
+	c := startCluster(t)
+	store, err := kv.Bind(t.Context(), c.asNode(t, c.nodes[0].URL()), kv.Options{Cluster: "default", Node: "test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var first voters.Roster
+	embeddedtest.Eventually(t, "there is a roster", func() bool {
+		first, _, _ = store.ReadRoster(t.Context())
+		return first.Fixed()
+	})
+	for name, damage := range map[string]func(voters.Roster) voters.Roster{
+		"address": func(r voters.Roster) voters.Roster { r.Seats[0].Cluster = ":x"; r.Serial++; return r },
+		"serial":  func(r voters.Roster) voters.Roster { r.Serial = math.MaxInt64; return r },
+		"leap":    func(r voters.Roster) voters.Roster { r.Serial = 1 << 53; return r },
+		"id": func(voters.Roster) voters.Roster {
+			r := voters.Guess([]voters.Seat{{Node: "other@lxw", Client: "127.0.0.1:1", Cluster: "127.0.0.1:2"}})
+			r.ID = "other"
+			return r
+		},
+	} {
+		r, rev, err := store.ReadRoster(t.Context())
+		if err == nil {
+			_, err = store.WriteRoster(t.Context(), damage(r), rev)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		embeddedtest.Eventually(t, "the roster is repaired after this damage: "+name, func() bool {
+			r, _, _ := store.ReadRoster(t.Context())
+			return r.ID == first.ID && r.Serial < first.Serial+20 && r.Seats[0] == first.Seats[0]
+		})
+	}
+}

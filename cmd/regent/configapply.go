@@ -81,9 +81,10 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 	if len(result.NotApplied) > 0 {
 		unchanged = "lists, timeouts and rules stay the same"
 	}
-	text := cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + joined(result.Nodes, ", ") + "\n"
+	var text strings.Builder
+	text.WriteString(cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + joined(result.Nodes, ", ") + "\n")
 	for _, line := range result.NotApplied {
-		text += "not applied: " + oneLine(line) + "\n"
+		text.WriteString("not applied: " + oneLine(line) + "\n")
 	}
-	return printResult(c.command, result, text)
+	return printResult(c.command, result, text.String())
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"syscall"
 
@@ -80,10 +81,8 @@ func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, er
 		info, err := os.Stat(path)
 		return err == nil && !info.Mode().IsRegular()
 	}
-	for _, path := range f.config {
-		if isSpecial(path) {
-			return nil
-		}
+	if slices.ContainsFunc(f.config, isSpecial) {
+		return nil
 	}
 	read := func(path string) ([]byte, error) {
 		if isSpecial(path) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -87,7 +88,7 @@ func checkNodesExist(d *status.Document, nodes []node.Name) error {
 func planText(p *status.Plan, colours palette) string {
 	var rows [][]string
 	var tones []tone
-	var notes string
+	var notes strings.Builder
 	for _, f := range p.Apps {
 		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), joined(f.LocalOn, " ")), "", toneNormal
 		switch f.Fate {
@@ -96,17 +97,17 @@ func planText(p *status.Plan, colours palette) string {
 		case status.FateHomeless:
 			then, down, t = "no home", "until repaired", toneAlarm
 			if p.QuorumOK { // otherwise the first line gives the reason
-				notes += oneLine(f.Sentence()) + "\n"
+				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		}
 		rows, tones = append(rows, []string{string(f.App), string(f.Fate), now, then, down}), append(tones, t)
 	}
 	if slices.Contains(tones, toneWarning) {
-		notes += "DOWN_FOR: " + status.DowntimeHelp + "\n"
+		notes.WriteString("DOWN_FOR: " + status.DowntimeHelp + "\n")
 	}
 	head := fmt.Sprintf("without %s, %s", joined(p.Down, " and "), p.Quorum)
 	if !p.QuorumOK {
 		head = colours.paint(toneAlarm, head)
 	}
-	return head + "\n\n" + colours.table("APP FATE NOW THEN DOWN_FOR", rows, tones) + notes
+	return head + "\n\n" + colours.table("APP FATE NOW THEN DOWN_FOR", rows, tones) + notes.String()
 }

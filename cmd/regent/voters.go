@@ -189,15 +189,16 @@ func votersText(r voters.Report) string {
 	case len(r.Want) > 0:
 		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), r.Step))
 	case len(down) > 0:
-		list := voters.Command(up)
+		var list strings.Builder
+		list.WriteString(voters.Command(up))
 		for i := range down {
-			list += " " + string(slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[i])
+			list.WriteString(" " + string(slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[i]))
 		}
 		lines = append(lines, r.Notes...)
 		if len(r.Notes) == 0 && r.AfterMS >= 0 {
 			lines = append(lines, fmt.Sprintf("A spare replaces a voter that has been down for %v.", after))
 		}
-		lines = append(lines, fmt.Sprintf("To replace %s now, run: %s", voters.List(down), list))
+		lines = append(lines, fmt.Sprintf("To replace %s now, run: %s", voters.List(down), list.String()))
 	case len(r.Spares) > 0:
 		lines = append(lines, "Spares: "+voters.List(r.Spares))
 	}

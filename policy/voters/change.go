@@ -108,7 +108,7 @@ func Recover(r Roster, s State) (Roster, Recovery, error) {
 	outvoted := func(all []node.Name) bool { return 2*len(among(all, s.Up)) <= len(all) }
 	stranded := r.Changing() && slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
 	if !stranded && (s.Leader != "" || !outvoted(s.Members)) {
-		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, run: regent voters NODE...")
+		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, see: regent voters --help")
 	}
 	for _, st := range s.Streams {
 		switch gone := len(without(st.Holders, plan.Lost)) == 0; {

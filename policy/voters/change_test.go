@@ -10,7 +10,7 @@ import (
 )
 
 func nodes(text string) (names []node.Name) {
-	for _, name := range strings.Fields(text) {
+	for name := range strings.FieldsSeq(text) {
 		names = append(names, node.Name(name+"@"+name[:1]))
 	}
 	return names

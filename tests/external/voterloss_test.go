@@ -29,7 +29,7 @@ func (v *voters) changeTo(names string) []byte {
 		data, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
 		return json.Unmarshal(data, &r) == nil
 	})
-	for _, name := range strings.Fields(names) {
+	for name := range strings.FieldsSeq(names) {
 		if v.addresses[name][0] == 0 {
 			v.place(name)
 		}

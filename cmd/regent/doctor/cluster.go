@@ -73,6 +73,9 @@ func write(ctx context.Context, s *kv.Store) Check {
 	return ok("write", "acknowledged after %v", took)
 }
 
+// inFlightMax is how many writes may be on their way to a healthy server.
+const inFlightMax = 10
+
 func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 	const name = "JetStream"
 	var behind []string
@@ -80,7 +83,7 @@ func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 		switch {
 		case p.Offline, slices.Contains(down, node.Name(p.Name)):
 			behind = append(behind, p.Name+" is down")
-		case !p.Current:
+		case !p.Current && (p.Lag == 0 || p.Lag > inFlightMax):
 			behind = append(behind, fmt.Sprintf("%s is behind (missing changes: %d)", p.Name, p.Lag))
 		}
 	}

@@ -105,10 +105,10 @@ func (s *Store) Resize(ctx context.Context, replicas int) error {
 	return nil
 }
 
-// Owns reports whether a stream is the bucket's or the history's.
-func Owns(cluster, stream string) bool {
+// Title returns what operators call one of the cluster's two streams. It is empty for any other stream.
+func Title(cluster, stream string) string {
 	s := newStore(nil, Options{Cluster: cluster})
-	return stream == s.records.name || stream == s.events.name
+	return map[string]string{s.records.name: "the records", s.events.name: "the history"}[stream]
 }
 
 // wantedReplicas returns the number of copies for a new bucket; 0: any.

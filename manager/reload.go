@@ -255,7 +255,7 @@ func (r *reloader) watchFiles(ctx context.Context) {
 // describe compares the node with its files, which are nil if the node has none or can't read them.
 func (r *reloader) describe(files *Config, err error) machine.FilesRead {
 	used, a := r.agent.Config(), r.authority.Get()
-	d := machine.FilesRead{Files: policy.Files{Cookie: a.Fingerprint(), Hashes: used.Compared(r.lease).Hashed(a.Hasher())}}
+	d := machine.FilesRead{Files: policy.Files{Cookie: a.Fingerprint(), Hashes: used.Compared(node.Name(r.opts.Name), r.lease).Hashed(a.Hasher())}}
 	if files != nil && err == nil && r.opts.ReadConfig != nil {
 		var plan config.Reload
 		plan, err = r.plan(files)

@@ -265,7 +265,7 @@ type answer struct {
 	Quorum     bool            `json:"quorum,omitempty"`     // see question.Quorum
 	Incomplete []embedded.Item `json:"incomplete,omitempty"` // see question.Copies
 	Seat       voters.Seat     `json:"seat,omitzero"`        // see question.Offer
-	Spare      bool            `json:"spare,omitempty"`      // the node may become a voter without a command
+	Spare      bool            `json:"spare,omitempty"`      // the node's own files make it a spare
 	Objection  string          `json:"objection,omitempty"`  // why the node can't take part in a change
 }
 
@@ -301,14 +301,15 @@ func (r *roster) askAll(ctx context.Context, nc *nats.Conn, nodes []node.Name, q
 	return answers
 }
 
-// offer returns free addresses for a server of this node. It counts the ports up from those of the port
-// map, unless the configuration or a flag names them.
+// offer returns free addresses for a server of this node. It counts the ports up from those of
+// Config.NewVoterAddress, unless the configuration or a flag names them.
 func (r *roster) offer(o *Options, taken []voters.Seat) (voters.Seat, error) {
-	seat := voters.Seat(r.config.OwnAddress(r.self, r.addresses))
 	var used []string
+	var others []config.Address
 	for _, s := range taken {
-		used = append(used, s.Client, s.Cluster)
+		used, others = append(used, s.Client, s.Cluster), append(others, config.Address(s))
 	}
+	seat := voters.Seat(r.config.NewVoterAddress(r.self, r.addresses, others))
 	named := r.config.Addresses[r.self]
 	for _, port := range []struct {
 		addr    *string

@@ -110,7 +110,7 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 func (s *seat) prepareAlone(o *embedded.Options) {
 	if embedded.WasStandalone(o.DataDir) {
 		o.ClusterListen = ""
-		s.objection.Store(`an older regent has made its store for one voter only. See "Changing voters" in docs/operations.md`)
+		s.objection.Store(`an older regent has made its store for one voter only. See "Changing voters" in docs/procedures.md`)
 		return
 	}
 	l, err := net.Listen("tcp", o.ClusterListen)

@@ -77,7 +77,10 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		return status.Document{Quorum: quorum}
 	}
 	q, _ := s.store.quorum(ctx) // after an error, q.OK is false
-	quorum.OK, quorum.Servers, quorum.Leader = q.OK, cmp.Or(q.Servers, quorum.Servers), q.Leader
+	quorum.OK, quorum.Leader = q.OK, q.Leader
+	if q.OK || r.plan.external { // without a quorum, the store's count may be from before a change of the voters
+		quorum.Servers = cmp.Or(q.Servers, quorum.Servers)
+	}
 	quorum.Behind = s.seat.replica.Load().behind(clock{}.Now())
 	r.awaitFirstStatus(ctx)
 	st := r.agent.Status()

@@ -282,8 +282,10 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	}
 	for _, p := range placements {
 		st := voters.Stream{Replicas: p.Replicas, Placed: names(p.Placed), Holders: names(p.Holders), Moving: p.Moving}
-		st.Own = p.Account == id.Cluster && p.Consumer == "" && kv.Owns(string(v.roster.cluster), p.Stream)
 		st.Name = "stream " + p.Stream
+		if title := kv.Title(string(v.roster.cluster), p.Stream); title != "" && p.Account == id.Cluster {
+			st.Name, st.Own = title, p.Consumer == ""
+		}
 		if p.Consumer != "" {
 			st.Name = "consumer " + p.Consumer + " of " + st.Name
 		}
@@ -306,21 +308,23 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 // offers asks all nodes that are up. It returns the spares, and an error if a node prevents any change.
 func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []node.Name, answers map[node.Name]answer, err error) {
 	var up []node.Name
-	nodes := v.agent.Status().Nodes
-	for _, n := range nodes {
+	st := v.agent.Status()
+	for _, n := range st.Nodes {
 		if n.State == status.NodeUp && !n.Hidden {
 			up = append(up, n.Name)
 		}
 	}
 	answers = v.roster.askAll(ctx, v.store.nc, up, question{Offer: true, Taken: v.roster.seats(r)})
-	for _, n := range nodes {
+	for _, n := range st.Nodes {
 		_, seated := r.Seat(n.Name)
+		// A node answers from the files of its boot. The specification may have got the node since then.
+		listed := slices.ContainsFunc(st.Specs, func(s policy.Spec) bool { return slices.Contains(s.Nodes(), n.Name) })
 		switch a, answered := answers[n.Name]; {
 		case !answered && slices.Contains(up, n.Name):
 			err = fmt.Errorf("%s does not answer, or runs an older regent. Upgrade or stop that node first", n.Name)
 		case seated && a.Objection != "":
 			err = fmt.Errorf("no voter can join %s: %s", n.Name, a.Objection)
-		case a.Spare && !n.Drained:
+		case !n.Drained && (a.Spare || listed && a.Seat.Node == n.Name && a.Objection == ""):
 			spares = append(spares, n.Name)
 		}
 	}

@@ -55,7 +55,11 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 				if err != nil {
 					return err
 				}
-				return printResult(cmd, report, votersText(report))
+				doc, err := c.status(ctx)
+				if err != nil {
+					return err
+				}
+				return printResult(cmd, report, votersText(report, doc))
 			})
 		},
 	}
@@ -128,7 +132,9 @@ func (c *client) changeVoters(ctx context.Context, r service.Request) error {
 	if err != nil {
 		return err
 	}
-	return printResult(c.command, report, votersText(report))
+	advice := fmt.Sprintf("Now write the new voters into the configuration file on each machine:\n  servers: [%s]\n"+
+		"With an outdated file, a voter that loses its disk may found a second cluster.\n", joined(r.Voters, ", "))
+	return printResult(c.command, report, votersText(report, &status.Document{})+advice)
 }
 
 // awaitVoters waits until a change is done.
@@ -160,7 +166,8 @@ func (c *client) awaitVoters(ctx context.Context, want []node.Name) (voters.Repo
 	}
 }
 
-func votersText(r voters.Report) string {
+// votersText takes from the status which voters are only suspect.
+func votersText(r voters.Report, doc *status.Document) string {
 	var rows [][]string
 	var lines []string
 	var up, down []node.Name
@@ -170,6 +177,9 @@ func votersText(r voters.Report) string {
 			up, state, copy = append(up, v.Node), "up", "incomplete"
 		} else {
 			down = append(down, v.Node)
+			if doc.Suspects(v.Node) {
+				state = string(status.NodeSuspect)
+			}
 		}
 		switch {
 		case v.Complete:

@@ -61,6 +61,8 @@ func twoVotersDiagnostic(at Position, voters []node.Name) Diagnostic {
 
 const maxPort = 65535
 
+var defaultPorts = Ports{Client: 4222, Cluster: 6222}
+
 // PortMap returns the addresses of all nodes, sorted by name. The nodes of a host get ports in the
 // order of their names, counted up from Ports. The key "addresses" overrides this. If nothing is
 // distributed, this node gets ports too, because a node is not in its own sync lists. The optional
@@ -137,6 +139,22 @@ func (c *Config) OwnAddress(self node.Name, portMap []Address) Address {
 		return portMap[i]
 	}
 	return c.Override(Address{self, joinPort(self.Host(), c.Ports.Client), joinPort(self.Host(), c.Ports.Cluster)})
+}
+
+// NewVoterAddress returns the first address that a node tries when it becomes a voter. A client node that
+// does not set the key "ports" follows the cluster: it begins at the lowest ports of the voters.
+func (c *Config) NewVoterAddress(self node.Name, portMap, voters []Address) Address {
+	own := c.OwnAddress(self, portMap)
+	if !c.ClientOnly(self) || c.Ports != defaultPorts || len(voters) == 0 {
+		return own
+	}
+	client, cluster := maxPort, maxPort
+	for _, v := range voters {
+		_, a := splitPort(v.Client)
+		_, b := splitPort(v.Cluster)
+		client, cluster = min(client, a), min(cluster, b)
+	}
+	return c.Override(Address{self, joinPort(self.Host(), client), joinPort(self.Host(), cluster)})
 }
 
 // NextPort returns an address with its port raised by one.

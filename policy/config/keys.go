@@ -45,7 +45,7 @@ type Config struct {
 }
 
 func newConfig() *Config {
-	return &Config{ReplaceVoterAfter: policy.Timeout(10 * time.Minute), Ports: Ports{Client: 4222, Cluster: 6222}, Hosts: map[string]string{}, Env: map[string]map[string]string{}}
+	return &Config{ReplaceVoterAfter: policy.Timeout(10 * time.Minute), Ports: defaultPorts, Hosts: map[string]string{}, Env: map[string]map[string]string{}}
 }
 
 // keys returns the keys at the top of a YAML file. In Erlang they are in the section regent, except
@@ -76,7 +76,7 @@ func (c *Config) keys() []key {
 		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),
 			"One more voter, which runs no app."},
 		{"replace_voter_after", timeout(&c.ReplaceVoterAfter, time.Second),
-			"A spare node [replaces a voter](operations.md#changing-voters) that is down for this long. `infinity` turns that off."},
+			"A spare node [replaces a voter](procedures.md#changing-voters) that is down for this long. `infinity` turns that off."},
 		{"allow_exec", boolean(&c.AllowExec),
 			"Whoever may send [messages](embed/messaging.md) to this node may also run programs on it."},
 		{"cookies", cookies(&c.Cookies), ""},

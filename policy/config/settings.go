@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // Settings are keys, such as "lease" or "apps.web.command", with their values as text. A key that is not set is left out.
@@ -80,9 +81,17 @@ func AppOf(key string) policy.App {
 const comparedAppsMax = 100
 
 // Compared returns the settings that are usually the same on all nodes: the timing, the ports, and one
-// entry "apps.APP" for each app that has a command.
-func (c *Config) Compared(lease policy.Lease) Settings {
+// entry "apps.APP" for each app that has a command. A client node needs no timing and no ports in its files.
+func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	s := Settings{"lease": (lease.TTL - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
+	if c.ClientOnly(self) {
+		unset := map[string]bool{"lease": c.Lease == 0, "kv_outage": c.KVOutage == 0, "ports": c.Ports == defaultPorts}
+		for _, key := range sortedKeys(unset) {
+			if unset[key] {
+				delete(s, key)
+			}
+		}
+	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return len(a.Command) == 0 })
 	texts := convert(apps, func(a App) string { return printMap(a.settings(), plain) })
 	if len(apps) > comparedAppsMax {

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -105,8 +106,12 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 	if len(stranded) == 0 {
 		return nil
 	}
-	return refuse(RefuseNowhere, "no other node can run %s, so %s is not drained. To see why, run: regent why %s. To stop such apps, add --force",
-		status.Join(stranded, ", "), n, stranded[0])
+	text := "no other node can run %s, so %s is not drained"
+	if m.isDrained(n) {
+		text = "%[2]s is drained already, but no other node can run %[1]s"
+	}
+	return refuse(RefuseNowhere, "%s. To see why, run: regent why %s. To stop such apps, add --force",
+		fmt.Sprintf(text, status.Join(stranded, ", "), n), stranded[0])
 }
 
 // noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.

@@ -104,7 +104,7 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force,
 	}
 	if c.Node != "" && m.refuseUnknownNode(c.Node) != nil { // before a record is made for that name
-		return m.refuseUnknownNode(c.Node)
+		return m.noteRefusal(c, m.refuseUnknownNode(c.Node))
 	}
 	if c.app != nil && c.Type != "" && m.group(c.app) != nil {
 		o.Member = o.Name
@@ -112,7 +112,7 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 	if m.queueOrder(c, o); !m.mayOrder() {
 		return nil // this node's knowledge may be out of date; writeOrderOf checks the order later
 	}
-	return m.refuseOrder(c)
+	return m.noteRefusal(c, m.refuseOrder(c))
 }
 
 func (m *Machine) queueOrder(c *call, o policy.Order) {
@@ -203,7 +203,7 @@ func (m *Machine) decideOrders() {
 
 func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
 	if refusal := m.refuseOrder(c); refusal != nil && c.writtenRev == 0 && len(r.open) == 0 {
-		m.finish(c, refusal)
+		m.finish(c, m.noteRefusal(c, refusal))
 		m.markDirty()
 		return
 	}
@@ -314,6 +314,14 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return m.drainResult(node.Name(o.Name), c)
 	}
 	return true, nil
+}
+
+// noteRefusal tells the history if a command about a node is refused. The history has the command already.
+func (m *Machine) noteRefusal(c *call, refusal *Refusal) *Refusal {
+	if refusal != nil && c.Node != "" {
+		m.emit(audit.Event{Type: audit.Command, Node: m.cfg.Self, Detail: string(c.Verb) + " " + string(c.Node) + " refused: " + refusal.Reason})
+	}
+	return refusal
 }
 
 // giveUpOrder tells the history that an order was not written, and returns the answer for its caller.

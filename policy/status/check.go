@@ -92,6 +92,8 @@ func (d *Document) weaknesses() []string {
 		switch state := d.nodeState(n); {
 		case state == NodeSyncing:
 			all = append(all, fmt.Sprintf("%s is starting: it waits for other nodes", n))
+		case state == NodeSuspect:
+			all = append(all, fmt.Sprintf("%s does not answer. If it is down, start regent there", n))
 		case state != NodeUp:
 			all = append(all, fmt.Sprintf("%s is down. Start regent there", n))
 		}
@@ -125,6 +127,9 @@ func (d *Document) neededNodes() []node.Name {
 	slices.Sort(all)
 	return slices.Compact(all)
 }
+
+// Suspects reports whether a node does not answer, but is not proved dead.
+func (d *Document) Suspects(name node.Name) bool { return d.nodeState(name) == NodeSuspect }
 
 // nodeState returns the state of a node. A node that the document does not list is down.
 func (d *Document) nodeState(name node.Name) NodeState {

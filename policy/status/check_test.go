@@ -39,6 +39,7 @@ func TestCheck(t *testing.T) {
 		{"a job has finished", ended(Exit{Cause: ExitCause{Kind: ExitStatus}}), AllWell, ""},
 		{"a standby is not permitted", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDenied }, AllWell, ""},
 		{"a voter is down", func(d *Document, _ *App) { d.Quorum.Up, d.Nodes = d.Quorum.Up[:2], d.Nodes[:2] }, Degraded, "2 of 3 voters are up. Start n3@h. If one more"},
+		{"a node is suspect", func(d *Document, _ *App) { d.Nodes[1].State = NodeSuspect }, Degraded, "n2@h does not answer"},
 		{"a standby has a full disk", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDisk }, Degraded, "n2@h is not ready to take over"},
 		{"a health check fails", func(_ *Document, a *App) { a.Check = "health check failed" }, Degraded, "web: health check failed"},
 		{"paused", func(d *Document, _ *App) { d.Pauses = []Pause{{Order: &policy.Order{Verb: policy.OrderPause}}} }, Degraded, "regent resume"},
@@ -104,5 +105,13 @@ func TestSuccessorsSpreadOverEqualNodes(t *testing.T) {
 	next := d.Successors("n1@h")
 	if got := []node.Name{next["web"], next["web2"], d.Successor(&d.Apps[1])}; !slices.Equal(got, []node.Name{"n2@h", "n3@h", "n2@h"}) {
 		t.Errorf("successors: %v", got)
+	}
+}
+
+func TestWhyDoesNotCallASuspectNodeDown(t *testing.T) {
+	d := healthy()
+	d.Nodes[1].State, d.Apps[0].Candidates[1].Standing = NodeSuspect, StandingAbsent
+	if text := d.Explain(&d.Apps[0]).Candidates[1].Text; text != "does not answer" {
+		t.Error(text)
 	}
 }

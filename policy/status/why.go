@@ -71,6 +71,9 @@ func (d *Document) Explain(a *App) Why {
 	w.Condition = a.ConditionLines()
 	for _, c := range a.Candidates {
 		text := c.words()
+		if c.Standing == StandingAbsent && d.Suspects(c.Node) {
+			text = "does not answer"
+		}
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after the pause"
 		}

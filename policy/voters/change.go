@@ -68,7 +68,7 @@ func Replacement(r Roster, s State, downFor map[node.Name]time.Duration, limit t
 	case len(risk) > 0:
 		why = "it may have the only copy of " + strings.Join(risk, ", ")
 	case len(spares) == 0:
-		why = "no spare node is up"
+		why = "no spare node is up. A spare is a node in an app's list that is not a voter and not drained"
 	case s.unsettled() != "":
 		why = "the cluster waits for " + s.unsettled()
 	}

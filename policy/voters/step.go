@@ -132,7 +132,7 @@ func (s State) unsettled() string {
 			return fmt.Sprintf("%s to complete its copy of %s", List(behind), st.Name)
 		}
 		if st.Moving && len(down) == 0 {
-			return "JetStream to move " + st.Name
+			return st.Name + " to move"
 		}
 	}
 	return ""

@@ -241,12 +241,15 @@ func (o *onCall) appOrders() {
 
 func (o *onCall) majorityLost() {
 	o.happens("The machines of node2 and node3 are lost for good.")
+	if err := o.nodes["node3"].Process.Signal(syscall.SIGSTOP); err != nil { // or it may help to prove node2's death
+		o.t.Fatal(err)
+	}
 	o.nodes["node2"].kill()
 	o.nodes["node3"].kill()
-	o.sees("regent status --check", "no quorum: 1 of 3 voters is up", "[exit 2]")
+	o.sees("regent status --check", "no quorum: 1 of 3 voters is up", "node2@lxw does not answer", "node3@lxw does not answer", "[exit 2]")
 	o.types("regent recover", "nothing has changed", "[exit 1]") // nobody answers the question
 	o.types("regent recover --yes", "Recovered")
-	o.sees("regent status --check", "!no quorum", "[exit 1]")
+	o.sees("regent status --check", "!no quorum", "!does not answer", "[exit 1]")
 	o.starts()
 	o.stopAll()
 }

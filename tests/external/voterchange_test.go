@@ -330,6 +330,44 @@ func TestNewNodesChangeNeitherVotersNorPorts(t *testing.T) {
 	v.stopAll()
 }
 
+// node4 has only the address of a voter. It joins an app's list while it runs.
+func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
+	t.Parallel()
+	v := &voters{world: newWorld(t, "", three...), nodes: map[string]*regentProcess{}}
+	client, cluster := port.Consecutive(t, 4), port.Consecutive(t, 4)
+	config := v.config + fmt.Sprintf("lease: 20s\nreplace_voter_after: 3s\nservers: [node1@lxw]\nports: {client: %d, cluster: %d}\n", client, cluster)
+	v.addresses = map[string][2]int{"node1": {client, cluster}}
+	v.write("cluster.yaml", config)
+	v.boot(three)
+	v.waitSessions(three)
+	v.refuses(0, "servers: [node1@lxw, node2@lxw, node3@lxw]", "voters", "node1@lxw", "node2@lxw", "node3@lxw")
+
+	v.write("client.yaml", fmt.Sprintf("addresses: {node1@lxw: {client: '127.0.0.1:%d'}}\nhosts: {lxw: 127.0.0.1}\n", client))
+	v.nodes["node4"] = v.launch("node4", "node", "--sname", "node4@lxw", "--config", v.path("client.yaml"))
+	v.waitSessions(append(slices.Clone(three), "node4"))
+	if out := v.must("status"); strings.Contains(out, "differ") {
+		t.Errorf("the client node causes a warning:\n%s", out)
+	}
+	if report, _ := v.report(); len(report.Spares) > 0 {
+		t.Errorf("node4 is in no list, but the spares are %v", report.Spares)
+	}
+
+	v.write("cluster.yaml", strings.Replace(config, "node3@lxw]", "node3@lxw, node4@lxw]", 1))
+	v.must("config", "apply", v.path("cluster.yaml"))
+	v.nodes["node3"].kill()
+	v.awaitVoters("node1 node2 node4")
+	if report, _ := v.report(); !strings.HasSuffix(report.Voters[2].Client, fmt.Sprint(":", client+3)) {
+		t.Errorf("the ports of the cluster begin at %d, but node4 has %+v", client, report.Voters[2].Seat)
+	}
+
+	v.nodes["node2"].kill()
+	v.nodes["node4"].kill()
+	within(t, patience, "the status counts three servers without a quorum", func() bool {
+		out, _, _ := v.run("status", "--server", v.tls("node1"))
+		return strings.Contains(out, "NO QUORUM (3 servers")
+	})
+}
+
 // An older regent ran a single voter without a cluster port.
 func TestStandaloneStoreKeepsWorking(t *testing.T) {
 	t.Parallel()

@@ -83,7 +83,8 @@ func TestLastNodeIsDrainedOnlyByForce(t *testing.T) {
 	c := running(t, nil)
 	c.order("n1", drain("n3"), "ok")
 	c.order("n1", drain("n1"), "ok")
-	c.order("n1", drain("n2"), "no other node can run myapp")
+	c.order("n1", drain("n2"), "no other node can run myapp, so n2@h is not drained")
+	c.wantTraced("drain n2@h refused: no other node can run myapp")
 	c.wantOn("n2")
 	forced := drain("n2")
 	forced.Force = true
@@ -103,6 +104,7 @@ func TestTwoDrainsAtOnceStopNoApp(t *testing.T) {
 	c.run(10 * time.Second)
 	c.wantOn("n1")
 	c.wantTraced("myapp stays on n1@h")
+	c.order("n2", drain("n1"), "n1@h is drained already, but no other node can run myapp")
 	c.order("n1", undrain("n3"), "ok")
 	c.run(time.Second)
 	c.wantOn("n3")

@@ -145,6 +145,9 @@ func nodes(d *status.Document) (checks []Check) {
 	voters := d.Quorum.Down()
 	for _, n := range voters {
 		text := fmt.Sprintf("voter %s is down", n)
+		if d.Suspects(n) {
+			text = fmt.Sprintf("voter %s does not answer", n)
+		}
 		if d.Quorum.OK && len(d.Quorum.Up) == d.Quorum.Needed() {
 			text += ". If one more voter goes down, all apps stop"
 		}

@@ -105,6 +105,7 @@ func (m *Machine) sendClaim(a *app) {
 	}
 	m.writeClaim(a, OpClaim, c, func(rec *policy.AppRecord) {
 		m.countFailback(a, rec)
+		m.noteOrigin(a, rec)
 		rec.Next, rec.First, rec.Error, rec.StoppedBy = policy.Slot{}, policy.FirstNone, "", ""
 	})
 }

@@ -31,11 +31,28 @@ func (m *Machine) heldOn(a *app) node.Name {
 	if home == "" || m.pauseOf(a) == nil || a.rec.Next.Command && m.live(a.rec.Next) {
 		return ""
 	}
-	moveFailed := a.rec.Owner.Empty() && a.rec.Error != "" && a.rec.StartType == policy.StartTakeover
-	if moveFailed || !a.listed(home) || m.isDrained(home) || !m.permittedOn(a, home) {
+	if a.moveFailed() || !a.listed(home) || m.isDrained(home) || !m.permittedOn(a, home) {
 		return ""
 	}
 	return home
+}
+
+// moveFailed reports whether the app came from one node, and could not start on the next.
+func (a *app) moveFailed() bool {
+	rec := a.rec
+	return rec.Owner.Empty() && rec.Error != "" && rec.StartFrom != "" && rec.StartFrom != rec.From
+}
+
+// noteOrigin notes in a new claim where a paused app comes from, even if its start type does not say so.
+// If the start fails, the pause must not hold the app on this node.
+func (m *Machine) noteOrigin(a *app, rec *policy.AppRecord) {
+	switch {
+	case m.pauseOf(a) == nil || rec.StartFrom != "":
+	case a.moveFailed():
+		rec.StartFrom = a.rec.StartFrom
+	case a.home() != m.cfg.Self:
+		rec.StartFrom = a.home()
+	}
 }
 
 // heldMax limits the moves that a node remembers for one pause.

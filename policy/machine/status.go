@@ -249,7 +249,9 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	if a.rec != nil {
 		s.Epoch, s.Since = a.rec.Owner.Epoch, a.rec.Since
-		s.StartType, s.From = a.rec.StartType, a.rec.StartFrom
+		if s.StartType = a.rec.StartType; s.StartType != policy.StartNormal { // see noteOrigin
+			s.From = a.rec.StartFrom
+		}
 		s.Error = cmp.Or(a.rec.Error, s.Error)
 		if next := a.rec.Next; m.live(next) {
 			s.Next = next.Node

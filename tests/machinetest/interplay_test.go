@@ -73,6 +73,45 @@ func TestPauseDoesNotHoldAnAppWhereAMoveHasFailed(t *testing.T) {
 	c.wantOn("n3")
 }
 
+func TestPauseDoesNotHoldAnAppWhereAMoveFromADeadNodeHasFailed(t *testing.T) {
+	failsOnN2 := func(t *testing.T) *cluster {
+		c := running(t, nil)
+		c.order("n2", pause, "ok")
+		c.node("n1").kill()
+		c.run(10 * time.Second)
+		c.node("n2").failStart = 99
+		return c
+	}
+	t.Run("drain", func(t *testing.T) {
+		c := failsOnN2(t)
+		c.order("n2", drain("n1"), "ok")
+		c.wantOn("n3")
+		c.node("n3").crash("myapp", false) // the move is over, so the pause holds again
+		c.node("n2").failStart = 0
+		c.run(time.Minute)
+		c.wantOn("n3")
+	})
+	t.Run("takeover", func(t *testing.T) {
+		c := failsOnN2(t)
+		c.order("n2", drain("n3"), "ok")
+		c.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "boom")
+		c.run(time.Minute)
+		c.node("n1").boot()
+		c.run(time.Minute)
+		c.wantOn("n1")
+	})
+}
+
+func TestPauseHoldsAnAppThatFailsWhereItHasRun(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	c.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "ok")
+	c.node("n2").failStart = 99
+	c.node("n2").reboot()
+	c.run(time.Minute)
+	c.wantOn("")
+}
+
 func TestRefusedStartOnOneNodeKeepsTheStop(t *testing.T) {
 	c := needing(t, startedAtBoot(distributedApp(specOf("db", "n1"))))
 	c.order("n2", stopInCluster, "ok")

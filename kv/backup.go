@@ -94,6 +94,8 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		if next, r = mergeApp(now.record(key), old.App); r.Changed {
 			value, err = encode(next)
 		}
+	case isRecord && key.Kind.HoldsOrder():
+		value, r = e.Value, mergeOrder(now.record(key), decode(key, e.Revision, e.Value).Order)
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:
@@ -103,6 +105,20 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		}
 	}
 	return value, r, err
+}
+
+// mergeOrder keeps the later of two orders. It never restores a start: the app would run before the operator
+// has restored its data.
+func mergeOrder(now policy.Record, old *policy.Order) Restored {
+	switch {
+	case old == nil:
+		return Restored{What: "skipped: unusable in the backup"}
+	case now.Order == nil && !now.Absent(), now.Order != nil && now.Order.Serial >= old.Serial:
+		return Restored{What: "skipped: the cluster has this record already"}
+	case old.Is(policy.OrderStart):
+		return Restored{What: "skipped: a restore starts no app. When the app has its data, run: regent start " + old.Name}
+	}
+	return Restored{Changed: true, What: "written: " + old.Sentence(nil)}
 }
 
 // specWarning returns a warning if the cluster's specification differs from the backup's. Restore

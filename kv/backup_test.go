@@ -85,3 +85,32 @@ func TestRestoreWarnsOfInstanceWithLowerEpoch(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// Restore starts no app, and replaces only older orders.
+func TestRestoreKeepsTheLaterOrder(t *testing.T) {
+	order := func(verb policy.OrderVerb, serial int64) []byte {
+		o := &policy.Order{Verb: verb, Name: "a", Node: "n1@h", ID: "x", At: 1, Serial: serial}
+		value, err := encode(policy.Record{Key: o.Key(), Order: o})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+	for _, tt := range []struct {
+		now    message
+		backup []byte
+		want   string
+	}{
+		{message{}, order(policy.OrderStart, 2), "run: regent start a"},
+		{message{}, order(policy.OrderStop, 2), "written: a was stopped"},
+		{message{Seq: 7, Data: order(policy.OrderStart, 1)}, order(policy.OrderStop, 2), "written: a was stopped"},
+		{message{Seq: 7, Data: order(policy.OrderStart, 3)}, order(policy.OrderStop, 2), "has this record already"},
+		{message{Seq: 7, Data: order(policy.OrderStop, 2)}, order(policy.OrderStop, 2), "has this record already"},
+		{message{}, []byte("{"), "unusable"},
+	} {
+		_, r, err := merge(tt.now, Entry{Key: "run.a", Revision: 1, Value: tt.backup})
+		if err != nil || !strings.Contains(r.What, tt.want) || r.Changed != strings.HasPrefix(tt.want, "written") {
+			t.Errorf("%s over %s: %+v, %v", tt.backup, tt.now.Data, r, err)
+		}
+	}
+}

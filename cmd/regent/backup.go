@@ -114,7 +114,8 @@ func newRestore() *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Bring back lost records from a backup",
 		Long: `Brings back what the cluster has lost: the epochs of apps, permissions given with --persist,
-logins and revocations. First start the nodes, then restore, then start the apps.
+logins and revocations, stops, drains and pauses. It starts no app. First start the nodes, then
+restore, then start the apps.
 
 The command never undoes a newer change:
   - If the cluster still has the record of an app, the app stays on its node.

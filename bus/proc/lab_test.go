@@ -20,7 +20,8 @@ import (
 
 // fabric is a transport in memory. Like core NATS it can lose, repeat, delay and reorder frames.
 type fabric struct {
-	t *testing.T
+	t      *testing.T
+	closed chan struct{}
 
 	mu     sync.Mutex
 	rng    *rand.Rand
@@ -63,7 +64,7 @@ type packet struct {
 func newFabric(t *testing.T) *fabric {
 	return &fabric{
 		t: t, rng: rand.New(rand.NewPCG(1, 2)), ports: map[node.Name]*port{},
-		cuts: map[[2]node.Name]bool{}, lines: map[[2]node.Name]*line{},
+		cuts: map[[2]node.Name]bool{}, lines: map[[2]node.Name]*line{}, closed: make(chan struct{}),
 	}
 }
 
@@ -117,6 +118,7 @@ func (f *fabric) close() {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	close(f.closed)
 	for _, l := range f.lines {
 		close(l.wake)
 	}
@@ -205,7 +207,11 @@ func (l *line) run(f *fabric, to node.Name) {
 			p := l.queue[0]
 			l.queue = l.queue[1:]
 			l.mu.Unlock()
-			time.Sleep(time.Until(p.at))
+			select {
+			case <-time.After(time.Until(p.at)):
+			case <-f.closed: // virtual time stops when the test ends
+				return
+			}
 			f.mu.Lock()
 			dest := f.ports[to]
 			f.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -25,7 +26,16 @@ func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
 	if a = m.head(a); !m.isDrained(n) {
 		return false
 	}
-	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.canLeave(a, n)
+	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hasSettled(n) && m.canLeave(a, n)
+}
+
+// drainSettles is how long a drained node keeps its apps. In that time it learns of drains that other
+// operators have given at the same moment, so it stops no app that would have to start there again.
+const drainSettles = 300 * time.Millisecond
+
+func (m *Machine) hasSettled(drained node.Name) bool {
+	i, _ := m.findOrder(policy.Key{Kind: policy.KeyDrain, Name: string(drained)})
+	return m.passed(m.orders[i].since.Add(drainSettles))
 }
 
 // home returns the node that runs a distributed app, or ran it last. It is empty if the app is stopped,
@@ -128,10 +138,10 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	if mb := m.memberOf[n]; mb != nil && !mb.isUp() && mb.liveSession() != nil { // it may not know of the drain, and claim an app
 		return m.passed(c.at.Add(commandTimeout + m.longest)), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
 	}
-	empty := true
+	empty := m.hasSettled(n)
 	for _, a := range m.apps {
-		if !m.isDrainedFor(a, n) && (m.live(m.head(a).rec.Owner) || m.awaitedApp(m.head(a)) == nil) {
-			return true, refuse(RefuseNowhere, "%s stays on %s, and moves as soon as another node can run it. See: regent why %[1]s", a.App, n)
+		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.head(a).rec.Owner) || m.awaitedApp(m.head(a)) == nil) {
+			return true, refuse(RefuseNowhere, "%s stays on %s, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
 		}
 		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
 		r := m.reportOf(a, n)

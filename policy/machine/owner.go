@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // decideOwned decides what this node, the owner, writes to the app's record next.
@@ -140,6 +141,23 @@ const endedWindow = policy.Time(10 * time.Minute / time.Millisecond)
 // from a wrong clock, and is not recent.
 func recent(e policy.EndedNode, now policy.Time) bool {
 	return max(now-e.At, e.At-now) < endedWindow
+}
+
+// hasEndedAllItsNodes reports whether the app was stopped because it made nodes exit, and no node is left
+// that it has not ended within endedWindow. A supervisor boots those nodes again, and their --start must
+// not go on ending them.
+func (m *Machine) hasEndedAllItsNodes(a *app) bool {
+	if !a.isStopped() || len(a.rec.Ended) < 2 || a.rec.Error == "" {
+		return false
+	}
+	now := m.cfg.Wall()
+	untried := func(n node.Name) bool {
+		ended := func(e policy.EndedNode) bool {
+			return e.Node == n && recent(e, now) && !m.passed(m.now.Add((e.At + endedWindow).Sub(now)))
+		}
+		return !slices.ContainsFunc(a.rec.Ended, ended) && m.candidate(a, n)
+	}
+	return !slices.ContainsFunc(a.Spec.Nodes(), untried)
 }
 
 // markEnded notes in the record that this app makes this node exit. If it did so to another node

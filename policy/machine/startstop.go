@@ -134,6 +134,9 @@ func (m *Machine) requestStart(a *app) {
 	if a.rec.Want == policy.WantRun && m.skipWrite(a) || !m.mayWant(a) {
 		return
 	}
+	if a.intent == nil && m.hasEndedAllItsNodes(a) {
+		return
+	}
 	// Starting a stopped app normally clears its error and the list of nodes that it made exit. But if
 	// the app was stopped because of such exits, --start keeps the list, so that other nodes try first.
 	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")

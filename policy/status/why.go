@@ -283,6 +283,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, oneLine(strings.Join(d.Waiting, "; ")))
 	case a.orderRule(d) != "":
 		return oneLine(a.orderRule(d))
+	case a.Cause == CauseNobody && a.drainedNode() != "":
+		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
 	case a.Cause == CauseStuck:
 		words += ": " + oneLine(a.Error)
 	case a.Cause == CauseAfter:

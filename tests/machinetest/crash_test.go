@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -363,4 +364,21 @@ func TestFailoverAfterAFailedStartUsesTheAppliedTimeout(t *testing.T) {
 		c.supervise(15 * time.Minute)
 		c.wantCopies(1)
 	})
+}
+
+func TestSupervisorDoesNotKeepACrashingAppEndingItsNodes(t *testing.T) {
+	app := permanentApp(0)
+	app.Spec.Groups = groupsOf([]string{"n2", "n3"})
+	c := clusterWith(t, app)
+	c.bootAll()
+	for end := c.now.Add(9 * time.Minute); c.now < end; c.supervise(2 * time.Second) {
+		for _, n := range c.nodes {
+			n.crash("myapp", false)
+		}
+	}
+	if exits := strings.Count(c.trace.String(), " exit 8"); exits > 3 {
+		t.Errorf("%d nodes have exited", exits)
+	}
+	c.supervise(2 * time.Minute)
+	c.wantCopies(1)
 }

@@ -90,6 +90,7 @@ func TestLastNodeIsDrainedOnlyByForce(t *testing.T) {
 	forced.Force = true
 	c.order("n1", forced, "ok")
 	c.wantOn("")
+	c.wantWhy("n1", "n1@h is drained. Run: regent undrain n1@h")
 	c.order("n1", startInCluster, "runs as soon as a node can run it")
 	c.order("n1", undrain("n3"), "ok")
 	c.run(time.Second)
@@ -99,10 +100,16 @@ func TestLastNodeIsDrainedOnlyByForce(t *testing.T) {
 func TestTwoDrainsAtOnceStopNoApp(t *testing.T) {
 	c := running(t, nil)
 	c.order("n1", drain("n3"), "ok")
-	c.node("n1").step(drain("n1"))
-	c.node("n2").step(drain("n2"))
+	c.trace.Reset()
+	c.node("n2").deaf = true
+	c.node("n1").call(drain("n1"))
+	c.node("n2").call(drain("n2"))
+	c.node("n2").deaf = false
+	c.node("n2").snapshot()
 	c.run(10 * time.Second)
-	c.wantOn("n1")
+	if strings.Contains(c.trace.String(), "GONE") {
+		c.failWithTrace("the app was stopped")
+	}
 	c.wantTraced("myapp stays on n1@h")
 	c.order("n2", drain("n1"), "n1@h is drained already, but no other node can run myapp")
 	c.order("n1", undrain("n3"), "ok")

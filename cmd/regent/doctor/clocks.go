@@ -77,7 +77,7 @@ func clockRates(s checkup.Spread, nodes int, measured time.Duration) Check {
 	if s.Safe() {
 		return ok(name, "the rates of %d clocks differ by less than the %s that the lease allows", nodes, allowed)
 	}
-	return ok(name, "no wrong rate found: %d clocks differ by at most %s, and the lease allows %s. To measure more exactly, add --measure %v",
+	return ok(name, "no wrong rate found among %d clocks. This short measurement misses differences below %s; the lease allows %s. To measure more exactly, add --measure %v",
 		nodes, percent(s.AtMost), allowed, min(time.Duration(2*s.AtMost/policy.DriftMax*measured.Seconds()+1), 3600)*time.Second)
 }
 

@@ -43,8 +43,8 @@ cluster needs a quorum. If FILE exists, it must be empty or an older backup. If 
 fails, FILE stays as it was.
 
 The backup has the owner and the highest epoch of each app, permissions given with --persist,
-the list of logins, and the settings that all nodes share. It has no secrets, no history, and no
-data of apps.`,
+the list of logins, stops, drains, pauses, and the settings that all nodes share. It has no
+secrets, no history, and no data of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments("FILE"),

@@ -28,7 +28,7 @@ func newRoot() *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "regent",
 		Short: "Run exactly one copy of a program on one of several machines",
-		Long: `regent runs exactly one copy of your program on one of several machines. If that machine
+		Long: `regent runs one copy of your program on one of several machines. If that machine
 dies, another one takes over in seconds. There are never two copies.
 
 On each machine you run a node. The nodes form a cluster, and your program is an app of that

@@ -25,7 +25,7 @@ func newConfigApply() *cobra.Command {
 Several files are merged. The command returns when every node that is up has the change.
 
 Running apps stay where they are. The new lists apply to the next start, failover or command,
-and when a node of higher priority returns. After the command, copy FILE to every machine.
+and when a node of higher priority returns. Every machine needs a copy of FILE.
 
 The command does not apply the rest of FILE. Each node reads its commands, environment and
 users from its own file. The output names such keys if they differ from what a node uses.

@@ -21,10 +21,10 @@ func newDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all apps off a node, and keep them off",
-		Long: `Moves all apps off a node, and waits until they are gone there and run elsewhere. The node's local
+		Long: `Moves all apps off a node, and waits until they run on other nodes. The node's local
 apps stop. You can then stop the node without a failover.
 
-The node takes no app until you run "regent undrain", even if it restarts.
+The node stays drained, even if it restarts, until you run "regent undrain" or --for is over.
 
 If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
 		Example: `  regent drain node1@lxw --dry-run
@@ -172,9 +172,9 @@ func newForget() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Remove a node that is gone for good from the status",
-		Long: `Removes a node that is down from the status. With this command you promise that the node is not
-merely cut off: the others stop waiting for its local apps to end. If the node ever boots again,
-it is listed again.
+		Long: `Removes a node that is down from the status. First make sure that the node is really off, and
+not only cut off from the network. The other nodes no longer wait for its local apps to end.
+If the node boots again, the status lists it again.
 
 A voter must be replaced first. See: regent voters --help`,
 		Example: `  regent forget node4@lxw`,

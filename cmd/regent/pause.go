@@ -61,8 +61,8 @@ func newResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [APP]",
 		Short: "End a pause",
-		Long: `Ends the pause of one app, or that of the whole cluster. The command lists the moves that the pause
-has held back. Those that are still due happen now.`,
+		Long: `Ends the pause of one app, or the pause of the whole cluster. The command lists the moves that
+had to wait. If a move is still needed, it happens now.`,
 		Example: `  regent resume
   regent resume myapp`,
 		Args:    optionalArgument("APP"),

@@ -21,8 +21,8 @@ func newPlan() *cobra.Command {
 		Use:   "plan --down NODE[,NODE...]",
 		Short: "Show what would happen if nodes went down now",
 		Long: `Shows where each app would run if the given nodes went down now, and how long the app would be
-down. It also shows which apps would have no home, and whether the quorum would hold. The command
-changes nothing.`,
+down. It also shows which apps no node could run, and whether the quorum would be lost.
+The command changes nothing.`,
 		Example: `  regent plan --down node1@lxw
   regent plan --down node1@lxw,node2@lxw --json`,
 		Args: arguments(),

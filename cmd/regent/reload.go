@@ -32,7 +32,7 @@ func newReload() *cobra.Command {
 		Use:   "reload [--on NODE | --all]",
 		Short: "Make nodes read their configuration files again",
 		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
-  - New apps appear. Removed apps go, unless they are started.
+  - The node adds new apps. It drops removed apps, unless they are started.
   - An app restarts on its node if its command, environment, user, checks, limits or cleanup
     have changed. The command shows the difference and asks first.
   - The output names each change that is not applied, and says what to do.
@@ -41,8 +41,8 @@ If a file has an error, nothing changes. "kill -HUP" reloads one node without as
 Commands and environments never cross the network. For a node on another machine you see only
 the names of the keys. To change lists, timeouts and rules, run: regent config apply FILE
 
-With --all, the nodes reload one after the other, first those that restart an app. If an app
-does not start again, the remaining nodes keep their old settings.
+With --all, the nodes reload one after the other. Nodes that must restart an app come first.
+If an app does not start again, the remaining nodes keep their old settings.
 
 Exit code 1: you did not agree, or an app can't start with its new settings. Exit code 2: a
 file has an error.`,

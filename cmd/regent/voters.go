@@ -227,13 +227,13 @@ func newRecover() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Bring back a cluster whose majority of voters is lost for good",
-		Long: `Lets the voters that are left continue alone. The command first says what this risks, and asks.
+		Long: `Lets the voters that are left continue alone. The command lists the risks, and asks first.
 
 Use it only if the other voters will never come back. If one of them can start again, start it:
 then nothing is lost.
 
-The voters that are left may lack the last writes, of the cluster and of apps. All apps start
-again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
+The voters that are left may lack the latest changes to the records and to the data of apps.
+All apps start again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
 		Example: `  regent recover
   regent recover --yes`,
 		Args: arguments(),

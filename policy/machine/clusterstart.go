@@ -67,8 +67,9 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 	m.markChanged()
 }
 
-// followAsNewStandby follows an earlier start when a new specification adds this node to the app's list.
-// That is no command: it moves nothing, and skips no failover timeout.
+// followAsNewStandby follows an earlier start when a new specification adds this node to the app's list,
+// or a reload gives this node the app's command. Neither is a start command: the app stays where an operator
+// or an older specification has placed it, and no failover timeout is skipped.
 func (m *Machine) followAsNewStandby(a *app) {
 	take, atStart := a.take, a.silence.atStart
 	m.followOrder(a)

@@ -20,6 +20,7 @@ const notAppliedYet = "only the files have this app in distributed, but not the 
 func (m *Machine) commandReload(c *call) *Refusal {
 	c.list, c.lastRun = &m.spec.callers, m.runSeq
 	defined := map[policy.App]bool{}
+	lacked := slices.DeleteFunc(slices.Clone(m.apps), func(a *app) bool { return a.Spec == nil || m.undefined(a) == nil })
 	for _, ac := range c.Reload.Apps {
 		defined[ac.App] = true
 		m.redefine(ac)
@@ -28,6 +29,9 @@ func (m *Machine) commandReload(c *call) *Refusal {
 		if !defined[a.App] {
 			m.undefine(a)
 		}
+	}
+	for _, a := range lacked {
+		m.followAsNewStandby(a)
 	}
 	for _, name := range c.Reload.Renewed {
 		if a := m.appOf[name]; a != nil {

@@ -111,3 +111,48 @@ func TestStatusNamesNodesWhoseFilesDiffer(t *testing.T) {
 	c.run(5 * time.Second)
 	want("not_reloaded n3", "differs_from_cluster n2")
 }
+
+// withoutCommandOnN1 runs myapp on n2 by a lasting start. Only a later reload gives n1 the app's command.
+func withoutCommandOnN1(t *testing.T, spec policy.Spec) (c *cluster, reloadN1 func()) {
+	apps := []machine.AppConfig{distributedApp(baseSpec), distributedApp(spec)}
+	c = clusterWith(t, apps[0])
+	c.bootAll()
+	c.applyAt("n2", baseSpec, spec)
+	reload := machine.Command{Verb: machine.VerbReload, Reload: &machine.Reload{Apps: apps}}
+	c.order("n2", reload, "ok")
+	c.order("n3", reload, "ok")
+	c.run(time.Second)
+	c.order("n2", startInCluster, "ok")
+	c.wantOn("n2")
+	return c, func() {
+		c.order("n1", reload, "ok")
+		c.run(time.Minute)
+	}
+}
+
+func TestReloadOnANewlyListedNodeMovesNoApp(t *testing.T) {
+	c, reloadN1 := withoutCommandOnN1(t, specOf("myapp", "n2", "n3"))
+	c.applyAt("n2", baseSpec, myappSpec)
+	reloadN1()
+	c.wantOn("n2")
+	c.node("n2").kill()
+	c.run(10 * time.Second)
+	c.wantOn("n1")
+}
+
+func TestReloadDoesNotUndoATakeover(t *testing.T) {
+	c, reloadN1 := withoutCommandOnN1(t, myappSpec)
+	c.order("n3", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "ok")
+	reloadN1()
+	c.wantOn("n3")
+}
+
+func TestReloadSkipsNoFailoverTimeout(t *testing.T) {
+	spec := myappSpec
+	spec.Timeout = policy.Infinite
+	c, reloadN1 := withoutCommandOnN1(t, spec)
+	c.node("n2").kill()
+	c.run(10 * time.Second)
+	reloadN1()
+	c.wantOn("")
+}

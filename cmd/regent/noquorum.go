@@ -172,7 +172,7 @@ func describeMissing(files []*ownFile, silent []node.Name) *audit.Missing {
 		text = append(text, fmt.Sprintf("Events before %s are missing: reading them would take too long", cutAt.UTC().Format(time.RFC3339)))
 	}
 	if len(read) > 0 {
-		text = append(text, "A node that died without a quorum gets its node_down when the quorum is back")
+		text = append(text, "The death of a node is recorded only when the quorum is back")
 	}
 	return &audit.Missing{Text: strings.Join(text, ". "), Nodes: silent}
 }

@@ -139,7 +139,7 @@ func (c *client) changeVoters(ctx context.Context, r service.Request) error {
 		return err
 	}
 	advice := fmt.Sprintf("Now write the new voters into the configuration file on each machine:\n  servers: [%s]\n"+
-		"With an outdated file, a voter that loses its disk may found a second cluster.\n", joined(r.Voters, ", "))
+		"With an outdated file, a voter that loses its disk may start a second cluster.\n", joined(r.Voters, ", "))
 	return printResult(c.command, report, votersText(report, &status.Document{})+advice)
 }
 

@@ -65,7 +65,7 @@ func wardens(machines ...*checkup.Machine) Check {
 	case len(weak) > 0:
 		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
 	case len(none) > 0:
-		return skipped("warden", "there is none on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
+		return skipped("warden", "no warden runs on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
 	}
 	return ok("warden", wardenWorks)
 }

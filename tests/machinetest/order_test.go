@@ -121,10 +121,10 @@ func TestNodeWithAnOldMirrorDoesNotUndoAStop(t *testing.T) {
 	late.deaf = true
 	c.node("n2").call(stopInCluster)
 	c.run(time.Second)
-	c.trace.Reset()
+	stopped := c.records[policy.AppKey("myapp")].Rev
 	late.call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.run(2 * time.Second)
-	if rec := c.records[policy.AppKey("myapp")].App; rec.Want != policy.WantStopped || c.records[policy.AppKey("myapp")].App.High != 1 {
+	if c.records[policy.AppKey("myapp")].Rev != stopped {
 		c.failWithTrace("the stop was undone")
 	}
 }

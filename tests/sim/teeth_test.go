@@ -207,7 +207,10 @@ var teeth = []tooth{
 		{inMachine + "session.go", "s.rev = value.Rev\n\t\t\tm.extendLease(r)", "s.rev = value.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r)"},
 	}},
 	{name: "orders: a boot ends a stop", by: `stop`, edits: []edit{
-		{inMachine + "clusterstart.go", "return m.groupOrder(a, policy.KeyRun)", "\n\tif o := m.groupOrder(a, policy.KeyRun); o != nil && m.orderRecord(o.Key()).since > m.born.Add(m.cfg.Lease.TTL) {\n\t\treturn o\n\t}\n\treturn nil\n"},
+		{inMachine + "clusterstart.go", "case o.Is(policy.OrderStop) && (a.started", "case o.Is(policy.OrderStop) && m.isNews(a) && (a.started"},
+		{inMachine + "clusterstart.go", "return !o.Is(policy.OrderStop)", "return true"},
+		{inMachine + "clusterstart.go", "o.Is(policy.OrderStop) && !a.isStopped()", "false"},
+		{inMachine + "run.go", " || m.isOrderedToStop(a)", ""},
 	}},
 	{name: "a node runs an app after a failed cleanup", by: `cleanup`, edits: []edit{
 		{inMachine + "able.go", `a.CleanupError != "" && a.run == nil`, "false"},

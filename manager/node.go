@@ -143,7 +143,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	}
 	c := n.machineConfig()
 	runners, cleanups := n.apps.runners, n.apps.cleanups // a reload may replace them as soon as the tasks run
-	n.reloader = &reloader{opts: n.opts, lease: n.plan.lease, agent: n.agent, log: n.log, apps: n.apps, guard: n.guard, logins: n.appLogins, authority: n.cookies.authority}
+	n.reloader = &reloader{opts: n.opts, lease: n.plan.lease, agent: n.agent, log: n.log, apps: n.apps, guard: n.guard, logins: n.appLogins, roster: n.roster, authority: n.cookies.authority}
 	n.onClose(n.reloader.close)
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)

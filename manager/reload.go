@@ -42,6 +42,7 @@ type reloader struct {
 	log       *slog.Logger
 	guard     *guard
 	logins    *appLogins
+	roster    *roster
 	authority *cred.CurrentAuthority
 
 	mu     sync.Mutex
@@ -73,7 +74,7 @@ func (r *reloader) plan(c *Config) (config.Reload, error) {
 	if err := cmp.Or(c.CheckNode(self, r.opts.Hidden), badLease); err != nil {
 		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	running := config.Running{Config: r.agent.Config(), Lease: r.lease, Specs: st.Specs, Runs: st.Instances}
+	running := config.Running{Config: r.agent.Config(), Lease: r.lease, Specs: st.Specs, Voters: r.roster.get().Target(), Runs: st.Instances}
 	for _, a := range st.Apps {
 		if slices.Contains(a.StartedOn, self) {
 			running.Started = append(running.Started, a.Name)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // Effect says what a reload does with a change.
@@ -42,6 +43,7 @@ type Running struct {
 	Config  *Config
 	Lease   policy.Lease
 	Specs   []policy.Spec // the cluster's specification
+	Voters  []node.Name   // the cluster's voters, sorted
 	Started []policy.App  // the apps that this node runs, or is a standby for
 	Runs    []policy.App
 	Check   func(App) error // returns why the app could not start on this node
@@ -71,6 +73,9 @@ func PlanReload(node Running, files *Config) Reload {
 	}
 	before, after, wanted := node.Config.nodeSettings(), r.Config.nodeSettings(), files.nodeSettings()
 	for _, key := range before.Differing(wanted) {
+		if key == "servers" && len(node.Voters) > 0 && slices.Equal(node.Voters, files.listedVoters()) {
+			continue // the files have caught up with "regent voters"
+		}
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], wanted[key])}
 		if key == "addresses" { // all entries would fill the screen
 			c.Detail = "the entry of " + strings.Join(differingAddresses(node.Config, files), ", ")
@@ -82,6 +87,8 @@ func PlanReload(node Running, files *Config) Reload {
 	}
 	return r
 }
+
+func (c *Config) listedVoters() []node.Name { return nodeSet(c.Servers, []node.Name{c.Arbiter}) }
 
 // differingAddresses returns the nodes whose entries in the key "addresses" differ.
 func differingAddresses(a, b *Config) (nodes []string) {

@@ -29,6 +29,7 @@ func TestPlanReload(t *testing.T) {
 		}
 		return nil
 	}}
+	running.Voters = []node.Name{"n1@a", "n2@b", "n4@d"}
 	running.Specs = running.Config.Specs
 	running.Lease, _ = running.Config.Timing(false)
 	edit := func(old, new string) string { return strings.Replace(before, old, new, 1) }
@@ -44,6 +45,8 @@ func TestPlanReload(t *testing.T) {
 		{edit("web: {command: [web]}, ", ""), "not_applied apps.web.command"},
 		{edit("[web]", "[web], takeover: never"), "not_applied distributed"},
 		{before + "\nlease: 9s\nports: {client: 1}", "not_applied lease, not_applied ports"},
+		{before + "\nservers: [n1@a, n2@b, n3@c]", "not_applied servers"},
+		{before + "\nservers: [n4@d, n1@a, n2@b]", ""},
 		{before + "\napplication_env: {web: {a: b}}", "changed application_env"},
 	} {
 		files := fromYAML(t, c.files)

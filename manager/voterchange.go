@@ -263,9 +263,17 @@ func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, at []
 	return nil
 }
 
+const lookWaitMax = 2 * time.Second
+
+var errStillLooking = errors.New("the node still works on an earlier request of this login. Try again later")
+
 // look returns the state of JetStream. Different askers take turns.
 func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker string) (voters.State, error) {
-	leave, err := v.looks.enter(ctx, "all of "+asker) // an asker's second look begins after the first has ended
+	// An asker's second look begins after the first has ended. It doesn't wait long, or a flood of requests
+	// would keep this node busy long after the askers have given up.
+	patient, cancel := context.WithTimeoutCause(ctx, lookWaitMax, errStillLooking)
+	defer cancel()
+	leave, err := v.looks.enter(patient, "all of "+asker)
 	if err != nil {
 		return voters.State{}, err
 	}

@@ -122,6 +122,10 @@ func (m *Machine) lacksDisk(a *app) bool {
 	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
 		return false
 	}
+	return m.hasBadDisk()
+}
+
+func (m *Machine) hasBadDisk() bool {
 	return m.diskStuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
 }
 

@@ -41,6 +41,7 @@ type Heartbeat struct {
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
+	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
 	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to this revision
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
@@ -154,7 +155,7 @@ func (m *Machine) sendHeartbeat(full bool) {
 			b.Files = m.spec.files
 		}
 		b.Apps, b.Config = m.appHeartbeats(), m.filesReport()
-		b.Waiting, b.Together, b.Orders = m.waitingFor(), true, true
+		b.Waiting, b.BadDisk, b.Together, b.Orders = m.waitingFor(), m.hasBadDisk(), true, true
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
 	}
 	m.do(SendHeartbeat{Heartbeat: b})

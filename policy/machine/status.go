@@ -184,7 +184,7 @@ func (m *Machine) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
-		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(),
+		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(),
 	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
@@ -198,7 +198,7 @@ func (m *Machine) selfStatus() status.Node {
 func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{
 		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
-		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version,
+		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version, BadDisk: mb.isUp() && mb.heartbeat.BadDisk,
 	}
 	rec := mb.value.Node
 	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {

@@ -184,6 +184,7 @@ type Node struct {
 	Running []policy.App   `json:"running"`
 	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
 	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
+	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
 }
 
 // AppState is the state of an app in the cluster.

@@ -80,10 +80,15 @@ func (f *Forecast) forecastLocal(a *App, without []node.Name) {
 func (d *Document) QuorumLoss(without ...node.Name) string {
 	q := d.Quorum
 	q.Up = except(q.Up, without)
-	if len(q.Voters) > 0 && len(q.Up) < q.Needed() {
-		return fmt.Sprintf("the quorum would be lost: %d of %d voters would be up, %d %s needed", len(q.Up), len(q.Voters), q.Needed(), isOrAre(q.Needed()))
+	able := except(q.Up, d.badDisks())
+	if len(q.Voters) == 0 || len(able) >= q.Needed() {
+		return q.Problem()
 	}
-	return q.Problem()
+	text := fmt.Sprintf("the quorum would be lost: %d of %d voters would be up, %d %s needed", len(able), len(q.Voters), q.Needed(), isOrAre(q.Needed()))
+	if unable := except(q.Up, able); len(unable) > 0 {
+		text += fmt.Sprintf(" (not counted: %s, which can't write to disk)", Join(unable, " and "))
+	}
+	return text
 }
 
 // failOver fills in the forecasts of the apps that lose their node. moving has their indexes. The nodes

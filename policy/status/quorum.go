@@ -77,6 +77,16 @@ func (q Quorum) warning() string {
 	return text
 }
 
+// badDisks returns the nodes that can't write to their data directory.
+func (d *Document) badDisks() (nodes []node.Name) {
+	for _, n := range d.Nodes {
+		if n.BadDisk {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
 // WaitsForStore begins each text of Document.Waiting that is about a store that does not answer.
 const WaitsForStore = "the store"
 
@@ -84,6 +94,13 @@ const WaitsForStore = "the store"
 func (d *Document) Notices() (lines []string) {
 	q := d.Quorum
 	if text := cmp.Or(q.Problem(), q.warning()); text != "" {
+		lines = append(lines, text)
+	}
+	for _, n := range d.badDisks() {
+		text := fmt.Sprintf("%s can't write to its data directory. Check whether its disk is full", n)
+		if slices.Contains(q.Voters, n) {
+			text += ". Until it can write, it doesn't count for the quorum"
+		}
 		lines = append(lines, text)
 	}
 	explained := !q.OK && len(q.Down()) > 0 // the store's own error would add nothing

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +19,8 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it.
+// An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it,
+// and must not wait for one another without end.
 func TestRequestsForVotersTakeTurns(t *testing.T) {
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
@@ -37,19 +39,26 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	var asking sync.WaitGroup
+	var reports atomic.Int32
 	for range requests {
 		asking.Go(func() {
-			defer cancel() // one answer is enough
-			if err := client.Call(ctx, c.nodes[0].Name(), service.Request{Verb: service.VerbVoters}, new(voters.Report)); err != nil && ctx.Err() != context.Canceled {
+			err := client.Call(ctx, c.nodes[0].Name(), service.Request{Verb: service.VerbVoters}, new(voters.Report))
+			if err == nil {
+				reports.Add(1)
+			} else if service.Code(err) != service.CodeUnavailable || ctx.Err() != nil {
 				t.Error(err)
 			}
 		})
 	}
+	go func() { asking.Wait(); cancel() }()
 	most, stacks := 0, make([]byte, 8<<20)
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		most = max(most, strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "embedded.(*Server).Placements("))
 	}
 	asking.Wait()
+	if reports.Load() == 0 {
+		t.Error("the node has refused all requests")
+	}
 	if most == 0 || most > len(c.nodes) {
 		t.Errorf("the nodes have read the list %d times at once", most)
 	}

@@ -20,6 +20,12 @@ func TestCompanionAcceptsNobody(t *testing.T) {
 	}
 	defer companion.Shutdown()
 	for _, addr := range []net.Addr{companion.Addr(), companion.ClusterAddr()} {
+		// A call of Accept() that had begun before the companion was ready may still take one connection.
+		first, err := net.Dial("tcp", addr.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = first.Close() })
 		conn, err := net.Dial("tcp", addr.String())
 		if err != nil {
 			t.Fatal(err)

@@ -25,7 +25,7 @@ demo-fast: build ## the same with shortened timeouts
 # run in parallel than there are cores. The longest packages start first.
 # "make lint" runs vet. More flags for go test: make test TESTFLAGS=-v
 LONGEST = ./tests/integration ./kv ./tests/security ./examples/fencing
-test: ## run this after each change; needs only Go, takes about four minutes
+test: ## run this after each change; needs only Go, takes four to five minutes
 	go test -vet=off -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
 
 external: ## whole clusters: external NATS, other voters, new cookies

@@ -19,6 +19,9 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
+// addends is how many messages an adder gets.
+const addends = 20_000
+
 // adder is a process that other nodes can spawn. It adds the numbers that it
 // gets, and answers calls with the sum.
 func adder(ctx context.Context, self *proc.Self) error {
@@ -51,7 +54,7 @@ func member(ctx context.Context, self *proc.Self) error {
 }
 
 func withFunctions(o *manager.Options) {
-	o.Functions = map[string]proc.Func{"adder": proc.Server(adder), "member": proc.Server(member)}
+	o.Functions = map[string]proc.Func{"member": proc.Server(member)}
 }
 
 // inProcess runs f as a process of a node and waits for its end.
@@ -89,8 +92,7 @@ func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want fun
 func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid proc.PID, ref proc.Ref, ok bool) {
 	t.Helper()
 	pid, err := self.Spawn(ctx, n, "adder", nil, proc.Monitored(&ref))
-	const numbers = 20_000
-	for i := 0; err == nil && i < numbers; i++ {
+	for i := 0; err == nil && i < addends; i++ {
 		err = self.Send(ctx, pid, i%2)
 	}
 	sum := 0
@@ -101,8 +103,8 @@ func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid
 	cancel()
 	_, none := self.ReceiveIf(now, func(m proc.Message) bool { d, ok := m.(proc.Down); return ok && d.Ref == ref })
 	switch told := none == nil; {
-	case err == nil && !told && sum != numbers/2:
-		t.Errorf("%d of %d have arrived, and nobody said so", sum, numbers/2)
+	case err == nil && !told && sum != addends/2:
+		t.Errorf("%d of %d have arrived, and nobody said so", sum, addends/2)
 	case err != nil && !errors.Is(err, proc.ErrNoConnection) && !errors.Is(err, proc.ErrNoProc):
 		t.Error(err)
 	}
@@ -122,6 +124,10 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 		n := c.nodes[fmt.Sprintf("node%d", i+1)].n
 		<-n.Connected()
 		s = append(s, n.Processes())
+		// A full mailbox drops messages, and on a busy machine the adder may not read for a while.
+		if err := s[i].Handle("adder", proc.Server(adder), proc.Mailbox{Messages: addends + 1}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	all := []node.Name{"node1@lxw", "node2@lxw", "node3@lxw"}
 	c.ready()

@@ -74,6 +74,9 @@ func (c Client) Call(ctx context.Context, n node.Name, r Request, reply any) (er
 	defer cancel(nil)
 	go func() { cancel(c.watchNode(ctx, n)) }()
 	answer, err := c.Conn.RequestMsgWithContext(ctx, msg)
+	if errors.Is(err, nats.ErrNoResponders) { // nobody got it; the server may have chosen an instance that SetSession just stopped
+		answer, err = c.Conn.RequestMsgWithContext(ctx, msg)
+	}
 	switch {
 	case err == nil:
 		return decodeReply(answer, reply)

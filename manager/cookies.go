@@ -210,7 +210,7 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 	}
 	c.authority.Set(a)
 	if server != nil && want.Also == "" { // remove streams only after the server refuses the old cookie
-		if err := u.store.removeForeignStreams(ctx); err != nil {
+		if err := u.store.removeForeignStreams(ctx, u.store.opened.Load()); err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,9 @@ type store struct {
 	fatal      func(error) // called if the bucket can never be opened
 	loaded     func()      // called when the whole bucket was read; changes before that may have been missed
 	recovering func() bool // see voters.Roster.Recovering; may be nil
+	isVoter    func() bool // may be nil
 	opened     atomic.Pointer[kv.Store]
+	swept      atomic.Bool // removeForeignStreams has succeeded since the boot
 }
 
 var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open yet")
@@ -105,6 +107,9 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		}
 		return err
 	}
+	if s.isVoter != nil && s.isVoter() { // before the node acts, so that it never removes what somebody creates afterwards
+		s.swept.Store(s.removeForeignStreams(limited, b) == nil)
+	}
 	b.AwaitCopies(ctx)
 	s.opened.Store(b)
 	return nil
@@ -159,8 +164,7 @@ func (s *store) specification(ctx context.Context) *policy.SpecRecord {
 // removeForeignStreams removes all consumers, and all streams except regent's own, from the cluster's
 // own NATS account. Only somebody with a cookie can have made them. Never call it for an external NATS:
 // other programs may share the account there.
-func (s *store) removeForeignStreams(ctx context.Context) error {
-	b := s.opened.Load()
+func (s *store) removeForeignStreams(ctx context.Context, b *kv.Store) error {
 	if b == nil {
 		return nil
 	}

@@ -324,7 +324,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	o.Alternate = n.conn.Alternate
 	n.store = &store{
 		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, recovering: func() bool { return n.roster.get().Recovering },
-		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
+		isVoter: n.roster.seated, fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
 	}
 	n.logins.bucket = n.store.bucket
 	return nil

@@ -172,14 +172,14 @@ func (r *replica) check(ctx context.Context, onDiskError func()) {
 
 func (r *replica) repair(ctx context.Context) {
 	var revived time.Time
-	for swept := false; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
+	for ; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
 		records, _ := r.store.bucket() // nil until the store is open
 		if time.Since(revived) >= reviveEvery {
 			revived = time.Now()
 			r.restartJetStreamIfNeeded(records)
 		}
-		if records != nil && !swept {
-			swept = r.store.removeForeignStreams(ctx) == nil
+		if records != nil && !r.store.swept.Load() {
+			r.store.swept.Store(r.store.removeForeignStreams(ctx, records) == nil)
 		}
 		if r.server.HasDamagedLogs() {
 			r.repairLogs(ctx)

@@ -23,8 +23,8 @@ type attacker struct {
 	nc *nats.Conn
 }
 
-// tooEarly matches the errors of a leader that does not know all servers, the account or a new stream yet.
-var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":(10039|10059)`)
+// tooEarly matches the errors of a leader that does not know all servers or the account yet.
+var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039`)
 
 // ask sends a request to JetStream, which must succeed.
 func (a attacker) ask(subject string, body any) *nats.Msg {

@@ -44,7 +44,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	g.nodes[first].kill()
 	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").out, "failover") })
 	g.nodes[second].kill()
-	g.until("the quorum is lost", g.clients[last], func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	g.awaitNoQuorum(g.clients[last])
 	g.run("net", "allow", "nobody@lxw", "--on", last, server) // only the journal has this command
 
 	for _, login := range [][]string{nil, {"--creds", "vera"}} {
@@ -91,4 +91,12 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	if v, r := g.verify(); !v.OK {
 		t.Errorf("verify: %s", r.out)
 	}
+}
+
+// awaitNoQuorum also waits until the history has no leader. A leader that has lost its majority answers
+// reads for another second or two.
+func (m *host) awaitNoQuorum(client string) {
+	m.t.Helper()
+	m.until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	within(m.t, "the history has no leader", func() bool { return strings.Contains(m.run("events").errOut, "no quorum") })
 }

@@ -111,7 +111,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 
 	nodes[1].kill()
 	nodes[2].kill()
-	m.until("the quorum is lost", at, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	m.awaitNoQuorum(at)
 	reportHas(t, m.report(), map[string]string{
 		"status/node1@lxw.json": "myapp", "why/myapp.txt": "myapp",
 		"events.txt": "app_started", "verify.txt": "INCOMPLETE", "doctor.txt": "no quorum", "README.txt": "Missing:",

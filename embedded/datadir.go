@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ var ErrModeChanged = errors.New("data directory belongs to another server")
 const (
 	markerFile   = "server.json"
 	markerFormat = 1
+	diskIDFile   = "disk-id"
 	streamsDir   = "jetstream" // JetStream creates it in the data directory
 )
 
@@ -127,6 +129,26 @@ func (m marker) write(dir string) error {
 	}
 	return nil
 }
+
+// readDiskID returns the random ID of the data in dir. A directory without JetStream's data gets a new ID.
+// The ID is empty if it can't be written: a full disk must not prevent the start.
+func readDiskID(dir string) string {
+	path := filepath.Join(dir, diskIDFile)
+	if id, err := os.ReadFile(path); err == nil && !isMissing(filepath.Join(dir, streamsDir)) {
+		return fmt.Sprintf("%.26s", id)
+	}
+	id := rand.Text()
+	if cred.WriteSecret(path, []byte(id)) != nil {
+		return ""
+	}
+	return id
+}
+
+// DiskID returns an ID that changes whenever the server starts without its data. It is empty if unknown.
+func (s *Server) DiskID() string { return s.diskID }
+
+// HasCopy reports whether the server has files of one of the cluster's streams. It needs no leader.
+func (s *Server) HasCopy(stream string) bool { return !isMissing(s.messagesDir(stream)) }
 
 // RestoreMarker writes the marker file again if somebody has removed it, maybe with the whole
 // directory. The running server stores new data there, and its next start needs the marker.

@@ -172,6 +172,13 @@ func (s *Server) Placements() (all []Placement, _ error) {
 	return all, err
 }
 
+// HasHadLeader reports whether the meta group has had a leader since JetStream has started. Until then,
+// Placements may lack streams, because only a leader can say which entries of the log count.
+func (s *Server) HasHadLeader() bool {
+	meta := lookupRaftNode(s.nats, metaGroup)
+	return s.Standalone() || meta != nil && meta.HadPreviousLeader()
+}
+
 func (s *Server) placement(item Item, replicas int, g assignedGroup) Placement {
 	p := Placement{Item: item, Replicas: replicas, Placed: s.names(g.Peers), Holders: s.names(g.Peers), Moving: g.Desired != nil}
 	if p.Moving {

@@ -35,6 +35,7 @@ type Server struct {
 	accounts *accounts
 	log      *serverLog
 	lock     *os.File // locks the data directory
+	diskID   string
 
 	cancel        context.CancelFunc // ends the background goroutines
 	background    sync.WaitGroup
@@ -87,6 +88,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := o.marker().ensure(o.DataDir); err != nil {
 		return err
 	}
+	s.diskID = readDiskID(o.DataDir)
 	if err := s.checkLogs(); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type identityRecord struct {
 	CreatedBy string              `json:"created_by"`
 	Cookie    string              `json:"cookie_fingerprint,omitempty"`
 	Before    string              `json:"cookie_before,omitempty"` // fingerprint of the previous cookie
+	Floor     policy.Epoch        `json:"epoch_floor,omitempty"`   // see policy.View.Floor
 	V         policy.VersionField `json:"v"`
 
 	extra policy.Extra
@@ -35,7 +36,7 @@ var fingerprint = regexp.MustCompile(`^([0-9a-f]{16})?$`)
 
 func parseIdentity(m message) (r identityRecord) {
 	extra, err := policy.DecodeObject(m.value(), &r)
-	if err != nil || uuid.Validate(r.ID) != nil || !fingerprint.MatchString(r.Cookie) {
+	if err != nil || uuid.Validate(r.ID) != nil || !fingerprint.MatchString(r.Cookie) || r.Floor.Impossible(0) {
 		return identityRecord{rev: m.Seq}
 	}
 	r.extra, r.rev, r.valid = extra, m.Seq, true
@@ -95,7 +96,7 @@ func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	case err != nil:
 		return err
 	case !found.valid:
-		found = identityRecord{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, rev: found.rev}
+		found = identityRecord{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, Floor: policy.Epoch(s.floor.Load()), rev: found.rev}
 	case found.Cookie == "", own == "", found.Cookie == own, found.Before == own && !force:
 		return nil
 	}

@@ -111,6 +111,9 @@ func Title(cluster, stream string) string {
 	return map[string]string{s.records.name: "the records", s.events.name: "the history"}[stream]
 }
 
+// StreamOf returns the name of the stream that has a cluster's records.
+func StreamOf(cluster string) string { return newStore(nil, Options{Cluster: cluster}).Stream() }
+
 // wantedReplicas returns the number of copies for a new bucket; 0: any.
 func (s *Store) wantedReplicas() int {
 	if s.opts.Voters != nil {

@@ -66,8 +66,9 @@ type Store struct {
 
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]
-	replicas atomic.Int64 // the bucket's replicas at the last check
-	created  atomic.Bool  // this store has created the bucket; see Abandon
+	floor    atomic.Uint64 // the last policy.View.Floor
+	replicas atomic.Int64  // the bucket's replicas at the last check
+	created  atomic.Bool   // this store has created the bucket; see Abandon
 }
 
 func newStore(nc *nats.Conn, opts Options) *Store {

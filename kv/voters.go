@@ -37,8 +37,8 @@ func (s *Store) WriteRoster(ctx context.Context, r voters.Roster, expect policy.
 }
 
 // FenceLostWrites makes a bucket safe to use that may lack its last writes. It raises all epochs above any
-// that a lost write can have given out. It also gives the bucket a new identity, so that each node waits
-// until all old leases have ended. No node may write during the call. It may be repeated.
+// that a lost write can have given out, also those of records that don't exist. It gives the bucket a new identity,
+// so that each node waits until all old leases have ended. No node may write during the call. It may be repeated.
 func (s *Store) FenceLostWrites(ctx context.Context) error {
 	entries, err := s.Entries(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Store) FenceLostWrites(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	id.ID, id.CreatedBy = uuid.NewString(), s.opts.Node
+	id.ID, id.CreatedBy, id.Floor = uuid.NewString(), s.opts.Node, id.Floor+policy.EpochGap
 	return mustWrite(s.writeJSON(ctx, identityKey, id, id.extra, id.rev))
 }
 

@@ -109,8 +109,9 @@ func (w *watch) load(ctx context.Context) error {
 	w.created, w.identity, w.seq, w.keys = snap.created, "", snap.seq, map[string]policy.Revision{}
 	if r := parseIdentity(snap.newest[identityKey]); r.valid {
 		w.identity = identityOf(snap.created, r.ID)
+		w.store.floor.Store(uint64(r.Floor))
 	}
-	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq}
+	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: policy.Epoch(w.store.floor.Load())}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
 		w.add(&v, key, snap.newest[key])
 	}

@@ -263,6 +263,8 @@ type question struct {
 type answer struct {
 	Roster     voters.Roster   `json:"roster"`               // the node acts on this roster
 	Quorum     bool            `json:"quorum,omitempty"`     // see question.Quorum
+	Disk       string          `json:"disk,omitempty"`       // see embedded.Server.DiskID
+	Empty      bool            `json:"empty,omitempty"`      // the server has no files of the records
 	Incomplete []embedded.Item `json:"incomplete,omitempty"` // see question.Copies
 	Seat       voters.Seat     `json:"seat,omitzero"`        // see question.Offer
 	Spare      bool            `json:"spare,omitempty"`      // the node's own files make it a spare

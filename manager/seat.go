@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
 )
@@ -214,6 +215,9 @@ func (s *seat) answer(msg *nats.Msg) {
 		a.Roster = *applied
 	}
 	server := s.server.Load()
+	if server != nil {
+		a.Disk, a.Empty = server.DiskID(), q.Copies && !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
+	}
 	switch {
 	case q.Copies && (server == nil || s.replica.Load().behind(clock{}.Now()) != ""):
 		a.Incomplete = []embedded.Item{{}}

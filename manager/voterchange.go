@@ -48,6 +48,7 @@ type voterChanges struct {
 
 	// Only run() uses these fields.
 	readAt    time.Time
+	checked   string // the ID of a new disk for which voters.CheckDisks has decided
 	downSince map[node.Name]time.Time
 	said      string
 }
@@ -64,6 +65,7 @@ func (v *voterChanges) run(ctx context.Context) {
 		}
 		v.seat.watchCopy(ctx, v.store, func() { v.agent.Post(machine.DiskDoubted{}) })
 		v.follow()
+		undecided := !v.checkDisks(ctx)
 		if v.changed.Swap(false) || time.Since(v.readAt) > rereadEvery {
 			v.readAt = time.Now()
 			if err := v.sync(ctx); err != nil {
@@ -76,7 +78,7 @@ func (v *voterChanges) run(ctx context.Context) {
 			}
 		}
 		wait := restEvery
-		if r := v.roster.get(); r.Changing() || !r.Fixed() {
+		if r := v.roster.get(); r.Changing() || !r.Fixed() || undecided {
 			wait = stepEvery
 		}
 		select {
@@ -133,8 +135,35 @@ func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy
 	}
 }
 
+// checkDisks begins a recovery if this voter is one of a majority that has lost their disks. It returns false
+// while that is not known.
+func (v *voterChanges) checkDisks(ctx context.Context) (decided bool) {
+	r, server := v.roster.get(), v.seat.server.Load()
+	if server == nil || !r.LostDisk(v.roster.self, server.DiskID()) || v.checked == server.DiskID() {
+		return true
+	}
+	lost := map[node.Name]bool{}
+	for n, a := range v.roster.askAll(ctx, v.store.nc, append(names(server.Peers()), v.roster.self), question{}) {
+		lost[n] = r.LostDisk(n, a.Disk)
+		v.roster.learn(a.Roster, false)
+	}
+	if v.roster.get().Supersedes(r) {
+		return false
+	}
+	next, decided := voters.CheckDisks(r, lost)
+	if decided {
+		v.checked = server.DiskID()
+		v.changed.Store(true)
+	}
+	if next.Era > r.Era {
+		v.roster.learn(next, false)
+		v.note("recovery: most voters have lost their disks, so the cluster continues from the copy of another voter; the last writes may be lost")
+	}
+	return decided
+}
+
 // sync reads the stored roster. A voter writes it at the first boot, after the store has lost or damaged it,
-// and if its own address has changed.
+// and if its own address or disk has changed.
 func (v *voterChanges) sync(ctx context.Context) error {
 	r, stored, rev, err := v.read(ctx)
 	server := v.seat.server.Load()
@@ -149,6 +178,10 @@ func (v *voterChanges) sync(ctx context.Context) error {
 		return err
 	}
 	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
+	disk := server.DiskID()
+	if r.LostDisk(own.Node, disk) && v.checked != disk || disk == "" {
+		disk = r.Disks[own.Node]
+	}
 	switch {
 	case !r.Fixed():
 		members := names(server.Members())
@@ -156,14 +189,17 @@ func (v *voterChanges) sync(ctx context.Context) error {
 			return fmt.Errorf("JetStream has the members %v", members)
 		}
 		r.ID = uuid.NewString()
+		for n, a := range v.roster.askAll(ctx, v.store.nc, names(server.Peers()), question{}) { // saves each voter a write
+			r = r.WithDisk(n, a.Disk)
+		}
 	case r.Rejects(stored) && server.Leader() != string(own.Node): // two voters that disagree must not write in turn
 		return errors.New("the leader has not repaired the list of voters yet")
 	case r.Rejects(stored):
 		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
-	case moved == own && !r.Supersedes(stored):
+	case moved == own && disk == r.Disks[own.Node] && !r.Supersedes(stored):
 		return nil
 	}
-	return v.write(ctx, r.WithSeat(moved), rev)
+	return v.write(ctx, r.WithSeat(moved).WithDisk(own.Node, disk), rev)
 }
 
 func names(texts []string) (all []node.Name) {
@@ -184,18 +220,16 @@ func texts(names []node.Name) (all []string) {
 func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error {
 	r, leader := v.roster.get(), server.Leader()
 	downFor := v.countDown(r, server)
-	switch {
-	case r.Recovering && leader == "":
-		if err := v.recoveryBegun(ctx, r, r.Seated()); err != nil {
+	if r.Recovering {
+		if err := v.recoveryBegun(ctx, r, server); err != nil {
 			return err
 		}
-		return server.Rescue(len(r.Seats))
-	case r.Recovering: // only the records had lost their majority, or the rescue is done
-		if err := v.recoveryBegun(ctx, r, append(names(server.Peers()), v.roster.self)); err != nil {
-			return err
+		if leader == "" {
+			return server.Rescue(len(r.Seats))
 		}
 	}
-	if leader != string(v.roster.self) || server.Standalone() {
+	stuck := leader == "" && r.Changing() && len(server.Members()) == 2 // see voters.Retreat
+	if leader != string(v.roster.self) && !stuck || server.Standalone() {
 		return nil
 	}
 	overdue := slices.ContainsFunc(r.Target(), func(n node.Name) bool { return v.after >= 0 && downFor[n] > v.after })
@@ -215,6 +249,12 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 		v.say(slog.LevelInfo, "voters: "+step.Why)
 	}
 	switch {
+	case step.Action == voters.Retreat: // without a leader the store can't be read; sync() writes the roster later
+		v.roster.learn(r.After(step), false)
+		v.note("%s", step.Why)
+		return nil
+	case step.Action == voters.Rescue:
+		return server.Rescue(1)
 	case step.Action == voters.Evacuate:
 		return server.Evacuate(ctx, string(step.Node))
 	case step.Action == voters.Refill:
@@ -252,11 +292,16 @@ func (v *voterChanges) countDown(r voters.Roster, server *embedded.Server) map[n
 	return downFor
 }
 
-// recoveryBegun tells voters of the recovery. It returns an error while one of them may still let nodes write.
-func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, at []node.Name) error {
-	answers := v.roster.askAll(ctx, v.store.nc, at, question{})
-	for _, n := range at {
-		if _, seated := r.Seat(n); seated && answers[n].Roster.Era != r.Era {
+// recoveryBegun tells the other servers of the recovery. It returns an error while one of them may still let
+// nodes write, or may vote without a seat. An election needs all seats.
+func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, server *embedded.Server) error {
+	servers, electing := append(names(server.Peers()), v.roster.self), server.Leader() == ""
+	if electing {
+		servers = slices.Compact(slices.Sorted(slices.Values(append(servers, r.Seated()...))))
+	}
+	answers := v.roster.askAll(ctx, v.store.nc, servers, question{})
+	for _, n := range servers {
+		if _, seated := r.Seat(n); seated && answers[n].Roster.Era != r.Era || !seated && electing {
 			return fmt.Errorf("%s has not begun the recovery yet", n)
 		}
 	}
@@ -282,6 +327,7 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	before, err := inTurn(ctx, v.looks, asker, server.Placements)
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.roster.self)}
 	answers := v.roster.askAll(ctx, v.store.nc, s.Up, question{Copies: true})
+	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
 	placements, later := inTurn(ctx, v.looks, asker, server.Placements)
 	id := v.roster.keys.Get().Identity()
 	owners := map[string]string{}
@@ -436,7 +482,7 @@ func (v *voterChanges) begin(ctx context.Context, r voters.Roster, rev policy.Re
 // recover says what a recovery would do. It begins the recovery if the operator has confirmed exactly the
 // voters that are lost now.
 func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node.Name) (voters.Recovery, error) {
-	next, plan, err := voters.Recover(r, s)
+	next, plan, err := voters.Recover(r, s, v.roster.self)
 	switch {
 	case err != nil || len(confirmed) == 0:
 		return plan, err
@@ -445,6 +491,6 @@ func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node
 	}
 	next.ID = cmp.Or(next.ID, uuid.NewString())
 	v.roster.learn(next, false)
-	v.note("recovery: %s continues without %s; the last writes may be lost", voters.List(plan.Voters), voters.List(plan.Lost))
+	v.note("recovery: %s continues without %s; the last writes may be lost", voters.List(plan.Voters), voters.List(next.Abandoned))
 	return plan, nil
 }

@@ -331,4 +331,5 @@ type View struct {
 	Identity Identity
 	Seq      Revision // the copy is complete up to this revision
 	Records  []Record // with Snapshot: all records; otherwise the one that changed
+	Floor    Epoch    // with Snapshot: a record that a recovery has lost may have given out the epochs up to this one
 }

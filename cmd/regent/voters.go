@@ -161,7 +161,8 @@ func (c *client) awaitVoters(ctx context.Context, want []node.Name) (voters.Repo
 		case slices.Equal(report.Want, want):
 			agreed = time.Now()
 		case time.Since(agreed) > reachMax/2: // a voter may hear of the change a moment later
-			return report, failure(title(c.command), "somebody else has chosen other voters").withHint("to see them, run: regent voters")
+			return report, failure(title(c.command), "the cluster has other voters now: a new voter went down, or somebody else has changed them").
+				withHint("to see the voters, run: regent voters. To see the cause, run: regent events")
 		}
 		text, _ := strings.CutPrefix(report.Step, "waiting for ")
 		if text == report.Step {
@@ -177,6 +178,7 @@ func votersText(r voters.Report, doc *status.Document) string {
 	var rows [][]string
 	var lines []string
 	var up, down []node.Name
+	empty := 0
 	for _, v := range r.Voters {
 		state, copy := "down", ""
 		if v.Up {
@@ -190,20 +192,23 @@ func votersText(r voters.Report, doc *status.Document) string {
 		switch {
 		case v.Complete:
 			copy = "complete"
+		case v.Empty:
+			copy = "empty"
+			empty++
 		case v.Up && !r.Quorum: // only a leader can tell
 			copy = "unknown"
 		}
 		rows = append(rows, []string{string(v.Node), v.Role, state, copy, v.Client, v.Cluster})
 		if len(v.OnlyCopy) > 0 {
-			lines = append(lines, fmt.Sprintf("%s has the only copy of: %s", v.Node, strings.Join(v.OnlyCopy, ", ")))
+			lines = append(lines, fmt.Sprintf("%s has the only copy of: %s", v.Node, oneLine(strings.Join(v.OnlyCopy, ", "))))
 		}
 	}
 	after := time.Duration(r.AfterMS) * time.Millisecond
 	switch {
-	case !r.Quorum && 2*len(up) <= len(r.Voters):
+	case !r.Quorum && len(down) > 0 && 2*(len(up)-empty) <= len(r.Voters):
 		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", joined(down, " or ")))
 	case len(r.Want) > 0:
-		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), r.Step))
+		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), oneLine(r.Step)))
 	case len(down) > 0:
 		var list strings.Builder
 		list.WriteString(voters.Command(up))
@@ -248,10 +253,11 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
 }
 
 func (c *client) recover(ctx context.Context, yes bool) error {
-	n, _, err := c.findVoter(ctx)
+	report, err := c.voterReport(ctx)
 	if err != nil {
 		return err
 	}
+	n := report.Survivor()
 	var plan voters.Recovery
 	ask := func(confirmed []node.Name) error { // c.ask would wait for a quorum
 		for begun := time.Now(); ; {
@@ -291,13 +297,20 @@ func (c *client) confirmed(ctx context.Context, prompt string) bool {
 
 func recoveryText(plan voters.Recovery) string {
 	lost := voters.List(plan.Lost)
-	text := fmt.Sprintf("The cluster will continue with %s, and give up %s.\n\nThe risks:\n", voters.List(plan.Voters), lost)
-	text += "  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n"
+	text := fmt.Sprintf("The cluster will continue with %s, and give up %s.\n", voters.List(plan.Voters), lost)
+	for _, n := range plan.Empty {
+		text += fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.\n", n)
+	}
+	text += "\nThe risks:\n  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n"
+	if plan.Partial {
+		text += "  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.\n" +
+			"    A stream loses all its data if only the lost voters had a copy.\n"
+	}
 	if len(plan.AtRisk) > 0 {
-		text += "  - These may lack their last writes: " + strings.Join(plan.AtRisk, ", ") + "\n"
+		text += "  - These may lack their last writes: " + oneLine(strings.Join(plan.AtRisk, ", ")) + "\n"
 	}
 	if len(plan.Gone) > 0 {
-		text += "  - These lose all their data: " + strings.Join(plan.Gone, ", ") + "\n"
+		text += "  - These lose all their data: " + oneLine(strings.Join(plan.Gone, ", ")) + "\n"
 	}
 	return text + "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.\n\n" +
 		"You promise that these voters are switched off: " + lost + ".\n" +

@@ -122,7 +122,7 @@ func (m *Machine) mayWriteApps() bool {
 
 // write sends a new value of the app's record. The callback edits a copy of the current value.
 func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request {
-	rec := policy.AppRecord{App: a.App, Want: policy.WantRun}
+	rec := policy.AppRecord{App: a.App, Want: policy.WantRun, High: m.bucket.floor}
 	if a.rec != nil {
 		rec = *a.rec
 		rec.Ended = slices.Clone(rec.Ended)

@@ -14,11 +14,12 @@ import (
 // reaches their revision and shows something else, the store was rolled back.
 type bucket struct {
 	identity     policy.Identity
-	since        Instant // when this bucket was first seen, or its mirror last went back
-	notFirst     bool    // this process has seen another bucket, or saw this bucket before a rollback
-	trusted      bool    // safe to act on: no instance can still run under a claim that this bucket lacks
-	maybeSetBack bool    // the mirror's revision went down, and the cause is not known yet
-	wasSetBack   bool    // the store was certainly rolled back, so acknowledged writes are lost
+	floor        policy.Epoch // see policy.View.Floor
+	since        Instant      // when this bucket was first seen, or its mirror last went back
+	notFirst     bool         // this process has seen another bucket, or saw this bucket before a rollback
+	trusted      bool         // safe to act on: no instance can still run under a claim that this bucket lacks
+	maybeSetBack bool         // the mirror's revision went down, and the cause is not known yet
+	wasSetBack   bool         // the store was certainly rolled back, so acknowledged writes are lost
 
 	mirror  map[policy.Key]policy.Record // nil: the store has sent nothing yet
 	at      policy.Revision              // revision of the mirror
@@ -98,7 +99,7 @@ func (m *Machine) replaceMirror(v policy.View) {
 		b.lost, m.past.troubleAt = "", m.now
 	}
 	m.markDirty()
-	b.mirror = map[policy.Key]policy.Record{}
+	b.mirror, b.floor = map[policy.Key]policy.Record{}, v.Floor
 	b.copyIn(v)
 	switch {
 	case v.Seq < b.seq && !b.maybeSetBack:

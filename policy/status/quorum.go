@@ -35,7 +35,7 @@ func (q Quorum) Problem() string {
 	case len(q.Voters) == 0:
 		return "no quorum. Run: regent doctor"
 	case lacking <= 0 && len(down) > 0:
-		return fmt.Sprintf("no quorum: %s, but no leader answers yet. At the very first boot, all voters are needed. Start %s", q.Count(), Join(down, " and "))
+		return fmt.Sprintf("no quorum: %s, but no leader answers yet. All voters are needed at the very first boot, and after a voter has lost its disk. Start %s", q.Count(), Join(down, " and "))
 	case lacking <= 0:
 		return fmt.Sprintf("no quorum: %s, but no leader answers yet. If this lasts, run: regent doctor", q.Count())
 	case lacking == 1:

@@ -78,12 +78,13 @@ func TestReplacementNeedsTimeASpareAndAnotherCopy(t *testing.T) {
 }
 
 func TestRecoverNeedsALostMajorityAndNamesTheLoss(t *testing.T) {
-	if _, _, err := Recover(cluster("a b", "a")); err == nil {
+	old, s := cluster("a b", "a")
+	if _, _, err := Recover(old, s, "a@a"); err == nil {
 		t.Error("a cluster with a majority is recovered")
 	}
-	old, s := cluster("a", "b")
+	old, s = cluster("a", "b")
 	old.ID = "x"
-	r, plan, err := Recover(old, s)
+	r, plan, err := Recover(old, s, "a@a")
 	if old.Serial += 100; err != nil || !r.Recovering || !r.Supersedes(old) || !slices.Equal(r.Seated(), nodes("a")) {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -95,14 +96,68 @@ func TestRecoverNeedsALostMajorityAndNamesTheLoss(t *testing.T) {
 func TestRecoverDuringAChange(t *testing.T) {
 	r, s := cluster("a d", "a")
 	s.Leader, r = "", r.Replace("c@c", Seat{Node: "d@d"})
-	if next, _, err := Recover(r, s); err != nil || !slices.Equal(next.Seated(), nodes("a")) {
+	if next, _, err := Recover(r, s, "a@a"); err != nil || !slices.Equal(next.Seated(), nodes("a")) {
 		t.Errorf("d has not joined, so the rescue must not wait for its vote: %v, %v", next.Seated(), err)
 	}
 	s.Leader, s.Members, s.Up, r = "a@a", nodes("a b c d e"), nodes("a d e"), r.WithSeat(Seat{Node: "e@e"})
-	if _, plan, err := Recover(r, s); err != nil || !slices.Equal(plan.Voters, nodes("a d e")) {
+	if _, plan, err := Recover(r, s, "a@a"); err != nil || !slices.Equal(plan.Voters, nodes("a d e")) {
 		t.Errorf("only the records have lost their majority: %+v, %v", plan, err)
 	}
-	if _, _, err := Recover(r, State{Members: nodes("a d"), Up: nodes("d")}); err == nil {
+	if _, _, err := Recover(r, State{Members: nodes("a d"), Up: nodes("d"), Empty: nodes("d")}, "d@d"); err == nil {
 		t.Error("a voter without records is recovered")
+	}
+}
+
+func TestRecoverDoesNotCountAnEmptyVoter(t *testing.T) {
+	r, s := cluster("a b", "b")
+	s.Leader, s.Empty = "", nodes("b")
+	next, plan, err := Recover(r, s, "a@a")
+	if err != nil || !slices.Equal(next.Seated(), nodes("a")) || !slices.Equal(plan.Lost, nodes("c")) || !slices.Equal(plan.Gone, []string{"orders"}) {
+		t.Errorf("%+v, %v", plan, err)
+	}
+	if _, _, err := Recover(r, s, "b@b"); err == nil {
+		t.Error("the empty voter leads the recovery")
+	}
+}
+
+func TestOnlyAMajorityOfLostDisksBeginsARecovery(t *testing.T) {
+	for _, c := range []struct {
+		lost, kept       string
+		decided, recover bool
+	}{
+		{"a", "b c", true, false},
+		{"a", "b", false, false},
+		{"a b", "", false, false},
+		{"a b", "c", true, true},
+		{"a b c", "", true, false},
+	} {
+		r, _ := cluster("", "")
+		lost := map[node.Name]bool{}
+		for _, n := range nodes(c.lost + " " + c.kept) {
+			lost[n] = slices.Contains(nodes(c.lost), n)
+		}
+		if next, decided := CheckDisks(r, lost); decided != c.decided || next.Recovering != c.recover {
+			t.Errorf("%+v: decided %v, %+v", c, decided, next)
+		}
+	}
+}
+
+func TestRescueOfAPairNeedsAllDataAndNoOtherServer(t *testing.T) {
+	r := Guess([]Seat{{Node: "a@a"}}).WithSeat(Seat{Node: "b@b"}).WithSeat(Seat{Node: "c@c"})
+	r.Want = nodes("a b c")
+	s := State{Members: nodes("a b"), Up: nodes("a"), Streams: []Stream{{Own: true, Placed: nodes("a"), Holders: nodes("a")}}}
+	undone := r.After(Next(r, s))
+	if Next(r, s).Action != Retreat || Next(undone, s).Action != Rescue {
+		t.Fatalf("before: %+v, after: %+v", Next(r, s), Next(undone, s))
+	}
+	for name, change := range map[string]func(*State){
+		"another server could join": func(s *State) { s.Up = nodes("a c") },
+		"the list may be old":       func(s *State) { s.Partial = true },
+		"the other has a copy":      func(s *State) { s.Streams = append(s.Streams, Stream{Placed: nodes("b")}) },
+	} {
+		other := s
+		if change(&other); Next(undone, other).Action != Wait {
+			t.Errorf("%s: %+v", name, Next(undone, other))
+		}
 	}
 }

@@ -24,6 +24,7 @@ type Voter struct {
 	Up       bool     `json:"up"`
 	Role     string   `json:"role"`      // voter, joining or leaving
 	Complete bool     `json:"complete"`  // it has complete copies of the records and of all its other streams
+	Empty    bool     `json:"empty"`     // it is up, and has no files of the records
 	OnlyCopy []string `json:"only_copy"` // the streams of apps that no other voter has
 }
 
@@ -35,7 +36,7 @@ func Describe(r Roster, s State) Report {
 	}
 	for _, seat := range r.Seats {
 		n := seat.Node
-		v := Voter{Seat: seat, Up: slices.Contains(s.Up, n), Role: "voter", OnlyCopy: []string{}}
+		v := Voter{Seat: seat, Up: slices.Contains(s.Up, n), Empty: slices.Contains(s.Empty, n), Role: "voter", OnlyCopy: []string{}}
 		if !slices.Contains(r.Target(), n) {
 			v.Role = "leaving"
 		} else if !slices.Contains(r.Voters, n) {
@@ -53,4 +54,17 @@ func Describe(r Roster, s State) Report {
 		report.Voters = append(report.Voters, v)
 	}
 	return report
+}
+
+// Survivor returns the voter that should lead a recovery: the first one that is up and has a copy of the
+// records. If there is none, it returns any voter that is up.
+func (r Report) Survivor() (n node.Name) {
+	for _, v := range r.Voters {
+		if v.Up && !v.Empty {
+			return v.Node
+		} else if v.Up {
+			n = v.Node
+		}
+	}
+	return n
 }

@@ -8,6 +8,7 @@ package voters
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,13 +23,15 @@ import (
 type Roster struct {
 	V      policy.VersionField `json:"v"`
 	ID     string              `json:"id"`            // random, chosen at the first boot; empty: the roster is only a guess from a node's files
-	Era    int64               `json:"era,omitempty"` // the number of recoveries
+	Era    int64               `json:"era,omitempty"` // grows with each roster that a voter has made without a quorum
 	Serial int64               `json:"serial"`        // grows with each write
 
 	Voters   []node.Name `json:"voters"`         // sorted; during a change, the voters before it
 	Want     []node.Name `json:"want,omitempty"` // sorted; the voters after the change; empty: there is no change
 	Seats    []Seat      `json:"seats"`          // the nodes that run a server now, sorted
 	Replicas int         `json:"replicas"`       // the most copies that the records may have
+
+	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see CheckDisks
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
 	Recovering bool        `json:"recovering,omitempty"` // no node may write until the step Fence is done
@@ -119,6 +122,10 @@ func (r Roster) WithSeat(seat Seat) Roster {
 
 func (r Roster) withoutSeats(names ...node.Name) Roster {
 	r.Seats = slices.DeleteFunc(slices.Clone(r.Seats), func(s Seat) bool { return slices.Contains(names, s.Node) })
+	r.Disks = maps.Clone(r.Disks)
+	for _, n := range names {
+		delete(r.Disks, n)
+	}
 	return r
 }
 

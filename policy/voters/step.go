@@ -13,7 +13,9 @@ type State struct {
 	Leader  node.Name   // of the group that keeps the list of streams; empty: there is no quorum
 	Members []node.Name // of that group
 	Up      []node.Name // this voter, and the servers that it is connected to
+	Empty   []node.Name // the servers that are up, and have no files of the records
 	Streams []Stream    // of all accounts
+	Partial bool        // Streams may be out of date: this voter has not had a leader since its start
 }
 
 // Stream is a stream or a durable consumer, of the cluster or of an app.
@@ -34,6 +36,8 @@ type Action string
 const (
 	Rest     Action = ""         // JetStream matches the roster
 	Wait     Action = "wait"     // see Step.Why
+	Retreat  Action = "retreat"  // adopt Roster.After, in which Step.Node is the only voter
+	Rescue   Action = "rescue"   // let this voter lead JetStream alone, so that it can remove Step.Node
 	Fence    Action = "fence"    // make the recovered records safe to use, then write Roster.After
 	Resize   Action = "resize"   // give the cluster's own streams one copy for each voter of Roster.Target
 	Evacuate Action = "evacuate" // ask JetStream to move all copies away from Step.Node
@@ -57,7 +61,7 @@ func Next(r Roster, s State) Step {
 	leaving := without(s.Members, want)
 	lost := without(leaving, s.Up)
 	if s.Leader == "" {
-		return wait("a majority of the voters")
+		return withoutLeader(r, s)
 	}
 	// The new voters come first, so that the number of copies never drops without need.
 	if absent := without(want, s.Members); len(absent) > 0 && r.Changing() {
@@ -107,13 +111,33 @@ func Next(r Roster, s State) Step {
 	return Step{Remove, n, fmt.Sprintf("removing %s", n)}
 }
 
+// withoutLeader usually waits. But during a change from or to a single voter, JetStream has two members
+// for a moment, and needs both. The member that is down can't decide anything alone. So the other one
+// may continue without it, if it has all streams.
+func withoutLeader(r Roster, s State) Step {
+	up, down := among(s.Members, s.Up), without(s.Members, s.Up)
+	needed := func(st Stream) bool { return len(among(st.Placed, down)) > 0 }
+	switch {
+	case len(up) != 1 || len(down) != 1 || !r.Changing() || r.Recovering || s.Partial || slices.ContainsFunc(s.Streams, needed):
+		return wait("a majority of the voters")
+	case len(r.Seats) > 1:
+		return Step{Retreat, up[0], fmt.Sprintf("%s went down during the change of the voters: %s continues as the only voter", down[0], up[0])}
+	case len(s.Up) > 1: // a server that joins during a rescue would let the rescue last for minutes
+		return wait("%s to stop its server", List(without(s.Up, up)))
+	}
+	return Step{Rescue, down[0], fmt.Sprintf("removing %s, which is down", down[0])}
+}
+
 func wait(format string, args ...any) Step {
 	return Step{Action: Wait, Why: "waiting for " + fmt.Sprintf(format, args...)}
 }
 
-// After returns the roster to write for the steps Fence, Dismiss and Finish.
+// After returns the roster to write for the steps Retreat, Fence, Dismiss and Finish.
 func (r Roster) After(step Step) Roster {
 	switch step.Action {
+	case Retreat:
+		r.Era, r.Want, r.Abandoned = r.Era+1, []node.Name{step.Node}, without(r.Seated(), []node.Name{step.Node})
+		r = r.withoutSeats(r.Abandoned...)
 	case Fence:
 		r.Recovering = false
 	case Dismiss:

@@ -51,13 +51,41 @@ func (v *voters) beginChange(names string) {
 	})
 }
 
+// oneVoter boots three nodes, of which node1 is the only voter.
+func oneVoter(t *testing.T, flags ...string) *voters {
+	t.Helper()
+	v := newVoters(t, three...)
+	v.configure("node1")
+	v.boot(three, flags...)
+	v.healthy("node1", 1, three...)
+	return v
+}
+
+// votersToLose boots three voters with a short lease, because a recovery waits for two leases.
+func votersToLose(t *testing.T, flags ...string) *voters {
+	t.Helper()
+	v := newVoters(t, three...)
+	v.config = strings.Replace(v.config, "lease: 20s", "lease: 6s", 1)
+	v.configure(three...)
+	v.boot(three, flags...)
+	v.healthy("node1", 3, three...)
+	v.awaitVoters("node1 node2 node3")
+	return v
+}
+
+// recoverSays waits until "regent recover" lists these risks. It doesn't confirm.
+func (v *voters) recoverSays(texts ...string) {
+	v.t.Helper()
+	within(v.t, 30*time.Second, fmt.Sprint("recover says: ", texts), func() bool {
+		out, _, _ := v.runWith("no\n", "recover")
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+	})
+}
+
 // The file still names node1 as the only voter. So node1 founds a new cluster if it has lost its disk and reaches nobody.
 func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
 	t.Parallel()
-	v := newVoters(t, three...)
-	v.configure("node1")
-	v.boot(three)
-	v.healthy("node1", 1, three...)
+	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	for _, name := range three {
 		v.nodes[name].kill()
@@ -124,10 +152,7 @@ func TestRecoverDuringAChange(t *testing.T) {
 	})
 	v.nodes["node1"].kill()
 	v.nodes["node2"].kill()
-	within(t, 30*time.Second, "recover asks", func() bool {
-		out, _, _ := v.runWith("no\n", "recover")
-		return strings.Contains(out, "switched off: node1@lxw, node2@lxw")
-	})
+	v.recoverSays("switched off: node1@lxw, node2@lxw")
 	v.must("recover", "--yes")
 	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
 	v.awaitVoters("node3 node4 node5")
@@ -136,10 +161,7 @@ func TestRecoverDuringAChange(t *testing.T) {
 // The only voter dies before the new ones have joined. It would give its store up if they could recover.
 func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 	t.Parallel()
-	v := newVoters(t, three...)
-	v.configure("node1")
-	v.boot(three)
-	v.healthy("node1", 1, three...)
+	v := oneVoter(t)
 	roster := v.changeTo("node1 node2 node3")
 	for _, name := range three {
 		v.nodes[name].kill()
@@ -153,7 +175,7 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 		if strings.Contains(out, "will continue") {
 			t.Fatalf("recover offers to continue without any records:\n%s", out)
 		}
-		return strings.Contains(errOut, "has no copy of the records")
+		return strings.Contains(errOut, "has a copy of the records")
 	})
 	v.boot(three[:1])
 	v.awaitVoters("node1 node2 node3")
@@ -162,16 +184,88 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 // The survivor has not restarted since it became a voter, so it reaches its own server through the client port.
 func TestRecoverOnANewVoter(t *testing.T) {
 	t.Parallel()
-	v := newVoters(t, three...)
-	v.configure("node1")
-	v.boot(three)
-	v.healthy("node1", 1, three...)
+	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	v.nodes["node1"].kill()
 	v.nodes["node2"].kill()
-	within(t, 30*time.Second, "recover asks", func() bool {
-		out, _, _ := v.runWith("no\n", "recover")
-		return strings.Contains(out, "switched off: node1@lxw, node2@lxw")
-	})
+	v.recoverSays("switched off: node1@lxw, node2@lxw")
 	v.must("recover", "--yes", "--timeout", "30s")
+}
+
+// The survivor was down at the app's first start, so its copy has no record of the app.
+func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
+	t.Parallel()
+	v := votersToLose(t)
+	v.nodes["node3"].kill()
+	v.must("start", app, "--server", v.tls("node1"))
+	v.restarted(v.tls("node1"), 0)
+	v.nodes["node1"].kill()
+	v.nodes["node2"].kill()
+	v.boot([]string{"node3"}, "--start", app)
+	v.recoverSays("switched off: node1@lxw, node2@lxw", "can't list all streams")
+	v.must("recover", "--yes")
+	v.restarted(v.tls("node3"), uint64(policy.EpochGap))
+}
+
+// Two of three voters are up, but the vote of an empty voter does not count.
+func TestRecoverBesideAnEmptyVoter(t *testing.T) {
+	t.Parallel()
+	v := votersToLose(t, "--start", app)
+	v.restarted(v.tls("node1"), 0)
+	v.nodes["node1"].kill()
+	v.nodes["node2"].kill()
+	v.remove(v.data("node2"))
+	v.boot([]string{"node2"}, "--start", app)
+	v.recoverSays("switched off: node1@lxw.", "node2@lxw has no copy of the records")
+	if out := v.must("voters"); !strings.Contains(out, "empty") || !strings.Contains(out, "regent recover") {
+		t.Errorf("voters:\n%s", out)
+	}
+	v.must("recover", "--yes", "--server", v.tls("node2"))
+	v.restarted(v.tls("node3"), uint64(policy.EpochGap))
+	v.healthy("node3", 1, "node2", "node3")
+}
+
+// JetStream continues from the only copy, although that copy lacks a takeover.
+func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
+	t.Parallel()
+	v := votersToLose(t, "--start", app)
+	v.restarted(v.tls("node1"), 0)
+	v.nodes["node3"].kill()
+	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
+	for _, name := range three[:2] {
+		v.nodes[name].kill()
+	}
+	for _, name := range three[:2] {
+		v.remove(v.data(name))
+	}
+	before := len(v.starts())
+	v.boot(three, "--start", app)
+	within(t, time.Minute, "the app starts again", func() bool { return len(v.starts()) > before })
+	if epoch := v.starts()[before].epoch; epoch <= uint64(policy.EpochGap) {
+		t.Errorf("the app starts with the epoch %d", epoch)
+	}
+	v.awaitVoters("node1 node2 node3")
+	v.waitEvents("most voters have lost their disks", "--server", v.tls("node3"))
+}
+
+// JetStream has two members and no majority, while the records still have their only copy.
+func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
+	t.Parallel()
+	v := oneVoter(t, "--start", app)
+	v.restarted(v.tls("node1"), 0)
+	first := v.starts()
+	v.beginChange("node1 node2 node9")
+	within(t, time.Minute, "node2 has joined", func() bool {
+		report, _ := v.report()
+		return report.Step == "waiting for node9@lxw to join"
+	})
+	v.nodes["node2"].kill()
+	v.awaitVoters("node1")
+	v.waitEvents("node2@lxw went down during the change", "--server", v.tls("node1"))
+	v.boot([]string{"node2"})
+	v.healthy("node1", 1, three...)
+	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
+	if now := v.starts(); !slices.Equal(now, first) || !now[0].alive() {
+		t.Errorf("the app has restarted: %v", now)
+	}
 }

@@ -13,7 +13,8 @@ import (
 // share one revision counter. The store remembers recent message IDs.
 type store struct {
 	identity policy.Identity
-	era      uint64 // number of rollbacks so far
+	floor    policy.Epoch // not 0: the bucket comes from a recovery
+	era      uint64       // number of rollbacks so far
 	seq      policy.Revision
 	keys     []*register // in order of their creation
 	log      []entry     // the latest writes, by revision modulo logLen
@@ -145,7 +146,7 @@ func (s *store) setBack(t Time) {
 
 // snapshot returns the whole bucket at time t.
 func (s *store) snapshot(t Time) policy.View {
-	v := policy.View{Snapshot: true, Identity: s.identity}
+	v := policy.View{Snapshot: true, Identity: s.identity, Floor: s.floor}
 	for _, r := range s.keys {
 		if c := r.asOf(t); !c.Absent() {
 			v.Records = append(v.Records, c)
@@ -282,6 +283,9 @@ func (w *World) writeArrives(r *request) {
 		w.trace.applied(w, r, w.store.seq != before)
 	}
 	if w.store.seq != before {
+		if app := r.write.Record.App; app != nil && app.High < w.store.floor {
+			w.check.Fail("I3", "%s: highest epoch %d, but a lost record may have had %d", app.App, app.High, w.store.floor)
+		}
 		w.applied(r)
 	}
 	w.answer(r)

@@ -662,6 +662,15 @@ var packageTeeth = []tooth{
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{inMachine + "call.go", "m.missesResult(c)", "false"},
 	}},
+	{name: "recovery: a new record begins below the floor", by: `I3`, edits: []edit{
+		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
+	}},
+	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksBeginsARecovery", edits: []edit{
+		{"policy/voters/recover.go", "2*len(kept) > len(all)", "len(kept) > 0"},
+	}},
+	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
+		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},
+	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestDamagedIdentityIsRepaired", edits: []edit{
 		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: cmp.Or(uuid.NewString(), found.ID)"},
 	}},

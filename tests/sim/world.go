@@ -152,6 +152,9 @@ func New(seed uint64, k *Knobs) *World {
 	}
 	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.PID) machine.Instant { return w.processes[l].host.counted(w.now) })
 	w.store = newStore(w.id())
+	if seed%4 == 0 {
+		w.store.floor = policy.EpochGap
+	}
 	w.history = history{
 		n: map[checkers.PID]uint64{}, still: map[policy.Nonce][]stretch{}, ended: map[policy.Death]Time{},
 		lastEnd: map[policy.Key]storedDeath{}, survived: map[policy.Death]bool{}, reported: map[string]bool{},

@@ -134,7 +134,7 @@ func Quorum(d *status.Document) Check {
 	case len(q.Voters) > 0 && len(q.Up) < q.Needed():
 		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, %d are needed", d.Node, q.Count(), q.Needed())
 	case len(q.Down()) > 0:
-		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, but they have no leader. The first boot needs all voters", d.Node, q.Count())
+		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, but they have no leader. All voters are needed at the first boot, and after a voter has lost its disk", d.Node, q.Count())
 	case q.Mode == status.External:
 		return failed("quorum", "start the NATS servers that are down. To see them, run: nats server report jetstream", "%s sees no quorum of the NATS servers", d.Node)
 	}

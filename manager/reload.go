@@ -151,14 +151,11 @@ func (r *reloader) apply(c, from *Config) (_ []Change, await func(context.Contex
 func (r *reloader) record(changes []Change) {
 	var keys []string
 	for _, c := range changes {
-		if c.Effect != config.Unusable && (strings.HasSuffix(c.Key, "env") || strings.HasSuffix(c.Key, ".args") || c.Key == "cookies") {
-			c.Detail = "(not logged)" // logs are often sent to other machines
-		}
 		if c.Effect.Applies() {
 			keys = append(keys, c.Key)
-			r.log.Info("reload", "key", c.Key, "effect", string(c.Effect), "change", c.Detail)
+			r.log.Info("reload", "key", c.Key, "effect", string(c.Effect), "change", c.ForLog())
 		} else {
-			r.log.Warn("reload: not applied", "key", c.Key, "change", c.Detail, "hint", c.Advice)
+			r.log.Warn("reload: not applied", "key", c.Key, "change", c.ForLog(), "hint", c.Advice)
 		}
 	}
 	const keysMax = 20

@@ -139,7 +139,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 	}
 }
 
-// search asks for newer rosters at all voters, and at so many other addresses of the configuration.
+// search asks all voters for a newer roster. It also tries random addresses of the configuration; others says how many.
 // It reports whether the server of a voter has answered.
 func (r *roster) search(ctx context.Context, others int) (reached bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
@@ -243,13 +243,7 @@ func (r *roster) peers(of voters.Roster) (peers []embedded.Peer) {
 }
 
 // replicas returns how many copies a new bucket gets. It is 0 with an external NATS.
-func (r *roster) replicas() int {
-	now := r.get()
-	if now.Recovering {
-		return now.Replicas
-	}
-	return min(len(now.Current()), len(now.Target()))
-}
+func (r *roster) replicas() int { return r.get().NewBucketReplicas() }
 
 // question is what one node asks another about the voters. It needs no quorum.
 type question struct {

@@ -27,9 +27,10 @@ import (
 // This file carries out the decisions of policy/voters. The voter that leads JetStream takes the steps.
 
 const (
-	stepEvery   = 100 * time.Millisecond // during a change
-	restEvery   = time.Second
-	rereadEvery = time.Minute // how often the node reads the stored roster if it hears of no change
+	stepEvery    = 100 * time.Millisecond // during a change
+	restEvery    = time.Second
+	stepFailsMax = 10 * time.Second // single steps often fail, and are repeated
+	rereadEvery  = time.Minute      // how often the node reads the stored roster if it hears of no change
 )
 
 // voterChanges keeps the roster, the store and JetStream in agreement.
@@ -47,10 +48,30 @@ type voterChanges struct {
 	changed atomic.Bool   // the stored roster may have changed
 
 	// Only run() uses these fields.
-	readAt    time.Time
-	checked   string // the ID of a new disk for which voters.CheckDisks has decided
-	downSince map[node.Name]time.Time
-	said      string
+	readAt                time.Time
+	checked               string // the ID of a new disk for which voters.CheckDisks has decided
+	downSince             map[node.Name]time.Time
+	said                  string
+	unapplied, unfinished lastingError
+}
+
+// lastingError logs once that an action has failed in all its attempts for some time.
+type lastingError struct {
+	since  time.Time
+	logged bool
+}
+
+func (e *lastingError) note(log *slog.Logger, text string, err error, after time.Duration) {
+	if err == nil {
+		*e = lastingError{}
+		return
+	}
+	e.since = cmp.Or(e.since, time.Now())
+	level := slog.LevelDebug
+	if !e.logged && time.Since(e.since) >= after {
+		e.logged, level = true, slog.LevelError
+	}
+	log.Log(context.Background(), level, text, "err", err)
 }
 
 func (v *voterChanges) reread() {
@@ -60,9 +81,7 @@ func (v *voterChanges) reread() {
 
 func (v *voterChanges) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := v.seat.apply(ctx, v.leave); err != nil {
-			v.say(slog.LevelError, "this node can't follow the list of voters: "+err.Error())
-		}
+		v.unapplied.note(v.log, "this node can't follow the list of voters", v.seat.apply(ctx, v.leave), 0)
 		v.seat.watchCopy(ctx, v.store, func() { v.agent.Post(machine.DiskDoubted{}) })
 		v.follow()
 		undecided := !v.checkDisks(ctx)
@@ -73,9 +92,7 @@ func (v *voterChanges) run(ctx context.Context) {
 			}
 		}
 		if server := v.seat.server.Load(); server != nil && v.roster.get().Fixed() {
-			if err := v.work(ctx, server); err != nil {
-				v.log.Debug("a step of the change of voters has failed", "err", err)
-			}
+			v.unfinished.note(v.log, "a step of the change of voters keeps failing", v.work(ctx, server), stepFailsMax)
 		}
 		wait := restEvery
 		if r := v.roster.get(); r.Changing() || !r.Fixed() || undecided {
@@ -116,7 +133,7 @@ func (v *voterChanges) read(ctx context.Context) (newest, stored voters.Roster, 
 
 var errRosterChanged = service.Errorf(service.CodeUnavailable, "somebody else has changed the voters at the same time")
 
-// write stores the roster that follows from the one that read() has returned with this revision.
+// write stores next, unless the stored roster has changed since read() returned rev.
 func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy.Revision) error {
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 	defer cancel()
@@ -232,7 +249,7 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 	if leader != string(v.roster.self) && !stuck || server.Standalone() {
 		return nil
 	}
-	overdue := slices.ContainsFunc(r.Target(), func(n node.Name) bool { return v.after >= 0 && downFor[n] > v.after })
+	overdue := len(voters.Overdue(r, downFor, v.after)) > 0
 	if q, _ := v.store.quorum(ctx); !r.Changing() && !overdue && slices.Equal(names(server.Members()), r.Voters) && cmp.Or(q.Servers, len(r.Voters)) == len(r.Voters) {
 		v.said = ""
 		return nil
@@ -292,8 +309,8 @@ func (v *voterChanges) countDown(r voters.Roster, server *embedded.Server) map[n
 	return downFor
 }
 
-// recoveryBegun tells the other servers of the recovery. It returns an error while one of them may still let
-// nodes write, or may vote without a seat. An election needs all seats.
+// recoveryBegun tells the other servers of the recovery. It returns an error while a server may still accept
+// writes from nodes. Without a leader, all seated voters must answer, and no other server may be connected.
 func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, server *embedded.Server) error {
 	servers, electing := append(names(server.Peers()), v.roster.self), server.Leader() == ""
 	if electing {
@@ -371,7 +388,7 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 	answers = v.roster.askAll(ctx, v.store.nc, up, question{Offer: true, Taken: v.roster.seats(r)})
 	for _, n := range st.Nodes {
 		_, seated := r.Seat(n.Name)
-		// A node answers from the files of its boot. The specification may have got the node since then.
+		// a.Spare comes from the files that the node booted with. "config apply" may have listed the node since then.
 		listed := slices.ContainsFunc(st.Specs, func(s policy.Spec) bool { return slices.Contains(s.Nodes(), n.Name) })
 		switch a, answered := answers[n.Name]; {
 		case !answered && slices.Contains(up, n.Name):
@@ -388,10 +405,7 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 // replace begins to replace a voter that has been down for too long.
 func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, downFor map[node.Name]time.Duration) error {
 	spares, answers, err := v.offers(ctx, r)
-	lost, spare, why := voters.Replacement(r, s, downFor, v.after, spares)
-	if lost != "" && err != nil {
-		lost, why = "", fmt.Sprintf("%s is not replaced automatically: %v", lost, err)
-	}
+	lost, spare, why := voters.Replacement(r, s, voters.Overdue(r, downFor, v.after), spares, err)
 	if v.say(slog.LevelWarn, why); lost == "" {
 		return nil
 	}
@@ -438,12 +452,11 @@ func (v *voterChanges) handle(ctx context.Context, req service.Request, login st
 func (v *voterChanges) report(ctx context.Context, r voters.Roster, s voters.State, standalone bool) voters.Report {
 	r.Seats = v.roster.seats(r)
 	report := voters.Describe(r, s)
-	spares, _, _ := v.offers(ctx, r)
+	spares, _, objection := v.offers(ctx, r)
 	report.Spares, report.AfterMS = append(report.Spares, spares...), v.after.Milliseconds()
 	if v.after < 0 {
 		report.AfterMS = -1
-	}
-	if _, _, why := voters.Replacement(r, s, nil, min(v.after, 0), spares); why != "" {
+	} else if _, _, why := voters.Replacement(r, s, r.Target(), spares, objection); why != "" {
 		report.Notes = append(report.Notes, why)
 	}
 	report.Voters[0].Complete = report.Voters[0].Complete || standalone

@@ -82,7 +82,7 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 		unchanged = "lists, timeouts and rules stay the same"
 	}
 	var text strings.Builder
-	text.WriteString(cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + joined(result.Nodes, ", ") + "\n")
+	text.WriteString(cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + status.Join(result.Nodes, ", ") + "\n")
 	for _, line := range result.NotApplied {
 		text.WriteString("not applied: " + oneLine(line) + "\n")
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -184,7 +185,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 
 // connectingText completes "waiting for" while the command connects. It leaves out the logins that URLs may contain.
 func (t *target) connectingText(local []node.Name) string {
-	to := joined(local, " or ") + " on this machine. The node may be frozen or still starting"
+	to := status.Join(local, " or ") + " on this machine. The node may be frozen or still starting"
 	if t.server == "" && t.context != "" {
 		to = "the server of nats context " + t.context + ". Check that it runs"
 	} else if t.namedServer() != "" {

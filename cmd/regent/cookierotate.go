@@ -98,7 +98,7 @@ func (r *rotation) rotate(ctx context.Context, c *client) error {
 		if err := r.stepAll(ctx, nodes, step); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%d/3 %-6s  %s\n", step+1, name, joined(nodes, ", "))
+		fmt.Fprintf(out, "%d/3 %-6s  %s\n", step+1, name, status.Join(nodes, ", "))
 		if name == "accept" && r.c.authority != nil { // this command must use the new cookie too
 			r.c.authority.Set(r.new.Accepting(r.old))
 			if err := r.c.conn.Redial(ctx); err != nil {
@@ -142,7 +142,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	}
 	if len(down) > 0 {
 		hint := "start these nodes, or skip them. A skipped node needs the new cookie before it starts. To skip one, add: --without " + string(down[0])
-		return nil, failure("cookie rotate", "these nodes are down or have never run: %s", joined(down, ", ")).withHint(hint)
+		return nil, failure("cookie rotate", "these nodes are down or have never run: %s", status.Join(down, ", ")).withHint(hint)
 	}
 	slices.Sort(up)
 	return slices.Compact(up), nil

@@ -159,12 +159,12 @@ func describeMissing(files []*ownFile, silent []node.Name) *audit.Missing {
 		return append([]node.Name{}, slices.Compact(names)...)
 	}
 	read, silent = sorted(read), sorted(silent)
-	text := []string{"no quorum: the history comes from the files of " + joined(read, ", ")}
+	text := []string{"no quorum: the history comes from the files of " + status.Join(read, ", ")}
 	if len(read) == 0 {
 		text[0] = "no quorum, and no node has sent its own files. The whole history is missing"
 	}
 	if len(silent) > 0 {
-		text = append(text, "Events of "+joined(silent, ", ")+" may be missing")
+		text = append(text, "Events of "+status.Join(silent, ", ")+" may be missing")
 	}
 	if len(read) > 0 && !hasCopy {
 		text = append(text, "The events from before the quorum was lost are missing: no voter has sent its copy")

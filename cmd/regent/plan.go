@@ -90,7 +90,7 @@ func planText(p *status.Plan, colours palette) string {
 	var tones []tone
 	var notes strings.Builder
 	for _, f := range p.Apps {
-		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), joined(f.LocalOn, " ")), "", toneNormal
+		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", toneNormal
 		switch f.Fate {
 		case status.FateMoves:
 			down, t = f.Downtime(), toneWarning
@@ -105,7 +105,7 @@ func planText(p *status.Plan, colours palette) string {
 	if slices.Contains(tones, toneWarning) {
 		notes.WriteString("DOWN_FOR: " + status.DowntimeHelp + "\n")
 	}
-	head := fmt.Sprintf("without %s, %s", joined(p.Down, " and "), p.Quorum)
+	head := fmt.Sprintf("without %s, %s", status.Join(p.Down, " and "), p.Quorum)
 	if !p.QuorumOK {
 		head = colours.paint(toneAlarm, head)
 	}

@@ -9,10 +9,11 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/regent/regent/policy/status"
 )
 
 func printJSON(w io.Writer, v any) error {
@@ -77,14 +78,6 @@ func ago(now, t time.Time) string {
 	return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 }
 
-func joined[T ~string](list []T, sep string) string {
-	parts := make([]string, len(list))
-	for i, s := range list {
-		parts[i] = string(s)
-	}
-	return strings.Join(parts, sep)
-}
-
 // acceptsEscapes reports whether w is a terminal that accepts escape codes.
 func acceptsEscapes(w io.Writer) bool {
 	return isTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
@@ -96,15 +89,7 @@ func isTerminal(w io.Writer) bool {
 }
 
 // oneLine makes untrusted text safe to print: it removes line breaks and escape codes.
-func oneLine(s string) string {
-	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
-			return ' '
-		}
-		return r
-	}, s)
-}
+func oneLine(s string) string { return status.OneLine(s) }
 
 func orDash[T ~string](s T) T { return cmp.Or(s, "-") }
 

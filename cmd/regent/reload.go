@@ -189,7 +189,7 @@ func (f *reloadFlags) show(plans []nodePlan) error {
 		}
 	}
 	for _, text := range texts {
-		errs = append(errs, printf(f.command, "%s:%s\n", joined(nodesWith[text], ", "), text))
+		errs = append(errs, printf(f.command, "%s:%s\n", status.Join(nodesWith[text], ", "), text))
 	}
 	return joinErrors(errs)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // requestFlags are the flags of a command that sends a request to nodes.
@@ -70,7 +71,7 @@ func (c *client) localNode() (node.Name, error) {
 	case 1:
 		return c.local[0], nil
 	}
-	return "", usage(title(c.command), "several nodes run on this machine: %s", joined(c.local, ", ")).withHint(hint)
+	return "", usage(title(c.command), "several nodes run on this machine: %s", status.Join(c.local, ", ")).withHint(hint)
 }
 
 // askAll sends a request to all nodes at once, and returns the nodes that have carried it out. A node

@@ -15,7 +15,8 @@ func newRestart() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restart APP",
 		Short: "Stop an app and start it again on the same node",
-		Long: `Stops a running app, starts it again on the same node, and waits until it runs. The epoch stays.
+		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
+The epoch stays.
 
 The copies of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp

@@ -112,12 +112,12 @@ func startedText(doc *status.Document, app *status.App) string {
 	case a == nil:
 		return fmt.Sprintf("%s is started", app.Name)
 	case len(a.RunningOn) > 0:
-		return fmt.Sprintf("%s runs on %s", a.Name, joined(a.RunningOn, ", "))
+		return fmt.Sprintf("%s runs on %s", a.Name, status.Join(a.RunningOn, ", "))
 	case a.Node == "":
 		return fmt.Sprintf("%s is started, but does not run now. See: regent why %[1]s", a.Name)
 	}
 	standbys := slices.DeleteFunc(slices.Clone(a.StartedOn), func(n node.Name) bool { return n == a.Node })
-	return fmt.Sprintf("%s runs on %s; standbys: %s", a.Name, a.Node, cmp.Or(joined(standbys, ", "), "none"))
+	return fmt.Sprintf("%s runs on %s; standbys: %s", a.Name, a.Node, cmp.Or(status.Join(standbys, ", "), "none"))
 }
 
 func (c *client) stopInCluster(ctx context.Context, r service.Request) error {

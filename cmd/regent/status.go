@@ -235,7 +235,7 @@ func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 		if n.Drained {
 			state += ",drained"
 		}
-		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), joined(n.Running, " ")})
+		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.Join(n.Running, " ")})
 		tones = append(tones, nodeTone(&n))
 	}
 	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)
@@ -268,9 +268,9 @@ var pseudoVersion = regexp.MustCompile(`^(?:v0\.0\.0-|(.*-)(?:0\.))\d{14}-([0-9a
 // shortVersion leaves out the date of a build, and shortens its commit.
 func shortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1$2") }
 
-func appTone(a *status.App) tone {
+func appTone(d *status.Document, a *status.App) tone {
 	switch {
-	case a.State == status.AppFailed, a.State == status.AppBlocked, a.State == status.AppBackoff, a.Cause == status.CauseEnded:
+	case d.Lacks(a) && (a.State == status.AppFailed || a.State == status.AppBlocked || a.State == status.AppBackoff || a.Cause == status.CauseEnded || a.Cause == status.CauseNobody):
 		return toneAlarm
 	case a.State == status.AppStopped, a.State == status.AppRunning && a.Check == "":
 		return toneNormal
@@ -283,7 +283,7 @@ func appTable(d *status.Document, colours palette) string {
 	var tones []tone
 	var problems strings.Builder
 	for _, a := range d.Apps {
-		rows, tones = append(rows, appRow(&a)), append(tones, appTone(&a))
+		rows, tones = append(rows, appRow(&a)), append(tones, appTone(d, &a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
@@ -310,7 +310,7 @@ func appTable(d *status.Document, colours palette) string {
 func appRow(a *status.App) []string {
 	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
 	if a.Local() {
-		owner, timeout, nodes = joined(a.RunningOn, " "), "", "local"
+		owner, timeout, nodes = status.Join(a.RunningOn, " "), "", "local"
 	} else if a.TimeoutMS != nil {
 		timeout = (time.Duration(*a.TimeoutMS) * time.Millisecond).String()
 	}
@@ -372,7 +372,7 @@ func nodesColumn(a *status.App) string {
 			}
 			marked = append(marked, text)
 		}
-		if groups[i] = joined(marked, ","); len(marked) > 1 {
+		if groups[i] = status.Join(marked, ","); len(marked) > 1 {
 			groups[i] = "{" + groups[i] + "}"
 		}
 	}

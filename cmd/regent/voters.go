@@ -139,7 +139,7 @@ func (c *client) changeVoters(ctx context.Context, r service.Request) error {
 		return err
 	}
 	advice := fmt.Sprintf("Now write the new voters into the configuration file on each machine:\n  servers: [%s]\n"+
-		"With an outdated file, a voter that loses its disk may start a second cluster.\n", joined(r.Voters, ", "))
+		"With an outdated file, a voter that loses its disk may start a second cluster.\n", status.Join(r.Voters, ", "))
 	return printResult(c.command, report, votersText(report, &status.Document{})+advice)
 }
 
@@ -206,7 +206,7 @@ func votersText(r voters.Report, doc *status.Document) string {
 	after := time.Duration(r.AfterMS) * time.Millisecond
 	switch {
 	case !r.Quorum && len(down) > 0 && 2*(len(up)-empty) <= len(r.Voters):
-		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", joined(down, " or ")))
+		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", status.Join(down, " or ")))
 	case len(r.Want) > 0:
 		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), oneLine(r.Step)))
 	case len(down) > 0:

@@ -182,7 +182,7 @@ func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 	}
 	if len(nodes) > 0 {
 		if silent := c.silentNodes(ctx, nodes); len(silent) > 0 {
-			return joined(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
+			return status.Join(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
 		}
 	}
 	asked := slices.Concat(nodes, c.nearNodes())
@@ -216,9 +216,9 @@ func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app pol
 	switch {
 	case what != "":
 	case app != "" && len(nodes) > 0:
-		what = fmt.Sprintf("%s to finish the command for %s", joined(nodes, ", "), app)
+		what = fmt.Sprintf("%s to finish the command for %s", status.Join(nodes, ", "), app)
 	case len(nodes) > 0:
-		what = "an answer from " + joined(nodes, ", ")
+		what = "an answer from " + status.Join(nodes, ", ")
 	default:
 		what = "the cluster"
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -36,6 +37,16 @@ type Change struct {
 	Advice string `json:"advice,omitempty"` // why the change is not applied, and what to do
 	Also   string `json:"also,omitempty"`   // the apps of its group that restart with the app
 	Detail string `json:"detail,omitempty"` // the values; may contain secrets, and must not leave the machine
+}
+
+var secretKeys = regexp.MustCompile(`^cookies$|env$|\.(args|command|cleanup|ready|health)\b`)
+
+// ForLog returns Detail, unless it may have a secret. Logs are often sent to other machines.
+func (c Change) ForLog() string {
+	if c.Effect == Added || c.Effect != Unusable && secretKeys.MatchString(c.Key) {
+		return "(not logged)"
+	}
+	return c.Detail
 }
 
 // Running describes the node that reloads.

@@ -83,3 +83,20 @@ func TestMisspelledNames(t *testing.T) {
 		t.Errorf("warnings: %v", w)
 	}
 }
+
+func TestReloadLogsNoSecrets(t *testing.T) {
+	running := Running{Config: fromYAML(t, "lease: 20s\napps: {web: {command: [web]}}"), Check: func(App) error { return nil }}
+	running.Lease, _ = running.Config.Timing(false)
+	changes := PlanReload(running, fromYAML(t, `lease: 20s
+apps:
+  web: {command: [web, SECRET], env: {A: SECRET}, args: SECRET, cleanup: [rm, SECRET], ready: {exec: [SECRET]}, health: {exec: [SECRET]}, dir: /srv}
+  job: {command: [job, SECRET]}
+application_env: {web: {a: SECRET}}`)).Changes
+	var logged string
+	for _, c := range changes {
+		logged += c.Key + " " + c.ForLog() + "\n"
+	}
+	if strings.Contains(logged, "SECRET") || !strings.Contains(logged, "/srv") {
+		t.Error(logged)
+	}
+}

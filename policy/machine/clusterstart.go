@@ -16,15 +16,15 @@ import (
 //  2. Some node changes the app's record, and notes the order's serial there (carryOutOrder). That happens
 //     once. So a boot does not start an app again that has ended by itself.
 //
-// A stop is done only when the app's record has its serial. A node that has not read the stop yet can't
-// undo it after that: the node's write must replace that record, and the serial tells it to wait (mayWant).
+// A stop is done only when the app's record has its serial. After that, even a node that has not read the
+// stop can't start the app. That node must read the app's record first, finds the serial, and waits (mayWant).
 
 // runOrder returns the latest start or stop of the app in the whole cluster, or nil.
 func (m *Machine) runOrder(a *app) *policy.Order { return m.groupOrder(a, policy.KeyRun) }
 
 func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.OrderStop) }
 
-// followOrder makes this node a standby of the app, or ends that.
+// followOrder makes this node a standby of the app after a start, and stops the app here after a stop.
 func (m *Machine) followOrder(a *app) {
 	o := m.runOrder(a)
 	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
@@ -105,7 +105,7 @@ func (m *Machine) continueStart(c *call) (bool, *Refusal) {
 		return m.orderResult(c)
 	}
 	c.remove()
-	c.orderCall, c.By = orderCall{}, "" // a new stop now wins
+	c.orderCall, c.By = orderCall{}, "" // without By, startDespiteStop refuses if somebody has stopped the app again
 	refusal := m.begin(c)
 	*c.list = append(*c.list, c)
 	return refusal != nil, refusal
@@ -145,7 +145,7 @@ func (m *Machine) orderIsDue(a *app) bool {
 func (m *Machine) carryOutOrder(a *app) {
 	o := m.runOrder(a)
 	if o.Is(policy.OrderStart) && m.endedHere(a) && !a.isStopped() {
-		m.decideOwned(a) // the end may stop the app, and must not undo this start
+		m.decideOwned(a) // record the instance's exit first: later, that write would undo this start
 		return
 	}
 	m.write(a, OpFollow, func(rec *policy.AppRecord) {

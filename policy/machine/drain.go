@@ -29,8 +29,8 @@ func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
 	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hasSettled(n) && m.canLeave(a, n)
 }
 
-// drainSettles is how long a drained node keeps its apps. In that time it learns of drains that other
-// operators have given at the same moment, so it stops no app that would have to start there again.
+// drainSettles is how long a drained node keeps its apps. Another operator may drain another node at
+// the same moment. The wait lets this node read that drain before it stops an app that can go nowhere else.
 const drainSettles = 300 * time.Millisecond
 
 func (m *Machine) hasSettled(drained node.Name) bool {
@@ -50,7 +50,7 @@ func (a *app) home() node.Name {
 	return a.rec.Owner.Node
 }
 
-// canLeave reports whether the app can start without node n. That needs its dependencies too (see after.go).
+// canLeave reports whether the app and all its dependencies (see after.go) can run without node n.
 func (m *Machine) canLeave(a *app, n node.Name) bool {
 	toStart := []*app{a}
 	for i := 0; i < len(toStart); i++ {
@@ -107,7 +107,8 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 		owner := m.liveOwner(a)
 		staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
 		needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
-		// A dependency that is still starting may never get ready. In a repeated drain, it may be on its way from n.
+		// Refuse while a dependency is still starting, because it may never get ready. But if n is drained
+		// already, the dependency may just be moving away from n.
 		wouldWait := owner == n && !m.isDrained(n) && m.awaitedApp(a) != nil
 		if wouldWait || needsNode && !m.canLeave(a, n) {
 			stranded = append(stranded, a.App)

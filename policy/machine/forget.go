@@ -10,7 +10,7 @@ import (
 // With "regent forget", an operator says that a node is gone for good. The status no longer lists the node,
 // and nobody waits for its local apps. Its session record stays, because it proves that the session has ended.
 
-// lastRun identifies the last time that the node was a part of the cluster. It is empty if there was none.
+// lastRun returns the ID of the node's last session, or else of its last process. It is empty if the node never ran.
 func (mb *member) lastRun() string {
 	if rec := mb.value.Node; rec != nil && rec.Session != "" {
 		return string(rec.Session)

@@ -12,8 +12,8 @@ import (
 )
 
 // How does an operator's command last? Any node writes the command into the store, as a policy.Order.
-// Every node reads all orders and follows them. So an order needs neither its node nor its caller once it
-// is written. The caller only waits to see the result.
+// Every node reads all orders and follows them. A written order takes effect even if its caller, or the
+// node that wrote it, dies. The caller only waits to see the result.
 //
 // This file writes and reads orders. Their effects are in clusterstart.go, drain.go, pause.go and forget.go.
 
@@ -103,7 +103,7 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 		Verb: policy.OrderVerb(c.Verb), Name: cmp.Or(string(c.Node), string(c.App)),
 		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force,
 	}
-	if c.Node != "" && m.refuseUnknownNode(c.Node) != nil { // before a record is made for that name
+	if c.Node != "" && m.refuseUnknownNode(c.Node) != nil { // check first: queueOrder would keep a record for a misspelled name
 		return m.noteRefusal(c, m.refuseUnknownNode(c.Node))
 	}
 	if c.app != nil && c.Type != "" && m.group(c.app) != nil {
@@ -251,10 +251,10 @@ func (m *Machine) isLost(r *orderRecord) bool {
 	return r.last != nil && !r.newer && (!r.readable() || r.value.Order != r.last)
 }
 
-// hasExpired reports whether this node should end a drain or a pause. Clocks may differ, so only the node
-// that wrote the order goes by the time of day. Another node does so only while that node is down, and
-// only if it has joined after the order. Every node also measures the order's duration from when it has
-// read the order.
+// hasExpired reports whether this node should end a drain or a pause. The clocks of nodes may differ, so:
+//   - Every node ends the order when its duration has passed since the node read the order.
+//   - The node that wrote the order also ends it at the time Until.
+//   - While that writer is down, a node that has joined after the order ends it at Until too.
 func (m *Machine) hasExpired(r *orderRecord) bool {
 	o := r.last
 	if !o.Is(policy.OrderPause) && !o.Is(policy.OrderDrain) || o.Until == 0 || r.newer {
@@ -301,7 +301,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return true, refuse(RefuseOvertaken, "this command no longer holds: %s", o.Sentence(nil))
 	case m.bucket.lost != "":
 		return m.passed(m.bucket.lostAt.Add(commandTimeout)), &Refusal{RefuseGivenUp, "the command is stored, but there is no quorum now. The cluster continues when the quorum is back"}
-	case m.bucket.seq < c.writtenRev: // the result depends on what happened before the order
+	case m.bucket.seq < c.writtenRev: // first read all records that were written before the order
 		m.bucket.watched = true
 		return false, nil
 	case behind != "":
@@ -316,7 +316,8 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	return true, nil
 }
 
-// noteRefusal tells the history if a command about a node is refused. The history has the command already.
+// noteRefusal adds an event if a command about a node is refused. The history already has the command, and
+// without this event a reader would think that the command was carried out.
 func (m *Machine) noteRefusal(c *call, refusal *Refusal) *Refusal {
 	if refusal != nil && c.Node != "" {
 		m.emit(audit.Event{Type: audit.Command, Node: m.cfg.Self, Detail: string(c.Verb) + " " + string(c.Node) + " refused: " + refusal.Reason})

@@ -43,8 +43,8 @@ func (a *app) moveFailed() bool {
 	return rec.Owner.Empty() && rec.Error != "" && rec.StartFrom != "" && rec.StartFrom != rec.From
 }
 
-// noteOrigin notes in a new claim where a paused app comes from, even if its start type does not say so.
-// If the start fails, the pause must not hold the app on this node.
+// noteOrigin writes the previous node of a paused app into a new claim, even for a normal start. If the
+// start fails, moveFailed needs that node to let the app leave this node despite the pause.
 func (m *Machine) noteOrigin(a *app, rec *policy.AppRecord) {
 	switch {
 	case m.pauseOf(a) == nil || rec.StartFrom != "":

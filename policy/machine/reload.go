@@ -2,14 +2,13 @@ package machine
 
 import (
 	"slices"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
 
-// Reload has the apps of a node's files after a change. It never changes where an app may run, or
-// whether a known app is local: only the cluster's specification decides that.
+// Reload has the apps of a node's files after a change. A reload changes no list of nodes, and makes no
+// known app local or distributed. Only the cluster's specification decides these things.
 type Reload struct {
 	Apps    []AppConfig  // all apps, as in Config.Apps
 	Renewed []policy.App // these apps restart if they run here
@@ -45,8 +44,8 @@ func (m *Machine) commandReload(c *call) *Refusal {
 	return nil
 }
 
-// redefine gives an app its new definition. A new app that the files distribute stays dropped until
-// the cluster's specification has it. As a local app, it would run on all nodes at once.
+// redefine gives an app its new definition. A new app under "distributed" stays dropped until the
+// cluster's specification has the app. Otherwise it would count as a local app, and run on all nodes at once.
 func (m *Machine) redefine(ac AppConfig) {
 	a := m.appOf[ac.App]
 	if a == nil {
@@ -116,10 +115,6 @@ func (m *Machine) renew(a *app) {
 	m.restartInPlace(a, "its configuration was reloaded")
 }
 
-// provenAfter is how long a restarted app must run before its reload counts as a success. Without a ready check, even
-// a command that ends at once has started. The operator must learn of that before the standbys get the same command.
-const provenAfter = time.Second
-
 // reloadResult reports whether the restarted apps run again. Only a failed start is an error: another
 // command may stop or move an app at any time.
 func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
@@ -127,7 +122,7 @@ func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
 		done, refusal := m.restartResult(a, c)
 		if refusal != nil && refusal.Kind == RefuseFailed {
 			return true, refusal
-		} else if done && (refusal != nil || m.passed(a.run.began.Add(provenAfter))) {
+		} else if done {
 			c.restarts = slices.DeleteFunc(c.restarts, func(b *app) bool { return b == a })
 		}
 	}

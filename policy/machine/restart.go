@@ -1,6 +1,9 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A restart stops an instance and starts it again on the same node. The node keeps its claim, so the
 // epoch stays, and no other node can take the app meanwhile.
@@ -21,7 +24,11 @@ func (m *Machine) commandRestart(a *app) *Refusal {
 	return nil
 }
 
-// restartResult reports whether all new instances of the app's group are up.
+// provenAfter is how long a restarted app must run before the restart counts as a success. Without a ready check,
+// even a command that ends at once has started. The operator must learn of that before the next node does the same.
+const provenAfter = time.Second
+
+// restartResult reports whether all new instances of the app's group are up, and have not ended at once.
 func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
 	members := m.groupOrSelf(a)
 	for _, b := range members {
@@ -31,7 +38,7 @@ func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
 	}
 	switch {
 	case !slices.ContainsFunc(members, func(b *app) bool { return !b.run.works() }):
-		return true, nil
+		return m.passed(a.run.began.Add(provenAfter)), nil
 	case !a.started || a.isStopped():
 		return true, &Refusal{RefuseStopped, string(a.App)}
 	case a.Spec != nil && a.claim == nil, a.run == nil && !m.runnable(a):

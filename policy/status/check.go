@@ -85,7 +85,7 @@ func (d *Document) weaknesses() []string {
 	all := slices.Concat(d.Notices(), d.OrderLines())
 	for _, p := range d.Files {
 		if p.Kind == string(policy.FilesBroken) { // files that only differ may be meant so
-			all = append(all, oneLine(p.Text+". "+p.Hint))
+			all = append(all, OneLine(p.Text+". "+p.Hint))
 		}
 	}
 	for _, n := range d.neededNodes() {
@@ -101,7 +101,7 @@ func (d *Document) weaknesses() []string {
 	for i := range d.Apps {
 		a := &d.Apps[i]
 		if a.State == AppRunning && a.Check != "" {
-			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, oneLine(a.Check)))
+			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, OneLine(a.Check)))
 		}
 		if len(a.DownOn) > 0 && a.shouldRun() {
 			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
@@ -111,7 +111,7 @@ func (d *Document) weaknesses() []string {
 			case StandingAbsent, StandingSyncing, StandingDrained: // listed above
 			case StandingDenied, StandingHidden: // the operator wants this
 			default:
-				all = append(all, fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, oneLine(standby.Text)))
+				all = append(all, fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, OneLine(standby.Text)))
 			}
 		}
 	}

@@ -199,7 +199,7 @@ const (
 	AppStopping    AppState = "stopping"
 	AppFailingOver AppState = "failing_over"
 	AppFailed      AppState = "failed"
-	AppBackoff     AppState = "backoff" // the app has crashed, and starts again after a pause
+	AppBackoff     AppState = "backoff" // the app has crashed, and starts again after a delay
 	AppBlocked     AppState = "blocked" // the app can't run until somebody removes the cause, which Error names
 )
 

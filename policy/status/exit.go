@@ -45,7 +45,7 @@ const (
 
 // Text says when, where and how the instance has ended.
 func (e *Exit) Text(zone *time.Location) string {
-	return oneLine(fmt.Sprintf("last exit at %s on %s: %s", timeText(e.Time, zone, TimeFormat), e.Node, e.Reason))
+	return OneLine(fmt.Sprintf("last exit at %s on %s: %s", timeText(e.Time, zone, TimeFormat), e.Node, e.Reason))
 }
 
 // clean reports whether the app has simply finished its work.

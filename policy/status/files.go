@@ -44,7 +44,7 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 	return append(problems, compareHashes(nodes, files, uses)...)
 }
 
-// compareHashes names the nodes that differ from the largest group of equal nodes.
+// compareHashes finds the most common value of each key, and names the nodes that have another value.
 func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses func(node.Name, string) bool) (problems []FileProblem) {
 	type setting struct{ key, cookie string } // while the cookie is replaced, equal values have different hashes
 	holders := map[setting][]node.Name{}

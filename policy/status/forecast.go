@@ -202,7 +202,7 @@ func (c Candidate) isReady() bool { return !c.Standing.Unable() }
 // mayClaim reports whether the node could get the app once the app is free.
 func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
 
-// choose returns the node that gets the app if the given nodes don't count.
+// choose returns the node that would get the app. It skips the nodes in without, and those that counts() rejects.
 func (a *App) choose(load map[node.Name]int, without []node.Name, counts func(Candidate) bool) node.Name {
 	var able []node.Name
 	for _, c := range a.Candidates {
@@ -218,7 +218,7 @@ func (a *App) obstacles(without []node.Name) string {
 	var all []string
 	for _, c := range a.Candidates {
 		if !slices.Contains(without, c.Node) {
-			all = append(all, oneLine(c.Sentence()))
+			all = append(all, OneLine(c.Sentence()))
 		}
 	}
 	if len(all) == 0 {

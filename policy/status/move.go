@@ -114,5 +114,5 @@ func eventText(e audit.Event) string {
 	if e.Detail != "" {
 		text += " (" + e.Detail + ")"
 	}
-	return oneLine(text)
+	return OneLine(text)
 }

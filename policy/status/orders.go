@@ -34,7 +34,7 @@ func (p Pause) Sentence(zone *time.Location) string {
 	if len(p.HeldBack) > 0 {
 		text += ". " + HeldBack(p.HeldBack)
 	}
-	return oneLine(text + ". To end the pause, run: " + ResumeCommand(p.Order))
+	return OneLine(text + ". To end the pause, run: " + ResumeCommand(p.Order))
 }
 
 // Failback says when an app moves back to a better node.
@@ -84,7 +84,7 @@ func (d *Document) OrderLines() (lines []string) {
 	}
 	for _, n := range d.Nodes {
 		if n.Drain != nil {
-			lines = append(lines, oneLine(fmt.Sprintf("%s. To end that, run: regent undrain %s", n.Drain.Sentence(d.Zone), n.Name)))
+			lines = append(lines, OneLine(fmt.Sprintf("%s. To end that, run: regent undrain %s", n.Drain.Sentence(d.Zone), n.Name)))
 		}
 	}
 	return lines

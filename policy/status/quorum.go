@@ -106,16 +106,16 @@ func (d *Document) Notices() (lines []string) {
 	explained := !q.OK && len(q.Down()) > 0 // the store's own error would add nothing
 	for _, what := range d.Waiting {
 		if !explained || !strings.HasPrefix(what, WaitsForStore) {
-			lines = append(lines, oneLine(fmt.Sprintf("%s waits for %s", d.Node, what)))
+			lines = append(lines, OneLine(fmt.Sprintf("%s waits for %s", d.Node, what)))
 		}
 	}
 	for _, n := range except(d.WaitingFor, q.Down()) {
 		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
-			lines = append(lines, oneLine(fmt.Sprintf("%s waits for %s", d.Node, n)))
+			lines = append(lines, OneLine(fmt.Sprintf("%s waits for %s", d.Node, n)))
 		}
 	}
 	if q.OK && q.Behind != "" {
-		lines = append(lines, "this node's copy of the records is incomplete: "+oneLine(q.Behind))
+		lines = append(lines, "this node's copy of the records is incomplete: "+OneLine(q.Behind))
 	}
 	return lines
 }

@@ -75,7 +75,7 @@ func (d *Document) Explain(a *App) Why {
 			text = "does not answer"
 		}
 		if a.State == AppBackoff && c.Standing == StandingRuns {
-			text = "starts it again after the pause"
+			text = "starts it again after a delay"
 		}
 		if command := standingCommands[c.Standing]; command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
@@ -110,7 +110,7 @@ func (w *Why) Text() string {
 		if c.Standing == StandingRuns {
 			mark = "*"
 		}
-		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, oneLine(c.Text))
+		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, OneLine(c.Text))
 	}
 	if len(w.History) > 0 {
 		fmt.Fprintf(&b, "\nthe last move, at %s:\n", timeText(w.History[0].Time, w.zone, TimeFormat))
@@ -128,10 +128,10 @@ func (w *Why) Text() string {
 // ConditionLines returns what the app's checks have found, and what the app says about itself.
 func (a *App) ConditionLines() (lines []string) {
 	if a.Check != "" {
-		lines = append(lines, oneLine(a.Check))
+		lines = append(lines, OneLine(a.Check))
 	}
 	if a.StatusText != "" {
-		lines = append(lines, "the app says: "+oneLine(a.StatusText))
+		lines = append(lines, "the app says: "+OneLine(a.StatusText))
 	}
 	return lines
 }
@@ -215,7 +215,6 @@ var causeWords = map[Cause]string{
 	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
 		"The new list takes effect at the next failover, or when a better node returns",
 	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
-	CausePaused:    "{app} would move, but a pause holds it",
 	CauseFailback:  "{app} moves back to a better node later, because of its setting failback",
 	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
 	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
@@ -227,7 +226,7 @@ var causeWords = map[Cause]string{
 	CauseStuck:     "{app} waits until its old process has ended",
 	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
 	CauseEnded:     "{app} ended by itself or could not start, and no node starts it again. " + toStart,
-	CauseBackoff:   "{app} has crashed. Its node starts it again after a pause. To try at once, run: regent reset {app}",
+	CauseBackoff:   "{app} has crashed. Its node starts it again after a delay. To try at once, run: regent reset {app}",
 	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
 	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",
 	CauseDamaged:   "the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
@@ -237,7 +236,7 @@ var causeWords = map[Cause]string{
 	CauseInfinite:  "the failover timeout is infinity, so {app} waits until its previous owner can run it again. " + toMove,
 	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app}",
 	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
-	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a pause. " +
+	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a delay. " +
 		"To try at once, run: regent reset {app}",
 	CauseCleanup:  "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
 	CauseNobody:   "no node of the list can run {app} now",
@@ -254,7 +253,6 @@ var causeCommands = map[Cause]string{
 	CauseBest:      toForecast,
 	CauseEqual:     toMove,
 	CauseChanged:   toMove,
-	CausePaused:    "To end the pause, run: regent resume",
 	CauseFailback:  toMove,
 	CauseHandOver:  toWatch,
 	CauseLeaving:   toWatch,
@@ -280,21 +278,21 @@ func (a *App) rule(d *Document) string {
 	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0:
 		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
-		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, oneLine(strings.Join(d.Waiting, "; ")))
+		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, OneLine(strings.Join(d.Waiting, "; ")))
 	case a.orderRule(d) != "":
-		return oneLine(a.orderRule(d))
+		return OneLine(a.orderRule(d))
 	case a.Cause == CauseNobody && a.drainedNode() != "":
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
 	case a.Cause == CauseStuck:
-		words += ": " + oneLine(a.Error)
+		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseAfter:
-		return oneLine(string(a.Name) + " " + a.Error)
+		return OneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
-		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
+		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + d.TimeText(a.FailoverAt)
 	case a.Cause == CauseProof:
-		words += fmt.Sprintf(" (about %v after its last sign of life)", d.lease(d.Node))
+		words += fmt.Sprintf(" (about %v after its last sign of life)", d.lease(cmp.Or(a.Node, d.Node)))
 	}
 	if command := causeCommands[a.Cause]; command != "" {
 		words += ". " + command
@@ -399,8 +397,8 @@ func (c Candidate) words() string {
 	return strings.Replace(words, "{error}", c.Error, 1)
 }
 
-// oneLine removes line breaks and control characters: the text may come from any program.
-func oneLine(s string) string {
+// OneLine removes line breaks and control characters: the text may come from any program.
+func OneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
 }

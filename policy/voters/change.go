@@ -34,7 +34,7 @@ func CheckList(names []node.Name) ([]node.Name, error) {
 func Change(r Roster, s State, want []node.Name, loseData bool) (Roster, error) {
 	blocked := len(without(r.Seated(), s.Up)) > 0
 	lost := without(without(s.Members, want), s.Up)
-	down := without(without(want, without(want, r.Seated())), s.Up)
+	down := without(among(want, r.Seated()), s.Up)
 	switch risk := s.AtRisk(lost); {
 	case slices.Equal(want, r.Target()) && (!r.Changing() || !loseData):
 		return r, nil
@@ -55,20 +55,30 @@ func Change(r Roster, s State, want []node.Name, loseData bool) (Roster, error) 
 	return r, nil
 }
 
-// Replacement says whether a lost voter should be replaced now, and by which spare. downFor says how long
-// each voter has been down. A negative limit means never. The result is empty if nothing should be
-// done; why then says what prevents an overdue replacement. A new voter that is lost during a change is replaced too.
-func Replacement(r Roster, s State, downFor map[node.Name]time.Duration, limit time.Duration, spares []node.Name) (lost, spare node.Name, why string) {
-	i := slices.IndexFunc(r.Target(), func(n node.Name) bool { return !slices.Contains(s.Up, n) && downFor[n] >= limit })
-	if i < 0 || limit < 0 || r.Recovering || s.Leader == "" || r.Changing() && Next(r, s).Action != Wait {
+// Overdue returns the voters that have been down for the limit. downFor says how long each voter has been
+// down. A negative limit means never. A new voter that is lost during a change counts too.
+func Overdue(r Roster, downFor map[node.Name]time.Duration, limit time.Duration) []node.Name {
+	return slices.DeleteFunc(slices.Clone(r.Target()), func(n node.Name) bool {
+		d, down := downFor[n]
+		return limit < 0 || !down || d < limit
+	})
+}
+
+// Replacement says which of the overdue voters should be replaced now, and by which spare. objection says why a
+// node prevents any change. The result is empty if nothing should be done; why then says what prevents it.
+func Replacement(r Roster, s State, overdue, spares []node.Name, objection error) (lost, spare node.Name, why string) {
+	if overdue = without(overdue, s.Up); len(overdue) == 0 || r.Recovering || s.Leader == "" || r.Changing() && Next(r, s).Action != Wait {
 		return "", "", ""
 	}
-	lost, spares = r.Target()[i], without(spares, r.Seated())
-	switch risk := s.AtRisk([]node.Name{lost}); {
-	case len(risk) > 0:
-		why = "it may have the only copy of " + strings.Join(risk, ", ")
+	safe := slices.IndexFunc(overdue, func(n node.Name) bool { return len(s.AtRisk([]node.Name{n})) == 0 })
+	lost, spares = overdue[max(safe, 0)], without(spares, r.Seated())
+	switch {
+	case safe < 0:
+		why = "it may have the only copy of " + strings.Join(s.AtRisk(overdue[:1]), ", ")
 	case len(spares) == 0:
 		why = "no spare node is up. A spare is a node in an app's list that is not a voter and not drained"
+	case objection != nil:
+		why = objection.Error()
 	case s.unsettled() != "":
 		why = "the cluster waits for " + s.unsettled()
 	}

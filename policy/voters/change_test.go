@@ -70,7 +70,7 @@ func TestReplacementNeedsTimeASpareAndAnotherCopy(t *testing.T) {
 		{"c", "d", "", "only copy of orders", time.Minute},
 	} {
 		r, s := cluster("a b", c.app)
-		_, spare, why := Replacement(r, s, map[node.Name]time.Duration{"c@c": 2 * time.Minute}, c.limit, nodes(c.spares))
+		_, spare, why := Replacement(r, s, Overdue(r, map[node.Name]time.Duration{"c@c": 2 * time.Minute}, c.limit), nodes(c.spares), nil)
 		if string(spare) != c.spare || !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
 			t.Errorf("%+v: %q, %q", c, spare, why)
 		}

@@ -28,13 +28,13 @@ var errNoCopy = errors.New("no voter that is up has a copy of the records. Start
 func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	plan := Recovery{Lost: without(s.Members, s.Up), Empty: []node.Name{}, AtRisk: []string{}, Gone: []string{}, Partial: s.Partial}
 	left := among(among(r.Seated(), s.Up), s.Members) // a new voter that has not joined has no vote
-	if s.Leader == "" {                               // nor has a voter that has lost its disk
+	if s.Leader == "" {                               // a voter that has lost its disk has no vote either
 		plan.Empty, left = append(plan.Empty, among(left, s.Empty)...), without(left, s.Empty)
 	}
 	if len(without(left, s.Empty)) == 0 {
 		return r, plan, errNoCopy
 	}
-	// During a change, the records have other holders than the list of streams. Each of them needs a majority.
+	// During a change, the holders of the records may differ from JetStream's members. Both groups need a majority.
 	outvoted := func(all []node.Name) bool { return 2*len(without(among(all, s.Up), plan.Empty)) <= len(all) }
 	stranded := r.Changing() && slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
 	switch {

@@ -93,10 +93,18 @@ func (r Roster) Seat(n node.Name) (Seat, bool) {
 // Current returns the voters that count now: those from before the change that have not left yet.
 // If all of these have left, it returns the new ones.
 func (r Roster) Current() []node.Name {
-	if old := without(r.Voters, without(r.Voters, r.Seated())); len(old) > 0 {
+	if old := among(r.Voters, r.Seated()); len(old) > 0 {
 		return old
 	}
 	return r.Seated()
+}
+
+// NewBucketReplicas returns how many copies a new bucket gets. It is 0 for an empty roster.
+func (r Roster) NewBucketReplicas() int {
+	if r.Recovering {
+		return r.Replicas
+	}
+	return min(len(r.Current()), len(r.Target()))
 }
 
 // Supersedes reports whether r is a later roster of the same cluster than o, or o is only a guess.
@@ -107,8 +115,9 @@ func (r Roster) Supersedes(o Roster) bool {
 // Foreign reports whether the rosters belong to two clusters that have booted separately.
 func (r Roster) Foreign(o Roster) bool { return r.Fixed() && o.Fixed() && r.ID != o.ID }
 
-// Displaces reports whether o may have been founded by mistake, by a voter of r that has lost its disk and
-// has the only seat in its own files. Such a cluster must stop if r has a quorum. Otherwise each app runs twice.
+// Displaces reports whether o may be a second cluster that a voter of r has created by mistake. That happens
+// if the voter loses its disk, and its files name it as the only voter. Cluster o must stop if r has a quorum.
+// Otherwise each app runs twice.
 func (r Roster) Displaces(o Roster) bool {
 	return r.Foreign(o) && len(o.Seats) == 1 && len(r.Seats) > 1 && slices.Contains(r.Seated(), o.Seats[0].Node)
 }
@@ -176,7 +185,7 @@ func isAddress(text string) bool {
 
 const (
 	countMax = 1 << 53 // the highest serial and era
-	leapMax  = 1 << 32 // no node misses so many writes; a larger leap could end just below countMax
+	leapMax  = 1 << 32 // a larger jump is damage: it could bring the count so near countMax that writes soon fail
 )
 
 // Rejects reports whether a node with the roster r must treat the stored roster as damaged, although it

@@ -47,7 +47,7 @@ const (
 	Finish   Action = "finish"   // write Roster.After: the change is done
 )
 
-// Step is the next thing to do. A step may fail without a word, so the caller looks at the state again
+// Step is the next thing to do. A step may fail and return no error, so the caller looks at the state again
 // after each one.
 type Step struct {
 	Action Action
@@ -94,7 +94,7 @@ func Next(r Roster, s State) Step {
 		return wait("%s", why)
 	}
 	if len(leaving) == 0 {
-		up := len(without(want, without(want, s.Up)))
+		up := len(among(want, s.Up))
 		if i := slices.IndexFunc(s.Streams, func(st Stream) bool { return len(st.Placed) < min(st.Replicas, up) }); i >= 0 {
 			return Step{Action: Refill, Why: "making more copies of " + s.Streams[i].Name}
 		}
@@ -162,13 +162,13 @@ func (s State) unsettled() string {
 	return ""
 }
 
-// AtRisk names the streams that may lose acknowledged writes if the lost servers are removed. Each such
-// write is on a majority of the holders. So it is safe only if half of the holders are still up.
+// AtRisk names the streams that may lose acknowledged writes if the lost servers are removed. A majority
+// of a stream's holders has each such write. So the stream is safe only if at least half of its holders are up.
 func (s State) AtRisk(lost []node.Name) (names []string) {
 	for _, st := range s.Streams {
-		left := without(st.Holders, without(st.Holders, s.Up))
+		left := among(st.Holders, s.Up)
 		if st.Moving { // a new holder may have the log, but not yet the messages
-			left = without(left, without(left, st.Complete))
+			left = among(left, st.Complete)
 		}
 		if affected := len(without(st.Holders, lost)) < len(st.Holders); affected && 2*len(left) < len(st.Holders) {
 			names = append(names, st.Name)

@@ -52,3 +52,14 @@ func TestGroupRestartsInOrder(t *testing.T) {
 	g.wantSteps("-myapp@n1 -vip@n1 " + groupOnN1)
 	g.wantTraced("n1 reply 1: ok")
 }
+
+// Otherwise "regent restart" would go on to the next copy of a local app, and end that one too.
+func TestRestartReportsAnAppThatEndsAtOnce(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(localApp))
+	c.bootAll()
+	c.node("n2").call(restartMyapp)
+	c.run(500 * time.Millisecond)
+	c.node("n2").crash("myapp", false)
+	c.run(time.Second)
+	c.wantTraced("n2 reply 1: start failed")
+}

@@ -41,6 +41,17 @@ func TestFirstStartWaitsForBetterNodes(t *testing.T) {
 			t.Error("claimed")
 		}
 	})
+	t.Run("one lease for a better node that has waited long for the store", func(t *testing.T) {
+		r := newRig(t)
+		p := r.join(n1)
+		p.session = ""
+		p.says(func(a *AppHeartbeat) { a.Started, a.Unable = true, status.StandingNoRecords })
+		if !waits(r) {
+			t.Error("claimed")
+		}
+		r.pass(r.lease().TTL - time.Second)
+		r.write(OpClaim)
+	})
 	for _, tc := range []struct {
 		name string
 		make func(r *rig)

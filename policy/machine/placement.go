@@ -142,9 +142,10 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 	if waiter == m.cfg.Self && slices.Contains(a.firstStart.ended, n) {
 		return false // this node has given up on n; other nodes keep their own lists
 	}
-	if m.reportOf(a, n).phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
-		return false // n may wait in its barrier forever
+	r := m.reportOf(a, n)
+	if (r.phase == PhaseSyncing || r.Unable == status.StandingNoRecords) && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
+		return false // n may wait for its barrier or for the store forever
 	}
-	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession)
+	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords)
 	return why == ""
 }

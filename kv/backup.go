@@ -55,7 +55,28 @@ func (s *Store) Restore(ctx context.Context, entries []Entry, dryRun bool) (all 
 		r.Key = e.Key
 		all = append(all, r)
 	}
-	return all, nil
+	if dryRun {
+		return all, nil
+	}
+	return all, wrap(s.raiseFloor(ctx, entries), "restore %s", identityKey)
+}
+
+// raiseFloor protects the apps whose first start came after the backup. The backup has no record of them.
+func (s *Store) raiseFloor(ctx context.Context, entries []Entry) error {
+	floor := policy.RestoreGap
+	for _, e := range entries {
+		if key, isRecord := keyOf(e.Key); isRecord {
+			if app := decode(key, e.Revision, e.Value).App; app != nil && !highestEpoch(app).Impossible(floor) {
+				floor = max(floor, highestEpoch(app)+policy.RestoreGap)
+			}
+		}
+	}
+	id, err := s.readIdentity(ctx)
+	if err != nil || !id.valid || id.Floor >= floor {
+		return err
+	}
+	id.Floor = floor
+	return mustWrite(s.writeJSON(ctx, identityKey, id, id.extra, id.rev))
 }
 
 func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, error) {
@@ -165,7 +186,7 @@ func mergeLogins(current, backup []byte) ([]byte, Restored, error) {
 func highestEpoch(r *policy.AppRecord) policy.Epoch { return max(r.High, r.Owner.Epoch) }
 
 // mergeApp makes sure that the app's next epoch is above all epochs of the backup. The app may
-// have had more epochs after the backup was made, so mergeApp adds policy.EpochGap.
+// have had more epochs after the backup was made, so mergeApp adds policy.RestoreGap.
 func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r Restored) {
 	next.Key = now.Key
 	high, known := highestEpoch(old), highestEpoch(cmp.Or(now.App, &policy.AppRecord{}))
@@ -176,7 +197,7 @@ func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r R
 		r.What = fmt.Sprintf("skipped: the backup is not newer (epoch %d in the cluster, %d in the backup)", known, high)
 	case now.App != nil:
 		rec := *now.App
-		rec.High = high + policy.EpochGap
+		rec.High = high + policy.RestoreGap
 		r.Changed, r.What = true, fmt.Sprintf("the next epoch is above %d instead of %d", rec.High, known)
 		if rec.Owner.Node != "" && rec.Owner.Epoch < high {
 			r.Warning = fmt.Sprintf("%s runs on %s with epoch %d, but the backup has epoch %d. Stop the app and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
@@ -187,7 +208,7 @@ func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r R
 	case !now.Absent():
 		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). Wait until the nodes repair it. Then run this command again", old.App, now.Damaged)
 	default:
-		next.App = &policy.AppRecord{App: old.App, High: high + policy.EpochGap, Want: old.Want, Order: old.Order, Pinned: old.Pinned, Since: old.Since, From: old.From}
+		next.App = &policy.AppRecord{App: old.App, High: high + policy.RestoreGap, Want: old.Want, Order: old.Order, Pinned: old.Pinned, Since: old.Since, From: old.From}
 		r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", next.App.High)
 	}
 	return next, r

@@ -75,11 +75,15 @@ func (s *Store) AwaitCopies(ctx context.Context) {
 // StepDown makes the leader of the bucket's stream hand over to the preferred server; "" means any. Later
 // elections may choose another leader. If the preferred server leads already, nothing happens.
 func (s *Store) StepDown(ctx context.Context, preferred string) error {
+	return s.records.stepDown(ctx, preferred)
+}
+
+func (s stream) stepDown(ctx context.Context, preferred string) error {
 	req := object{}
 	if preferred != "" {
 		req["placement"] = object{"preferred": preferred}
 	}
-	err := s.records.call(ctx, "STREAM.LEADER.STEPDOWN."+s.records.name, req, nil)
+	err := s.call(ctx, "STREAM.LEADER.STEPDOWN."+s.name, req, nil)
 	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeNoPlacement {
 		if strings.Contains(e.Description, "already leader") { // "already leader" and "no replica" share one error code
 			return nil
@@ -89,20 +93,32 @@ func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	return err
 }
 
-// Resize sets the number of replicas of the bucket and of the event stream. It fails with
-// ErrTooFewServers until there are enough servers. It may be repeated.
-func (s *Store) Resize(ctx context.Context, replicas int) error {
+// Resize gives the bucket and the event stream one replica for each of the servers. It fails with
+// ErrTooFewServers until there are enough servers. Repeat it until the streams have that many replicas.
+func (s *Store) Resize(ctx context.Context, servers []string) error {
 	for _, stream := range []stream{s.records, s.events} {
-		info, err := stream.info(ctx, "")
-		if err == nil && info.Config.Replicas != replicas {
-			info.Config.Replicas = replicas
-			err = stream.update(ctx, info.Config)
-		}
-		if err != nil {
+		if err := stream.resize(ctx, servers); err != nil {
 			return wrap(err, "resize %s", stream.name)
 		}
 	}
 	return nil
+}
+
+func (s stream) resize(ctx context.Context, servers []string) error {
+	info, err := s.info(ctx, "")
+	if err != nil || info.Config.Replicas == len(servers) {
+		return err
+	}
+	// When JetStream drops copies, only the leader's is sure to stay. So one of the servers must lead first.
+	if c := info.Cluster; info.Config.Replicas > len(servers) && c != nil && !slices.Contains(servers, c.Leader) {
+		i := slices.IndexFunc(c.Replicas, func(p *Peer) bool { return p.Current && slices.Contains(servers, p.Name) })
+		if i < 0 {
+			return errors.New("no server that stays has a current copy")
+		}
+		return s.stepDown(ctx, c.Replicas[i].Name)
+	}
+	info.Config.Replicas = len(servers)
+	return s.update(ctx, info.Config)
 }
 
 // Title returns what operators call one of the cluster's two streams. It is empty for any other stream.

@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -49,9 +50,18 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	cell, err := to.Read(t.Context(), policy.AppKey("a"))
-	if err != nil || cell.App == nil || !cell.App.Owner.Empty() || cell.App.High != 5+policy.EpochGap || cell.App.Want != policy.WantRun {
+	if err != nil || cell.App == nil || !cell.App.Owner.Empty() || cell.App.High != 5+policy.RestoreGap || cell.App.Want != policy.WantRun {
 		t.Errorf("restored: %+v, %v", cell.App, err)
 	}
+	ctx, stop := context.WithCancel(t.Context())
+	_ = to.Watch(ctx, func(v policy.View) { // ends with the first snapshot
+		if v.Snapshot {
+			if stop(); v.Floor != 5+policy.RestoreGap {
+				t.Errorf("an app that is not in the backup begins at %d", v.Floor)
+			}
+		}
+	})
+	stop()
 	if value, _, err := to.ReadKey(t.Context(), "permit.a"); string(value) != `{"v":1}` || err != nil {
 		t.Errorf("restored: %s, %v", value, err)
 	}
@@ -104,7 +114,7 @@ func TestGrowAddsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // a second call must be harmless
-		await(t, "grown", func() bool { return three.Resize(t.Context(), 3) == nil })
+		await(t, "grown", func() bool { return three.Resize(t.Context(), []string{"a", "b", "c"}) == nil })
 	}
 	js, err := jetstream.New(nc)
 	if err != nil {

@@ -32,15 +32,14 @@ const (
 // store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish
 // its wait for other nodes at boot before JetStream has a quorum.
 type store struct {
-	nc         *nats.Conn
-	opts       kv.Options
-	log        *slog.Logger
-	fatal      func(error) // called if the bucket can never be opened
-	loaded     func()      // called when the whole bucket was read; changes before that may have been missed
-	recovering func() bool // see voters.Roster.Recovering; may be nil
-	isVoter    func() bool // may be nil
-	opened     atomic.Pointer[kv.Store]
-	swept      atomic.Bool // removeForeignStreams has succeeded since the boot
+	nc     *nats.Conn
+	opts   kv.Options
+	log    *slog.Logger
+	fatal  func(error) // called if the bucket can never be opened
+	loaded func()      // called when the whole bucket was read; changes before that may have been missed
+	roster *roster
+	opened atomic.Pointer[kv.Store]
+	swept  atomic.Bool // removeForeignStreams has succeeded since the boot
 }
 
 var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open yet")
@@ -48,7 +47,7 @@ var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open
 var errRecovering = service.Errorf(service.CodeUnavailable, "the cluster is being recovered")
 
 func (s *store) bucket() (*kv.Store, error) {
-	if s.recovering != nil && s.recovering() {
+	if s.roster.get().Recovering {
 		return nil, errRecovering
 	}
 	if b := s.opened.Load(); b != nil {
@@ -107,7 +106,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		}
 		return err
 	}
-	if s.isVoter != nil && s.isVoter() { // before the node acts, so that it never removes what somebody creates afterwards
+	if s.roster.seated() { // before the node acts, so that it never removes what somebody creates afterwards
 		s.swept.Store(s.removeForeignStreams(limited, b) == nil)
 	}
 	b.AwaitCopies(ctx)
@@ -212,7 +211,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	b := s.opened.Load()
 	to, better := betterLeader(q, a.Status())
 	switch {
-	case better && s.hasCompleteCopy(ctx, to): // step down, below
+	case better && !s.roster.get().Changing() && s.hasCompleteCopy(ctx, to): // a change of the voters chooses the leader itself
 	case !better && leaderStuck(q, lease, a.Fence()):
 		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
 	default:

@@ -49,7 +49,7 @@ func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Co
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &store{}
+	s := &store{roster: new(roster)}
 	s.opened.Store(b)
 	return s, nc
 }

@@ -323,8 +323,8 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	n.onClose(n.conn.Close)
 	o.Alternate = n.conn.Alternate
 	n.store = &store{
-		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, recovering: func() bool { return n.roster.get().Recovering },
-		isVoter: n.roster.seated, fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
+		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, roster: n.roster,
+		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
 	}
 	n.logins.bucket = n.store.bucket
 	return nil

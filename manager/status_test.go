@@ -75,7 +75,7 @@ func TestHTTPIsOffByDefault(t *testing.T) {
 // an empty list of apps.
 func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
 	n := nodeWith(t, threeNodes)
-	n.reporter.connected(nil, &store{}, n.seat)
+	n.reporter.connected(nil, &store{roster: new(roster)}, n.seat)
 	answer := make(chan ClusterStatus, 1)
 	go func() { answer <- n.reporter.status(t.Context()) }()
 	time.Sleep(50 * time.Millisecond)

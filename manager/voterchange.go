@@ -281,7 +281,7 @@ func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error 
 	case step.Action == voters.Wait && !overdue, unread != nil:
 		return unread
 	case step.Action == voters.Resize:
-		return v.store.opened.Load().Resize(ctx, len(r.Target()))
+		return v.store.opened.Load().Resize(ctx, texts(r.Target()))
 	case step.Action == voters.Rest, step.Action == voters.Wait:
 		return v.replace(ctx, r, rev, state, downFor)
 	case step.Action == voters.Fence:

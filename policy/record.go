@@ -22,6 +22,10 @@ const EpochMax Epoch = 1 << 52
 // remember higher epochs than this node does, but not by as many as EpochGap.
 const EpochGap Epoch = 100_000
 
+// RestoreGap is how many epochs a restore skips. After the backup, the old cluster may have skipped
+// EpochGap several times.
+const RestoreGap = 10 * EpochGap
+
 // Impossible reports whether e is so high that it must be damaged or forged. The argument is an epoch of
 // the same app that the caller remembers, or 0 for none. With 0, epochs up to half of EpochMax are
 // accepted, which leaves enough room for later claims.
@@ -331,5 +335,5 @@ type View struct {
 	Identity Identity
 	Seq      Revision // the copy is complete up to this revision
 	Records  []Record // with Snapshot: all records; otherwise the one that changed
-	Floor    Epoch    // with Snapshot: a record that a recovery has lost may have given out the epochs up to this one
+	Floor    Epoch    // with Snapshot: a record that was lost before a recovery or a restore may have given out the epochs up to this one
 }

@@ -119,7 +119,7 @@ restore, then start the apps.
 
 The command never undoes a newer change:
   - If the cluster still has the record of an app, the app stays on its node.
-  - Epochs never go down. A lost epoch continues 100,000 above its value in the backup.
+  - Epochs never go down. A lost epoch continues 1,000,000 above its value in the backup.
   - The cluster keeps its lists of nodes. The command warns if the backup has other lists.
   - Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run

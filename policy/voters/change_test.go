@@ -153,11 +153,29 @@ func TestRescueOfAPairNeedsAllDataAndNoOtherServer(t *testing.T) {
 	for name, change := range map[string]func(*State){
 		"another server could join": func(s *State) { s.Up = nodes("a c") },
 		"the list may be old":       func(s *State) { s.Partial = true },
+		"no stream is known yet":    func(s *State) { s.Streams = nil },
+		"it has no files":           func(s *State) { s.Empty = nodes("a") },
 		"the other has a copy":      func(s *State) { s.Streams = append(s.Streams, Stream{Placed: nodes("b")}) },
 	} {
 		other := s
 		if change(&other); Next(undone, other).Action != Wait {
 			t.Errorf("%s: %+v", name, Next(undone, other))
+		}
+	}
+}
+
+func TestWantedVoterGetsACopyBeforeCopiesAreDropped(t *testing.T) {
+	r, s := cluster("a b c d", "a")
+	r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")
+	r.Want = nodes("d")
+	records := &s.Streams[0]
+	for _, c := range []struct {
+		placed, complete string
+		want             Action
+	}{{"a b c", "a b c", Evacuate}, {"b c d", "b c", Wait}, {"b c d", "b c d", Resize}} {
+		records.Placed, records.Holders, records.Complete = nodes(c.placed), nodes(c.placed), nodes(c.complete)
+		if step := Next(r, s); step.Action != c.want {
+			t.Errorf("%+v: %+v", c, step)
 		}
 	}
 }

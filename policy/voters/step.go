@@ -84,6 +84,16 @@ func Next(r Roster, s State) Step {
 	if down := without(want, s.Up); len(down) > 0 && (resize || len(leaving) > 0) {
 		return wait("%s, which is down", List(down))
 	}
+	// JetStream chooses which copies stay. Resize can only make it keep one on a wanted voter that has one.
+	onlyOnLeaving := func(st Stream) bool {
+		return st.Own && st.Replicas > len(want) && len(among(leaving, st.Placed)) > 0 && len(among(want, st.Complete)) == 0
+	}
+	if i := slices.IndexFunc(s.Streams, onlyOnLeaving); i >= 0 {
+		if st := s.Streams[i]; len(among(want, st.Placed)) == 0 && !st.Moving && len(st.Holders) > 0 {
+			return evacuate(st.Holders[0])
+		}
+		return wait("a wanted voter to complete its copy of %s", s.Streams[i].Name)
+	}
 	if resize {
 		return Step{Action: Resize, Why: fmt.Sprintf("changing the number of copies to %d", len(want))}
 	}
@@ -106,7 +116,7 @@ func Next(r Roster, s State) Step {
 	// JetStream reports success even if it has moved nothing. So only the streams show that a voter is empty.
 	n := leaving[0]
 	if slices.ContainsFunc(s.Streams, func(st Stream) bool { return slices.Contains(st.Placed, n) }) {
-		return Step{Evacuate, n, fmt.Sprintf("moving the copies away from %s", n)}
+		return evacuate(n)
 	}
 	return Step{Remove, n, fmt.Sprintf("removing %s", n)}
 }
@@ -116,9 +126,11 @@ func Next(r Roster, s State) Step {
 // may continue without it, if it has all streams.
 func withoutLeader(r Roster, s State) Step {
 	up, down := among(s.Members, s.Up), without(s.Members, s.Up)
-	needed := func(st Stream) bool { return len(among(st.Placed, down)) > 0 }
+	elsewhere := func(st Stream) bool { return !slices.Equal(st.Placed, up) }
+	// A new voter sees two members too, and its list of streams may still be empty or old.
+	hasAll := !s.Partial && len(s.Streams) > 0 && len(among(up, s.Empty)) == 0 && !slices.ContainsFunc(s.Streams, elsewhere)
 	switch {
-	case len(up) != 1 || len(down) != 1 || !r.Changing() || r.Recovering || s.Partial || slices.ContainsFunc(s.Streams, needed):
+	case len(up) != 1 || len(down) != 1 || !r.Changing() || r.Recovering || !hasAll:
 		return wait("a majority of the voters")
 	case len(r.Seats) > 1:
 		return Step{Retreat, up[0], fmt.Sprintf("%s went down during the change of the voters: %s continues as the only voter", down[0], up[0])}
@@ -126,6 +138,10 @@ func withoutLeader(r Roster, s State) Step {
 		return wait("%s to stop its server", List(without(s.Up, up)))
 	}
 	return Step{Rescue, down[0], fmt.Sprintf("removing %s, which is down", down[0])}
+}
+
+func evacuate(n node.Name) Step {
+	return Step{Evacuate, n, fmt.Sprintf("moving the copies away from %s", n)}
 }
 
 func wait(format string, args ...any) Step {

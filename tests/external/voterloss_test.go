@@ -3,6 +3,7 @@
 package external
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -246,6 +247,35 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	v.awaitVoters("node1 node2 node3")
 	v.waitEvents("most voters have lost their disks", "--server", v.tls("node3"))
+}
+
+// JetStream keeps the leader's copy when it drops copies.
+func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
+	t.Parallel()
+	four := append(slices.Clone(three), "node4")
+	v := newVoters(t, four...)
+	v.configure(three...)
+	v.boot(four)
+	v.healthy("node1", 3, four...)
+	v.awaitVoters("node1 node2 node3")
+	js := streams(t, v.holder(testcookie.Of("external"), "node1"))
+	v.beginChange("node4")
+	for _, name := range []string{"KV_regent_default", "regent_default_events"} {
+		within(t, time.Minute, name+" has one copy", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			s, err := js.Stream(ctx, name)
+			if err != nil {
+				return false
+			}
+			c := s.CachedInfo().Cluster
+			if c.Leader != "" && len(c.Replicas) == 0 && c.Leader != "node4@lxw" {
+				t.Fatalf("%s has the only copy of %s", c.Leader, name)
+			}
+			return c.Leader != "" && len(c.Replicas) == 0
+		})
+	}
+	v.awaitVoters("node4")
 }
 
 // JetStream has two members and no majority, while the records still have their only copy.

@@ -148,7 +148,7 @@ func TestBackupMovesClusterToExternalNATS(t *testing.T) {
 	s := startServer(t, withJetStream+v.must("cookie", "creds", "--stanza"))
 	v.boot(three, "--server", s.url(""), "--new-cluster")
 	v.waitSessions(v.names, "--server", s.url(""))
-	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", policy.Epoch(before)+policy.EpochGap)) {
+	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", policy.Epoch(before)+policy.RestoreGap)) {
 		t.Errorf("restore --dry-run:\n%s", out)
 	}
 	v.must("restore", v.path("cluster.json"), "--server", s.url(""))

@@ -297,22 +297,23 @@ func (c *client) confirmed(ctx context.Context, prompt string) bool {
 
 func recoveryText(plan voters.Recovery) string {
 	lost := voters.List(plan.Lost)
-	text := fmt.Sprintf("The cluster will continue with %s, and give up %s.\n", voters.List(plan.Voters), lost)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("The cluster will continue with %s, and give up %s.\n", voters.List(plan.Voters), lost))
 	for _, n := range plan.Empty {
-		text += fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.\n", n)
+		text.WriteString(fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.\n", n))
 	}
-	text += "\nThe risks:\n  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n"
+	text.WriteString("\nThe risks:\n  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n")
 	if plan.Partial {
-		text += "  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.\n" +
-			"    A stream loses all its data if only the lost voters had a copy.\n"
+		text.WriteString("  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.\n" +
+			"    A stream loses all its data if only the lost voters had a copy.\n")
 	}
 	if len(plan.AtRisk) > 0 {
-		text += "  - These may lack their last writes: " + oneLine(strings.Join(plan.AtRisk, ", ")) + "\n"
+		text.WriteString("  - These may lack their last writes: " + oneLine(strings.Join(plan.AtRisk, ", ")) + "\n")
 	}
 	if len(plan.Gone) > 0 {
-		text += "  - These lose all their data: " + oneLine(strings.Join(plan.Gone, ", ")) + "\n"
+		text.WriteString("  - These lose all their data: " + oneLine(strings.Join(plan.Gone, ", ")) + "\n")
 	}
-	return text + "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.\n\n" +
+	return text.String() + "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.\n\n" +
 		"You promise that these voters are switched off: " + lost + ".\n" +
 		"You also promise to empty their data directories before they start again.\n"
 }

@@ -92,11 +92,11 @@ apps:
   web: {command: [web, SECRET], env: {A: SECRET}, args: SECRET, cleanup: [rm, SECRET], ready: {exec: [SECRET]}, health: {exec: [SECRET]}, dir: /srv}
   job: {command: [job, SECRET]}
 application_env: {web: {a: SECRET}}`)).Changes
-	var logged string
+	var logged strings.Builder
 	for _, c := range changes {
-		logged += c.Key + " " + c.ForLog() + "\n"
+		logged.WriteString(c.Key + " " + c.ForLog() + "\n")
 	}
-	if strings.Contains(logged, "SECRET") || !strings.Contains(logged, "/srv") {
-		t.Error(logged)
+	if strings.Contains(logged.String(), "SECRET") || !strings.Contains(logged.String(), "/srv") {
+		t.Error(logged.String())
 	}
 }

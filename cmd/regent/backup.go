@@ -152,9 +152,9 @@ func (c *client) restore(ctx context.Context, entries []kv.Entry, dryRun bool) e
 			return err
 		}
 		for _, r := range restored {
-			err = cmp.Or(err, printf(c.command, "%-24s  %s\n", r.Key, r.What))
+			err = cmp.Or(err, printf(c.command, "%-24s  %s\n", oneLine(r.Key), oneLine(r.What)))
 			if r.Warning != "" {
-				warnf(c.command, "%s", r.Warning)
+				warnf(c.command, "%s", oneLine(r.Warning))
 			}
 		}
 		return err

@@ -87,7 +87,6 @@ var leastRole = map[string]access.Role{
 	"resume":   access.Operator,
 
 	"forget":         access.Admin,
-	"recover":        access.Admin,
 	"verify":         access.Admin,
 	"config show":    access.Admin,
 	"reload":         access.Admin,

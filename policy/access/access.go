@@ -32,8 +32,8 @@ var Roles = []Role{Viewer, Operator, Admin}
 var verbs = map[Role][]string{
 	Viewer:   {"status", "voters"},
 	Operator: {"start", "stop", "takeover", "permit", "reset", "restart", "drain", "undrain", "pause", "resume", "logs"},
-	Admin:    {"load", "config", "reload", "forget", "setvoters", "recover", "allow", "connect", "disconnect"},
-	Holder:   {"login", "record"},
+	Admin:    {"load", "config", "reload", "forget", "setvoters", "allow", "connect", "disconnect"},
+	Holder:   {"login", "record", "recover"}, // without a quorum, a node can't tell whether a login was revoked
 }
 
 // ParseRole returns the role with this name.
@@ -217,7 +217,7 @@ func (all Logins) find(key string) int {
 func (all Logins) RevokedKeys() []string {
 	var keys []string
 	for _, l := range all {
-		if l.Revoked {
+		if l.Revoked && l.Key != "" && l.Key != "*" { // NATS reads "*" as all keys
 			keys = append(keys, l.Key)
 		}
 	}
@@ -228,7 +228,7 @@ func (all Logins) RevokedKeys() []string {
 // returns an empty Login and no error.
 func (all Logins) Lookup(key string, s Servers, now time.Time) (Login, error) {
 	i := all.find(key)
-	if i < 0 {
+	if i < 0 || key == "" { // the cookie has no key, so no entry may lock it out
 		return Login{}, nil
 	}
 	return all[i], s.Check(all[i], now)

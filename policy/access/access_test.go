@@ -140,3 +140,10 @@ func TestCheckName(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedLoginsLockNobodyOut(t *testing.T) {
+	all := Logins{{Key: "", Revoked: true}, {Key: "*", Revoked: true}}
+	if _, err := all.Lookup("", Servers{}, time.Time{}); err != nil || len(all.RevokedKeys()) > 0 {
+		t.Errorf("%v, revoked: %q", err, all.RevokedKeys())
+	}
+}

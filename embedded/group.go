@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -168,7 +169,9 @@ func (s *Server) Placements() (all []Placement, _ error) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Placement) int { return strings.Compare(fmt.Sprint(a.Item), fmt.Sprint(b.Item)) })
+	slices.SortFunc(all, func(a, b Placement) int {
+		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Consumer, b.Consumer))
+	})
 	return all, err
 }
 
@@ -197,6 +200,9 @@ func (s *Server) Incomplete() (items []Item) {
 	}
 	for _, e := range s.nats.Healthz(&server.HealthzOptions{Details: true}).Errors {
 		items = append(items, Item{e.Account, e.Stream, e.Consumer})
+	}
+	if len(items) > 1000 { // the list must fit into one message
+		return []Item{{}}
 	}
 	return items
 }

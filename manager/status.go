@@ -85,7 +85,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	r.awaitFirstStatus(ctx)
 	st := r.agent.Status()
 	if !r.plan.external {
-		quorum.Voters = r.roster.get().Current()
+		quorum.Voters, quorum.GivenUp = r.roster.get().Current(), r.roster.get().GivenUp
 		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
 		if quorum.Leader == string(st.Node) && len(quorum.Up) < quorum.Needed() {
 			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone

@@ -191,6 +191,12 @@ func (v *voterChanges) sync(ctx context.Context) error {
 	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
 		_, err = v.roster.search(ctx, 0)
 	}
+	if slices.Contains(r.GivenUp, v.roster.self) && err == nil {
+		if applied := v.seat.applied.Load(); applied == nil || applied.Era != r.Era {
+			return errors.New("this node has not set its old data aside yet")
+		}
+		return v.write(ctx, r.Returned(v.roster.self), rev)
+	}
 	if server == nil || !seated {
 		return err
 	}
@@ -351,6 +357,10 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	for _, app := range v.apps() {
 		owners[id.AppAccount(app)] = "app " + app
 	}
+	placedBefore := map[embedded.Item][]string{}
+	for _, p := range before {
+		placedBefore[p.Item] = p.Placed
+	}
 	for _, p := range placements {
 		st := voters.Stream{Replicas: p.Replicas, Placed: names(p.Placed), Holders: names(p.Holders), Moving: p.Moving}
 		st.Name = "stream " + p.Stream
@@ -365,7 +375,7 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 		}
 		for _, n := range p.Placed {
 			a, answered := answers[node.Name(n)]
-			known := slices.ContainsFunc(before, func(b embedded.Placement) bool { return b.Item == p.Item && slices.Contains(b.Placed, n) })
+			known := slices.Contains(placedBefore[p.Item], n)
 			// A stream that asks for three copies works on a single voter, but JetStream calls it unhealthy.
 			if answered && known && (len(p.Placed) == 1 || !slices.Contains(a.Incomplete, p.Item)) && !slices.Contains(a.Incomplete, embedded.Item{}) {
 				st.Complete = append(st.Complete, node.Name(n))

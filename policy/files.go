@@ -16,6 +16,7 @@ const (
 type Files struct {
 	State     FileState         `json:"state,omitempty"`
 	OtherSpec bool              `json:"other_spec,omitempty"` // the files have another specification than the cluster
+	NewSpec   bool              `json:"new_spec,omitempty"`   // the cluster never had that specification, so the node would exit at a restart
 	Cookie    string            `json:"cookie,omitempty"`     // fingerprint of the cookie that is the key of the hashes
 	Hashes    map[string]string `json:"hashes,omitempty"`     // of the settings in use, by key
 }
@@ -25,5 +26,5 @@ func (f *Files) Equal(g *Files) bool {
 	if f == nil || g == nil {
 		return f == g
 	}
-	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
+	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
 }

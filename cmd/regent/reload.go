@@ -42,7 +42,7 @@ Commands and environments never cross the network. For a node on another machine
 the names of the keys. To change lists, timeouts and rules, run: regent config apply FILE
 
 With --all, the nodes reload one after the other. Nodes that must restart an app come first.
-If an app does not start again, the remaining nodes keep their old settings.
+If an app does not start again, the remaining nodes keep their old settings, also if you repeat the command.
 
 Exit code 1: you did not agree, or an app can't start with its new settings. Exit code 2: a
 file has an error.`,
@@ -92,6 +92,11 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	if slices.ContainsFunc(plans, func(p nodePlan) bool { return p.has(config.Unusable) }) {
 		unusable = failure("reload", "an app could not start with its new settings, so it keeps the old ones")
 	}
+	if f.all {
+		if err := c.refuseFailedSettings(ctx, plans); err != nil {
+			return err
+		}
+	}
 	plans = slices.DeleteFunc(plans, func(p nodePlan) bool { return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) })
 	if f.dryRun {
 		return cmp.Or(printf(f.command, "This is a dry run: nothing was changed.\n"), unusable)
@@ -102,6 +107,26 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 		}
 	}
 	return cmp.Or(c.applyReloads(ctx, plans), unusable)
+}
+
+// refuseFailedSettings keeps a repeated reload from breaking an app on one node after the other.
+func (c *client) refuseFailedSettings(ctx context.Context, plans []nodePlan) error {
+	doc, err := c.status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, a := range doc.Apps {
+		changesApp := func(p nodePlan) bool {
+			return slices.ContainsFunc(p.Changes, func(c config.Change) bool { return c.Effect.Applies() && config.AppOf(c.Key) == a.Name })
+		}
+		for _, p := range plans {
+			if slices.Contains(doc.FailsWithOtherSettings(&a), p.node) && !changesApp(p) && slices.ContainsFunc(plans, changesApp) {
+				return failure("reload", "nothing was changed: %s fails on %s, which has reloaded its files already", a.Name, p.node).
+					withHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
+			}
+		}
+	}
+	return nil
 }
 
 // nodes returns the nodes to reload.

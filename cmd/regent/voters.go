@@ -215,7 +215,9 @@ func votersText(r voters.Report, doc *status.Document) string {
 		for i := range down {
 			list.WriteString(" " + string(slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[i]))
 		}
-		lines = append(lines, r.Notes...)
+		for _, note := range r.Notes {
+			lines = append(lines, oneLine(note))
+		}
 		if len(r.Notes) == 0 && r.AfterMS >= 0 {
 			lines = append(lines, fmt.Sprintf("A spare replaces a voter that has been down for %v.", after))
 		}
@@ -233,6 +235,7 @@ func newRecover() *cobra.Command {
 		Use:   "recover",
 		Short: "Bring back a cluster whose majority of voters is lost for good",
 		Long: `Lets the voters that are left continue alone. The command lists the risks, and asks first.
+It needs the cookie.
 
 Use it only if the other voters will never come back. If one of them can start again, start it:
 then nothing is lost.

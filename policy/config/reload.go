@@ -181,7 +181,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		changes = append(changes, c)
 	}
 	if wanted.Local && !old.Local {
-		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Restart the node"})
+		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Run \"regent config apply FILE\" if the cluster still distributes it. Then restart the node"})
 	}
 	return changes
 }

@@ -84,7 +84,7 @@ func (d *Document) trouble(a *App) string {
 func (d *Document) weaknesses() []string {
 	all := slices.Concat(d.Notices(), d.OrderLines())
 	for _, p := range d.Files {
-		if p.Kind == string(policy.FilesBroken) { // files that only differ may be meant so
+		if p.RestartFails { // other differences may be intended
 			all = append(all, OneLine(p.Text+". "+p.Hint))
 		}
 	}
@@ -94,6 +94,7 @@ func (d *Document) weaknesses() []string {
 			all = append(all, fmt.Sprintf("%s is starting: it waits for other nodes", n))
 		case state == NodeSuspect:
 			all = append(all, fmt.Sprintf("%s does not answer. If it is down, start regent there", n))
+		case state != NodeUp && slices.Contains(d.Quorum.GivenUp, n): // Notices has it
 		case state != NodeUp:
 			all = append(all, fmt.Sprintf("%s is down. Start regent there", n))
 		}

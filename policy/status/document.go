@@ -71,6 +71,7 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
 	d.dropUnconfiguredNodes(downVoters)
 	d.blockWithoutQuorum()
+	d.warnOfFailedReload()
 	d.shortenTexts()
 	return d
 }
@@ -148,6 +149,9 @@ type Quorum struct {
 	// on an external NATS, and in the status of an older node.
 	Voters []node.Name `json:"voters,omitempty"`
 	Up     []node.Name `json:"up,omitempty"`
+
+	// GivenUp names the former voters that "regent recover" has given up, until they have joined again.
+	GivenUp []node.Name `json:"given_up,omitempty"`
 
 	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
 	// don't stop another voter. Empty: it is complete, or this node runs no server.

@@ -17,6 +17,8 @@ type FileProblem struct {
 	Keys  []string    `json:"keys,omitempty"` // only with DiffersFromNodes
 	Text  string      `json:"text"`
 	Hint  string      `json:"hint"`
+
+	RestartFails bool `json:"restart_fails,omitempty"` // the nodes could not start with their files
 }
 
 // The kinds of FileProblem that compare a node's files with something else.
@@ -25,17 +27,23 @@ const (
 	DiffersFromNodes   = "differs_from_nodes"
 )
 
+const hintApply = "If the files are old, replace them. If they are new, run: regent config apply FILE"
+
 // CompareFiles finds the problems in what the nodes say about their files. uses() reports whether a key matters on a node.
 func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key string) bool) (problems []FileProblem) {
 	nodes := slices.Sorted(maps.Keys(files))
 	for _, p := range []FileProblem{
-		{Kind: string(policy.FilesBroken), Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent reload --all --dry-run"},
+		{Kind: string(policy.FilesBroken), RestartFails: true, Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent reload --all --dry-run"},
 		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent reload --all"},
 		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent reload --all --dry-run"},
-		{Kind: DiffersFromCluster, Text: "differ from the cluster in lists, timeouts or rules", Hint: "If the files are old, replace them. If they are new, run: regent config apply FILE"},
+		{Kind: DiffersFromCluster, RestartFails: true, Text: "differ from the cluster in lists, timeouts or rules: a restart of the node would fail", Hint: hintApply},
+		{Kind: DiffersFromCluster, Text: "differ from the cluster in lists, timeouts or rules", Hint: hintApply},
 	} {
 		p.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node.Name) bool {
-			return string(files[n].State) != p.Kind && (p.Kind != DiffersFromCluster || !files[n].OtherSpec)
+			if f := files[n]; p.Kind == DiffersFromCluster {
+				return !f.OtherSpec || f.NewSpec != p.RestartFails
+			}
+			return string(files[n].State) != p.Kind
 		})
 		if p.Text = "the configuration files of " + listOf(p.Nodes) + " " + p.Text; len(p.Nodes) > 0 {
 			problems = append(problems, p)
@@ -79,6 +87,37 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		problems[i].Text += " in " + listOf(p.Keys)
 	}
 	return problems
+}
+
+// FailsWithOtherSettings returns the nodes where the app has failed, if the nodes use different settings for it.
+// That is the state after a reload has broken the app on its first node. Another reload would break the next one.
+func (d *Document) FailsWithOtherSettings(a *App) (nodes []node.Name) {
+	if !slices.ContainsFunc(d.Files, func(p FileProblem) bool { return slices.Contains(p.Keys, "apps."+string(a.Name)) }) {
+		return nil
+	}
+	for _, c := range a.Candidates {
+		if c.Standing == StandingFailed || c.Standing == StandingRuns && a.State == AppBackoff {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	return append(nodes, a.DownOn...)
+}
+
+// warnOfFailedReload replaces the advice to reload all nodes, if the new settings have failed on a node that has them.
+func (d *Document) warnOfFailedReload() {
+	i := slices.IndexFunc(d.Files, func(p FileProblem) bool { return p.Kind == string(policy.FilesChanged) })
+	if i < 0 {
+		return
+	}
+	d.Files = slices.Clone(d.Files)
+	for k := range d.Apps {
+		failed := except(d.FailsWithOtherSettings(&d.Apps[k]), d.Files[i].Nodes)
+		for j, p := range d.Files {
+			if len(failed) > 0 && (j == i || p.Kind == DiffersFromNodes) {
+				d.Files[j].Hint = fmt.Sprintf("Don't reload yet: %s fails on %s, which has the new settings. See: regent why %[1]s", d.Apps[k].Name, failed[0])
+			}
+		}
+	}
 }
 
 // listOf joins the first few names.

@@ -87,6 +87,9 @@ func (d *Document) badDisks() (nodes []node.Name) {
 	return nodes
 }
 
+// EmptyItFirst is the advice for a node of Quorum.GivenUp.
+const EmptyItFirst = "Empty its data directory before you start it: with its old data it can form a second cluster"
+
 // WaitsForStore begins each text of Document.Waiting that is about a store that does not answer.
 const WaitsForStore = "the store"
 
@@ -95,6 +98,11 @@ func (d *Document) Notices() (lines []string) {
 	q := d.Quorum
 	if text := cmp.Or(q.Problem(), q.warning()); text != "" {
 		lines = append(lines, text)
+	}
+	for _, n := range q.GivenUp {
+		if d.nodeState(n) == NodeDown && (slices.Contains(d.neededNodes(), n) || slices.ContainsFunc(d.Nodes, func(o Node) bool { return o.Name == n })) {
+			lines = append(lines, fmt.Sprintf("%s is down, and a recovery has given it up. %s", n, EmptyItFirst))
+		}
 	}
 	for _, n := range d.badDisks() {
 		text := fmt.Sprintf("%s can't write to its data directory. Check whether its disk is full", n)

@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -177,5 +178,16 @@ func TestWantedVoterGetsACopyBeforeCopiesAreDropped(t *testing.T) {
 		if step := Next(r, s); step.Action != c.want {
 			t.Errorf("%+v: %+v", c, step)
 		}
+	}
+}
+
+func TestRepliesStaySmallWithManyStreams(t *testing.T) {
+	r, s := cluster("a", "b")
+	for _, holders := range []string{"a", "b", "a b c"} {
+		s.Streams = append(s.Streams, slices.Repeat([]Stream{{Name: strings.Repeat("x", 250), Holders: nodes(holders)}}, 5000)...)
+	}
+	_, plan, err := Recover(r, s, "a@a")
+	if size := len(fmt.Sprint(plan, Describe(r, s))); err != nil || size > 50_000 {
+		t.Errorf("%d bytes, %v", size, err)
 	}
 }

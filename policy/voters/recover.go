@@ -54,9 +54,11 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 			plan.AtRisk = append(plan.AtRisk, State{Up: left, Streams: []Stream{st}}.AtRisk(givenUp)...)
 		}
 	}
+	plan.AtRisk, plan.Gone = few(plan.AtRisk), few(plan.Gone)
 	plan.Voters = left[:min(len(left)-1+len(left)%2, 5)] // two voters are no safer than one
+	lostSeats := among(r.Seated(), plan.Lost)            // unlike a member, a seat always has a node's name
 	r = r.withoutSeats(without(r.Seated(), left)...).recovering(plan.Voters)
-	r.Abandoned = givenUp
+	r.Abandoned, r.GivenUp = givenUp, slices.Concat(without(r.GivenUp, lostSeats), lostSeats)
 	return r, plan, nil
 }
 

@@ -51,6 +51,7 @@ func Describe(r Roster, s State) Report {
 				v.OnlyCopy = append(v.OnlyCopy, st.Name)
 			}
 		}
+		v.OnlyCopy = few(v.OnlyCopy)
 		report.Voters = append(report.Voters, v)
 	}
 	return report

@@ -34,6 +34,7 @@ type Roster struct {
 	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see CheckDisks
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
+	GivenUp    []node.Name `json:"given_up,omitempty"`   // former voters that have not heard of the recovery yet, and may still have their data
 	Recovering bool        `json:"recovering,omitempty"` // no node may write until the step Fence is done
 
 	Extra policy.Extra `json:"-"`
@@ -122,6 +123,12 @@ func (r Roster) Displaces(o Roster) bool {
 	return r.Foreign(o) && len(o.Seats) == 1 && len(r.Seats) > 1 && slices.Contains(r.Seated(), o.Seats[0].Node)
 }
 
+// Returned returns the roster after a voter that was given up has set its data aside.
+func (r Roster) Returned(n node.Name) Roster {
+	r.GivenUp = without(r.GivenUp, []node.Name{n})
+	return r
+}
+
 // WithSeat returns the roster with a new or changed seat.
 func (r Roster) WithSeat(seat Seat) Roster {
 	r.Seats = append(r.withoutSeats(seat.Node).Seats, seat)
@@ -149,7 +156,7 @@ func (r Roster) Check() error {
 	if min(r.Serial, r.Era) < 0 || max(r.Serial, r.Era) > countMax {
 		return errors.New("the list of voters has an impossible serial or era")
 	}
-	for _, names := range [][]node.Name{r.Voters, r.Want, r.Seated()} {
+	for _, names := range [][]node.Name{r.Voters, r.Want, r.Seated(), r.GivenUp} {
 		for i, n := range names {
 			if _, err := node.Parse(string(n)); err != nil {
 				return err

@@ -190,5 +190,14 @@ func (s State) AtRisk(lost []node.Name) (names []string) {
 			names = append(names, st.Name)
 		}
 	}
-	return names
+	return few(names)
+}
+
+// few shortens a list of streams. An app can create any number of them, and a reply must fit into one message.
+func few(names []string) []string {
+	const shownMax = 20
+	if len(names) <= shownMax+1 {
+		return names
+	}
+	return append(names[:shownMax:shownMax], fmt.Sprintf("and %d more", len(names)-shownMax))
 }

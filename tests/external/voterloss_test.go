@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -206,6 +207,13 @@ func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
 	v.recoverSays("switched off: node1@lxw, node2@lxw", "can't list all streams")
 	v.must("recover", "--yes")
 	v.restarted(v.tls("node3"), uint64(policy.EpochGap))
+	warns := func(name string) bool {
+		out, _, _ := v.run("status", "--check")
+		return strings.Contains(out, name+"@lxw is down, and a recovery has given it up. Empty its data directory")
+	}
+	within(t, patience, "the status warns of the old data", func() bool { return warns("node1") && warns("node2") })
+	v.boot([]string{"node1"})
+	v.waitStatus("node1 has set its data aside", func(d status.Document) bool { return slices.Equal(d.Quorum.GivenUp, []node.Name{"node2@lxw"}) })
 }
 
 // Two of three voters are up, but the vote of an empty voter does not count.

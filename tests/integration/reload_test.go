@@ -95,6 +95,16 @@ func TestReload(t *testing.T) {
 	edit("[/no/such/program,", "[sh, -c, 'exit 3',")
 	says(1, "reload --all --yes", "did not start again", "status 3", "node2@lxw is not reloaded")
 	m.until("a standby runs the old command", client, runsOn("myapp", "node2@lxw"))
+	m.until("the status warns", client, func(d manager.ClusterStatus) bool {
+		return len(d.Files) > 0 && strings.HasPrefix(d.Files[0].Hint, "Don't reload yet: myapp fails on node1@lxw")
+	})
+	says(1, "reload --all --yes", "nothing was changed: myapp fails on node1@lxw")
+
+	edit("timeout: 2s", "timeout: 3s")
+	within(t, "the check warns", func() bool {
+		return strings.Contains(m.run("status", "--check").out, "a restart of the node would fail")
+	})
+	edit("timeout: 3s", "timeout: 2s")
 
 	m.write("typo.yaml", strings.Replace(m.read("c.yaml"), "  job: {command: [sleep, '1000']}\n", "", 1))
 	m.begin("node", "--sname", "node1@vm", "--config", "typo.yaml").says("will never run anything", "Did you mean node1@lxw?")

@@ -156,6 +156,8 @@ func nodes(d *status.Document) (checks []Check) {
 	for _, n := range d.Nodes {
 		switch {
 		case slices.Contains(voters, n.Name):
+		case n.State == status.NodeDown && slices.Contains(d.Quorum.GivenUp, n.Name):
+			checks = append(checks, warning("nodes", "if the machine is lost for good, run: regent forget "+string(n.Name), "%s is down, and a recovery has given it up. %s", n.Name, status.EmptyItFirst))
 		case n.State == status.NodeDown:
 			checks = append(checks, warning("nodes", hintStart(n.Name)+". If the machine is lost for good, run: regent forget "+string(n.Name), "%s is down", n.Name))
 		case n.State == status.NodeSuspect:

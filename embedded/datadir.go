@@ -3,6 +3,7 @@ package embedded
 import (
 	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -134,21 +135,26 @@ func (m marker) write(dir string) error {
 // The ID is empty if it can't be written: a full disk must not prevent the start.
 func readDiskID(dir string) string {
 	path := filepath.Join(dir, diskIDFile)
-	if id, err := os.ReadFile(path); err == nil && !isMissing(filepath.Join(dir, streamsDir)) {
-		return fmt.Sprintf("%.26s", id)
+	text, err := os.ReadFile(path)
+	if err != nil || isMissing(filepath.Join(dir, streamsDir)) {
+		if text = []byte(rand.Text()); cred.WriteSecret(path, text) != nil {
+			return ""
+		}
 	}
-	id := rand.Text()
-	if cred.WriteSecret(path, []byte(id)) != nil {
-		return ""
-	}
-	return id
+	return fmt.Sprintf("%.8x", sha256.Sum256(text)) // a damaged file still gives a valid host name
 }
 
 // DiskID returns an ID that changes whenever the server starts without its data. It is empty if unknown.
 func (s *Server) DiskID() string { return s.diskID }
 
-// HasCopy reports whether the server has files of one of the cluster's streams. It needs no leader.
-func (s *Server) HasCopy(stream string) bool { return !isMissing(s.messagesDir(stream)) }
+// HasCopy reports whether the server has messages of one of the cluster's streams on its disk. It needs no leader.
+func (s *Server) HasCopy(stream string) bool {
+	files, _ := os.ReadDir(s.messagesDir(stream))
+	return slices.ContainsFunc(files, func(f fs.DirEntry) bool {
+		info, err := f.Info()
+		return err == nil && filepath.Ext(f.Name()) == ".blk" && info.Size() > 0
+	})
+}
 
 // RestoreMarker writes the marker file again if somebody has removed it, maybe with the whole
 // directory. The running server stores new data there, and its next start needs the marker.

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -43,6 +44,9 @@ type Options struct {
 	OnlyVoters bool     // the cluster has booted before; the cluster port refuses servers that are not in Voters
 	Joins      []string // for a new voter of a running cluster: the voters that it joins
 	NoNodes    bool     // see RefuseNodes
+
+	// AdmitDisk decides about each route to another voter, by the DiskID of both. It is called by several goroutines.
+	AdmitDisk func(ownID, voter, theirID string) error
 
 	OnPeer    func(name string, up bool) // called when a route to another voter opens or closes; must not block
 	OnRefusal func(RefusalCause)         // called for each refusal, by several goroutines; must return soon
@@ -177,11 +181,20 @@ func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionSta
 	return so, nil
 }
 
+// diskDomain ends a made-up host name in a server's certificate, which begins with the server's DiskID. So
+// another voter knows the ID before the route carries any vote.
+const diskDomain = ".disk.regent.invalid"
+
 // admitVoter refuses former voters. JetStream would make any server with a route a member again.
 func (s *Server) admitVoter(cs tls.ConnectionState) error {
 	name := cs.PeerCertificates[0].Subject.CommonName
 	if list := s.voters.Load(); list.only && name != probeName && !list.has(name) {
 		return fmt.Errorf("%s is not a voter", name)
+	}
+	for _, host := range cs.PeerCertificates[0].DNSNames {
+		if id, ok := strings.CutSuffix(host, diskDomain); ok && s.options.AdmitDisk != nil {
+			return s.options.AdmitDisk(s.diskID, name, id)
+		}
 	}
 	return nil
 }

@@ -88,7 +88,9 @@ func (s *Server) start(ctx context.Context) error {
 	if err := o.marker().ensure(o.DataDir); err != nil {
 		return err
 	}
-	s.diskID = readDiskID(o.DataDir)
+	if s.diskID = readDiskID(o.DataDir); s.diskID != "" {
+		o.Hosts = append(slices.Clone(o.Hosts), s.diskID+diskDomain)
+	}
 	if err := s.checkLogs(); err != nil {
 		return err
 	}

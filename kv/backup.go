@@ -3,6 +3,7 @@ package kv
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -117,6 +118,14 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		}
 	case isRecord && key.Kind.HoldsOrder():
 		value, r = e.Value, mergeOrder(now.record(key), decode(key, e.Revision, e.Value).Order)
+	case now.value() == nil && strings.HasPrefix(e.Key, "name."):
+		var old GlobalName
+		if json.Unmarshal(e.Value, &old) != nil || old.Epoch.Impossible(0) {
+			r.What = "skipped: unusable in the backup"
+			break
+		}
+		r = Restored{Changed: true, What: fmt.Sprintf("written: the name is free, and its next epoch is above %d", old.Epoch+policy.RestoreGap)}
+		value, err = policy.EncodeJSON(GlobalName{Name: old.Name, Epoch: old.Epoch + policy.RestoreGap})
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -112,5 +113,13 @@ func TestRestoreKeepsTheLaterOrder(t *testing.T) {
 		if err != nil || !strings.Contains(r.What, tt.want) || r.Changed != strings.HasPrefix(tt.want, "written") {
 			t.Errorf("%s over %s: %+v, %v", tt.backup, tt.now.Data, r, err)
 		}
+	}
+}
+
+func TestRestoredNameIsFreeAndSkipsEpochs(t *testing.T) {
+	value, r, err := merge(message{}, Entry{Key: nameKey("db"), Value: []byte(`{"name":"db","pid":"p","node":"n1@h","epoch":3,"v":1}`)})
+	var n GlobalName
+	if err != nil || !r.Changed || json.Unmarshal(value, &n) != nil || n.Name != "db" || n.Node != "" || n.Epoch != 3+policy.RestoreGap {
+		t.Errorf("%s, %+v, %v", value, r, err)
 	}
 }

@@ -32,9 +32,10 @@ import (
 const (
 	rosterFile  = "voters.json"
 	serverDir   = "nats"
-	askPeerMax  = time.Second     // for a connection to another node, and its answer
-	searchEvery = 2 * time.Second // while the node lacks a session or a voter
-	searchMax   = 8               // addresses from the configuration that one repeated search tries
+	askPeerMax  = time.Second      // for a connection to another node, and its answer
+	searchEvery = 2 * time.Second  // while the node lacks a session or a voter
+	formerEvery = 15 * time.Second // while the voter that was once the only one has no seat
+	searchMax   = 8                // addresses from the configuration that one repeated search tries
 )
 
 // roster is this node's copy of the list of voters.
@@ -119,7 +120,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 		r.learn(stored, false)
 	}
 	for warned := false; ; warned = true {
-		reached, err := r.search(ctx, len(r.addresses))
+		_, reached, err := r.search(ctx, len(r.addresses))
 		switch now := r.get(); {
 		case err != nil:
 			return err
@@ -140,8 +141,8 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 }
 
 // search asks all voters for a newer roster. It also tries random addresses of the configuration; others says how many.
-// It reports whether the server of a voter has answered.
-func (r *roster) search(ctx context.Context, others int) (reached bool, _ error) {
+// It returns the answers, and whether the server of a voter was reached.
+func (r *roster) search(ctx context.Context, others int) (answers map[node.Name]answer, reached bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 	defer cancel()
 	known := r.urls()
@@ -149,9 +150,13 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	for _, i := range rand.Perm(len(r.addresses))[:min(others, len(r.addresses))] {
 		urls = append(urls, "tls://"+r.addresses[i].Client)
 	}
+	if alone := r.get().Alone; alone.Node != "" && r.seated() { // see voters.Roster.Displaces
+		urls = append(urls, "tls://"+r.config.Override(config.Address(alone)).Client)
+	}
 	slices.Sort(urls)
-	urls = slices.Compact(urls)
+	urls, answers = slices.Compact(urls), map[node.Name]answer{}
 	type result struct {
+		from    node.Name // empty: there was no answer
 		reached bool
 		answer
 	}
@@ -161,7 +166,10 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
 			found := result{reached: (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url)}
 			if err == nil {
-				found.answer, _ = r.ask(ctx, conn.NATS(), node.Name(conn.NATS().ConnectedServerName()), question{})
+				name := node.Name(conn.NATS().ConnectedServerName())
+				if found.answer, err = r.ask(ctx, conn.NATS(), name, question{}); err == nil {
+					found.from = name
+				}
 				conn.Close()
 			}
 			results <- found
@@ -170,20 +178,23 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	for range urls {
 		select {
 		case <-ctx.Done():
-			return reached, nil
+			return answers, reached, nil
 		case found := <-results:
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
-				return true, err
+				return nil, true, err
 			}
+			answers[found.from] = found.answer
 			r.learn(found.Roster, !r.seated())
 			reached = reached || found.reached || found.Roster.Fixed()
 		}
 	}
-	return reached, nil
+	return answers, reached, nil
 }
 
-// keepSearching finds the voters again if they have changed while this node was cut off.
-func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
+// keepSearching finds the voters again if they have changed while this node was cut off. A voter also looks for
+// a second cluster at a former voter that was once the only one.
+func (r *roster) keepSearching(ctx context.Context, troubled func() bool, heard func(map[node.Name]answer)) {
+	var searched time.Time
 	for warned := false; ; {
 		wait := searchEvery
 		if !r.get().Fixed() {
@@ -192,10 +203,15 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 		if !agent.Sleep(ctx, wait) {
 			return
 		}
-		if !troubled() {
-			continue
+		now, others := r.get(), searchMax
+		if _, stillVoter := now.Seat(now.Alone.Node); !troubled() {
+			if others = 0; now.Alone.Node == "" || stillVoter || !r.seated() || time.Since(searched) < formerEvery {
+				continue
+			}
 		}
-		if _, err := r.search(ctx, searchMax); err != nil && !warned {
+		searched = time.Now()
+		answers, _, err := r.search(ctx, others)
+		if heard(answers); err != nil && !warned {
 			warned = true
 			r.log.Error(err.Error(), "hint", exitFor(err, false).Hint)
 		}
@@ -251,6 +267,7 @@ type question struct {
 	Quorum bool           `json:"quorum,omitempty"` // the voters of that roster have a leader
 	Copies bool           `json:"copies,omitempty"` // which of your copies are incomplete?
 	Offer  bool           `json:"offer,omitempty"`  // where would your server listen?
+	Dial   node.Name      `json:"dial,omitempty"`   // offer only if you reach the cluster port of this voter
 	Taken  []voters.Seat  `json:"taken,omitempty"`  // addresses that an offer must avoid
 }
 
@@ -295,6 +312,23 @@ func (r *roster) askAll(ctx context.Context, nc *nats.Conn, nodes []node.Name, q
 	}
 	asking.Wait()
 	return answers
+}
+
+// dialVoter returns an error if this node can't connect to the cluster port of a voter. Usually a firewall is
+// the cause. A slow handshake is no error.
+func (r *roster) dialVoter(n node.Name) error {
+	seat, ok := r.get().Seat(n)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), askPeerMax/2)
+	defer cancel()
+	addr := r.config.Override(config.Address(seat)).Cluster
+	_, err := embedded.ProbePeer(ctx, r.keys.Get(), addr)
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return fmt.Errorf("it can't reach the cluster port of %s (%w). Open that port in the firewall", n, err)
+	}
+	return nil
 }
 
 // offer returns free addresses for a server of this node. It counts the ports up from those of

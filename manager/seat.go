@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,9 @@ type seat struct {
 	objection atomic.Value                  // a string: why no voter can join this server
 	dialed    atomic.Value                  // a string: the URL that InProcessConn has dialed last
 	dials     atomic.Int64
+
+	disksMu sync.Mutex
+	disks   map[node.Name]string // the last ID that each voter's server has shown, including this one
 
 	// Only the goroutine that calls apply uses these fields.
 	saved      *voters.Roster
@@ -87,7 +91,7 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 	seats := r.seats(now)
 	o := s.opts.serverOptions(seats[slices.Index(now.Seated(), r.self)])
 	o.Lease, o.Apps, o.OnPeer, o.OnRefusal = s.hooks.Lease, s.hooks.Apps, s.hooks.OnPeer, s.hooks.OnRefusal
-	o.DataDir, o.Logger = filepath.Join(r.dir, serverDir), r.log
+	o.DataDir, o.Logger, o.AdmitDisk = filepath.Join(r.dir, serverDir), r.log, s.admitDisk
 	o.Voters, o.OnlyVoters, o.NoNodes = r.peers(now), now.Fixed(), now.Recovering
 	if !slices.Contains(now.Voters, r.self) {
 		o.Joins = texts(now.Current())
@@ -105,6 +109,19 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 		s.server.Store(server)
 		return server, err
 	})
+}
+
+func (s *seat) admitDisk(own, voter, id string) error {
+	s.disksMu.Lock()
+	defer s.disksMu.Unlock()
+	if s.disks == nil {
+		s.disks = map[node.Name]string{}
+	}
+	s.disks[s.roster.self], s.disks[node.Name(voter)] = own, id
+	if !s.roster.get().AdmitsDisk(s.roster.self, node.Name(voter), s.disks) {
+		return fmt.Errorf("%s and most other voters have lost their disks. They join after a recovery, which begins when all voters are up", voter)
+	}
+	return nil
 }
 
 // prepareAlone lets a single voter start even if no other voter could join it.
@@ -216,7 +233,7 @@ func (s *seat) answer(msg *nats.Msg) {
 	}
 	server := s.server.Load()
 	if server != nil {
-		a.Disk, a.Empty = server.DiskID(), q.Copies && !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
+		a.Disk, a.Empty = server.DiskID(), !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
 	}
 	switch {
 	case q.Copies && (server == nil || s.replica.Load().behind(clock{}.Now()) != ""):
@@ -232,6 +249,7 @@ func (s *seat) answer(msg *nats.Msg) {
 		a.Objection = "it has not stored the current list of voters yet. Check its disk, and try again"
 	default:
 		seat, err := s.roster.offer(s.opts, q.Taken)
+		err = cmp.Or(err, s.roster.dialVoter(q.Dial))
 		a.Seat, a.Spare = seat, err == nil && slices.Contains(s.opts.Config.Nodes(), s.roster.self)
 		if err != nil {
 			a.Objection = err.Error()

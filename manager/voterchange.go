@@ -49,7 +49,6 @@ type voterChanges struct {
 
 	// Only run() uses these fields.
 	readAt                time.Time
-	checked               string // the ID of a new disk for which voters.CheckDisks has decided
 	downSince             map[node.Name]time.Time
 	said                  string
 	unapplied, unfinished lastingError
@@ -84,7 +83,6 @@ func (v *voterChanges) run(ctx context.Context) {
 		v.unapplied.note(v.log, "this node can't follow the list of voters", v.seat.apply(ctx, v.leave), 0)
 		v.seat.watchCopy(ctx, v.store, func() { v.agent.Post(machine.DiskDoubted{}) })
 		v.follow()
-		undecided := !v.checkDisks(ctx)
 		if v.changed.Swap(false) || time.Since(v.readAt) > rereadEvery {
 			v.readAt = time.Now()
 			if err := v.sync(ctx); err != nil {
@@ -95,7 +93,7 @@ func (v *voterChanges) run(ctx context.Context) {
 			v.unfinished.note(v.log, "a step of the change of voters keeps failing", v.work(ctx, server), stepFailsMax)
 		}
 		wait := restEvery
-		if r := v.roster.get(); r.Changing() || !r.Fixed() || undecided {
+		if r := v.roster.get(); r.Changing() || !r.Fixed() {
 			wait = stepEvery
 		}
 		select {
@@ -152,31 +150,16 @@ func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy
 	}
 }
 
-// checkDisks begins a recovery if this voter is one of a majority that has lost their disks. It returns false
-// while that is not known.
-func (v *voterChanges) checkDisks(ctx context.Context) (decided bool) {
-	r, server := v.roster.get(), v.seat.server.Load()
-	if server == nil || !r.LostDisk(v.roster.self, server.DiskID()) || v.checked == server.DiskID() {
-		return true
+// recoverDisks begins a recovery if the answers show that most voters have lost their disks.
+func (v *voterChanges) recoverDisks(answers map[node.Name]answer) {
+	disks := map[node.Name]voters.Disk{}
+	for n, a := range answers {
+		disks[n] = voters.Disk{ID: a.Disk, Empty: a.Empty, Quorum: a.Quorum}
 	}
-	lost := map[node.Name]bool{}
-	for n, a := range v.roster.askAll(ctx, v.store.nc, append(names(server.Peers()), v.roster.self), question{}) {
-		lost[n] = r.LostDisk(n, a.Disk)
-		v.roster.learn(a.Roster, false)
-	}
-	if v.roster.get().Supersedes(r) {
-		return false
-	}
-	next, decided := voters.CheckDisks(r, lost)
-	if decided {
-		v.checked = server.DiskID()
-		v.changed.Store(true)
-	}
-	if next.Era > r.Era {
+	if next, ok := voters.RecoverDisks(v.roster.get(), v.roster.self, disks); ok {
 		v.roster.learn(next, false)
-		v.note("recovery: most voters have lost their disks, so the cluster continues from the copy of another voter; the last writes may be lost")
+		v.note("recovery: most voters have lost their disks, so the cluster continues from the data of %s; the last writes may be lost", voters.List(next.Seated()))
 	}
-	return decided
 }
 
 // sync reads the stored roster. A voter writes it at the first boot, after the store has lost or damaged it,
@@ -189,7 +172,7 @@ func (v *voterChanges) sync(ctx context.Context) error {
 		return err
 	}
 	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
-		_, err = v.roster.search(ctx, 0)
+		_, _, err = v.roster.search(ctx, 0)
 	}
 	if slices.Contains(r.GivenUp, v.roster.self) && err == nil {
 		if applied := v.seat.applied.Load(); applied == nil || applied.Era != r.Era {
@@ -201,10 +184,7 @@ func (v *voterChanges) sync(ctx context.Context) error {
 		return err
 	}
 	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
-	disk := server.DiskID()
-	if r.LostDisk(own.Node, disk) && v.checked != disk || disk == "" {
-		disk = r.Disks[own.Node]
-	}
+	disk := cmp.Or(server.DiskID(), r.Disks[own.Node])
 	switch {
 	case !r.Fixed():
 		members := names(server.Members())
@@ -387,7 +367,7 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 }
 
 // offers asks all nodes that are up. It returns the spares, and an error if a node prevents any change.
-func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []node.Name, answers map[node.Name]answer, err error) {
+func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []node.Name, err error) {
 	var up []node.Name
 	st := v.agent.Status()
 	for _, n := range st.Nodes {
@@ -395,7 +375,7 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 			up = append(up, n.Name)
 		}
 	}
-	answers = v.roster.askAll(ctx, v.store.nc, up, question{Offer: true, Taken: v.roster.seats(r)})
+	answers := v.roster.askAll(ctx, v.store.nc, up, question{Offer: true, Taken: v.roster.seats(r)})
 	for _, n := range st.Nodes {
 		_, seated := r.Seat(n.Name)
 		// a.Spare comes from the files that the node booted with. "config apply" may have listed the node since then.
@@ -409,20 +389,42 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 			spares = append(spares, n.Name)
 		}
 	}
-	return spares, answers, err
+	return spares, err
 }
 
 // replace begins to replace a voter that has been down for too long.
 func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, downFor map[node.Name]time.Duration) error {
-	spares, answers, err := v.offers(ctx, r)
-	lost, spare, why := voters.Replacement(r, s, voters.Overdue(r, downFor, v.after), spares, err)
-	if v.say(slog.LevelWarn, why); lost == "" {
-		return nil
+	spares, objection := v.offers(ctx, r)
+	for {
+		lost, spare, why := voters.Replacement(r, s, voters.Overdue(r, downFor, v.after), spares, objection)
+		if lost == "" {
+			v.say(slog.LevelWarn, why)
+			return nil
+		}
+		seat, err := v.seatFor(ctx, r, spare)
+		if err == nil {
+			if err = v.write(ctx, r.Replace(lost, seat), rev); err == nil {
+				v.note("%s has been down for %v: %s replaces it as a voter", lost, downFor[lost].Round(time.Second), spare)
+			}
+			return err
+		}
+		if spares = slices.DeleteFunc(spares, func(n node.Name) bool { return n == spare }); len(spares) == 0 {
+			v.say(slog.LevelWarn, fmt.Sprintf("%s is not replaced automatically: %v", lost, err))
+			return nil
+		}
 	}
-	if err = v.write(ctx, r.Replace(lost, answers[spare].Seat), rev); err == nil {
-		v.note("%s has been down for %v: %s replaces it as a voter", lost, downFor[lost].Round(time.Second), spare)
+}
+
+// seatFor asks a node where its server would listen. The node first checks that it reaches this voter's cluster port.
+func (v *voterChanges) seatFor(ctx context.Context, r voters.Roster, n node.Name) (voters.Seat, error) {
+	a, err := v.roster.ask(ctx, v.store.nc, n, question{Offer: true, Taken: v.roster.seats(r), Dial: v.roster.self})
+	switch {
+	case err != nil:
+		return a.Seat, fmt.Errorf("%s is not running. Start it first. To list the nodes, run: regent nodes", n)
+	case a.Objection != "" || a.Seat.Node != n:
+		return a.Seat, fmt.Errorf("%s can't become a voter: %s", n, cmp.Or(a.Objection, "it is still stopping its old server. Try again"))
 	}
-	return err
+	return a.Seat, nil
 }
 
 // handle carries out the requests about voters. Only a voter can.
@@ -462,7 +464,7 @@ func (v *voterChanges) handle(ctx context.Context, req service.Request, login st
 func (v *voterChanges) report(ctx context.Context, r voters.Roster, s voters.State, standalone bool) voters.Report {
 	r.Seats = v.roster.seats(r)
 	report := voters.Describe(r, s)
-	spares, _, objection := v.offers(ctx, r)
+	spares, objection := v.offers(ctx, r)
 	report.Spares, report.AfterMS = append(report.Spares, spares...), v.after.Milliseconds()
 	if v.after < 0 {
 		report.AfterMS = -1
@@ -483,21 +485,18 @@ func (v *voterChanges) begin(ctx context.Context, r voters.Roster, rev policy.Re
 	if err != nil || slices.Equal(next.Want, r.Want) && slices.Equal(next.Abandoned, r.Abandoned) {
 		return err
 	}
-	if _, _, err := v.offers(ctx, r); err != nil {
+	if _, err := v.offers(ctx, r); err != nil {
 		return err
 	}
 	for _, n := range want {
 		if _, seated := r.Seat(n); seated {
 			continue
 		}
-		switch a, err := v.roster.ask(ctx, v.store.nc, n, question{Offer: true, Taken: v.roster.seats(next)}); {
-		case err != nil:
-			return fmt.Errorf("%s is not running. Start it first. To list the nodes, run: regent nodes", n)
-		case a.Objection != "" || a.Seat.Node != n:
-			return fmt.Errorf("%s can't become a voter: %s", n, cmp.Or(a.Objection, "it is still stopping its old server. Try again"))
-		default:
-			next = next.WithSeat(a.Seat)
+		seat, err := v.seatFor(ctx, next, n)
+		if err != nil {
+			return err
 		}
+		next = next.WithSeat(seat)
 	}
 	return v.write(ctx, next, rev)
 }

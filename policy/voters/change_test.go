@@ -123,23 +123,44 @@ func TestRecoverDoesNotCountAnEmptyVoter(t *testing.T) {
 
 func TestOnlyAMajorityOfLostDisksBeginsARecovery(t *testing.T) {
 	for _, c := range []struct {
-		lost, kept       string
-		decided, recover bool
+		lost, kept      string
+		admits, recover bool
 	}{
 		{"a", "b c", true, false},
-		{"a", "b", false, false},
-		{"a b", "", false, false},
-		{"a b", "c", true, true},
-		{"a b c", "", true, false},
+		{"a", "c", true, false},
+		{"a b", "c", false, true},
+		{"a b c", "", true, false}, // the nodes notice the new bucket
 	} {
 		r, _ := cluster("", "")
-		lost := map[node.Name]bool{}
+		seen, disks := map[node.Name]string{}, map[node.Name]Disk{}
 		for _, n := range nodes(c.lost + " " + c.kept) {
-			lost[n] = slices.Contains(nodes(c.lost), n)
+			lost := slices.Contains(nodes(c.lost), n)
+			r, seen[n] = r.WithDisk(n, "false"), fmt.Sprint(lost)
+			disks[n] = Disk{ID: seen[n], Empty: lost}
 		}
-		if next, decided := CheckDisks(r, lost); decided != c.decided || next.Recovering != c.recover {
-			t.Errorf("%+v: decided %v, %+v", c, decided, next)
+		next, ok := RecoverDisks(r, "c@c", disks)
+		if admits := r.AdmitsDisk("c@c", "a@a", seen); ok != c.recover || admits != c.admits {
+			t.Errorf("%+v: recovers %v, admits %v", c, ok, admits)
 		}
+		if !ok {
+			continue
+		}
+		if after := next.After(Step{Action: Fence}); !slices.Equal(next.Seated(), nodes("c")) || !slices.Equal(after.Want, nodes("a b c")) {
+			t.Errorf("%+v, then %+v", next, after)
+		}
+		// This voter may have been cut off, while the others replaced it and then their own disks.
+		disks["a@a"] = Disk{ID: "true", Quorum: true}
+		if _, ok := RecoverDisks(r, "c@c", disks); ok {
+			t.Error("a running cluster is recovered")
+		}
+	}
+}
+
+func TestFormerOnlyVoterGivesWay(t *testing.T) {
+	founded := func(id string) Roster { r := Guess([]Seat{{Node: "a@a"}}); r.ID = id; return r }
+	r := founded("real").WithSeat(Seat{Node: "b@b"}).withoutSeats("a@a")
+	if !r.Displaces(founded("second")) || founded("second").Displaces(r) || founded("real").Displaces(founded("second")) {
+		t.Errorf("%+v", r)
 	}
 }
 

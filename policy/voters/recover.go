@@ -28,7 +28,7 @@ var errNoCopy = errors.New("no voter that is up has a copy of the records. Start
 func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	plan := Recovery{Lost: without(s.Members, s.Up), Empty: []node.Name{}, AtRisk: []string{}, Gone: []string{}, Partial: s.Partial}
 	left := among(among(r.Seated(), s.Up), s.Members) // a new voter that has not joined has no vote
-	if s.Leader == "" {                               // a voter that has lost its disk has no vote either
+	if s.Leader == "" || !r.Changing() {              // a voter that has lost its disk has no vote either
 		plan.Empty, left = append(plan.Empty, among(left, s.Empty)...), without(left, s.Empty)
 	}
 	if len(without(left, s.Empty)) == 0 {
@@ -36,7 +36,7 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	}
 	// During a change, the holders of the records may differ from JetStream's members. Both groups need a majority.
 	outvoted := func(all []node.Name) bool { return 2*len(without(among(all, s.Up), plan.Empty)) <= len(all) }
-	stranded := r.Changing() && slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
+	stranded := slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
 	switch {
 	case len(plan.Lost) == 0 || !stranded && (s.Leader != "" || !outvoted(s.Members)):
 		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, see: regent voters --help")
@@ -63,7 +63,8 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 }
 
 func (r Roster) recovering(want []node.Name) Roster {
-	r.Era, r.Recovering, r.Want, r.Replicas, r.Disks = r.Era+1, true, want, max(r.Replicas, len(want)), nil
+	r.Era, r.Recovering, r.Want, r.Replicas = r.Era+1, true, want, max(r.Replicas, len(want))
+	r.Disks, r.Rejoin = nil, nil
 	return r
 }
 
@@ -80,22 +81,44 @@ func (r Roster) WithDisk(n node.Name, id string) Roster {
 	return r
 }
 
-// CheckDisks decides for a voter that has lost its disk. lost says for each voter that has answered whether
-// it has lost its disk too. Until decided is true, the roster must keep the ID of the old disk.
-//
-// If a majority has lost their disks, JetStream continues silently from the copy of another voter, as soon as
-// all voters are up. That copy may be old. So the result is then a roster that begins a recovery.
-func CheckDisks(r Roster, lost map[node.Name]bool) (next Roster, decided bool) {
-	all := r.Current()
-	answered := slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool { _, ok := lost[n]; return !ok })
-	kept := slices.DeleteFunc(slices.Clone(answered), func(n node.Name) bool { return lost[n] })
-	switch {
-	case 2*len(kept) > len(all):
-		return r, true
-	case len(answered) < len(all):
-		return r, false
-	case len(kept) == 0: // the bucket is new, and the nodes notice that
-		return r, true
+// majorityLost reports whether these voters are so many that the others have no majority.
+func (r Roster) majorityLost(lost []node.Name) bool {
+	return 2*len(without(r.Current(), lost)) <= len(r.Current())
+}
+
+// AdmitsDisk reports whether the server of the voter self may connect to that of the voter other. seen has the last
+// known ID of each voter's disk. If a majority of empty voters joined, their votes could make an empty copy of
+// a stream the leader. So a voter that has its data keeps them out, until RecoverDisks has acted.
+func (r Roster) AdmitsDisk(self, other node.Name, seen map[node.Name]string) bool {
+	lost := slices.DeleteFunc(r.Seated(), func(n node.Name) bool { return !r.LostDisk(n, seen[n]) })
+	return slices.Contains(lost, self) || !slices.Contains(lost, other) || !r.majorityLost(lost)
+}
+
+// Disk is what a voter says about its data.
+type Disk struct {
+	ID     string
+	Empty  bool // it has no files of the records
+	Quorum bool // it sees a leader
+}
+
+// RecoverDisks returns the roster that begins a recovery, if a majority of the voters runs with new, empty disks.
+// No other cluster can exist then, so no operator has to promise that. All voters must have answered: the
+// others continue together. The empty voters join again after the step Fence.
+func RecoverDisks(r Roster, self node.Name, disks map[node.Name]Disk) (next Roster, ok bool) {
+	var lost []node.Name
+	for _, n := range r.Voters {
+		switch d, answered := disks[n]; {
+		case !answered || d.Quorum:
+			return r, false
+		case d.Empty && r.LostDisk(n, d.ID):
+			lost = append(lost, n)
+		}
 	}
-	return r.recovering(r.Target()), true
+	left := without(r.Voters, lost)
+	if r.Changing() || !r.majorityLost(lost) || !slices.Contains(left, self) || disks[self].Empty {
+		return r, false
+	}
+	next = r.withoutSeats(lost...).recovering(left[:1])
+	next.Abandoned, next.Rejoin = lost, r.Seats
+	return next, true
 }

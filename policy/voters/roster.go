@@ -31,10 +31,12 @@ type Roster struct {
 	Seats    []Seat      `json:"seats"`          // the nodes that run a server now, sorted
 	Replicas int         `json:"replicas"`       // the most copies that the records may have
 
-	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see CheckDisks
+	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see RecoverDisks
+	Alone Seat                 `json:"alone,omitzero"`  // the last voter that was the only one; see Displaces
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
 	GivenUp    []node.Name `json:"given_up,omitempty"`   // former voters that have not heard of the recovery yet, and may still have their data
+	Rejoin     []Seat      `json:"rejoin,omitempty"`     // the wanted voters after the step Fence
 	Recovering bool        `json:"recovering,omitempty"` // no node may write until the step Fence is done
 
 	Extra policy.Extra `json:"-"`
@@ -51,6 +53,13 @@ type Seat struct {
 func Guess(seats []Seat) Roster {
 	r := Roster{Seats: seats, Replicas: len(seats)}
 	r.Voters = r.Seated()
+	return r.noteAlone()
+}
+
+func (r Roster) noteAlone() Roster {
+	if len(r.Seats) == 1 {
+		r.Alone = r.Seats[0]
+	}
 	return r
 }
 
@@ -116,11 +125,12 @@ func (r Roster) Supersedes(o Roster) bool {
 // Foreign reports whether the rosters belong to two clusters that have booted separately.
 func (r Roster) Foreign(o Roster) bool { return r.Fixed() && o.Fixed() && r.ID != o.ID }
 
-// Displaces reports whether o may be a second cluster that a voter of r has created by mistake. That happens
+// Displaces reports whether o may be a second cluster that a present or former voter of r has created by mistake. That happens
 // if the voter loses its disk, and its files name it as the only voter. Cluster o must stop if r has a quorum.
 // Otherwise each app runs twice.
 func (r Roster) Displaces(o Roster) bool {
-	return r.Foreign(o) && len(o.Seats) == 1 && len(r.Seats) > 1 && slices.Contains(r.Seated(), o.Seats[0].Node)
+	return r.Foreign(o) && len(o.Seats) == 1 && !slices.Equal(r.Seated(), o.Seated()) &&
+		(slices.Contains(r.Seated(), o.Seats[0].Node) || r.Alone.Node == o.Seats[0].Node)
 }
 
 // Returned returns the roster after a voter that was given up has set its data aside.
@@ -165,6 +175,9 @@ func (r Roster) Check() error {
 				return errors.New("the list of voters names " + string(n) + " twice")
 			}
 		}
+	}
+	if len(r.Rejoin) > 0 && (len(r.Rejoin)%2 == 0 || !r.Recovering) || r.Alone != (Seat{}) && !isAddress(r.Alone.Client) {
+		return errors.New("the list of voters names impossible former voters")
 	}
 	for i, s := range r.Seats {
 		if !isAddress(s.Client) || !isAddress(s.Cluster) {

@@ -155,11 +155,15 @@ func (r Roster) After(step Step) Roster {
 		r.Era, r.Want, r.Abandoned = r.Era+1, []node.Name{step.Node}, without(r.Seated(), []node.Name{step.Node})
 		r = r.withoutSeats(r.Abandoned...)
 	case Fence:
-		r.Recovering = false
+		if r.Recovering = false; len(r.Rejoin) > 0 {
+			r.Voters, r.Seats, r.Rejoin, r.Abandoned = r.Seated(), r.Rejoin, nil, nil
+			r.Want = r.Seated()
+		}
 	case Dismiss:
 		r = r.withoutSeats(step.Node)
 	case Finish:
 		r.Voters, r.Replicas, r.Want, r.Abandoned = r.Want, len(r.Want), nil, nil
+		r = r.noteAlone()
 	}
 	return r
 }

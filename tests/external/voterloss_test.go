@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
+	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -234,11 +235,23 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 	v.healthy("node3", 1, "node2", "node3")
 }
 
-// JetStream continues from the only copy, although that copy lacks a takeover.
+// The only copy of the records lacks a takeover. The empty voters could also outvote the only copy of a stream.
 func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
 	v.restarted(v.tls("node1"), 0)
+	var writers []*writer
+	for i := range 6 {
+		writers = append(writers, v.writeAsApp("node3", fmt.Sprint("s", i), 3))
+	}
+	for _, w := range writers {
+		w.longestPause(t)
+		w.stop()
+	}
+	within(t, time.Minute, "node3 has all messages", func() bool {
+		blocks, _ := filepath.Glob(filepath.Join(v.data("node3"), "nats/jetstream/*/streams/s?/msgs/1.blk"))
+		return len(blocks) == len(writers)
+	})
 	v.nodes["node3"].kill()
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
 	for _, name := range three[:2] {
@@ -255,6 +268,27 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	v.awaitVoters("node1 node2 node3")
 	v.waitEvents("most voters have lost their disks", "--server", v.tls("node3"))
+	js := streams(t, v.asApp("node3"))
+	for _, w := range writers {
+		within(t, patience, w.stream+" has messages", func() bool {
+			s, err := js.Stream(t.Context(), w.stream)
+			return err == nil && s.CachedInfo().State.Msgs > 0
+		})
+	}
+}
+
+// The new node reaches only the client ports.
+func TestNodeBehindAFirewallGetsNoSeat(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, three...)
+	v.configure("node1")
+	v.boot(three[:1])
+	v.healthy("node1", 1, "node1")
+	v.addresses["node1"] = [2]int{v.addresses["node1"][0], port.Free(t, 1)[0]}
+	v.configure("node1")
+	v.boot(three[1:])
+	v.healthy("node1", 1, three...)
+	v.refuses(1, "can't reach the cluster port of node1@lxw", "voters", "node1@lxw", "node2@lxw", "node3@lxw")
 }
 
 // JetStream keeps the leader's copy when it drops copies.

@@ -666,7 +666,7 @@ var packageTeeth = []tooth{
 		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
 	}},
 	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksBeginsARecovery", edits: []edit{
-		{"policy/voters/recover.go", "2*len(kept) > len(all)", "len(kept) > 0"},
+		{"policy/voters/recover.go", "|| !r.majorityLost(lost)\n}", "|| true\n}"},
 	}},
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},

@@ -10,17 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
-
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -116,40 +111,6 @@ func (v *voterChanges) note(format string, args ...any) {
 	v.agent.Note(audit.Event{Type: audit.Voters, Node: v.roster.self, Detail: fmt.Sprintf(format, args...)})
 }
 
-// read returns the newest roster, and what the store has.
-func (v *voterChanges) read(ctx context.Context) (newest, stored voters.Roster, rev policy.Revision, err error) {
-	b := v.store.opened.Load()
-	if b == nil {
-		return newest, stored, 0, errNotOpen
-	}
-	stored, rev, err = b.ReadRoster(ctx)
-	if !v.roster.get().Rejects(stored) {
-		v.roster.learn(stored, false)
-	}
-	return v.roster.get(), stored, rev, err
-}
-
-var errRosterChanged = service.Errorf(service.CodeUnavailable, "somebody else has changed the voters at the same time")
-
-// write stores next, unless the stored roster has changed since read() returned rev.
-func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy.Revision) error {
-	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
-	defer cancel()
-	next.Serial++
-	if err := next.Check(); err != nil {
-		return err
-	}
-	switch outcome, err := v.store.opened.Load().WriteRoster(ctx, next, rev); outcome {
-	case policy.OutcomeOK:
-		v.roster.learn(next, false)
-		return nil
-	case policy.OutcomeRefused:
-		return errRosterChanged
-	default:
-		return service.Errorf(service.CodeUnavailable, "%v", err)
-	}
-}
-
 // recoverDisks begins a recovery if the answers show that most voters have lost their disks.
 func (v *voterChanges) recoverDisks(answers map[node.Name]answer) {
 	disks := map[node.Name]voters.Disk{}
@@ -160,49 +121,6 @@ func (v *voterChanges) recoverDisks(answers map[node.Name]answer) {
 		v.roster.learn(next, false)
 		v.note("recovery: most voters have lost their disks, so the cluster continues from the data of %s; the last writes may be lost", voters.List(next.Seated()))
 	}
-}
-
-// sync reads the stored roster. A voter writes it at the first boot, after the store has lost or damaged it,
-// and if its own address or disk has changed.
-func (v *voterChanges) sync(ctx context.Context) error {
-	r, stored, rev, err := v.read(ctx)
-	server := v.seat.server.Load()
-	own, seated := r.Seat(v.roster.self)
-	if err != nil || r.Recovering {
-		return err
-	}
-	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
-		_, _, err = v.roster.search(ctx, 0)
-	}
-	if slices.Contains(r.GivenUp, v.roster.self) && err == nil {
-		if applied := v.seat.applied.Load(); applied == nil || applied.Era != r.Era {
-			return errors.New("this node has not set its old data aside yet")
-		}
-		return v.write(ctx, r.Returned(v.roster.self), rev)
-	}
-	if server == nil || !seated {
-		return err
-	}
-	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
-	disk := cmp.Or(server.DiskID(), r.Disks[own.Node])
-	switch {
-	case !r.Fixed():
-		members := names(server.Members())
-		if !voters.Founded(r, members, append(names(server.Peers()), own.Node)) {
-			return fmt.Errorf("JetStream has the members %v", members)
-		}
-		r.ID = uuid.NewString()
-		for n, a := range v.roster.askAll(ctx, v.store.nc, names(server.Peers()), question{}) { // saves each voter a write
-			r = r.WithDisk(n, a.Disk)
-		}
-	case r.Rejects(stored) && server.Leader() != string(own.Node): // two voters that disagree must not write in turn
-		return errors.New("the leader has not repaired the list of voters yet")
-	case r.Rejects(stored):
-		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
-	case moved == own && disk == r.Disks[own.Node] && !r.Supersedes(stored):
-		return nil
-	}
-	return v.write(ctx, r.WithSeat(moved).WithDisk(own.Node, disk), rev)
 }
 
 func names(texts []string) (all []node.Name) {
@@ -364,155 +282,4 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 		s.Streams = append(s.Streams, st)
 	}
 	return s, cmp.Or(err, later)
-}
-
-// offers asks all nodes that are up. It returns the spares, and an error if a node prevents any change.
-func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []node.Name, err error) {
-	var up []node.Name
-	st := v.agent.Status()
-	for _, n := range st.Nodes {
-		if n.State == status.NodeUp && !n.Hidden {
-			up = append(up, n.Name)
-		}
-	}
-	answers := v.roster.askAll(ctx, v.store.nc, up, question{Offer: true, Taken: v.roster.seats(r)})
-	for _, n := range st.Nodes {
-		_, seated := r.Seat(n.Name)
-		// a.Spare comes from the files that the node booted with. "config apply" may have listed the node since then.
-		listed := slices.ContainsFunc(st.Specs, func(s policy.Spec) bool { return slices.Contains(s.Nodes(), n.Name) })
-		switch a, answered := answers[n.Name]; {
-		case !answered && slices.Contains(up, n.Name):
-			err = fmt.Errorf("%s does not answer, or runs an older regent. Upgrade or stop that node first", n.Name)
-		case seated && a.Objection != "":
-			err = fmt.Errorf("no voter can join %s: %s", n.Name, a.Objection)
-		case !n.Drained && (a.Spare || listed && a.Seat.Node == n.Name && a.Objection == ""):
-			spares = append(spares, n.Name)
-		}
-	}
-	return spares, err
-}
-
-// replace begins to replace a voter that has been down for too long.
-func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, downFor map[node.Name]time.Duration) error {
-	spares, objection := v.offers(ctx, r)
-	for {
-		lost, spare, why := voters.Replacement(r, s, voters.Overdue(r, downFor, v.after), spares, objection)
-		if lost == "" {
-			v.say(slog.LevelWarn, why)
-			return nil
-		}
-		seat, err := v.seatFor(ctx, r, spare)
-		if err == nil {
-			if err = v.write(ctx, r.Replace(lost, seat), rev); err == nil {
-				v.note("%s has been down for %v: %s replaces it as a voter", lost, downFor[lost].Round(time.Second), spare)
-			}
-			return err
-		}
-		if spares = slices.DeleteFunc(spares, func(n node.Name) bool { return n == spare }); len(spares) == 0 {
-			v.say(slog.LevelWarn, fmt.Sprintf("%s is not replaced automatically: %v", lost, err))
-			return nil
-		}
-	}
-}
-
-// seatFor asks a node where its server would listen. The node first checks that it reaches this voter's cluster port.
-func (v *voterChanges) seatFor(ctx context.Context, r voters.Roster, n node.Name) (voters.Seat, error) {
-	a, err := v.roster.ask(ctx, v.store.nc, n, question{Offer: true, Taken: v.roster.seats(r), Dial: v.roster.self})
-	switch {
-	case err != nil:
-		return a.Seat, fmt.Errorf("%s is not running. Start it first. To list the nodes, run: regent nodes", n)
-	case a.Objection != "" || a.Seat.Node != n:
-		return a.Seat, fmt.Errorf("%s can't become a voter: %s", n, cmp.Or(a.Objection, "it is still stopping its old server. Try again"))
-	}
-	return a.Seat, nil
-}
-
-// handle carries out the requests about voters. Only a voter can.
-func (v *voterChanges) handle(ctx context.Context, req service.Request, login string) (any, error) {
-	if v == nil {
-		return nil, service.Errorf(service.CodeRefused, "the cluster uses an external NATS, so it has no voters")
-	}
-	server := v.seat.server.Load()
-	if server == nil {
-		return nil, service.Errorf(service.CodeUnavailable, "%s is not a voter. The voters are %s", v.roster.self, voters.List(v.roster.get().Current()))
-	}
-	var rev policy.Revision
-	var unread error
-	if req.Verb == service.VerbSetVoters {
-		_, _, rev, unread = v.read(ctx)
-	}
-	r := v.roster.get()
-	state, err := v.look(ctx, server, req.Verb+" "+login)
-	if err = cmp.Or(unread, err); err != nil {
-		return nil, service.Errorf(service.CodeUnavailable, "%v", err)
-	}
-	var reply any
-	switch req.Verb {
-	case service.VerbSetVoters:
-		err = v.begin(ctx, r, rev, state, req)
-	case service.VerbRecover:
-		reply, err = v.recover(r, state, req.Lost)
-	default:
-		reply = v.report(ctx, r, state, server.Standalone())
-	}
-	if err != nil && service.Code(err) == 0 {
-		err = service.Errorf(service.CodeRefused, "%v", err)
-	}
-	return reply, err
-}
-
-func (v *voterChanges) report(ctx context.Context, r voters.Roster, s voters.State, standalone bool) voters.Report {
-	r.Seats = v.roster.seats(r)
-	report := voters.Describe(r, s)
-	spares, objection := v.offers(ctx, r)
-	report.Spares, report.AfterMS = append(report.Spares, spares...), v.after.Milliseconds()
-	if v.after < 0 {
-		report.AfterMS = -1
-	} else if _, _, why := voters.Replacement(r, s, r.Target(), spares, objection); why != "" {
-		report.Notes = append(report.Notes, why)
-	}
-	report.Voters[0].Complete = report.Voters[0].Complete || standalone
-	return report
-}
-
-// begin writes the roster for a change. The leader then carries the change out.
-func (v *voterChanges) begin(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, req service.Request) error {
-	if !r.Fixed() || s.Leader == "" {
-		return service.Errorf(service.CodeUnavailable, "the store has no leader yet")
-	}
-	want, _ := voters.CheckList(req.Voters) // the service has checked the request
-	next, err := voters.Change(r, s, want, req.LoseData)
-	if err != nil || slices.Equal(next.Want, r.Want) && slices.Equal(next.Abandoned, r.Abandoned) {
-		return err
-	}
-	if _, err := v.offers(ctx, r); err != nil {
-		return err
-	}
-	for _, n := range want {
-		if _, seated := r.Seat(n); seated {
-			continue
-		}
-		seat, err := v.seatFor(ctx, next, n)
-		if err != nil {
-			return err
-		}
-		next = next.WithSeat(seat)
-	}
-	return v.write(ctx, next, rev)
-}
-
-// recover says what a recovery would do. It begins the recovery if the operator has confirmed exactly the
-// voters that are lost now.
-func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node.Name) (voters.Recovery, error) {
-	next, plan, err := voters.Recover(r, s, v.roster.self)
-	switch {
-	case err != nil || len(confirmed) == 0:
-		return plan, err
-	case !slices.Equal(confirmed, plan.Lost):
-		return plan, errors.New("other voters are down now than a moment ago. Run the command again")
-	}
-	next.ID = cmp.Or(next.ID, uuid.NewString())
-	v.roster.learn(next, false)
-	v.note("recovery: %s continues without %s; the last writes may be lost", voters.List(plan.Voters), voters.List(next.Abandoned))
-	return plan, nil
 }

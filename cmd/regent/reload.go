@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -79,6 +80,10 @@ func (p nodePlan) has(effects ...config.Effect) bool {
 
 func (p nodePlan) restarts() bool { return p.has(config.Restarts) }
 
+func (p nodePlan) changes(app policy.App) bool {
+	return slices.ContainsFunc(p.Changes, func(c config.Change) bool { return c.Effect.Applies() && config.AppOf(c.Key) == app })
+}
+
 func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	nodes, err := f.nodes(ctx, c)
 	if err != nil {
@@ -92,16 +97,19 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	if slices.ContainsFunc(plans, func(p nodePlan) bool { return p.has(config.Unusable) }) {
 		unusable = failure("reload", "an app could not start with its new settings, so it keeps the old ones")
 	}
-	if f.all {
-		if err := c.refuseFailedSettings(ctx, plans); err != nil {
-			return err
-		}
+	doc, err := c.status(ctx)
+	if err != nil {
+		return err
+	}
+	effects, moves := sideEffects(doc, plans)
+	if err := cmp.Or(refuseFailedSettings(doc, plans), printf(f.command, "%s", effects)); err != nil {
+		return err
 	}
 	plans = slices.DeleteFunc(plans, func(p nodePlan) bool { return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) })
 	if f.dryRun {
 		return cmp.Or(printf(f.command, "This is a dry run: nothing was changed.\n"), unusable)
 	}
-	if slices.ContainsFunc(plans, nodePlan.restarts) && !f.yes {
+	if (moves || slices.ContainsFunc(plans, nodePlan.restarts)) && !f.yes {
 		if err := confirmRestart(f.command); err != nil {
 			return err
 		}
@@ -110,23 +118,34 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 }
 
 // refuseFailedSettings keeps a repeated reload from breaking an app on one node after the other.
-func (c *client) refuseFailedSettings(ctx context.Context, plans []nodePlan) error {
-	doc, err := c.status(ctx)
-	if err != nil {
-		return err
-	}
+func refuseFailedSettings(doc *status.Document, plans []nodePlan) error {
 	for _, a := range doc.Apps {
-		changesApp := func(p nodePlan) bool {
-			return slices.ContainsFunc(p.Changes, func(c config.Change) bool { return c.Effect.Applies() && config.AppOf(c.Key) == a.Name })
-		}
-		for _, p := range plans {
-			if slices.Contains(doc.FailsWithOtherSettings(&a), p.node) && !changesApp(p) && slices.ContainsFunc(plans, changesApp) {
-				return failure("reload", "nothing was changed: %s fails on %s, which has reloaded its files already", a.Name, p.node).
+		for _, n := range doc.FailsWithOtherSettings(&a) {
+			hasThem := slices.ContainsFunc(plans, func(p nodePlan) bool { return p.node == n && !p.changes(a.Name) })
+			if hasThem && slices.ContainsFunc(plans, func(p nodePlan) bool { return p.changes(a.Name) }) {
+				return failure("reload", "nothing was changed: %s does not work on %s, which has reloaded its files already. See: regent why %[1]s", a.Name, n).
 					withHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
 			}
 		}
 	}
 	return nil
+}
+
+// sideEffects says what else happens to the apps that the plans change. moves is true if a running app may stop.
+func sideEffects(doc *status.Document, plans []nodePlan) (text string, moves bool) {
+	var lines []string
+	for _, a := range doc.Apps {
+		for _, p := range plans {
+			switch {
+			case !p.changes(a.Name):
+			case a.MayReturnTo(p.node):
+				lines, moves = append(lines, fmt.Sprintf("%s has failed on %s. After the reload it may stop on %s, and move back.\n", a.Name, p.node, a.Node)), true
+			case a.Cause == status.CauseEnded && doc.Lacks(&a):
+				lines = append(lines, fmt.Sprintf("%s has ended, and a reload does not start it. Afterwards, run: regent start %[1]s\n", a.Name))
+			}
+		}
+	}
+	return strings.Join(slices.Compact(lines), ""), moves
 }
 
 // nodes returns the nodes to reload.
@@ -145,8 +164,11 @@ func (f *reloadFlags) nodes(ctx context.Context, c *client) (nodes []node.Name, 
 		return nil, err
 	}
 	for _, n := range doc.Nodes {
-		if n.State == status.NodeSuspect {
+		switch n.State {
+		case status.NodeSuspect:
 			warnf(f.command, "%s does not answer, and is not reloaded", n.Name)
+		case status.NodeDown:
+			warnf(f.command, "%s is down. It reads its files at its next start", n.Name)
 		}
 	}
 	return answeringNodes(doc), nil

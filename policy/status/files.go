@@ -89,18 +89,29 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 	return problems
 }
 
-// FailsWithOtherSettings returns the nodes where the app has failed, if the nodes use different settings for it.
-// That is the state after a reload has broken the app on its first node. Another reload would break the next one.
+// FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings
+// for it. That is the state after a reload has broken the app on its first node. Another reload would break the next one.
 func (d *Document) FailsWithOtherSettings(a *App) (nodes []node.Name) {
 	if !slices.ContainsFunc(d.Files, func(p FileProblem) bool { return slices.Contains(p.Keys, "apps."+string(a.Name)) }) {
 		return nil
 	}
 	for _, c := range a.Candidates {
-		if c.Standing == StandingFailed || c.Standing == StandingRuns && a.State == AppBackoff {
+		endedThere := a.Cause == CauseEnded && a.LastExit != nil && a.LastExit.Node == c.Node
+		if c.Standing == StandingFailed || d.Lacks(a) && (c.Standing == StandingRuns || c.Node == a.Node && a.State == AppStarting || endedThere) {
 			nodes = append(nodes, c.Node)
 		}
 	}
 	return append(nodes, a.DownOn...)
+}
+
+// MayReturnTo reports whether the app runs elsewhere only because it has failed on node n. A reload that changes
+// the app there ends that failure, so the app may move back.
+func (a *App) MayReturnTo(n node.Name) bool {
+	rank := func(n node.Name) int {
+		return slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, n) })
+	}
+	failed := slices.ContainsFunc(a.Candidates, func(c Candidate) bool { return c.Node == n && c.Standing == StandingFailed })
+	return failed && a.State == AppRunning && rank(n) < rank(a.Node)
 }
 
 // warnOfFailedReload replaces the advice to reload all nodes, if the new settings have failed on a node that has them.
@@ -114,7 +125,7 @@ func (d *Document) warnOfFailedReload() {
 		failed := except(d.FailsWithOtherSettings(&d.Apps[k]), d.Files[i].Nodes)
 		for j, p := range d.Files {
 			if len(failed) > 0 && (j == i || p.Kind == DiffersFromNodes) {
-				d.Files[j].Hint = fmt.Sprintf("Don't reload yet: %s fails on %s, which has the new settings. See: regent why %[1]s", d.Apps[k].Name, failed[0])
+				d.Files[j].Hint = fmt.Sprintf("Don't reload yet: %s does not work on %s, which has the new settings. See: regent why %[1]s", d.Apps[k].Name, failed[0])
 			}
 		}
 	}

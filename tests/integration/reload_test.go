@@ -96,9 +96,12 @@ func TestReload(t *testing.T) {
 	says(1, "reload --all --yes", "did not start again", "status 3", "node2@lxw is not reloaded")
 	m.until("a standby runs the old command", client, runsOn("myapp", "node2@lxw"))
 	m.until("the status warns", client, func(d manager.ClusterStatus) bool {
-		return len(d.Files) > 0 && strings.HasPrefix(d.Files[0].Hint, "Don't reload yet: myapp fails on node1@lxw")
+		return len(d.Files) > 0 && strings.HasPrefix(d.Files[0].Hint, "Don't reload yet: myapp does not work on node1@lxw")
 	})
-	says(1, "reload --all --yes", "nothing was changed: myapp fails on node1@lxw")
+	says(1, "reload --all --yes", "nothing was changed: myapp does not work on node1@lxw")
+
+	edit("[sh, -c, 'exit 3',", "[sh,")
+	says(1, "reload --all", "it may stop on node2@lxw, and move back", "--yes")
 
 	edit("timeout: 2s", "timeout: 3s")
 	within(t, "the check warns", func() bool {

@@ -1,0 +1,28 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// The node a@h has reloaded its files, and b@h has not.
+func TestNoAdviceToSpreadSettingsThatDontWork(t *testing.T) {
+	files := map[node.Name]*policy.Files{
+		"a@h": {Hashes: map[string]string{"apps.web": "new"}},
+		"b@h": {State: policy.FilesChanged, Hashes: map[string]string{"apps.web": "old"}},
+	}
+	for name, a := range map[string]App{
+		"":          {State: AppRunning, Node: "a@h"},
+		"not ready": {State: AppStarting, Node: "a@h"},
+		"ended":     {State: AppStopped, Cause: CauseEnded, LastExit: &Exit{Node: "a@h", Cause: ExitCause{NeverReady: true}}},
+	} {
+		a.Name, a.Candidates = "web", []Candidate{{Node: "a@h"}}
+		d := Document{Apps: []App{a}, Files: CompareFiles(files, func(node.Name, string) bool { return true })}.Complete(nil)
+		if warns := strings.HasPrefix(d.Files[0].Hint, "Don't reload yet"); warns != (name != "") {
+			t.Errorf("%q: %s", name, d.Files[0].Hint)
+		}
+	}
+}

@@ -41,7 +41,7 @@ type seat struct {
 	dials     atomic.Int64
 
 	disksMu sync.Mutex
-	disks   map[node.Name]string // the last ID that each voter's server has shown, including this one
+	disks   map[node.Name]string // this server's ID, and those that other voters have shown after the loss of a disk
 
 	// Only the goroutine that calls apply uses these fields.
 	saved      *voters.Roster
@@ -117,8 +117,12 @@ func (s *seat) admitDisk(own, voter, id string) error {
 	if s.disks == nil {
 		s.disks = map[node.Name]string{}
 	}
-	s.disks[s.roster.self], s.disks[node.Name(voter)] = own, id
-	if !s.roster.get().AdmitsDisk(s.roster.self, node.Name(voter), s.disks) {
+	r, other := s.roster.get(), node.Name(voter)
+	if !r.LostDisk(other, id) { // don't note this ID: TLS has not checked the key yet, so a stranger may be replaying an old certificate
+		return nil
+	}
+	s.disks[s.roster.self], s.disks[other] = own, id
+	if !r.AdmitsDisk(s.roster.self, other, s.disks) {
 		return fmt.Errorf("%s and most other voters have lost their disks. They join after a recovery, which begins when all voters are up", voter)
 	}
 	return nil

@@ -138,6 +138,17 @@ func OnlyReads(verb string) bool { return verb == VerbStatus || verb == VerbLogs
 
 // Summary describes the request for the history. It is empty if the request changes nothing.
 func (r Request) Summary() string {
+	text := r.action()
+	if r.Type != "" && r.Type != policy.Temporary {
+		text += " as " + string(r.Type)
+	}
+	if r.Force {
+		text += " by force"
+	}
+	return text
+}
+
+func (r Request) action() string {
 	switch {
 	case r.All, r.Cluster:
 		return r.Verb + " everywhere"

@@ -56,6 +56,12 @@ func (r Role) Verbs() []string {
 	return nil
 }
 
+// MayChooseType reports whether a role may start an app with this restart type. An app that is not temporary
+// can end its node. The role is empty if it is unknown; NATS has then allowed the request.
+func (r Role) MayChooseType(t policy.RestartType) bool {
+	return t == "" || t == policy.Temporary || r != Viewer && r != Operator
+}
+
 // Includes reports whether r has all rights of the other role.
 func (r Role) Includes(other Role) bool {
 	return slices.Contains(Roles, other) && slices.Index(Roles, r) >= slices.Index(Roles, other)

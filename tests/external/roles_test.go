@@ -74,6 +74,9 @@ func TestRolesTable(t *testing.T) {
 			}
 		}
 	}
+	if _, errOut, code := w.run("start", app, "--type", "permanent", "--cookie-file", w.path("none"), "--creds", "operator"); code != 4 {
+		t.Errorf("an operator has made an app permanent: exit code %d, %s", code, errOut)
+	}
 }
 
 // The server itself must enforce roles, whatever client is used. A user must

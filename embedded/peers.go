@@ -41,6 +41,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 	tick := time.Tick(peersEvery)
 	var counted int
 	var named, campaigned time.Time
+	var compacted bool
 	for {
 		select {
 		case <-ctx.Done():
@@ -51,11 +52,24 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 				s.updatePeers()
 			}
 			s.keepCompanion()
+			compacted = s.leadsWithoutTwo() && (compacted || s.nats.JetStreamSnapshotMeta() == nil)
 			if t.takesTurns && now.Sub(campaigned) > t.campaignMax && s.replaceLostLeaders() {
 				campaigned = time.Now()
 			}
 		}
 	}
+}
+
+// leadsWithoutTwo reports whether this server leads the meta group while two members are down. Both may return
+// with empty disks. They must then get a snapshot, and not the log: the log names a preferred leader for each
+// stream. Such a server wins with the vote of another empty one, and the stream starts again empty.
+func (s *Server) leadsWithoutTwo() bool {
+	missing := s.Missing()
+	if len(missing) < 2 || !s.nats.JetStreamIsLeader() {
+		return false
+	}
+	members := s.Members()
+	return len(slices.DeleteFunc(missing, func(name string) bool { return !slices.Contains(members, name) })) >= 2
 }
 
 // replaceLostLeaders starts an election for each stream whose leader has disconnected. With slow disks,

@@ -477,7 +477,7 @@ func (n *Node) startTasks(ctx context.Context) {
 			n.roster.keepSearching(ctx, func() bool {
 				server := n.seat.server.Load()
 				return n.agent.Status().Session == "" && !n.opts.Hidden || !n.conn.NATS().IsConnected() || server != nil && len(server.Missing()) > 0
-			}, n.voters.recoverDisks)
+			})
 		})
 		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
 		tasks.Go(func() {

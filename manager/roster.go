@@ -51,6 +51,23 @@ type roster struct {
 	quorum    func() bool   // this node's server sees a leader
 
 	value atomic.Pointer[voters.Roster]
+	disks atomic.Pointer[heardDisks]
+}
+
+// heardDisks has the ID of the data of each server that has answered the last search.
+type heardDisks struct {
+	at  time.Time
+	ids map[node.Name]string
+}
+
+// lostDisks returns the voters that have lost their disks if they are a majority, and all voters that have answered.
+// It needs no routes between the voters.
+func (r *roster) lostDisks() (lost, answered []node.Name) {
+	heard, now := r.disks.Load(), r.get()
+	if heard == nil || time.Since(heard.at) > 3*searchEvery {
+		return nil, nil
+	}
+	return now.LostDisks(heard.ids), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return heard.ids[n] == "" })
 }
 
 // get returns the roster; it is empty with an external NATS.
@@ -120,7 +137,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 		r.learn(stored, false)
 	}
 	for warned := false; ; warned = true {
-		_, reached, err := r.search(ctx, len(r.addresses))
+		reached, err := r.search(ctx, len(r.addresses))
 		switch now := r.get(); {
 		case err != nil:
 			return err
@@ -141,8 +158,8 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 }
 
 // search asks all voters for a newer roster. It also tries random addresses of the configuration; others says how many.
-// It returns the answers, and whether the server of a voter was reached.
-func (r *roster) search(ctx context.Context, others int) (answers map[node.Name]answer, reached bool, _ error) {
+// It reports whether the server of a voter has answered.
+func (r *roster) search(ctx context.Context, others int) (reached bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 	defer cancel()
 	known := r.urls()
@@ -154,7 +171,9 @@ func (r *roster) search(ctx context.Context, others int) (answers map[node.Name]
 		urls = append(urls, "tls://"+r.config.Override(config.Address(alone)).Client)
 	}
 	slices.Sort(urls)
-	urls, answers = slices.Compact(urls), map[node.Name]answer{}
+	urls = slices.Compact(urls)
+	disks := &heardDisks{time.Now(), map[node.Name]string{}}
+	defer r.disks.Store(disks)
 	type result struct {
 		from    node.Name // empty: there was no answer
 		reached bool
@@ -178,22 +197,22 @@ func (r *roster) search(ctx context.Context, others int) (answers map[node.Name]
 	for range urls {
 		select {
 		case <-ctx.Done():
-			return answers, reached, nil
+			return reached, nil
 		case found := <-results:
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
-				return nil, true, err
+				return true, err
 			}
-			answers[found.from] = found.answer
+			disks.ids[found.from] = found.Disk
 			r.learn(found.Roster, !r.seated())
 			reached = reached || found.reached || found.Roster.Fixed()
 		}
 	}
-	return answers, reached, nil
+	return reached, nil
 }
 
 // keepSearching finds the voters again if they have changed while this node was cut off. A voter also looks for
 // a second cluster at a former voter that was once the only one.
-func (r *roster) keepSearching(ctx context.Context, troubled func() bool, heard func(map[node.Name]answer)) {
+func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 	var searched time.Time
 	for warned := false; ; {
 		wait := searchEvery
@@ -210,8 +229,7 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool, heard 
 			}
 		}
 		searched = time.Now()
-		answers, _, err := r.search(ctx, others)
-		if heard(answers); err != nil && !warned {
+		if _, err := r.search(ctx, others); err != nil && !warned {
 			warned = true
 			r.log.Error(err.Error(), "hint", exitFor(err, false).Hint)
 		}

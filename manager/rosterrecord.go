@@ -61,7 +61,7 @@ func (v *voterChanges) sync(ctx context.Context) error {
 		return err
 	}
 	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
-		_, _, err = v.roster.search(ctx, 0)
+		_, err = v.roster.search(ctx, 0)
 	}
 	if slices.Contains(r.GivenUp, v.roster.self) && err == nil {
 		if applied := v.seat.applied.Load(); applied == nil || applied.Era != r.Era {

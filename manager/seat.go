@@ -123,7 +123,7 @@ func (s *seat) admitDisk(own, voter, id string) error {
 	}
 	s.disks[s.roster.self], s.disks[other] = own, id
 	if !r.AdmitsDisk(s.roster.self, other, s.disks) {
-		return fmt.Errorf("%s and most other voters have lost their disks. They join after a recovery, which begins when all voters are up", voter)
+		return fmt.Errorf("%s and most other voters have lost their disks. To continue without their data, run: regent recover", voter)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (s *seat) answer(msg *nats.Msg) {
 	}
 	server := s.server.Load()
 	if server != nil {
-		a.Disk, a.Empty = server.DiskID(), !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
+		a.Disk, a.Empty = server.DiskID(), q.Copies && !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
 	}
 	switch {
 	case q.Copies && (server == nil || s.replica.Load().behind(clock{}.Now()) != ""):

@@ -87,6 +87,9 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if !r.plan.external {
 		quorum.Voters, quorum.GivenUp = r.roster.get().Current(), r.roster.get().GivenUp
 		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
+		if lost, answered := r.roster.lostDisks(); len(lost) > 0 && !quorum.OK {
+			quorum.LostDisks, quorum.Up = lost, answered
+		}
 		if quorum.Leader == string(st.Node) && len(quorum.Up) < quorum.Needed() {
 			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone
 		}

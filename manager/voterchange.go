@@ -111,16 +111,8 @@ func (v *voterChanges) note(format string, args ...any) {
 	v.agent.Note(audit.Event{Type: audit.Voters, Node: v.roster.self, Detail: fmt.Sprintf(format, args...)})
 }
 
-// recoverDisks begins a recovery if the answers show that most voters have lost their disks.
-func (v *voterChanges) recoverDisks(answers map[node.Name]answer) {
-	disks := map[node.Name]voters.Disk{}
-	for n, a := range answers {
-		disks[n] = voters.Disk{ID: a.Disk, Empty: a.Empty, Quorum: a.Quorum}
-	}
-	if next, ok := voters.RecoverDisks(v.roster.get(), v.roster.self, disks); ok {
-		v.roster.learn(next, false)
-		v.note("recovery: most voters have lost their disks, so the cluster continues from the data of %s; the last writes may be lost", voters.List(next.Seated()))
-	}
+func union(a, b []node.Name) []node.Name {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 func names(texts []string) (all []node.Name) {
@@ -218,7 +210,7 @@ func (v *voterChanges) countDown(r voters.Roster, server *embedded.Server) map[n
 func (v *voterChanges) recoveryBegun(ctx context.Context, r voters.Roster, server *embedded.Server) error {
 	servers, electing := append(names(server.Peers()), v.roster.self), server.Leader() == ""
 	if electing {
-		servers = slices.Compact(slices.Sorted(slices.Values(append(servers, r.Seated()...))))
+		servers = union(servers, r.Seated())
 	}
 	answers := v.roster.askAll(ctx, v.store.nc, servers, question{})
 	for _, n := range servers {
@@ -249,6 +241,9 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.roster.self)}
 	answers := v.roster.askAll(ctx, v.store.nc, s.Up, question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
+	if lost, answered := v.roster.lostDisks(); len(lost) > 0 { // these voters run, but have no routes to all others
+		s.Up, s.Empty = union(s.Up, answered), union(s.Empty, lost)
+	}
 	placements, later := inTurn(ctx, v.looks, asker, server.Placements)
 	id := v.roster.keys.Get().Identity()
 	owners := map[string]string{}

@@ -97,7 +97,7 @@ func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node
 	switch {
 	case err != nil || len(confirmed) == 0:
 		return plan, err
-	case !slices.Equal(confirmed, plan.Lost):
+	case !slices.Equal(confirmed, plan.GivenUp()):
 		return plan, errors.New("other voters are down now than a moment ago. Run the command again")
 	}
 	next.ID = cmp.Or(next.ID, uuid.NewString())

@@ -205,6 +205,8 @@ func votersText(r voters.Report, doc *status.Document) string {
 	}
 	after := time.Duration(r.AfterMS) * time.Millisecond
 	switch {
+	case len(doc.Quorum.LostDisks) > 0:
+		lines = append(lines, doc.Quorum.Problem())
 	case !r.Quorum && len(down) > 0 && 2*(len(up)-empty) <= len(r.Voters):
 		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", status.Join(down, " or ")))
 	case len(r.Want) > 0:
@@ -246,7 +248,21 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
   regent recover --yes`,
 		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
-			return t.run(forRequests, func(ctx context.Context, c *client) error { return c.recover(ctx, yes) })
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				report, err := c.voterReport(ctx)
+				if err != nil {
+					return err
+				}
+				survivor := report.Survivor()
+				if report.IsEmpty(node.Name(c.nc.ConnectedServerName())) && !survivor.Empty { // that server may have no route to the survivor
+					t.server, t.quiet = "tls://"+survivor.Client, true
+					if c, err = t.dial(ctx, forRequests); err != nil {
+						return err
+					}
+					defer c.close()
+				}
+				return c.recover(ctx, survivor.Node, yes)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask: I promise that the lost voters are switched off")
@@ -255,12 +271,7 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
 	return cmd
 }
 
-func (c *client) recover(ctx context.Context, yes bool) error {
-	report, err := c.voterReport(ctx)
-	if err != nil {
-		return err
-	}
-	n := report.Survivor()
+func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 	var plan voters.Recovery
 	ask := func(confirmed []node.Name) error { // c.ask would wait for a quorum
 		for begun := time.Now(); ; {
@@ -279,7 +290,7 @@ func (c *client) recover(ctx context.Context, yes bool) error {
 	if !yes && !c.confirmed(ctx, "Type yes to promise this and to recover: ") {
 		return failure("recover", "not confirmed, so nothing has changed").withHint("to recover without the question, run: regent recover --yes")
 	}
-	if err := ask(plan.Lost); err != nil {
+	if err := ask(plan.GivenUp()); err != nil {
 		return err
 	}
 	if _, err := c.awaitVoters(ctx, plan.Voters); err != nil {
@@ -299,24 +310,24 @@ func (c *client) confirmed(ctx context.Context, prompt string) bool {
 }
 
 func recoveryText(plan voters.Recovery) string {
-	lost := voters.List(plan.Lost)
-	var text strings.Builder
-	text.WriteString(fmt.Sprintf("The cluster will continue with %s, and give up %s.\n", voters.List(plan.Voters), lost))
+	lines := []string{fmt.Sprintf("The cluster will continue with %s, and give up %s.", voters.List(plan.Voters), voters.List(plan.GivenUp()))}
+	add := func(shown bool, text ...string) {
+		if shown {
+			lines = append(lines, text...)
+		}
+	}
 	for _, n := range plan.Empty {
-		text.WriteString(fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.\n", n))
+		add(true, fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.", n))
 	}
-	text.WriteString("\nThe risks:\n  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.\n")
-	if plan.Partial {
-		text.WriteString("  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.\n" +
-			"    A stream loses all its data if only the lost voters had a copy.\n")
-	}
-	if len(plan.AtRisk) > 0 {
-		text.WriteString("  - These may lack their last writes: " + oneLine(strings.Join(plan.AtRisk, ", ")) + "\n")
-	}
-	if len(plan.Gone) > 0 {
-		text.WriteString("  - These lose all their data: " + oneLine(strings.Join(plan.Gone, ", ")) + "\n")
-	}
-	return text.String() + "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.\n\n" +
-		"You promise that these voters are switched off: " + lost + ".\n" +
-		"You also promise to empty their data directories before they start again.\n"
+	add(true, "", "The risks:", "  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.")
+	add(plan.Partial, "  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.",
+		"    A stream loses all its data if only the lost voters had a copy.")
+	add(len(plan.AtRisk) > 0, "  - These may lack their last writes: "+oneLine(strings.Join(plan.AtRisk, ", ")))
+	add(len(plan.Gone) > 0, "  - These lose all their data: "+oneLine(strings.Join(plan.Gone, ", ")))
+	add(true, "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.", "")
+	add(len(plan.Lost) > 0, "You promise that these voters are switched off: "+voters.List(plan.Lost)+".",
+		"You also promise to empty their data directories before they start again.")
+	add(len(plan.Empty) > 0, "You promise that these voters never start with their old data again: "+voters.List(plan.Empty)+".",
+		"You also promise that the cluster does not run on other voters.")
+	return strings.Join(lines, "\n") + "\n"
 }

@@ -150,6 +150,9 @@ type Quorum struct {
 	Voters []node.Name `json:"voters,omitempty"`
 	Up     []node.Name `json:"up,omitempty"`
 
+	// LostDisks names the voters that run without their data, if they are a majority.
+	LostDisks []node.Name `json:"lost_disks,omitempty"`
+
 	// GivenUp names the former voters that "regent recover" has given up, until they have joined again.
 	GivenUp []node.Name `json:"given_up,omitempty"`
 

@@ -30,6 +30,8 @@ func (q Quorum) Problem() string {
 	switch down := q.Down(); {
 	case q.OK:
 		return ""
+	case len(q.LostDisks) > 0:
+		return fmt.Sprintf("no quorum: %s run without their data. Check whether their disks are mounted. If the data is lost for good, run: regent recover", Join(q.LostDisks, " and "))
 	case q.Mode == External:
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:

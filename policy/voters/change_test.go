@@ -121,37 +121,15 @@ func TestRecoverDoesNotCountAnEmptyVoter(t *testing.T) {
 	}
 }
 
-func TestOnlyAMajorityOfLostDisksBeginsARecovery(t *testing.T) {
-	for _, c := range []struct {
-		lost, kept      string
-		admits, recover bool
-	}{
-		{"a", "b c", true, false},
-		{"a", "c", true, false},
-		{"a b", "c", false, true},
-		{"a b c", "", true, false}, // the nodes notice the new bucket
-	} {
+func TestOnlyAMajorityOfLostDisksIsKeptOut(t *testing.T) {
+	for lost, keptOut := range map[string]bool{"a": false, "a b": true, "a b c": false} {
 		r, _ := cluster("", "")
-		seen, disks := map[node.Name]string{}, map[node.Name]Disk{}
-		for _, n := range nodes(c.lost + " " + c.kept) {
-			lost := slices.Contains(nodes(c.lost), n)
-			r, seen[n] = r.WithDisk(n, "false"), fmt.Sprint(lost)
-			disks[n] = Disk{ID: seen[n], Empty: lost}
+		seen := map[node.Name]string{}
+		for _, n := range r.Voters {
+			r, seen[n] = r.WithDisk(n, "false"), fmt.Sprint(slices.Contains(nodes(lost), n))
 		}
-		next, ok := RecoverDisks(r, "c@c", disks)
-		if admits := r.AdmitsDisk("c@c", "a@a", seen); ok != c.recover || admits != c.admits {
-			t.Errorf("%+v: recovers %v, admits %v", c, ok, admits)
-		}
-		if !ok {
-			continue
-		}
-		if after := next.After(Step{Action: Fence}); !slices.Equal(next.Seated(), nodes("c")) || !slices.Equal(after.Want, nodes("a b c")) {
-			t.Errorf("%+v, then %+v", next, after)
-		}
-		// This voter may have been cut off, while the others replaced it and then their own disks.
-		disks["a@a"] = Disk{ID: "true", Quorum: true}
-		if _, ok := RecoverDisks(r, "c@c", disks); ok {
-			t.Error("a running cluster is recovered")
+		if r.AdmitsDisk("c@c", "a@a", seen) == keptOut || !r.AdmitsDisk("b@b", "c@c", seen) {
+			t.Errorf("lost: %s; LostDisks: %v", lost, r.LostDisks(seen))
 		}
 	}
 }

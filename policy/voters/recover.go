@@ -38,12 +38,12 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	outvoted := func(all []node.Name) bool { return 2*len(without(among(all, s.Up), plan.Empty)) <= len(all) }
 	stranded := slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders) })
 	switch {
-	case len(plan.Lost) == 0 || !stranded && (s.Leader != "" || !outvoted(s.Members)):
+	case len(plan.GivenUp()) == 0 || !stranded && (s.Leader != "" || !outvoted(s.Members)):
 		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, see: regent voters --help")
 	case !slices.Contains(left, self):
 		return r, plan, errors.New("the voter that answers has no copy of the records. Run the command again")
 	}
-	givenUp := slices.Concat(plan.Lost, plan.Empty)
+	givenUp := plan.GivenUp()
 	for _, st := range s.Streams {
 		switch gone := len(without(st.Holders, givenUp)) == 0; {
 		case gone && st.Own && !s.Partial:
@@ -57,16 +57,14 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	plan.AtRisk, plan.Gone = few(plan.AtRisk), few(plan.Gone)
 	plan.Voters = left[:min(len(left)-1+len(left)%2, 5)] // two voters are no safer than one
 	lostSeats := among(r.Seated(), plan.Lost)            // unlike a member, a seat always has a node's name
-	r = r.withoutSeats(without(r.Seated(), left)...).recovering(plan.Voters)
+	r = r.withoutSeats(without(r.Seated(), left)...)
+	r.Era, r.Recovering, r.Want, r.Replicas = r.Era+1, true, plan.Voters, max(r.Replicas, len(plan.Voters))
 	r.Abandoned, r.GivenUp = givenUp, slices.Concat(without(r.GivenUp, lostSeats), lostSeats)
 	return r, plan, nil
 }
 
-func (r Roster) recovering(want []node.Name) Roster {
-	r.Era, r.Recovering, r.Want, r.Replicas = r.Era+1, true, want, max(r.Replicas, len(want))
-	r.Disks, r.Rejoin = nil, nil
-	return r
-}
+// GivenUp returns the voters that the recovery removes.
+func (p Recovery) GivenUp() []node.Name { return slices.Concat(p.Lost, p.Empty) }
 
 // LostDisk reports whether a voter runs with other data than the roster names.
 func (r Roster) LostDisk(n node.Name, id string) bool {
@@ -81,44 +79,20 @@ func (r Roster) WithDisk(n node.Name, id string) Roster {
 	return r
 }
 
-// majorityLost reports whether these voters are so many that the others have no majority.
-func (r Roster) majorityLost(lost []node.Name) bool {
-	return 2*len(without(r.Current(), lost)) <= len(r.Current())
-}
-
 // AdmitsDisk reports whether the server of the voter self may connect to that of the voter other. seen has the last
 // known ID of each voter's disk. If a majority of empty voters joined, their votes could make an empty copy of
-// a stream the leader. So a voter that has its data keeps them out, until RecoverDisks has acted.
+// a stream the leader. So a voter that has its data keeps them out.
 func (r Roster) AdmitsDisk(self, other node.Name, seen map[node.Name]string) bool {
-	lost := slices.DeleteFunc(r.Seated(), func(n node.Name) bool { return !r.LostDisk(n, seen[n]) })
-	return slices.Contains(lost, self) || !slices.Contains(lost, other) || !r.majorityLost(lost)
+	lost := r.LostDisks(seen)
+	return slices.Contains(lost, self) || !slices.Contains(lost, other)
 }
 
-// Disk is what a voter says about its data.
-type Disk struct {
-	ID     string
-	Empty  bool // it has no files of the records
-	Quorum bool // it sees a leader
-}
-
-// RecoverDisks returns the roster that begins a recovery, if a majority of the voters runs with new, empty disks.
-// No other cluster can exist then, so no operator has to promise that. All voters must have answered: the
-// others continue together. The empty voters join again after the step Fence.
-func RecoverDisks(r Roster, self node.Name, disks map[node.Name]Disk) (next Roster, ok bool) {
-	var lost []node.Name
-	for _, n := range r.Voters {
-		switch d, answered := disks[n]; {
-		case !answered || d.Quorum:
-			return r, false
-		case d.Empty && r.LostDisk(n, d.ID):
-			lost = append(lost, n)
-		}
+// LostDisks returns the voters that run with a new disk, if they are a majority. ids has the ID of each voter
+// that has answered. Only an operator may continue without their data: a volume may just not be mounted.
+func (r Roster) LostDisks(ids map[node.Name]string) []node.Name {
+	lost := slices.DeleteFunc(r.Seated(), func(n node.Name) bool { return !r.LostDisk(n, ids[n]) })
+	if 2*len(without(r.Current(), lost)) > len(r.Current()) || len(without(r.Seated(), lost)) == 0 { // if all disks are new, so is the bucket, and the nodes notice that
+		return nil
 	}
-	left := without(r.Voters, lost)
-	if r.Changing() || !r.majorityLost(lost) || !slices.Contains(left, self) || disks[self].Empty {
-		return r, false
-	}
-	next = r.withoutSeats(lost...).recovering(left[:1])
-	next.Abandoned, next.Rejoin = lost, r.Seats
-	return next, true
+	return lost
 }

@@ -59,13 +59,18 @@ func Describe(r Roster, s State) Report {
 
 // Survivor returns the voter that should lead a recovery: the first one that is up and has a copy of the
 // records. If there is none, it returns any voter that is up.
-func (r Report) Survivor() (n node.Name) {
+func (r Report) Survivor() (last Voter) {
 	for _, v := range r.Voters {
 		if v.Up && !v.Empty {
-			return v.Node
+			return v
 		} else if v.Up {
-			n = v.Node
+			last = v
 		}
 	}
-	return n
+	return last
+}
+
+// IsEmpty reports whether a voter runs without files of the records.
+func (r Report) IsEmpty(n node.Name) bool {
+	return slices.ContainsFunc(r.Voters, func(v Voter) bool { return v.Node == n && v.Empty })
 }

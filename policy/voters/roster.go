@@ -31,12 +31,11 @@ type Roster struct {
 	Seats    []Seat      `json:"seats"`          // the nodes that run a server now, sorted
 	Replicas int         `json:"replicas"`       // the most copies that the records may have
 
-	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see RecoverDisks
+	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see LostDisks
 	Alone Seat                 `json:"alone,omitzero"`  // the last voter that was the only one; see Displaces
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
 	GivenUp    []node.Name `json:"given_up,omitempty"`   // former voters that have not heard of the recovery yet, and may still have their data
-	Rejoin     []Seat      `json:"rejoin,omitempty"`     // the wanted voters after the step Fence
 	Recovering bool        `json:"recovering,omitempty"` // no node may write until the step Fence is done
 
 	Extra policy.Extra `json:"-"`
@@ -176,8 +175,8 @@ func (r Roster) Check() error {
 			}
 		}
 	}
-	if len(r.Rejoin) > 0 && (len(r.Rejoin)%2 == 0 || !r.Recovering) || r.Alone != (Seat{}) && !isAddress(r.Alone.Client) {
-		return errors.New("the list of voters names impossible former voters")
+	if r.Alone != (Seat{}) && !isAddress(r.Alone.Client) {
+		return errors.New("an address of " + string(r.Alone.Node) + " is not HOST:PORT")
 	}
 	for i, s := range r.Seats {
 		if !isAddress(s.Client) || !isAddress(s.Cluster) {

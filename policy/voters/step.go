@@ -155,10 +155,7 @@ func (r Roster) After(step Step) Roster {
 		r.Era, r.Want, r.Abandoned = r.Era+1, []node.Name{step.Node}, without(r.Seated(), []node.Name{step.Node})
 		r = r.withoutSeats(r.Abandoned...)
 	case Fence:
-		if r.Recovering = false; len(r.Rejoin) > 0 {
-			r.Voters, r.Seats, r.Rejoin, r.Abandoned = r.Seated(), r.Rejoin, nil, nil
-			r.Want = r.Seated()
-		}
+		r.Recovering = false
 	case Dismiss:
 		r = r.withoutSeats(step.Node)
 	case Finish:

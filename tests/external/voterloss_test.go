@@ -262,12 +262,23 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	before := len(v.starts())
 	v.boot(three, "--start", app)
+	for _, name := range three {
+		within(t, 30*time.Second, name+" names the lost disks", func() bool {
+			out, _, _ := v.run("status", "--server", v.tls(name))
+			return strings.Contains(out, "node1@lxw and node2@lxw run without their data")
+		})
+	}
+	if len(v.starts()) > before {
+		t.Errorf("the app has started from old records: %v", v.starts())
+	}
+	v.recoverSays("never start with their old data again: node1@lxw, node2@lxw")
+	v.must("recover", "--yes", "--server", v.tls("node2"))
 	within(t, time.Minute, "the app starts again", func() bool { return len(v.starts()) > before })
 	if epoch := v.starts()[before].epoch; epoch <= uint64(policy.EpochGap) {
 		t.Errorf("the app starts with the epoch %d", epoch)
 	}
-	v.awaitVoters("node1 node2 node3")
-	v.waitEvents("most voters have lost their disks", "--server", v.tls("node3"))
+	v.healthy("node3", 1, three...)
+	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	js := streams(t, v.asApp("node3"))
 	for _, w := range writers {
 		within(t, patience, w.stream+" has messages", func() bool {

@@ -665,8 +665,8 @@ var packageTeeth = []tooth{
 	{name: "recovery: a new record begins below the floor", by: `I3`, edits: []edit{
 		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
 	}},
-	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksBeginsARecovery", edits: []edit{
-		{"policy/voters/recover.go", "|| !r.majorityLost(lost)\n}", "|| true\n}"},
+	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksIsKeptOut", edits: []edit{
+		{"policy/voters/recover.go", "|| !slices.Contains(lost, other)", "|| true"},
 	}},
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},

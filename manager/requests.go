@@ -29,7 +29,7 @@ type requestHandler struct {
 // handle checks the sender of a request, writes the request to the history, and carries it out.
 func (h requestHandler) handle(ctx context.Context, call service.Call) (any, error) {
 	who, err := h.authorize(ctx, call.Asker, call.Verb)
-	if err == nil && !who.Role.MayChooseType(call.Type) {
+	if err == nil && !who.MayChooseType(call.Type, h.logins.servers()) {
 		err = service.Errorf(service.CodeForbidden, "the type %s needs the role admin, because such an app can end its node", call.Type)
 	}
 	if service.Code(err) == service.CodeForbidden {

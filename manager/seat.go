@@ -41,11 +41,17 @@ type seat struct {
 	dials     atomic.Int64
 
 	disksMu sync.Mutex
-	disks   map[node.Name]string // this server's ID, and those that other voters have shown after the loss of a disk
+	disks   map[node.Name]shownDisk // the IDs that other voters have shown after the loss of a disk
 
 	// Only the goroutine that calls apply uses these fields.
 	saved      *voters.Roster
 	endReplica func()
+}
+
+// shownDisk comes from a certificate whose key TLS has not checked yet. A stranger may have replayed it.
+type shownDisk struct {
+	id    string
+	since time.Time
 }
 
 // apply makes the disk and the server follow the roster. It calls leave() before it stops the server.
@@ -114,16 +120,21 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 func (s *seat) admitDisk(own, voter, id string) error {
 	s.disksMu.Lock()
 	defer s.disksMu.Unlock()
-	if s.disks == nil {
-		s.disks = map[node.Name]string{}
-	}
 	r, other := s.roster.get(), node.Name(voter)
-	if !r.LostDisk(other, id) { // don't note this ID: TLS has not checked the key yet, so a stranger may be replaying an old certificate
+	if !r.LostDisk(other, id) { // keep what is noted: this certificate may be an old one
 		return nil
 	}
-	s.disks[s.roster.self], s.disks[other] = own, id
-	if !r.AdmitsDisk(s.roster.self, other, s.disks) {
-		return fmt.Errorf("%s and most other voters have lost their disks. To continue without their data, run: regent recover", voter)
+	if s.disks[other].id != id {
+		s.disks[other] = shownDisk{id, time.Now()}
+	}
+	seen, heard := map[node.Name]string{s.roster.self: own}, s.roster.disks.Load()
+	for n, shown := range s.disks {
+		if seen[n] = shown.id; n != other && heard != nil && heard.at.After(shown.since) {
+			seen[n] = cmp.Or(heard.ids[n], shown.id) // a later answer of that voter corrects its certificate
+		}
+	}
+	if !r.AdmitsDisk(s.roster.self, other, seen) {
+		return fmt.Errorf("%s seems to be one of a majority of voters without their data. See: regent status", voter)
 	}
 	return nil
 }

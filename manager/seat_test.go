@@ -2,7 +2,9 @@ package manager
 
 import (
 	"testing"
+	"time"
 
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -11,12 +13,16 @@ func TestOldCertificateDoesNotHideALostDisk(t *testing.T) {
 	for _, n := range r.Voters {
 		r = r.WithDisk(n, "old")
 	}
-	s := &seat{roster: &roster{self: "c@h"}}
+	s := &seat{disks: map[node.Name]shownDisk{}, roster: &roster{self: "c@h"}}
 	s.roster.value.Store(&r)
 	if s.admitDisk("old", "a@h", "new") != nil || s.admitDisk("old", "a@h", "old") != nil {
 		t.Error("a single empty voter is refused")
 	}
 	if s.admitDisk("old", "b@h", "new") == nil {
 		t.Error("a majority of empty voters is admitted")
+	}
+	s.roster.disks.Store(&heardDisks{time.Now().Add(time.Second), map[node.Name]string{"a@h": "old"}})
+	if err := s.admitDisk("old", "b@h", "new"); err != nil {
+		t.Errorf("a@h has answered that it has its data: %v", err)
 	}
 }

@@ -7,9 +7,10 @@ type FileState string
 
 // The states of files.
 const (
-	FilesChanged FileState = "not_reloaded" // a reload would change something
-	FilesPartly  FileState = "not_applied"  // the files have changes that a reload can't apply
-	FilesBroken  FileState = "broken"       // the node could not start with them
+	FilesChanged  FileState = "not_reloaded" // a reload would change something
+	FilesPartly   FileState = "not_applied"  // the files have changes that a reload can't apply
+	FilesUnusable FileState = "unusable"     // an app could not start with them
+	FilesBroken   FileState = "broken"       // the node could not start with them
 )
 
 // Files is what a node tells the others about its configuration files. It reveals no command, user or environment.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -47,14 +48,14 @@ of each node.`,
 
 // printSpecification prints the settings that all nodes of the running cluster share.
 func printSpecification(ctx context.Context, c *client) error {
-	yaml, err := c.specificationText(ctx)
+	yaml, err := c.specificationText(ctx, slices.Clone)
 	if err != nil {
 		return err
 	}
 	return printConfig(c.command, yaml)
 }
 
-func (c *client) specificationText(ctx context.Context) (yaml string, err error) {
+func (c *client) specificationText(ctx context.Context, shown func([]policy.Spec) []policy.Spec) (yaml string, err error) {
 	err = c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
 		record, err := s.Read(ctx, policy.ConfigKey())
 		switch {
@@ -72,7 +73,7 @@ func (c *client) specificationText(ctx context.Context) (yaml string, err error)
 		if !roster.Fixed() {
 			roster.Voters = record.Config.Voters
 		}
-		yaml = config.SpecsYAML(roster.Target(), record.Config.Effective())
+		yaml = config.SpecsYAML(roster.Target(), shown(record.Config.Effective()))
 		return nil
 	})
 	return yaml, err

@@ -249,7 +249,7 @@ func (c *client) addVerify(ctx context.Context, a *support.Archive) {
 
 func (c *client) addSpecification(ctx context.Context, a *support.Archive) {
 	err := c.unlessNoQuorum(ctx, func(ctx context.Context) error {
-		yaml, err := c.specificationText(ctx)
+		yaml, err := c.specificationText(ctx, support.Specs)
 		if err == nil {
 			a.Add("specification.yaml", yaml)
 		}

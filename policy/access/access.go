@@ -56,12 +56,6 @@ func (r Role) Verbs() []string {
 	return nil
 }
 
-// MayChooseType reports whether a role may start an app with this restart type. An app that is not temporary
-// can end its node. The role is empty if it is unknown; NATS has then allowed the request.
-func (r Role) MayChooseType(t policy.RestartType) bool {
-	return t == "" || t == policy.Temporary || r != Viewer && r != Operator
-}
-
 // Includes reports whether r has all rights of the other role.
 func (r Role) Includes(other Role) bool {
 	return slices.Contains(Roles, other) && slices.Index(Roles, r) >= slices.Index(Roles, other)
@@ -277,4 +271,10 @@ func ByWhom(command string, who *Caller) string {
 		return command
 	}
 	return command + ", by " + who.String()
+}
+
+// MayChooseType reports whether the caller may start an app with this restart type. An app that is not temporary
+// can end its node. A caller without a role is a user of an external NATS, or has a login that the list has lost.
+func (c Caller) MayChooseType(t policy.RestartType, s Servers) bool {
+	return t == "" || t == policy.Temporary || c.Role == Admin || c.Role == "" && (c.Name == CookieHolder || s.External)
 }

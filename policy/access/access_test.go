@@ -147,3 +147,11 @@ func TestDamagedLoginsLockNobodyOut(t *testing.T) {
 		t.Errorf("%v, revoked: %q", err, all.RevokedKeys())
 	}
 }
+
+func TestUnlistedLoginMayNotEndANode(t *testing.T) {
+	for c, may := range map[Caller]bool{{Name: "lost"}: false, {Role: Operator}: false, {Role: Admin}: true, {Name: CookieHolder}: true} {
+		if c.MayChooseType("permanent", Servers{}) != may || !c.MayChooseType("temporary", Servers{}) {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -217,6 +217,8 @@ func (r Reload) FileState() policy.FileState {
 		switch {
 		case c.Effect.Applies():
 			return policy.FilesChanged
+		case c.Effect == Unusable, state == policy.FilesUnusable:
+			state = policy.FilesUnusable
 		case c.Key == "servers", c.Key == "arbiter": // a restart would not apply them either
 		case c.Key != "distributed": // the state machine compares the specification
 			state = policy.FilesPartly

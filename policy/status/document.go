@@ -60,6 +60,7 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	}
 	d.WaitingFor = slices.Compact(slices.Sorted(slices.Values(d.WaitingFor)))
 	d.Nodes, d.Apps = append([]Node{}, d.Nodes...), append([]App{}, d.Apps...)
+	d.showSeparatedVoters()
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Host, n.Running = n.Name.Host(), sorted(n.Running)

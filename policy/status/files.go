@@ -18,7 +18,7 @@ type FileProblem struct {
 	Text  string      `json:"text"`
 	Hint  string      `json:"hint"`
 
-	RestartFails bool `json:"restart_fails,omitempty"` // the nodes could not start with their files
+	RestartFails bool `json:"restart_fails,omitempty"` // after a restart, the nodes or one of their apps could not start
 }
 
 // The kinds of FileProblem that compare a node's files with something else.
@@ -34,6 +34,7 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 	nodes := slices.Sorted(maps.Keys(files))
 	for _, p := range []FileProblem{
 		{Kind: string(policy.FilesBroken), RestartFails: true, Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent reload --all --dry-run"},
+		{Kind: string(policy.FilesUnusable), RestartFails: true, Text: "have settings with which an app can't start: after a restart, the node could not run that app", Hint: "To see the cause, run: regent reload --all --dry-run"},
 		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent reload --all"},
 		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent reload --all --dry-run"},
 		{Kind: DiffersFromCluster, RestartFails: true, Text: "differ from the cluster in lists, timeouts or rules: a restart of the node would fail", Hint: hintApply},

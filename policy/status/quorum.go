@@ -31,7 +31,7 @@ func (q Quorum) Problem() string {
 	case q.OK:
 		return ""
 	case len(q.LostDisks) > 0:
-		return fmt.Sprintf("no quorum: %s run without their data. Check whether their disks are mounted. If the data is lost for good, run: regent recover", Join(q.LostDisks, " and "))
+		return "no quorum: " + q.WithoutData() + ". " + AdviceForLostDisks
 	case q.Mode == External:
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:
@@ -87,6 +87,32 @@ func (d *Document) badDisks() (nodes []node.Name) {
 		}
 	}
 	return nodes
+}
+
+// AdviceForLostDisks says what to do about Quorum.LostDisks.
+const AdviceForLostDisks = "If their disks are only not mounted, stop these nodes, mount the disks and start the nodes again. " +
+	"If the data is lost for good, run: regent recover"
+
+// WithoutData describes the voters if Quorum.LostDisks is set.
+func (q Quorum) WithoutData() string {
+	text := Join(q.LostDisks, " and ") + " run without their data"
+	for _, n := range except(q.Up, q.LostDisks) {
+		text += fmt.Sprintf(". %s runs, and has its data", n)
+	}
+	return text
+}
+
+// showSeparatedVoters lists the voters that run, but that send no heartbeats here because a route is refused.
+func (d *Document) showSeparatedVoters() {
+	for _, n := range d.Quorum.Up {
+		switch i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Name == n }); {
+		case len(d.Quorum.LostDisks) == 0:
+		case i < 0:
+			d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
+		case !d.Nodes[i].State.Alive():
+			d.Nodes[i] = Node{Name: n, State: NodeUp}
+		}
+	}
 }
 
 // EmptyItFirst is the advice for a node of Quorum.GivenUp.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -265,7 +266,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	for _, name := range three {
 		within(t, 30*time.Second, name+" names the lost disks", func() bool {
 			out, _, _ := v.run("status", "--server", v.tls(name))
-			return strings.Contains(out, "node1@lxw and node2@lxw run without their data")
+			return strings.Contains(out, "node1@lxw and node2@lxw run without their data. node3@lxw runs") && !regexp.MustCompile(`(?m)^node\d@lxw +down`).MatchString(out)
 		})
 	}
 	if len(v.starts()) > before {

@@ -86,6 +86,7 @@ func TestReload(t *testing.T) {
 
 	edit("[sh,", "[/no/such/program,")
 	says(1, "reload --all --yes", "not applied: apps.myapp.command", "/no/such/program")
+	within(t, "the check warns", func() bool { return strings.Contains(m.run("status", "--check").out, "an app can't start") })
 	after := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
 	if a, b := before.Apps[0], after.Apps[1]; a.Epoch != b.Epoch {
 		t.Errorf("the epoch went from %d to %d", a.Epoch, b.Epoch)

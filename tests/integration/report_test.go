@@ -61,6 +61,7 @@ const appsWithSecrets = `
 distributed:
   - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
   - {app: crasher, nodes: [node1@lxw]}
+  - {app: phased, nodes: [node1@lxw]}
 application_env: {myapp: {password: SECRET-setting}}
 cookies: {far@away: {file: cookie, server: "tls://user:SECRET-url@127.0.0.1:1"}}
 apps:
@@ -75,6 +76,7 @@ apps:
     env: {PASSWORD: SECRET-printed}
     args: SECRET-printed-args
     restart: {max: 0}
+  phased: {command: [sleep, "1000"], start_phases: [{connect: SECRET-phase}]}
   oneliner:
     command: ["/no/such/program --password=SECRET-line"]
     ready: {http: "http://user:SECRET-http@127.0.0.1:1/SECRET-path?token=SECRET-query"}

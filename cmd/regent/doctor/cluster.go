@@ -132,7 +132,7 @@ func Quorum(d *status.Document) Check {
 	case q.OK:
 		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, q.Servers, q.Mode)
 	case len(q.LostDisks) > 0:
-		return failed("quorum", "check whether their disks are mounted. If the data is lost for good, run: regent recover", "%s sees no quorum: %s run without their data", d.Node, names(q.LostDisks))
+		return failed("quorum", status.AdviceForLostDisks, "%s sees no quorum: %s", d.Node, q.WithoutData())
 	case len(q.Voters) > 0 && len(q.Up) < q.Needed():
 		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, %d are needed", d.Node, q.Count(), q.Needed())
 	case len(q.Down()) > 0:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
@@ -113,6 +114,7 @@ func Config(c *config.Config) string {
 		if a.Args != "" {
 			a.Args = `"` + Removed + `"`
 		}
+		a.StartPhases = withoutPhaseArguments(a.StartPhases)
 		a.Checks.Ready.HTTP, a.Checks.Health.HTTP = onlyHost(a.Checks.Ready.HTTP), onlyHost(a.Checks.Health.HTTP)
 	}
 	for _, settings := range c.Env {
@@ -125,6 +127,25 @@ func Config(c *config.Config) string {
 		c.Cookies[n] = foreign
 	}
 	return c.YAML()
+}
+
+// Specs returns the cluster's specification without the values that may be secrets.
+func Specs(specs []policy.Spec) []policy.Spec {
+	specs = slices.Clone(specs)
+	for i := range specs {
+		specs[i].StartPhases = withoutPhaseArguments(specs[i].StartPhases)
+	}
+	return specs
+}
+
+func withoutPhaseArguments(phases []policy.Phase) []policy.Phase {
+	phases = slices.Clone(phases)
+	for i := range phases {
+		if phases[i].Args != "" {
+			phases[i].Args = `"` + Removed + `"`
+		}
+	}
+	return phases
 }
 
 func withoutArguments(command []string) (clean []string) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -51,6 +52,7 @@ type seat struct {
 // shownDisk comes from a certificate whose key TLS has not checked yet. A stranger may have replayed it.
 type shownDisk struct {
 	id    string
+	named string // the ID that the roster had then
 	since time.Time
 }
 
@@ -124,8 +126,9 @@ func (s *seat) admitDisk(own, voter, id string) error {
 	if !r.LostDisk(other, id) { // keep what is noted: this certificate may be an old one
 		return nil
 	}
+	maps.DeleteFunc(s.disks, func(n node.Name, shown shownDisk) bool { return r.Disks[n] != shown.named }) // that loss is over
 	if s.disks[other].id != id {
-		s.disks[other] = shownDisk{id, time.Now()}
+		s.disks[other] = shownDisk{id, r.Disks[other], time.Now()}
 	}
 	seen, heard := map[node.Name]string{s.roster.self: own}, s.roster.disks.Load()
 	for n, shown := range s.disks {

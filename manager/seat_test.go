@@ -25,4 +25,9 @@ func TestOldCertificateDoesNotHideALostDisk(t *testing.T) {
 	if err := s.admitDisk("old", "b@h", "new"); err != nil {
 		t.Errorf("a@h has answered that it has its data: %v", err)
 	}
+	s.roster.disks.Store(nil)
+	s.roster.value.Store(new(r.WithDisk("a@h", "newest")))
+	if err := s.admitDisk("old", "b@h", "new"); err != nil {
+		t.Errorf("a@h has got a copy long ago: %v", err)
+	}
 }

@@ -79,8 +79,8 @@ func Replacement(r Roster, s State, overdue, spares []node.Name, objection error
 		why = "no spare node is up. A spare is a node in an app's list that is not a voter and not drained"
 	case objection != nil:
 		why = objection.Error()
-	case s.unsettled() != "":
-		why = "the cluster waits for " + s.unsettled()
+	case s.unsettled(nil) != "":
+		why = "the cluster waits for " + s.unsettled(nil)
 	}
 	if why != "" {
 		return "", "", fmt.Sprintf("%s is not replaced automatically: %s", lost, why)

@@ -190,3 +190,14 @@ func TestRepliesStaySmallWithManyStreams(t *testing.T) {
 		t.Errorf("%d bytes, %v", size, err)
 	}
 }
+
+func TestVoterWithABadDiskCanLeave(t *testing.T) {
+	for app, want := range map[string]Action{"a": Evacuate, "c": Wait} {
+		r, s := cluster("a b c d", app)
+		r, s.Members = r.Replace("c@c", Seat{Node: "d@d"}), nodes("a b c d")
+		s.Streams[0].Complete, s.Streams[1].Complete = nodes("a b"), nodes("a b")
+		if step := Next(r, s); step.Action != want {
+			t.Errorf("the app's stream is on %s: %+v", app, step)
+		}
+	}
+}

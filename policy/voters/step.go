@@ -100,7 +100,7 @@ func Next(r Roster, s State) Step {
 	if len(leaving) == 0 && !r.Changing() {
 		return Step{}
 	}
-	if why := s.unsettled(); why != "" {
+	if why := s.unsettled(leaving); why != "" {
 		return wait("%s", why)
 	}
 	if len(leaving) == 0 {
@@ -165,11 +165,16 @@ func (r Roster) After(step Step) Roster {
 	return r
 }
 
-// unsettled names a copy that a living server is still making, or returns "".
-func (s State) unsettled() string {
+// unsettled names a copy that a living server is still making, or returns "". It ignores the copy of a leaving
+// voter if a majority of the holders is complete: that voter may leave because its disk is bad.
+func (s State) unsettled(leaving []node.Name) string {
 	for _, st := range s.Streams {
 		down := without(st.Placed, s.Up)
-		if behind := without(without(st.Placed, down), st.Complete); len(behind) > 0 {
+		behind := without(without(st.Placed, down), st.Complete)
+		if 2*len(among(st.Holders, st.Complete)) > len(st.Holders) {
+			behind = without(behind, leaving)
+		}
+		if len(behind) > 0 {
 			return fmt.Sprintf("%s to complete its copy of %s", List(behind), st.Name)
 		}
 		if st.Moving && len(down) == 0 {

@@ -32,7 +32,7 @@ func eventsOf(t *testing.T, out string, what audit.EventType, node string) (even
 func TestHistoryThroughALostQuorum(t *testing.T) {
 	t.Parallel()
 	const first, last, second = "node1@lxw", "node2@lxw", "node3@lxw"
-	g := newAudited(t)
+	g := newAuditedWith(t, outlastingLease)
 	server := "--server=tls://" + g.clients[last]
 	g.runsOn(first, last, 0)
 	g.ready(g.clients, "myapp")
@@ -93,8 +93,12 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	}
 }
 
+// outlastingLease lasts longer than a test's work without a quorum. At the end of a lease a node has 300 ms to
+// kill its apps. On a busy machine it misses that, and its warden kills it.
+const outlastingLease = "lease: 60s\n"
+
 // awaitNoQuorum also waits until the history has no leader. A leader that has lost its majority answers
-// reads for another second or two.
+// reads for some more seconds.
 func (m *host) awaitNoQuorum(client string) {
 	m.t.Helper()
 	m.until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })

@@ -86,7 +86,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	m.env = append(m.env, "INHERITED=SECRET-inherited")
-	clients := m.configure("three.yaml", "# SECRET-comment\n"+longLease+appsWithSecrets, three...)
+	clients := m.configure("three.yaml", "# SECRET-comment\n"+outlastingLease+appsWithSecrets, three...)
 	var nodes []*process
 	for _, n := range three {
 		nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher"))

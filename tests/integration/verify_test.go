@@ -33,11 +33,16 @@ type audited struct {
 
 func newAudited(t *testing.T) *audited {
 	t.Helper()
+	return newAuditedWith(t, longLease)
+}
+
+func newAuditedWith(t *testing.T, lease string) *audited {
+	t.Helper()
 	g := &audited{host: newHost(t), web: map[string]string{}, nodes: map[string]*process{}}
 	g.write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec sleep 1000`+"\n")
 	g.write("pids", "")
 	one := strings.ReplaceAll(threeOnes, "timeout: 2s", "timeout: 0s")
-	g.clients = g.configure("three.yaml", longLease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.dir), three...)
+	g.clients = g.configure("three.yaml", lease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.dir), three...)
 	for i, p := range port.Free(t, len(three)) {
 		g.web[three[i]] = fmt.Sprintf("127.0.0.1:%d", p)
 		g.boot(three[i])

@@ -26,7 +26,8 @@ func (m *Machine) allotEpoch(a *app) policy.Epoch {
 	if a.rec != nil {
 		a.allotted = max(a.allotted, a.rec.High)
 	}
-	a.allotted = max(a.allotted, m.heardEpoch(a)) + 1
+	// A record may be below the floor: a node can create it just before it sees the bucket's new identity.
+	a.allotted = max(a.allotted, m.heardEpoch(a), m.bucket.floor) + 1
 	m.disk.note(a)
 	m.markDirty()
 	return a.allotted
@@ -35,7 +36,7 @@ func (m *Machine) allotEpoch(a *app) policy.Epoch {
 // reserveEpoch writes the epoch of this node's next claim to disk, and reports whether it is there.
 // A node does this before a takeover, so that no owner stops its app for a node with a broken disk.
 func (m *Machine) reserveEpoch(a *app) bool {
-	if next := max(a.allotted, a.rec.High) + 1; next > a.reserved {
+	if next := max(a.allotted, a.rec.High, m.bucket.floor) + 1; next > a.reserved {
 		a.reserved = next
 		m.disk.note(a)
 		m.markDirty()

@@ -99,3 +99,13 @@ func TestImpossibleEpochsAreIgnored(t *testing.T) {
 		})
 	}
 }
+
+func TestClaimIsAboveTheFloorOfTheBucket(t *testing.T) {
+	r := newRig(t)
+	r.put(firstRecord(policy.FirstGo))
+	r.m.bucket.floor = policy.EpochGap
+	r.call(VerbStart)
+	if got := r.write(OpClaim).Write.Record.App.Owner.Epoch; got <= policy.EpochGap {
+		t.Errorf("epoch %d", got)
+	}
+}

@@ -347,7 +347,7 @@ var teeth = []tooth{
 	}},
 	// In a new bucket this bug writes epochs that are too low. Nodes take them for damage, and start nothing.
 	{name: "the epoch is the revision", by: `I[23]`, also: `I5/I6: .*no instance|why: .*damaged`, edits: []edit{
-		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.highest) + 1\n"},
+		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a), m.bucket.floor) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.highest) + 1\n"},
 	}},
 	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{
 		{inMachine + "damage.go", "\tcase c.App.High.Impossible(a.allotted):\n", "\tcase false:\n"},

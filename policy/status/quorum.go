@@ -95,11 +95,11 @@ const AdviceForLostDisks = "If their disks are only not mounted, stop these node
 
 // WithoutData describes the voters if Quorum.LostDisks is set.
 func (q Quorum) WithoutData() string {
-	text := Join(q.LostDisks, " and ") + " run without their data"
+	sentences := []string{Join(q.LostDisks, " and ") + " run without their data"}
 	for _, n := range except(q.Up, q.LostDisks) {
-		text += fmt.Sprintf(". %s runs, and has its data", n)
+		sentences = append(sentences, fmt.Sprintf("%s runs, and has its data", n))
 	}
-	return text
+	return strings.Join(sentences, ". ")
 }
 
 // showSeparatedVoters lists the voters that run, but that send no heartbeats here because a route is refused.

@@ -50,6 +50,9 @@ func identityOf(created time.Time, id string) policy.Identity {
 // Identity returns the identity that Open, Bind or Ensure has found. Watch reports changes.
 func (s *Store) Identity() policy.Identity { return *s.identity.Load() }
 
+// EpochFloor returns the last policy.View.Floor that Watch has delivered.
+func (s *Store) EpochFloor() policy.Epoch { return policy.Epoch(s.floor.Load()) }
+
 // readIdentity reads the identity and checks its cookie. If the stored record is not valid, the
 // result has the ID that this node remembers for this bucket, if any.
 func (s *Store) readIdentity(ctx context.Context) (identityRecord, error) {
@@ -96,7 +99,7 @@ func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	case err != nil:
 		return err
 	case !found.valid:
-		found = identityRecord{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, Floor: policy.Epoch(s.floor.Load()), rev: found.rev}
+		found = identityRecord{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, Floor: s.EpochFloor(), rev: found.rev}
 	case found.Cookie == "", own == "", found.Cookie == own, found.Before == own && !force:
 		return nil
 	}

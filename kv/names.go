@@ -39,7 +39,7 @@ func (s *Store) ReadName(ctx context.Context, name string) (GlobalName, policy.R
 	case errors.Is(err, ErrNewer):
 		return GlobalName{}, rev, wrap(err, "name %s", name)
 	case err != nil || n.Name != name:
-		n = GlobalName{Name: name, Epoch: policy.Epoch(rev) + policy.Epoch(s.floor.Load())}
+		n = GlobalName{Name: name, Epoch: policy.Epoch(rev)}
 	}
 	return n, rev, nil
 }

@@ -111,7 +111,7 @@ func (w *watch) load(ctx context.Context) error {
 		w.identity = identityOf(snap.created, r.ID)
 		w.store.floor.Store(uint64(r.Floor))
 	}
-	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: policy.Epoch(w.store.floor.Load())}
+	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
 		w.add(&v, key, snap.newest[key])
 	}

@@ -182,7 +182,7 @@ func (g globalNames) Read(ctx context.Context, name string) (proc.Holder, error)
 	if err != nil {
 		return proc.Holder{}, err
 	}
-	h := proc.Holder{Epoch: uint64(n.Epoch), Since: uint64(n.SRev), Revision: uint64(rev)}
+	h := proc.Holder{Epoch: uint64(n.Epoch), Floor: uint64(s.EpochFloor()), Since: uint64(n.SRev), Revision: uint64(rev)}
 	if n.PID != "" {
 		// If the PID can't be read, nobody holds the name.
 		h.PID, _ = proc.ParsePID(n.PID)

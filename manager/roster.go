@@ -56,17 +56,23 @@ type roster struct {
 
 // heardDisks has the ID of the data of each server that has answered the last search.
 type heardDisks struct {
-	at  time.Time
-	ids map[node.Name]string
+	at         time.Time
+	ids        map[node.Name]string
+	withQuorum []node.Name // the servers that see a leader
+}
+
+// lastHeard returns the result of the last search, if it is recent.
+func (r *roster) lastHeard() heardDisks {
+	if heard := r.disks.Load(); heard != nil && time.Since(heard.at) < 3*searchEvery {
+		return *heard
+	}
+	return heardDisks{}
 }
 
 // lostDisks returns the voters that have lost their disks if they are a majority, and all voters that have answered.
 // It needs no routes between the voters.
 func (r *roster) lostDisks() (lost, answered []node.Name) {
-	heard, now := r.disks.Load(), r.get()
-	if heard == nil || time.Since(heard.at) > 3*searchEvery {
-		return nil, nil
-	}
+	heard, now := r.lastHeard(), r.get()
 	return now.LostDisks(heard.ids), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return heard.ids[n] == "" })
 }
 
@@ -167,12 +173,14 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	for _, i := range rand.Perm(len(r.addresses))[:min(others, len(r.addresses))] {
 		urls = append(urls, "tls://"+r.addresses[i].Client)
 	}
-	if alone := r.get().Alone; alone.Node != "" && r.seated() { // see voters.Roster.Displaces
-		urls = append(urls, "tls://"+r.config.Override(config.Address(alone)).Client)
+	for _, former := range r.get().FormerAlone() {
+		if r.seated() { // see voters.Roster.Displaces
+			urls = append(urls, "tls://"+r.config.Override(config.Address(former)).Client)
+		}
 	}
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
-	disks := &heardDisks{time.Now(), map[node.Name]string{}}
+	disks := &heardDisks{at: time.Now(), ids: map[node.Name]string{}}
 	defer r.disks.Store(disks)
 	type result struct {
 		from    node.Name // empty: there was no answer
@@ -202,7 +210,9 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
 				return true, err
 			}
-			disks.ids[found.from] = found.Disk
+			if disks.ids[found.from] = found.Disk; found.Quorum {
+				disks.withQuorum = append(disks.withQuorum, found.from)
+			}
 			r.learn(found.Roster, !r.seated())
 			reached = reached || found.reached || found.Roster.Fixed()
 		}
@@ -222,9 +232,9 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 		if !agent.Sleep(ctx, wait) {
 			return
 		}
-		now, others := r.get(), searchMax
-		if _, stillVoter := now.Seat(now.Alone.Node); !troubled() {
-			if others = 0; now.Alone.Node == "" || stillVoter || !r.seated() || time.Since(searched) < formerEvery {
+		others := searchMax
+		if !troubled() {
+			if others = 0; len(r.get().FormerAlone()) == 0 || !r.seated() || time.Since(searched) < formerEvery {
 				continue
 			}
 		}

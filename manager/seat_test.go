@@ -21,7 +21,7 @@ func TestOldCertificateDoesNotHideALostDisk(t *testing.T) {
 	if s.admitDisk("old", "b@h", "new") == nil {
 		t.Error("a majority of empty voters is admitted")
 	}
-	s.roster.disks.Store(&heardDisks{time.Now().Add(time.Second), map[node.Name]string{"a@h": "old"}})
+	s.roster.disks.Store(&heardDisks{at: time.Now().Add(time.Second), ids: map[node.Name]string{"a@h": "old"}})
 	if err := s.admitDisk("old", "b@h", "new"); err != nil {
 		t.Errorf("a@h has answered that it has its data: %v", err)
 	}

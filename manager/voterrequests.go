@@ -95,6 +95,8 @@ func (v *voterChanges) begin(ctx context.Context, r voters.Roster, rev policy.Re
 func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node.Name) (voters.Recovery, error) {
 	next, plan, err := voters.Recover(r, s, v.roster.self)
 	switch {
+	case errors.Is(err, voters.ErrOnlyCutOff):
+		return plan, service.Errorf(service.CodeUnavailable, "%v", err)
 	case err != nil || len(confirmed) == 0:
 		return plan, err
 	case !slices.Equal(confirmed, plan.GivenUp()):

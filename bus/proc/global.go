@@ -16,6 +16,7 @@ import (
 type Holder struct {
 	PID      PID
 	Epoch    uint64
+	Floor    uint64 // the next epoch must be above this one too: the store has lost data
 	Since    uint64 // a revision at which this run of the holder's node was known to be alive
 	Revision uint64 // revision of the record; 0: no record
 }
@@ -64,7 +65,7 @@ func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, e
 		} else if !free {
 			return 0, fmt.Errorf("%w: %s, by %s", ErrNameTaken, name, h.PID)
 		}
-		h.PID, h.Epoch = p.pid, h.Epoch+1
+		h.PID, h.Epoch = p.pid, max(h.Epoch, h.Floor)+1
 		if written, err := p.s.writeGlobal(ctx, name, h); err != nil {
 			return 0, err
 		} else if written {

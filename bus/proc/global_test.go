@@ -152,7 +152,7 @@ func TestGlobalNameOfDeadProcessIsFree(t *testing.T) {
 		names := newMemoryNames()
 		a, b := f.start(n1, withNames(names)), f.start(n2, withNames(names))
 		names.records["x"] = Holder{PID: PID{n2, b.RunID(), 777}, Epoch: 5, Revision: 9}
-		names.records["y"] = Holder{PID: PID{n2, "earlier-run", 1}, Epoch: 5, Revision: 9}
+		names.records["y"] = Holder{PID: PID{n2, "earlier-run", 1}, Epoch: 2, Floor: 5, Revision: 9}
 		inProcess(t, a, func(ctx context.Context, self *Self) {
 			for _, name := range []string{"x", "y"} {
 				if e, err := self.RegisterGlobal(ctx, name); err != nil || e != 6 {

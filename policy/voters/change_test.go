@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -136,7 +137,7 @@ func TestOnlyAMajorityOfLostDisksIsKeptOut(t *testing.T) {
 
 func TestFormerOnlyVoterGivesWay(t *testing.T) {
 	founded := func(id string) Roster { r := Guess([]Seat{{Node: "a@a"}}); r.ID = id; return r }
-	r := founded("real").WithSeat(Seat{Node: "b@b"}).withoutSeats("a@a")
+	r := founded("real").WithSeat(Seat{Node: "b@b"}).withoutSeats("a@a").After(Step{Action: Finish})
 	if !r.Displaces(founded("second")) || founded("second").Displaces(r) || founded("real").Displaces(founded("second")) {
 		t.Errorf("%+v", r)
 	}
@@ -199,5 +200,20 @@ func TestVoterWithABadDiskCanLeave(t *testing.T) {
 		if step := Next(r, s); step.Action != want {
 			t.Errorf("the app's stream is on %s: %+v", app, step)
 		}
+	}
+}
+
+func TestRecoverRefusesBesideAQuorum(t *testing.T) {
+	r, s := cluster("a", "a")
+	s.WithQuorum = nodes("b c")
+	if _, _, err := Recover(r, s, "a@a"); !errors.Is(err, ErrOnlyCutOff) {
+		t.Error(err)
+	}
+}
+
+func TestEmptyVoterMakesNoQuorum(t *testing.T) {
+	r, s := cluster("a b", "a")
+	if s.Empty = nodes("b"); Describe(r, s).Quorum {
+		t.Error("the report has a quorum")
 	}
 }

@@ -2,6 +2,7 @@ package voters
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -20,6 +21,9 @@ type Recovery struct {
 	Gone    []string    `json:"gone"`    // the streams that have no copy left
 	Partial bool        `json:"partial"` // AtRisk and Gone may lack streams
 }
+
+// ErrOnlyCutOff may end in a few seconds, if that voter has just died.
+var ErrOnlyCutOff = errors.New("still answers, and has a quorum. Repair the network between the cluster ports")
 
 var errNoCopy = errors.New("no voter that is up has a copy of the records. Start a lost voter, or restore a backup")
 
@@ -40,6 +44,8 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	switch {
 	case len(plan.GivenUp()) == 0 || !stranded && (s.Leader != "" || !outvoted(s.Members)):
 		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, see: regent voters --help")
+	case len(among(plan.Lost, s.WithQuorum)) > 0:
+		return r, plan, fmt.Errorf("%s %w", List(among(plan.Lost, s.WithQuorum)), ErrOnlyCutOff)
 	case !slices.Contains(left, self):
 		return r, plan, errors.New("the voter that answers has no copy of the records. Run the command again")
 	}

@@ -31,6 +31,13 @@ type Voter struct {
 // Describe returns the part of a Report that follows from the roster and the state.
 func Describe(r Roster, s State) Report {
 	report := Report{Schema: 1, Quorum: s.Leader != "", Want: append([]node.Name{}, r.Want...), Spares: []node.Name{}, Notes: []string{}}
+	// An empty voter can keep JetStream's leader in office, but it doesn't help the records.
+	stranded := func(st Stream) bool {
+		return st.Own && 2*len(without(among(st.Holders, s.Up), s.Empty)) <= len(st.Holders)
+	}
+	if !r.Changing() && len(s.Empty) > 0 && slices.ContainsFunc(s.Streams, stranded) {
+		report.Quorum = false
+	}
 	if r.Changing() {
 		report.Step = Next(r, s).Why
 	}

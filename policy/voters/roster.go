@@ -32,7 +32,7 @@ type Roster struct {
 	Replicas int         `json:"replicas"`       // the most copies that the records may have
 
 	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see LostDisks
-	Alone Seat                 `json:"alone,omitzero"`  // the last voter that was the only one; see Displaces
+	Alone []Seat               `json:"alone,omitempty"` // the voters that were once the only one; see Displaces
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
 	GivenUp    []node.Name `json:"given_up,omitempty"`   // former voters that have not heard of the recovery yet, and may still have their data
@@ -57,9 +57,14 @@ func Guess(seats []Seat) Roster {
 
 func (r Roster) noteAlone() Roster {
 	if len(r.Seats) == 1 {
-		r.Alone = r.Seats[0]
+		r.Alone = append(slices.DeleteFunc(slices.Clone(r.Alone), func(s Seat) bool { return s.Node == r.Seats[0].Node }), r.Seats[0])
 	}
 	return r
+}
+
+// FormerAlone returns the nodes without a seat that were once the only voter.
+func (r Roster) FormerAlone() []Seat {
+	return slices.DeleteFunc(slices.Clone(r.Alone), func(s Seat) bool { return slices.Contains(r.Seated(), s.Node) })
 }
 
 // Founded reports whether JetStream has formed with the voters of a guess, so that the guess may become the
@@ -129,7 +134,7 @@ func (r Roster) Foreign(o Roster) bool { return r.Fixed() && o.Fixed() && r.ID !
 // Otherwise each app runs twice.
 func (r Roster) Displaces(o Roster) bool {
 	return r.Foreign(o) && len(o.Seats) == 1 && !slices.Equal(r.Seated(), o.Seated()) &&
-		(slices.Contains(r.Seated(), o.Seats[0].Node) || r.Alone.Node == o.Seats[0].Node)
+		slices.ContainsFunc(slices.Concat(r.Seats, r.Alone), func(s Seat) bool { return s.Node == o.Seats[0].Node })
 }
 
 // Returned returns the roster after a voter that was given up has set its data aside.
@@ -175,8 +180,8 @@ func (r Roster) Check() error {
 			}
 		}
 	}
-	if r.Alone != (Seat{}) && !isAddress(r.Alone.Client) {
-		return errors.New("an address of " + string(r.Alone.Node) + " is not HOST:PORT")
+	if i := slices.IndexFunc(r.Alone, func(s Seat) bool { return !isAddress(s.Client) }); i >= 0 {
+		return errors.New("an address of " + string(r.Alone[i].Node) + " is not HOST:PORT")
 	}
 	for i, s := range r.Seats {
 		if !isAddress(s.Client) || !isAddress(s.Cluster) {

@@ -10,12 +10,13 @@ import (
 
 // State is JetStream as one voter sees it.
 type State struct {
-	Leader  node.Name   // of the group that keeps the list of streams; empty: there is no quorum
-	Members []node.Name // of that group
-	Up      []node.Name // this voter, and the servers that it is connected to
-	Empty   []node.Name // the servers that are up, and have no files of the records
-	Streams []Stream    // of all accounts
-	Partial bool        // Streams may be out of date: this voter has not had a leader since its start
+	Leader     node.Name   // of the group that keeps the list of streams; empty: there is no quorum
+	Members    []node.Name // of that group
+	Up         []node.Name // this voter, and the servers that it is connected to
+	Empty      []node.Name // the servers that are up, and have no files of the records
+	WithQuorum []node.Name // the servers that have just said at their client ports that they see a leader
+	Streams    []Stream    // of all accounts
+	Partial    bool        // Streams may be out of date: this voter has not had a leader since its start
 }
 
 // Stream is a stream or a durable consumer, of the cluster or of an app.

@@ -123,7 +123,7 @@ func (s *seat) admitDisk(own, voter, id string) error {
 	s.disksMu.Lock()
 	defer s.disksMu.Unlock()
 	r, other := s.roster.get(), node.Name(voter)
-	if !r.LostDisk(other, id) { // keep what is noted: this certificate may be an old one
+	if !r.LostDisk(other, id) || other == s.roster.self { // keep what is known: this certificate may be an old one
 		return nil
 	}
 	maps.DeleteFunc(s.disks, func(n node.Name, shown shownDisk) bool { return r.Disks[n] != shown.named }) // that loss is over

@@ -15,7 +15,7 @@ func TestOldCertificateDoesNotHideALostDisk(t *testing.T) {
 	}
 	s := &seat{disks: map[node.Name]shownDisk{}, roster: &roster{self: "c@h"}}
 	s.roster.value.Store(&r)
-	if s.admitDisk("old", "a@h", "new") != nil || s.admitDisk("old", "a@h", "old") != nil {
+	if s.admitDisk("old", "a@h", "new") != nil || s.admitDisk("old", "a@h", "old") != nil || s.admitDisk("old", "c@h", "older") != nil {
 		t.Error("a single empty voter is refused")
 	}
 	if s.admitDisk("old", "b@h", "new") == nil {

@@ -100,3 +100,12 @@ application_env: {web: {a: SECRET}}`)).Changes
 		t.Error(logged.String())
 	}
 }
+
+func TestChangeOfStartPhasesNamesNoArguments(t *testing.T) {
+	with := func(argument string) []policy.Spec {
+		return fromYAML(t, webList+"apps: {web: {command: [web], start_phases: [{init: "+argument+"}]}}").Specs
+	}
+	if d := CompareSpecs(with("SECRET1"), with("SECRET2")); len(d) != 1 || d[0].Change() != "web: start_phases" {
+		t.Errorf("%+v", d)
+	}
+}

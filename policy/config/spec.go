@@ -76,8 +76,14 @@ func (d Difference) String() string {
 	return fmt.Sprintf("%s differs: %s and %s", d.Subject(), d.A, d.B)
 }
 
-// Change describes the difference as a change from A to B.
-func (d Difference) Change() string { return fmt.Sprintf("%s from %s to %s", d.Subject(), d.A, d.B) }
+// Change describes the difference as a change from A to B. The text goes into the history, which every
+// viewer reads. So it leaves out the start phases, whose arguments may be secrets.
+func (d Difference) Change() string {
+	if d.What == "start_phases" {
+		return d.Subject()
+	}
+	return fmt.Sprintf("%s from %s to %s", d.Subject(), d.A, d.B)
+}
 
 type differences []Difference
 

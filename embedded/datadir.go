@@ -131,21 +131,26 @@ func (m marker) write(dir string) error {
 	return nil
 }
 
-// readDiskID returns the random ID of the data in dir. A directory without JetStream's data gets a new ID.
-// The ID is empty if it can't be written: a full disk must not prevent the start.
-func readDiskID(dir string) string {
+// readDiskSeed returns the random text that identifies the data in dir. A directory without JetStream's data gets
+// a new text. The result is nil if the text can't be written: a full disk must not prevent the start.
+func readDiskSeed(dir string) []byte {
 	path := filepath.Join(dir, diskIDFile)
-	text, err := os.ReadFile(path)
+	seed, err := os.ReadFile(path)
 	if err != nil || isMissing(filepath.Join(dir, streamsDir)) {
-		if text = []byte(rand.Text()); cred.WriteSecret(path, text) != nil {
-			return ""
+		if seed = []byte(rand.Text()); cred.WriteSecret(path, seed) != nil {
+			return nil
 		}
 	}
-	return fmt.Sprintf("%.8x", sha256.Sum256(text)) // a damaged file still gives a valid host name
+	return seed
 }
 
 // DiskID returns an ID that changes whenever the server starts without its data. It is empty if unknown.
-func (s *Server) DiskID() string { return s.diskID }
+func (s *Server) DiskID() string {
+	if s.diskSeed == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(s.diskSeed)) // a damaged file still gives a valid host name
+}
 
 // HasCopy reports whether the server has messages of one of the cluster's streams on its disk. It needs no leader.
 func (s *Server) HasCopy(stream string) bool {
@@ -156,14 +161,17 @@ func (s *Server) HasCopy(stream string) bool {
 	})
 }
 
-// RestoreMarker writes the marker file again if somebody has removed it, maybe with the whole
-// directory. The running server stores new data there, and its next start needs the marker.
+// RestoreMarker writes the marker file and the disk's ID again if somebody has removed them, maybe with the whole
+// directory. The running server stores new data there, and its next start needs both.
 func (s *Server) RestoreMarker() (removed bool, err error) {
 	dir := s.options.DataDir
-	if _, err := os.Stat(filepath.Join(dir, markerFile)); !errors.Is(err, fs.ErrNotExist) {
-		return false, err
+	if _, err = os.Stat(filepath.Join(dir, markerFile)); errors.Is(err, fs.ErrNotExist) {
+		removed, err = true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
 	}
-	return true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
+	if path := filepath.Join(dir, diskIDFile); err == nil && s.diskSeed != nil && isMissing(path) {
+		err = cred.WriteSecret(path, s.diskSeed)
+	}
+	return removed, err
 }
 
 // CheckDisk creates a file in the data directory, and removes it. Otherwise an unwritable directory would

@@ -6,6 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 // FuzzMarker checks that a server refuses a data directory unless the marker file matches the server
@@ -28,4 +31,24 @@ func FuzzMarker(f *testing.F) {
 			t.Errorf("%s: %v", text, err)
 		}
 	})
+}
+
+// A voter whose directory was removed while it ran fetches its copy again. At its next start it has its data.
+func TestDiskIDOutlastsARemovedDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "nats")
+	cookie, err := cred.NewCookie(testcookie.Of("disk"), false)
+	authority, errDerive := cred.Derive(cookie, "default")
+	if err := errors.Join(err, errDerive, os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{options: Options{Name: "n@h", Authority: authority, DataDir: dir}, diskSeed: readDiskSeed(dir)}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.RestoreMarker(); err != nil || os.Mkdir(filepath.Join(dir, streamsDir), 0o700) != nil {
+		t.Fatal(err)
+	}
+	if after := (&Server{diskSeed: readDiskSeed(dir)}).DiskID(); after == "" || after != s.DiskID() {
+		t.Errorf("the ID was %q, and is %q", s.DiskID(), after)
+	}
 }

@@ -193,7 +193,7 @@ func (s *Server) admitVoter(cs tls.ConnectionState) error {
 	}
 	for _, host := range cs.PeerCertificates[0].DNSNames {
 		if id, ok := strings.CutSuffix(host, diskDomain); ok && s.options.AdmitDisk != nil {
-			return s.options.AdmitDisk(s.diskID, name, id)
+			return s.options.AdmitDisk(s.DiskID(), name, id)
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ type Server struct {
 	accounts *accounts
 	log      *serverLog
 	lock     *os.File // locks the data directory
-	diskID   string
+	diskSeed []byte   // see readDiskSeed
 
 	cancel        context.CancelFunc // ends the background goroutines
 	background    sync.WaitGroup
@@ -88,8 +88,8 @@ func (s *Server) start(ctx context.Context) error {
 	if err := o.marker().ensure(o.DataDir); err != nil {
 		return err
 	}
-	if s.diskID = readDiskID(o.DataDir); s.diskID != "" {
-		o.Hosts = append(slices.Clone(o.Hosts), s.diskID+diskDomain)
+	if s.diskSeed = readDiskSeed(o.DataDir); s.diskSeed != nil {
+		o.Hosts = append(slices.Clone(o.Hosts), s.DiskID()+diskDomain)
 	}
 	if err := s.checkLogs(); err != nil {
 		return err

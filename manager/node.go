@@ -33,6 +33,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
 // This file starts the parts of a node and connects them. Only the methods of Node, here and in
@@ -94,7 +95,7 @@ func New(opts Options) (n *Node, err error) {
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
 	n.roster = &roster{self: n.Name(), cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
-	n.seat = &seat{disks: map[node.Name]shownDisk{}, roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
+	n.seat = &seat{gate: voters.Gate{Self: n.Name()}, roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
 	n.roster.quorum = func() bool {
 		server := n.seat.server.Load()
 		return server != nil && server.Leader() != ""

@@ -51,29 +51,22 @@ type roster struct {
 	quorum    func() bool   // this node's server sees a leader
 
 	value atomic.Pointer[voters.Roster]
-	disks atomic.Pointer[heardDisks]
-}
-
-// heardDisks has the ID of the data of each server that has answered the last search.
-type heardDisks struct {
-	at         time.Time
-	ids        map[node.Name]string
-	withQuorum []node.Name // the servers that see a leader
+	heard atomic.Pointer[voters.Heard]
 }
 
 // lastHeard returns the result of the last search, if it is recent.
-func (r *roster) lastHeard() heardDisks {
-	if heard := r.disks.Load(); heard != nil && time.Since(heard.at) < 3*searchEvery {
+func (r *roster) lastHeard() voters.Heard {
+	if heard := r.heard.Load(); heard != nil && time.Since(heard.At) < 3*searchEvery {
 		return *heard
 	}
-	return heardDisks{}
+	return voters.Heard{}
 }
 
 // lostDisks returns the voters that have lost their disks if they are a majority, and all voters that have answered.
 // It needs no routes between the voters.
 func (r *roster) lostDisks() (lost, answered []node.Name) {
 	heard, now := r.lastHeard(), r.get()
-	return now.LostDisks(heard.ids), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return heard.ids[n] == "" })
+	return now.LostDisks(heard.Disks), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return heard.Disks[n] == "" })
 }
 
 // get returns the roster; it is empty with an external NATS.
@@ -180,8 +173,8 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	}
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
-	disks := &heardDisks{at: time.Now(), ids: map[node.Name]string{}}
-	defer r.disks.Store(disks)
+	heard := &voters.Heard{At: time.Now(), Disks: map[node.Name]string{}}
+	defer r.heard.Store(heard)
 	type result struct {
 		from    node.Name // empty: there was no answer
 		reached bool
@@ -210,8 +203,8 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
 				return true, err
 			}
-			if disks.ids[found.from] = found.Disk; found.Quorum {
-				disks.withQuorum = append(disks.withQuorum, found.from)
+			if heard.Disks[found.from] = found.Disk; found.Quorum {
+				heard.WithQuorum = append(heard.WithQuorum, found.from)
 			}
 			r.learn(found.Roster, !r.seated())
 			reached = reached || found.reached || found.Roster.Fixed()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -41,19 +40,12 @@ type seat struct {
 	dialed    atomic.Value                  // a string: the URL that InProcessConn has dialed last
 	dials     atomic.Int64
 
-	disksMu sync.Mutex
-	disks   map[node.Name]shownDisk // the IDs that other voters have shown after the loss of a disk
+	gateMu sync.Mutex
+	gate   voters.Gate
 
 	// Only the goroutine that calls apply uses these fields.
 	saved      *voters.Roster
 	endReplica func()
-}
-
-// shownDisk comes from a certificate whose key TLS has not checked yet. A stranger may have replayed it.
-type shownDisk struct {
-	id    string
-	named string // the ID that the roster had then
-	since time.Time
 }
 
 // apply makes the disk and the server follow the roster. It calls leave() before it stops the server.
@@ -120,24 +112,10 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 }
 
 func (s *seat) admitDisk(own, voter, id string) error {
-	s.disksMu.Lock()
-	defer s.disksMu.Unlock()
-	r, other := s.roster.get(), node.Name(voter)
-	if !r.LostDisk(other, id) || other == s.roster.self { // keep what is known: this certificate may be an old one
-		return nil
-	}
-	maps.DeleteFunc(s.disks, func(n node.Name, shown shownDisk) bool { return r.Disks[n] != shown.named }) // that loss is over
-	if s.disks[other].id != id {
-		s.disks[other] = shownDisk{id, r.Disks[other], time.Now()}
-	}
-	seen, heard := map[node.Name]string{s.roster.self: own}, s.roster.disks.Load()
-	for n, shown := range s.disks {
-		if seen[n] = shown.id; n != other && heard != nil && heard.at.After(shown.since) {
-			seen[n] = cmp.Or(heard.ids[n], shown.id) // a later answer of that voter corrects its certificate
-		}
-	}
-	if !r.AdmitsDisk(s.roster.self, other, seen) {
-		return fmt.Errorf("%s seems to be one of a majority of voters without their data. See: regent status", voter)
+	s.gateMu.Lock()
+	defer s.gateMu.Unlock()
+	if !s.gate.Admits(s.roster.get(), s.roster.lastHeard(), own, node.Name(voter), id, time.Now()) {
+		return fmt.Errorf("%s may not join: most voters seem to run without their data. See: regent status", voter)
 	}
 	return nil
 }

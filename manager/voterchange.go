@@ -244,7 +244,7 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	if lost, answered := v.roster.lostDisks(); len(lost) > 0 { // these voters run, but have no routes to all others
 		s.Up, s.Empty = union(s.Up, answered), union(s.Empty, lost)
 	}
-	s.WithQuorum = v.roster.lastHeard().withQuorum
+	s.WithQuorum = v.roster.lastHeard().WithQuorum
 	placements, later := inTurn(ctx, v.looks, asker, server.Placements)
 	id := v.roster.keys.Get().Identity()
 	owners := map[string]string{}

@@ -99,7 +99,7 @@ func (v *voterChanges) recover(r voters.Roster, s voters.State, confirmed []node
 		return plan, service.Errorf(service.CodeUnavailable, "%v", err)
 	case err != nil || len(confirmed) == 0:
 		return plan, err
-	case !slices.Equal(confirmed, plan.GivenUp()):
+	case !slices.Equal(confirmed, plan.Removed()):
 		return plan, errors.New("other voters are down now than a moment ago. Run the command again")
 	}
 	next.ID = cmp.Or(next.ID, uuid.NewString())

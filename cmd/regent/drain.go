@@ -134,15 +134,6 @@ func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {
 	return slices.ContainsFunc(doc.Nodes, silent) && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Local() })
 }
 
-// statusThenOrder sends an order, and returns the status from before it.
-func (c *client) statusThenOrder(ctx context.Context, r service.Request) (*status.Document, error) {
-	doc, err := c.status(ctx)
-	if err == nil {
-		_, err = c.order(ctx, doc, r)
-	}
-	return doc, err
-}
-
 func newUndrain() *cobra.Command {
 	var t target
 	r := service.Request{Verb: service.VerbUndrain}
@@ -156,7 +147,7 @@ earlier in the app's list, as it does when a node returns.`,
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, err := c.statusThenOrder(ctx, r)
+				doc, _, err := c.statusThenOrder(ctx, r)
 				if err != nil {
 					return err
 				}
@@ -188,7 +179,7 @@ A voter must be replaced first. See: regent voters --help`,
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, err := c.statusThenOrder(ctx, r)
+				doc, _, err := c.statusThenOrder(ctx, r)
 				if err != nil {
 					return err
 				}

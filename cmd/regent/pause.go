@@ -36,7 +36,7 @@ commands still move apps, and an app that crashes still restarts on its node.`,
 				return err
 			}
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				_, after, err := c.orderPause(ctx, r)
+				_, after, err := c.statusThenOrder(ctx, r)
 				if err != nil {
 					return err
 				}
@@ -69,7 +69,7 @@ had to wait. If a move is still needed, it happens now.`,
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				before, after, err := c.orderPause(ctx, r)
+				before, after, err := c.statusThenOrder(ctx, r)
 				if err != nil {
 					return err
 				}
@@ -82,7 +82,8 @@ had to wait. If a move is still needed, it happens now.`,
 	return cmd
 }
 
-func (c *client) orderPause(ctx context.Context, r service.Request) (before, after *status.Document, err error) {
+// statusThenOrder sends an order, and returns the status from before and from after it.
+func (c *client) statusThenOrder(ctx context.Context, r service.Request) (before, after *status.Document, err error) {
 	if before, err = c.status(ctx); err == nil {
 		after, err = c.order(ctx, before, r)
 	}

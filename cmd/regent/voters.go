@@ -178,7 +178,6 @@ func votersText(r voters.Report, doc *status.Document) string {
 	var rows [][]string
 	var lines []string
 	var up, down []node.Name
-	empty := 0
 	for _, v := range r.Voters {
 		state, copy := "down", ""
 		if v.Up {
@@ -194,7 +193,6 @@ func votersText(r voters.Report, doc *status.Document) string {
 			copy = "complete"
 		case v.Empty:
 			copy = "empty"
-			empty++
 		case v.Up && !r.Quorum: // only a leader can tell
 			copy = "unknown"
 		}
@@ -207,7 +205,7 @@ func votersText(r voters.Report, doc *status.Document) string {
 	switch {
 	case len(doc.Quorum.LostDisks) > 0:
 		lines = append(lines, doc.Quorum.Problem())
-	case !r.Quorum && len(down) > 0 && 2*(len(up)-empty) <= len(r.Voters):
+	case r.MajorityLost() && len(down) > 0:
 		lines = append(lines, fmt.Sprintf("No quorum. Start %s. If the voters are lost for good, run: regent recover", status.Join(down, " or ")))
 	case len(r.Want) > 0:
 		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), oneLine(r.Step)))
@@ -290,7 +288,7 @@ func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 	if !yes && !c.confirmed(ctx, "Type yes to promise this and to recover: ") {
 		return failure("recover", "not confirmed, so nothing has changed").withHint("to recover without the question, run: regent recover --yes")
 	}
-	if err := ask(plan.GivenUp()); err != nil {
+	if err := ask(plan.Removed()); err != nil {
 		return err
 	}
 	if _, err := c.awaitVoters(ctx, plan.Voters); err != nil {
@@ -310,7 +308,7 @@ func (c *client) confirmed(ctx context.Context, prompt string) bool {
 }
 
 func recoveryText(plan voters.Recovery) string {
-	lines := []string{fmt.Sprintf("The cluster will continue with %s, and give up %s.", voters.List(plan.Voters), voters.List(plan.GivenUp()))}
+	lines := []string{fmt.Sprintf("The cluster will continue with %s, and give up %s.", voters.List(plan.Voters), voters.List(plan.Removed()))}
 	add := func(shown bool, text ...string) {
 		if shown {
 			lines = append(lines, text...)

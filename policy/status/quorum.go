@@ -90,7 +90,7 @@ func (d *Document) badDisks() (nodes []node.Name) {
 }
 
 // AdviceForLostDisks says what to do about Quorum.LostDisks.
-const AdviceForLostDisks = "If their disks are only not mounted, stop these nodes, mount the disks and start the nodes again. " +
+const AdviceForLostDisks = "If their disks are not mounted, stop these nodes, mount the disks, and start the nodes again. " +
 	"If the data is lost for good, run: regent recover"
 
 // WithoutData describes the voters if Quorum.LostDisks is set.

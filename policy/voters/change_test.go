@@ -122,19 +122,6 @@ func TestRecoverDoesNotCountAnEmptyVoter(t *testing.T) {
 	}
 }
 
-func TestOnlyAMajorityOfLostDisksIsKeptOut(t *testing.T) {
-	for lost, keptOut := range map[string]bool{"a": false, "a b": true, "a b c": false} {
-		r, _ := cluster("", "")
-		seen := map[node.Name]string{}
-		for _, n := range r.Voters {
-			r, seen[n] = r.WithDisk(n, "false"), fmt.Sprint(slices.Contains(nodes(lost), n))
-		}
-		if r.AdmitsDisk("c@c", "a@a", seen) == keptOut || !r.AdmitsDisk("b@b", "c@c", seen) {
-			t.Errorf("lost: %s; LostDisks: %v", lost, r.LostDisks(seen))
-		}
-	}
-}
-
 func TestFormerOnlyVoterGivesWay(t *testing.T) {
 	founded := func(id string) Roster { r := Guess([]Seat{{Node: "a@a"}}); r.ID = id; return r }
 	r := founded("real").WithSeat(Seat{Node: "b@b"}).withoutSeats("a@a").After(Step{Action: Finish})

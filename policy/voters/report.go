@@ -31,11 +31,8 @@ type Voter struct {
 // Describe returns the part of a Report that follows from the roster and the state.
 func Describe(r Roster, s State) Report {
 	report := Report{Schema: 1, Quorum: s.Leader != "", Want: append([]node.Name{}, r.Want...), Spares: []node.Name{}, Notes: []string{}}
-	// An empty voter can keep JetStream's leader in office, but it doesn't help the records.
-	stranded := func(st Stream) bool {
-		return st.Own && 2*len(without(among(st.Holders, s.Up), s.Empty)) <= len(st.Holders)
-	}
-	if !r.Changing() && len(s.Empty) > 0 && slices.ContainsFunc(s.Streams, stranded) {
+	// With the vote of an empty voter, JetStream keeps its leader. But that vote doesn't count for the records.
+	if !r.Changing() && len(s.Empty) > 0 && s.recordsOutvoted(without(s.Up, s.Empty)) {
 		report.Quorum = false
 	}
 	if r.Changing() {
@@ -75,6 +72,13 @@ func (r Report) Survivor() (last Voter) {
 		}
 	}
 	return last
+}
+
+// MajorityLost reports whether there is no quorum because too few voters are up and have data. A mere election
+// is no loss.
+func (r Report) MajorityLost() bool {
+	voting := slices.DeleteFunc(slices.Clone(r.Voters), func(v Voter) bool { return !v.Up || v.Empty })
+	return !r.Quorum && 2*len(voting) <= len(r.Voters)
 }
 
 // IsEmpty reports whether a voter runs without files of the records.

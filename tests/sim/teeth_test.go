@@ -666,7 +666,7 @@ var packageTeeth = []tooth{
 		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
 	}},
 	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksIsKeptOut", edits: []edit{
-		{"policy/voters/recover.go", "|| !slices.Contains(lost, other)", "|| true"},
+		{"policy/voters/disks.go", "|| !slices.Contains(lost, other)", "|| true"},
 	}},
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},

@@ -42,27 +42,43 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 	return spares, err
 }
 
-// replace begins to replace a voter that has been down for too long.
-func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, downFor map[node.Name]time.Duration) error {
+// replacement is what the cluster does about a lost voter. If lost is empty, why says what prevents a replacement.
+type replacement struct {
+	lost   node.Name
+	seat   voters.Seat
+	spares []node.Name // without those that have refused a seat
+	why    string
+}
+
+// planReplacement asks one spare after the other for a seat. The leader acts on the result, and "regent voters" shows it.
+func (v *voterChanges) planReplacement(ctx context.Context, r voters.Roster, s voters.State, overdue []node.Name) replacement {
 	spares, objection := v.offers(ctx, r)
 	for {
-		lost, spare, why := voters.Replacement(r, s, voters.Overdue(r, downFor, v.after), spares, objection)
+		lost, spare, why := voters.Replacement(r, s, overdue, spares, objection)
 		if lost == "" {
-			v.say(slog.LevelWarn, why)
-			return nil
+			return replacement{spares: spares, why: why}
 		}
 		seat, err := v.seatFor(ctx, r, spare)
 		if err == nil {
-			if err = v.write(ctx, r.Replace(lost, seat), rev); err == nil {
-				v.note("%s has been down for %v: %s replaces it as a voter", lost, downFor[lost].Round(time.Second), spare)
-			}
-			return err
+			return replacement{lost: lost, seat: seat, spares: spares}
 		}
 		if spares = slices.DeleteFunc(spares, func(n node.Name) bool { return n == spare }); len(spares) == 0 {
-			v.say(slog.LevelWarn, fmt.Sprintf("%s is not replaced automatically: %v", lost, err))
-			return nil
+			return replacement{why: fmt.Sprintf("%s is not replaced automatically: %v", lost, err)}
 		}
 	}
+}
+
+// replace begins to replace a voter that has been down for too long.
+func (v *voterChanges) replace(ctx context.Context, r voters.Roster, rev policy.Revision, s voters.State, downFor map[node.Name]time.Duration) error {
+	p := v.planReplacement(ctx, r, s, voters.Overdue(r, downFor, v.after))
+	if v.say(slog.LevelWarn, p.why); p.lost == "" {
+		return nil
+	}
+	err := v.write(ctx, r.Replace(p.lost, p.seat), rev)
+	if err == nil {
+		v.note("%s has been down for %v: %s replaces it as a voter", p.lost, downFor[p.lost].Round(time.Second), p.seat.Node)
+	}
+	return err
 }
 
 // seatFor asks a node where its server would listen. The node first checks that it reaches this voter's cluster port.

@@ -53,12 +53,12 @@ func (v *voterChanges) handle(ctx context.Context, req service.Request, login st
 func (v *voterChanges) report(ctx context.Context, r voters.Roster, s voters.State, standalone bool) voters.Report {
 	r.Seats = v.roster.seats(r)
 	report := voters.Describe(r, s)
-	spares, objection := v.offers(ctx, r)
-	report.Spares, report.AfterMS = append(report.Spares, spares...), v.after.Milliseconds()
+	plan := v.planReplacement(ctx, r, s, r.Target()) // as if each voter that is down were overdue
+	report.Spares, report.AfterMS = append(report.Spares, plan.spares...), v.after.Milliseconds()
 	if v.after < 0 {
 		report.AfterMS = -1
-	} else if _, _, why := voters.Replacement(r, s, r.Target(), spares, objection); why != "" {
-		report.Notes = append(report.Notes, why)
+	} else if plan.why != "" {
+		report.Notes = append(report.Notes, plan.why)
 	}
 	report.Voters[0].Complete = report.Voters[0].Complete || standalone
 	return report

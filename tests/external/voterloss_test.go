@@ -303,6 +303,27 @@ func TestNodeBehindAFirewallGetsNoSeat(t *testing.T) {
 	v.refuses(1, "can't reach the cluster port of node1@lxw", "voters", "node1@lxw", "node2@lxw", "node3@lxw")
 }
 
+func TestSpareBehindAFirewallIsNotPromised(t *testing.T) {
+	t.Parallel()
+	four := append(slices.Clone(three), "node4")
+	v := newVoters(t, four...)
+	v.configure(three...)
+	v.boot(three)
+	v.healthy("node1", 3, three...)
+	for _, name := range three {
+		v.addresses[name] = [2]int{v.addresses[name][0], port.Free(t, 1)[0]}
+	}
+	v.configure(three...)
+	v.boot(four[3:])
+	v.healthy("node1", 3, four...)
+	v.awaitVoters("node1 node2 node3")
+	v.nodes["node3"].kill()
+	within(t, time.Minute, "voters says why node3 stays", func() bool {
+		out, _, _ := v.run("voters", "--server", v.tls("node1"))
+		return strings.Contains(out, "node3@lxw is not replaced automatically: node4@lxw can't become a voter")
+	})
+}
+
 // JetStream keeps the leader's copy when it drops copies.
 func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
 	t.Parallel()

@@ -33,7 +33,6 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/voters"
 )
 
 // This file starts the parts of a node and connects them. Only the methods of Node, here and in
@@ -95,11 +94,8 @@ func New(opts Options) (n *Node, err error) {
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
 	n.roster = &roster{self: n.Name(), cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
-	n.seat = &seat{gate: voters.Gate{Self: n.Name()}, roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
-	n.roster.quorum = func() bool {
-		server := n.seat.server.Load()
-		return server != nil && server.Leader() != ""
-	}
+	n.seat = &seat{roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
+	n.roster.server = n.seat.server.Load
 	n.reporter = &reporter{roster: n.roster, opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
@@ -393,6 +389,7 @@ func (n *Node) openVoters(ctx context.Context) error {
 			}
 		},
 	}
+	n.seat.nc.Store(n.conn.NATS())
 	n.store.loaded = func() { n.logins.wake(); n.voters.reread() }
 	_, noChanges := n.conn.NATS().Subscribe("regent."+n.opts.Cluster+".kv."+kv.RosterKey, func(*nats.Msg) { n.voters.reread() })
 	answers := newTurns() // not those of the looks: a question can't wait that long

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"path/filepath"
@@ -47,11 +48,17 @@ type roster struct {
 	dir       string
 	keys      *cred.CurrentAuthority
 	log       *slog.Logger
-	news      chan struct{} // has a value if there may be something to do
-	quorum    func() bool   // this node's server sees a leader
+	news      chan struct{}           // has a value if there may be something to do
+	server    func() *embedded.Server // nil: this node is not a voter
 
 	value atomic.Pointer[voters.Roster]
 	heard atomic.Pointer[voters.Heard]
+}
+
+// quorum reports whether this node's server sees a leader.
+func (r *roster) quorum() bool {
+	server := r.server()
+	return server != nil && server.Leader() != ""
 }
 
 // lastHeard returns the result of the last search, if it is recent.
@@ -62,11 +69,15 @@ func (r *roster) lastHeard() voters.Heard {
 	return voters.Heard{}
 }
 
-// lostDisks returns the voters that have lost their disks if they are a majority, and all voters that have answered.
-// It needs no routes between the voters.
+// lostDisks returns the voters that have lost their disks if no majority has its data, and all voters that have
+// answered. It needs no routes between the voters.
 func (r *roster) lostDisks() (lost, answered []node.Name) {
-	heard, now := r.lastHeard(), r.get()
-	return now.LostDisks(heard.Disks), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return heard.Disks[n] == "" })
+	now, disks := r.get(), map[node.Name]string{}
+	maps.Copy(disks, r.lastHeard().Disks)
+	if server := r.server(); server != nil { // the first search runs before this server starts
+		disks[r.self] = server.DiskID()
+	}
+	return now.LostDisks(disks), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return disks[n] == "" })
 }
 
 // get returns the roster; it is empty with an external NATS.

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,9 +38,7 @@ type seat struct {
 	objection atomic.Value                  // a string: why no voter can join this server
 	dialed    atomic.Value                  // a string: the URL that InProcessConn has dialed last
 	dials     atomic.Int64
-
-	gateMu sync.Mutex
-	gate   voters.Gate
+	nc        atomic.Pointer[nats.Conn] // nil until the node is connected
 
 	// Only the goroutine that calls apply uses these fields.
 	saved      *voters.Roster
@@ -111,11 +108,17 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 	})
 }
 
+// admitDisk must remember nothing about the voter: TLS has not checked the key of its certificate yet.
 func (s *seat) admitDisk(own, voter, id string) error {
-	s.gateMu.Lock()
-	defer s.gateMu.Unlock()
-	if !s.gate.Admits(s.roster.get(), s.roster.lastHeard(), own, node.Name(voter), id, time.Now()) {
-		return fmt.Errorf("%s may not join: most voters seem to run without their data. See: regent status", voter)
+	r, other := s.roster.get(), node.Name(voter)
+	ids := map[node.Name]string{}
+	if server, nc := s.server.Load(), s.nc.Load(); r.LostDisk(other, id) && server != nil && nc != nil {
+		for n, a := range s.roster.askAll(context.Background(), nc, names(server.Peers()), question{}) {
+			ids[n] = a.Disk
+		}
+	}
+	if ids[other], ids[s.roster.self] = id, own; !r.Admits(s.roster.self, other, ids) {
+		return fmt.Errorf("%s may not join: it runs without its data, and too few voters have theirs. See: regent status", voter)
 	}
 	return nil
 }

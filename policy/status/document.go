@@ -60,13 +60,15 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	}
 	d.WaitingFor = slices.Compact(slices.Sorted(slices.Values(d.WaitingFor)))
 	d.Nodes, d.Apps = append([]Node{}, d.Nodes...), append([]App{}, d.Apps...)
-	d.showSeparatedVoters()
+	for i, a := range d.Apps {
+		d.Apps[i] = a.clone()
+	}
+	if len(d.Quorum.LostDisks) > 0 {
+		d.showLostDisks()
+	}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Host, n.Running = n.Name.Host(), sorted(n.Running)
-	}
-	for i, a := range d.Apps {
-		d.Apps[i] = a.clone()
 	}
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
@@ -151,7 +153,7 @@ type Quorum struct {
 	Voters []node.Name `json:"voters,omitempty"`
 	Up     []node.Name `json:"up,omitempty"`
 
-	// LostDisks names the voters that run without their data, if they are a majority.
+	// LostDisks names the voters that run without their data, if no majority has its data.
 	LostDisks []node.Name `json:"lost_disks,omitempty"`
 
 	// GivenUp names the former voters that "regent recover" has given up, until they have joined again.

@@ -31,7 +31,7 @@ func (q Quorum) Problem() string {
 	case q.OK:
 		return ""
 	case len(q.LostDisks) > 0:
-		return "no quorum: " + q.WithoutData() + ". " + AdviceForLostDisks
+		return "no quorum: " + q.WithoutData() + ". " + q.AdviceForLostDisks()
 	case q.Mode == External:
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:
@@ -89,28 +89,50 @@ func (d *Document) badDisks() (nodes []node.Name) {
 	return nodes
 }
 
-// AdviceForLostDisks says what to do about Quorum.LostDisks.
-const AdviceForLostDisks = "If their disks are not mounted, stop these nodes, mount the disks, and start the nodes again. " +
-	"If the data is lost for good, run: regent recover"
+// AdviceForLostDisks says what to do if Quorum.LostDisks is set.
+func (q Quorum) AdviceForLostDisks() string {
+	const orRecover = ". If the data is lost for good, run: regent recover"
+	if len(q.Voters)-len(q.LostDisks) >= q.Needed() {
+		return "Start " + Join(q.Down(), " and ") + orRecover
+	}
+	return "If their disks are not mounted, stop these nodes, mount the disks, and start the nodes again" + orRecover
+}
 
 // WithoutData describes the voters if Quorum.LostDisks is set.
 func (q Quorum) WithoutData() string {
 	sentences := []string{Join(q.LostDisks, " and ") + " run without their data"}
-	for _, n := range except(q.Up, q.LostDisks) {
-		sentences = append(sentences, fmt.Sprintf("%s runs, and has its data", n))
+	if len(q.LostDisks) == 1 {
+		sentences[0] = fmt.Sprintf("%s runs without its data", q.LostDisks[0])
+	}
+	for _, n := range except(q.Voters, q.LostDisks) {
+		if slices.Contains(q.Up, n) {
+			sentences = append(sentences, fmt.Sprintf("%s runs, and has its data", n))
+		} else {
+			sentences = append(sentences, fmt.Sprintf("%s is down", n))
+		}
 	}
 	return strings.Join(sentences, ". ")
 }
 
-// showSeparatedVoters lists the voters that run, but that send no heartbeats here because a route is refused.
-func (d *Document) showSeparatedVoters() {
+// showLostDisks corrects what a node gets wrong while voters refuse routes. It hears no heartbeats of some voters
+// that run. And without the records, it doesn't know whether an app is stopped.
+func (d *Document) showLostDisks() {
 	for _, n := range d.Quorum.Up {
-		switch i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Name == n }); {
-		case len(d.Quorum.LostDisks) == 0:
-		case i < 0:
+		if i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Name == n }); i < 0 {
 			d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
-		case !d.Nodes[i].State.Alive():
+		} else if !d.Nodes[i].State.Alive() {
 			d.Nodes[i] = Node{Name: n, State: NodeUp}
+		}
+	}
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		for j, c := range a.Candidates {
+			if c.Standing == StandingAbsent && slices.Contains(d.Quorum.Up, c.Node) {
+				a.Candidates[j].Standing = StandingNoRecords
+			}
+		}
+		if !a.Local() && a.Node == "" && a.Epoch == 0 && a.Order == nil {
+			a.State, a.Cause, a.Error = AppBlocked, CauseStore, d.Quorum.Problem()
 		}
 	}
 }

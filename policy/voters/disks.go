@@ -1,7 +1,6 @@
 package voters
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -9,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// What happens if voters return with empty disks? A minority gets new copies. But the votes of a majority could
-// make an empty copy the leader of a stream. So a voter that has its data keeps such a majority out.
+// What happens if voters return with empty disks? They get new copies while a majority has its data. Otherwise
+// their votes could make an empty copy the leader of a stream. So a voter that has its data then keeps them out.
 
 // LostDisk reports whether a voter runs with other data than the roster names.
 func (r Roster) LostDisk(n node.Name, id string) bool {
@@ -25,15 +24,29 @@ func (r Roster) WithDisk(n node.Name, id string) Roster {
 	return r
 }
 
-// LostDisks returns the voters that run with a new disk, if they are a majority. ids has the ID of each voter
+// LostDisks returns the voters that run with a new disk while no majority has its data. ids has the ID of each voter
 // that has answered. Only an operator may continue without their data: a volume may just not be mounted.
-func (r Roster) LostDisks(ids map[node.Name]string) []node.Name {
-	lost := slices.DeleteFunc(r.Seated(), func(n node.Name) bool { return !r.LostDisk(n, ids[n]) })
+func (r Roster) LostDisks(ids map[node.Name]string) (lost []node.Name) {
+	var withData []node.Name
+	for _, n := range r.Seated() {
+		if id, answered := ids[n]; r.LostDisk(n, id) {
+			lost = append(lost, n)
+		} else if answered {
+			withData = append(withData, n)
+		}
+	}
 	// If all disks are new, the bucket is new too, and the nodes notice that.
-	if !outvoted(r.Current(), without(r.Current(), lost)) || len(without(r.Seated(), lost)) == 0 {
+	if !outvoted(r.Current(), withData) || len(lost) == len(r.Seats) {
 		return nil
 	}
 	return lost
+}
+
+// Admits reports whether the voter other may connect to the cluster port of the voter self. ids has the disks
+// of both, and of the voters that have just answered self.
+func (r Roster) Admits(self, other node.Name, ids map[node.Name]string) bool {
+	lost := r.LostDisks(ids)
+	return slices.Contains(lost, self) || !slices.Contains(lost, other)
 }
 
 // Heard is what the servers have answered at their client ports, in one search. They have all logged in.
@@ -41,42 +54,4 @@ type Heard struct {
 	At         time.Time // when the search began
 	Disks      map[node.Name]string
 	WithQuorum []node.Name // the servers that see a leader
-}
-
-// Gate decides which voters may connect to the cluster port of one voter.
-type Gate struct {
-	Self  node.Name
-	shown map[node.Name]shownDisk
-}
-
-// shownDisk is a new ID from a certificate whose key TLS has not checked yet. A stranger may have replayed it.
-type shownDisk struct {
-	id    string
-	named string // the ID that the roster had then
-	since time.Time
-}
-
-// Admits reports whether the voter other may connect. own and id are the IDs of the two disks.
-func (g *Gate) Admits(r Roster, heard Heard, own string, other node.Name, id string, now time.Time) bool {
-	if !r.LostDisk(other, id) || other == g.Self { // note nothing: this certificate may be an old one
-		return true
-	}
-	if g.shown == nil {
-		g.shown = map[node.Name]shownDisk{}
-	}
-	if before := g.shown[other]; before.id != id || before.named != r.Disks[other] {
-		g.shown[other] = shownDisk{id, r.Disks[other], now}
-	}
-	ids := map[node.Name]string{g.Self: own}
-	for _, n := range r.Seated() {
-		switch shown, ok := g.shown[n]; {
-		case !ok || shown.named != r.Disks[n]: // it has shown no new disk, or has got a copy since then
-		case n != other && heard.At.After(shown.since): // a later answer of that voter corrects its certificate
-			ids[n] = cmp.Or(heard.Disks[n], shown.id)
-		default:
-			ids[n] = shown.id
-		}
-	}
-	lost := r.LostDisks(ids)
-	return slices.Contains(lost, g.Self) || !slices.Contains(lost, other)
 }

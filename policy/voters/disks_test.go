@@ -2,34 +2,31 @@ package voters
 
 import (
 	"testing"
-	"time"
 
 	"github.com/regent/regent/policy/node"
 )
 
-func TestOnlyAMajorityOfLostDisksIsKeptOut(t *testing.T) {
+func TestEmptyVoterJoinsOnlyBesideAMajorityWithData(t *testing.T) {
 	r, _ := cluster("", "")
 	for _, n := range r.Voters {
 		r = r.WithDisk(n, "old")
 	}
-	g, now := Gate{Self: "c@c"}, time.Unix(1, 0)
-	admits := func(other node.Name, id string) bool { return g.Admits(r, Heard{}, "old", other, id, now) }
-	if !admits("a@a", "new") {
-		t.Error("a single empty voter is refused")
-	}
-	if !admits("a@a", "old") || !admits("c@c", "older") || admits("b@b", "new") {
-		t.Error("replayed certificates have let a majority of empty voters in")
-	}
-	if !admits("b@b", "old") {
-		t.Error("a voter with its data is refused")
-	}
-	if !g.Admits(r, Heard{}, "new", "b@b", "new", now) {
-		t.Error("all disks are new, but a voter is refused")
-	}
-	if !g.Admits(r, Heard{At: now.Add(time.Second), Disks: map[node.Name]string{"a@a": "old"}}, "old", "b@b", "new", now) {
-		t.Error("a@a has answered that it has its data, but b@b is refused")
-	}
-	if r = r.WithDisk("a@a", "newest"); !admits("b@b", "new") {
-		t.Error("a@a has got a copy long ago, but b@b is refused")
+	type disks = map[node.Name]string
+	for _, c := range []struct {
+		what     string
+		ids      disks
+		admitted bool
+	}{
+		{"the others have their data", disks{"a@a": "old", "b@b": "new", "c@c": "old"}, true},
+		{"the third voter is silent", disks{"a@a": "old", "b@b": "new"}, false},
+		{"the third voter is empty too", disks{"a@a": "old", "b@b": "new", "c@c": "new"}, false},
+		{"the third voter can't tell its disk", disks{"a@a": "old", "b@b": "new", "c@c": ""}, true},
+		{"it has its data", disks{"a@a": "old", "b@b": "old"}, true},
+		{"both are empty", disks{"a@a": "new", "b@b": "new"}, true},
+		{"all are empty", disks{"a@a": "new", "b@b": "new", "c@c": "new"}, true},
+	} {
+		if r.Admits("a@a", "b@b", c.ids) != c.admitted {
+			t.Errorf("%s: a@a must admit b@b: %v", c.what, c.admitted)
+		}
 	}
 }

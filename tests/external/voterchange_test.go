@@ -383,3 +383,28 @@ func TestStandaloneStoreKeepsWorking(t *testing.T) {
 	v.refuses(1, "for one voter only", "voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	v.stopAll()
 }
+
+func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
+	t.Parallel()
+	all := append(slices.Clone(three), "node4")
+	v := newVoters(t, all...)
+	v.configure(three...)
+	v.boot(all, "--start", app)
+	v.healthy("node1", 3, all...)
+	v.awaitVoters("node1 node2 node3")
+	js := streams(t, v.reconnecting(v.asApp("node1")))
+	ctx, stop := context.WithCancel(t.Context())
+	var creating sync.WaitGroup
+	defer creating.Wait()
+	defer stop()
+	creating.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			attempt, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+			_, _ = js.CreateStream(attempt, jetstream.StreamConfig{Name: fmt.Sprint("s", i), Replicas: 3})
+			<-attempt.Done()
+			cancel()
+		}
+	})
+	v.nodes["node2"].kill()
+	v.must(append([]string{"voters", "--timeout", "40s"}, atLxw("node1 node3 node4")...)...)
+}

@@ -228,7 +228,7 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 	v.remove(v.data("node2"))
 	v.boot([]string{"node2"}, "--start", app)
 	v.recoverSays("switched off: node1@lxw.", "node2@lxw has no copy of the records")
-	if out := v.must("voters"); !strings.Contains(out, "empty") || !strings.Contains(out, "regent recover") {
+	if out := v.must("voters"); !strings.Contains(out, "empty") || !strings.Contains(out, "Start node1@lxw.") || !strings.Contains(out, "regent recover") {
 		t.Errorf("voters:\n%s", out)
 	}
 	v.must("recover", "--yes", "--server", v.tls("node2"))
@@ -268,6 +268,12 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 			out, _, _ := v.run("status", "--server", v.tls(name))
 			return strings.Contains(out, "node1@lxw and node2@lxw run without their data. node3@lxw runs") && !regexp.MustCompile(`(?m)^node\d@lxw +down`).MatchString(out)
 		})
+		for _, command := range [][]string{{"status"}, {"why", app}, {"doctor"}} {
+			out, errOut, _ := v.run(append(command, "--server", v.tls(name))...)
+			if untrue := regexp.MustCompile(`stopped|is down|: +down|versions|does not answer`).FindString(out + errOut); untrue != "" {
+				t.Errorf("%v on %s says %q:\n%s%s", command, name, untrue, out, errOut)
+			}
+		}
 	}
 	if len(v.starts()) > before {
 		t.Errorf("the app has started from old records: %v", v.starts())

@@ -132,7 +132,7 @@ func Quorum(d *status.Document) Check {
 	case q.OK:
 		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, q.Servers, q.Mode)
 	case len(q.LostDisks) > 0:
-		return failed("quorum", status.AdviceForLostDisks, "%s sees no quorum: %s", d.Node, q.WithoutData())
+		return failed("quorum", q.AdviceForLostDisks(), "%s sees no quorum: %s", d.Node, q.WithoutData())
 	case len(q.Voters) > 0 && len(q.Up) < q.Needed():
 		return failed("quorum", hintStart(q.Down()...), "%s sees no quorum: %s, %d are needed", d.Node, q.Count(), q.Needed())
 	case len(q.Down()) > 0:
@@ -188,7 +188,7 @@ func Waiting(d *status.Document) (checks []Check) {
 func versions(d *status.Document) []Check {
 	runs := map[string][]node.Name{}
 	for _, n := range d.Nodes {
-		if n.State.Alive() {
+		if n.State.Alive() && (n.Version != "" || len(d.Quorum.LostDisks) == 0) { // a refused route carries no heartbeats
 			runs[n.Version] = append(runs[n.Version], n.Name)
 		}
 	}
@@ -285,7 +285,7 @@ const hintCopies = "stop no other voter until these copies are complete. To chec
 // reports a replica as current while that replica still loads data, or has just died. If the voters are
 // not known, all nodes must answer. External servers are not checked.
 func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask func(context.Context, node.Name) (*status.Document, error)) []Check {
-	if d.Quorum.Mode != status.Embedded {
+	if d.Quorum.Mode != status.Embedded || len(d.Quorum.LostDisks) > 0 { // Quorum describes the copies then
 		return nil
 	}
 	if voters == nil {

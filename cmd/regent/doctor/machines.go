@@ -33,7 +33,10 @@ func Machines(d *status.Document, answers []Answer) (checks []Check) {
 	var examined []*checkup.Machine
 	var fine []node.Name
 	for _, a := range answers {
-		if a.Machine == nil {
+		if a.Machine == nil && len(d.Quorum.LostDisks) > 0 && slices.Contains(d.Quorum.Up, a.Node) {
+			checks = append(checks, skipped("machine of "+string(a.Node), "%s runs, but has no route to %s", a.Node, d.Node))
+			continue
+		} else if a.Machine == nil {
 			checks = append(checks, a.Unexamined())
 			continue
 		}

@@ -295,8 +295,8 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 	stored := cmp.Or(n.store.specification(ctx), n.plan.spec)
 	if now := n.roster.get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
 		return Applied{}, &machine.Refusal{Kind: machine.RefuseVoters, Reason: fmt.Sprintf(
-			"the running nodes have the voters %v, but the new configuration has %v. To change the voters, run first: %s. "+
-				"If a new voter is not running yet, apply the file with the old servers, and start that node", now, listed, voters.Command(listed))}
+			"the running nodes have the voters %v, but the new configuration has %v. Write the present voters into servers, and try again. "+
+				"Only if the voters should change, run first: %s", now, listed, voters.Command(listed))}
 	}
 	rec := &policy.SpecRecord{Digest: policy.Digest(n.opts.Cluster, stored.Voters, specs), Voters: stored.Voters, Specs: specs}
 	done := Applied{Changed: []string{}}

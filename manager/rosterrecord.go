@@ -74,6 +74,10 @@ func (v *voterChanges) sync(ctx context.Context) error {
 	}
 	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
 	disk := cmp.Or(server.DiskID(), r.Disks[own.Node])
+	var unfinished error
+	if r.LostDisk(own.Node, disk) && len(r.Seats) > 1 && len(v.seat.incomplete()) > 0 { // the new ID tells others that this voter has its data
+		disk, unfinished = r.Disks[own.Node], errors.New("this voter is still fetching its copies")
+	}
 	switch {
 	case !r.Fixed():
 		members := names(server.Members())
@@ -89,7 +93,7 @@ func (v *voterChanges) sync(ctx context.Context) error {
 	case r.Rejects(stored):
 		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
 	case moved == own && disk == r.Disks[own.Node] && !r.Supersedes(stored):
-		return nil
+		return unfinished
 	}
-	return v.write(ctx, r.WithSeat(moved).WithDisk(own.Node, disk), rev)
+	return cmp.Or(v.write(ctx, r.WithSeat(moved).WithDisk(own.Node, disk), rev), unfinished)
 }

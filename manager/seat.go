@@ -214,6 +214,15 @@ func (s *seat) urls() []string {
 	return urls
 }
 
+// incomplete lists this node's incomplete copies. The zero Item stands for all.
+func (s *seat) incomplete() []embedded.Item {
+	server, replica := s.server.Load(), s.replica.Load()
+	if server == nil || replica == nil || replica.behind(clock{}.Now()) != "" {
+		return []embedded.Item{{}}
+	}
+	return server.Incomplete()
+}
+
 // answer replies to a question of another node.
 func (s *seat) answer(msg *nats.Msg) {
 	var q question
@@ -235,10 +244,8 @@ func (s *seat) answer(msg *nats.Msg) {
 		a.Disk, a.Empty = server.DiskID(), q.Copies && !server.HasCopy(kv.StreamOf(string(s.roster.cluster)))
 	}
 	switch {
-	case q.Copies && (server == nil || s.replica.Load().behind(clock{}.Now()) != ""):
-		a.Incomplete = []embedded.Item{{}}
 	case q.Copies:
-		a.Incomplete = server.Incomplete()
+		a.Incomplete = s.incomplete()
 	case server != nil:
 		a.Objection, _ = s.objection.Load().(string)
 	case !q.Offer:

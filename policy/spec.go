@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -191,6 +192,11 @@ func (s *Spec) Check() error {
 		return fmt.Errorf("%w: %s: rules %q", ErrSpec, s.App, s.Rules)
 	case s.Failback.Check() != nil:
 		return fmt.Errorf("%w: %s: %w", ErrSpec, s.App, s.Failback.Check())
+	}
+	for _, p := range s.StartPhases {
+		if p.Name == "" || strings.ContainsRune(p.Name, 0) || p.Args != "" && !json.Valid([]byte(p.Args)) {
+			return fmt.Errorf("%w: %s: a start phase needs a name without zero bytes, and its arguments must be JSON", ErrSpec, s.App)
+		}
 	}
 	return s.checkShape()
 }

@@ -73,3 +73,13 @@ func TestInvalidSpecsAreRefused(t *testing.T) {
 		t.Errorf("an app twice: %v", err)
 	}
 }
+
+// A zero byte would make each start fail. Other text than JSON would add keys to the output of "config show".
+func TestStartPhasesFromARequestAreChecked(t *testing.T) {
+	for _, p := range []Phase{{Name: "a\x00"}, {}, {Name: "p", Args: "1}]\ncommand: [x"}, {Name: "p", Args: "\"\x1b\""}} {
+		s, _ := NewSpec("web", 0, [][]node.Name{{"a@h"}})
+		if s.StartPhases = []Phase{p}; s.Check() == nil {
+			t.Errorf("%q is accepted", p)
+		}
+	}
+}

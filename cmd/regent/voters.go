@@ -294,7 +294,8 @@ func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 	if _, err := c.awaitVoters(ctx, plan.Voters); err != nil {
 		return err
 	}
-	return printf(c.command, "Recovered. The voters are now: %s. All apps stop, and start again when the old leases have ended.\nTo add voters, run: %s NEW NEW\n", voters.List(plan.Voters), voters.Command(plan.Voters))
+	return printf(c.command, "Recovered. The voters are now: %s. All apps stop, and start again when the old leases have ended.\n"+
+		"To add voters, run: %s NEW NEW\nThen write the voters into the key servers, in the file on each machine.\n", voters.List(plan.Voters), voters.Command(plan.Voters))
 }
 
 func (c *client) confirmed(ctx context.Context, prompt string) bool {

@@ -29,7 +29,9 @@ type Verdict struct {
 func (d *Document) Check() Verdict {
 	var down []string
 	for i := range d.Apps {
-		if a := &d.Apps[i]; d.Lacks(a) {
+		if a := &d.Apps[i]; d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
+			down = append(down, fmt.Sprintf("%s does not run, and there is no quorum. See: regent why %[1]s", a.Name))
+		} else if d.Lacks(a) {
 			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
 		}
 	}

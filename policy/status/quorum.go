@@ -91,11 +91,11 @@ func (d *Document) badDisks() (nodes []node.Name) {
 
 // AdviceForLostDisks says what to do if Quorum.LostDisks is set.
 func (q Quorum) AdviceForLostDisks() string {
-	const orRecover = ". If the data is lost for good, run: regent recover"
+	advice := "If a disk is only not mounted, stop that node, mount the disk, and start the node again. "
 	if len(q.Voters)-len(q.LostDisks) >= q.Needed() {
-		return "Start " + Join(q.Down(), " and ") + orRecover
+		advice = "Start " + Join(q.Down(), " and ") + ". " + advice
 	}
-	return "If their disks are not mounted, stop these nodes, mount the disks, and start the nodes again" + orRecover
+	return advice + "If the data of most voters is lost for good, run: regent recover"
 }
 
 // WithoutData describes the voters if Quorum.LostDisks is set.
@@ -114,14 +114,18 @@ func (q Quorum) WithoutData() string {
 	return strings.Join(sentences, ". ")
 }
 
-// showLostDisks corrects what a node gets wrong while voters refuse routes. It hears no heartbeats of some voters
+// showLostDisks corrects what a node gets wrong while voters refuse routes. It hears no heartbeats of some nodes
 // that run. And without the records, it doesn't know whether an app is stopped.
 func (d *Document) showLostDisks() {
-	for _, n := range d.Quorum.Up {
+	for _, n := range except(d.neededNodes(), d.Quorum.Down()) {
+		state := NodeSuspect // it may use a server that this node has no route to
+		if slices.Contains(d.Quorum.Up, n) {
+			state = NodeUp
+		}
 		if i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Name == n }); i < 0 {
-			d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
-		} else if !d.Nodes[i].State.Alive() {
-			d.Nodes[i] = Node{Name: n, State: NodeUp}
+			d.Nodes = append(d.Nodes, Node{Name: n, State: state})
+		} else if state == NodeUp && !d.Nodes[i].State.Alive() {
+			d.Nodes[i] = Node{Name: n, State: state}
 		}
 	}
 	for i := range d.Apps {

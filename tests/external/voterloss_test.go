@@ -380,3 +380,44 @@ func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
 		t.Errorf("the app has restarted: %v", now)
 	}
 }
+
+// The roster's ID tells other voters that this voter has its data. They then admit a second empty voter.
+func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
+	t.Parallel()
+	v := votersToLose(t, "--start", app)
+	const count, size = 8, 2 << 20
+	js := streams(t, v.asApp("node3"))
+	for i := range count {
+		w := v.writeAsApp("node3", fmt.Sprint("s", i), 3)
+		w.stop()
+		for range 8 {
+			within(t, patience, "a write", func() bool {
+				_, err := js.Publish(t.Context(), w.stream+".large", make([]byte, size/8))
+				return err == nil
+			})
+		}
+	}
+	disk := func() string {
+		var r policyvoters.Roster
+		text, _ := os.ReadFile(filepath.Join(v.data("node3"), "voters.json"))
+		_ = json.Unmarshal(text, &r)
+		return r.Disks["node1@lxw"]
+	}
+	v.awaitVoters("node1 node2 node3")
+	old := disk()
+	v.nodes["node1"].kill()
+	v.remove(v.data("node1"))
+	v.boot(three[:1], "--start", app)
+	within(t, time.Minute, "the roster has the new disk", func() bool { return disk() != old })
+	v.nodes["node1"].kill()
+	blocks, _ := filepath.Glob(filepath.Join(v.data("node1"), "nats/jetstream/*/streams/s?/msgs/*.blk"))
+	var copied int64
+	for _, block := range blocks {
+		if info, err := os.Stat(block); err == nil {
+			copied += info.Size()
+		}
+	}
+	if copied < count*size {
+		t.Errorf("node1 counts as having its data, with %d of %d bytes", copied, count*size)
+	}
+}

@@ -225,7 +225,7 @@ func apps(d *status.Document) (checks []Check) {
 		}
 		for _, standby := range a.UnableStandbys() {
 			if standby.Standing != status.StandingAbsent || !isReportedDown(d, standby.Node) {
-				checks = append(checks, warning(name, standbyHint(a.Name, standby.Candidate), "%s", standby.Text))
+				checks = append(checks, warning(name, standbyHint(d, a.Name, standby.Candidate), "%s", standby.Text))
 			}
 		}
 	}
@@ -238,9 +238,12 @@ func isReportedDown(d *status.Document, name node.Name) bool {
 		slices.ContainsFunc(d.Nodes, func(n status.Node) bool { return n.Name == name && n.State == status.NodeDown })
 }
 
-func standbyHint(app policy.App, c status.Candidate) string {
+func standbyHint(d *status.Document, app policy.App, c status.Candidate) string {
 	switch c.Standing {
 	case status.StandingAbsent:
+		if slices.Contains(d.Quorum.GivenUp, c.Node) {
+			return fmt.Sprintf("a recovery has given %s up. %s", c.Node, status.EmptyItFirst)
+		}
 		return hintStart(c.Node)
 	case status.StandingUnstarted:
 		return fmt.Sprintf("run: regent start %s --on %s", app, c.Node)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 func withUser(user, password string) func(*server.Options) {
@@ -284,5 +286,39 @@ func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
 		if _, err := nats.Connect("127.0.0.1", nats.SetCustomDialer(dialer), nats.Timeout(20*time.Second)); !Refuses(err) {
 			t.Errorf("%s: %v is not recognised as a refusal", text, err)
 		}
+	}
+}
+
+// A server's greeting comes before TLS, so a stranger at a dead voter's address can write it.
+func TestAddressesFromAStrangerAreNotDialed(t *testing.T) {
+	listen := func(serve func(net.Conn)) string {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		go func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				serve(conn)
+				_ = conn.Close()
+			}
+		}()
+		return l.Addr().String()
+	}
+	var greeted, trapped atomic.Bool
+	trap := listen(func(net.Conn) { trapped.Store(true) })
+	stranger := listen(func(conn net.Conn) {
+		greeted.Store(true)
+		fmt.Fprintf(conn, "INFO {\"tls_required\":true,\"connect_urls\":[%q]}\r\n", trap)
+	})
+	cookie, _ := cred.NewCookie(testcookie.Of("stranger"), false)
+	keys, err := cred.Derive(cookie, "default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if _, err := Dial(ctx, keys.Access(cred.Cluster).At("tls://"+stranger), Options{}); err == nil || !greeted.Load() || trapped.Load() {
+		t.Errorf("greeted: %v, dialed the stranger's address: %v, error: %v", greeted.Load(), trapped.Load(), err)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,7 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 		return err
 	}
 	result.NotApplied = c.unapplied(ctx, doc, cfg)
+	c.warnOfUnknownNodes(doc, cfg)
 	unchanged := "no change"
 	if len(result.NotApplied) > 0 {
 		unchanged = "lists, timeouts and rules stay the same"
@@ -87,4 +89,21 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 		text.WriteString("not applied: " + oneLine(line) + "\n")
 	}
 	return printResult(c.command, result, text.String())
+}
+
+// warnOfUnknownNodes names the listed nodes that have never joined. Such a node is either about to boot, or a typo.
+func (c *client) warnOfUnknownNodes(doc *status.Document, cfg *config.Config) {
+	var known []node.Name
+	for _, n := range doc.Nodes {
+		known = append(known, n.Name)
+	}
+	for _, n := range cfg.DistributedNodes() {
+		if !slices.Contains(known, n) {
+			hint := "if the node is new, start it. Otherwise correct the file, and apply it again"
+			if similar := config.MostSimilar(string(n), strings.Fields(status.Join(known, " "))); similar != "" {
+				hint = "did you mean " + similar + "? Then correct the file, and apply it again. If the node is new, start it"
+			}
+			printError(c.command.ErrOrStderr(), "warning: "+string(n)+" has never joined this cluster, so it can't take an app over yet", hint)
+		}
+	}
 }

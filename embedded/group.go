@@ -175,6 +175,28 @@ func (s *Server) Placements() (all []Placement, _ error) {
 	return all, err
 }
 
+// compactMeta replaces the log of the meta group with a snapshot.
+func (s *Server) compactMeta() error {
+	js, meta := jetStreamOf(s.nats), lookupRaftNode(s.nats, metaGroup)
+	if js == nil || meta == nil || !meta.HadPreviousLeader() {
+		return errJetStreamOff
+	}
+	if entries, _ := meta.Size(); entries == 0 {
+		return nil
+	}
+	checkpoint, err := meta.CreateSnapshotCheckpoint(false) // first, so that the snapshot has all that the log loses
+	if err != nil {
+		return err
+	}
+	data, _, _, err := metaSnapshot(js)
+	if err != nil {
+		checkpoint.Abort()
+		return err
+	}
+	_, err = checkpoint.InstallSnapshot(data)
+	return err
+}
+
 // HasHadLeader reports whether the meta group has had a leader since JetStream has started. Until then,
 // Placements may lack streams, because only a leader can say which entries of the log count.
 func (s *Server) HasHadLeader() bool {

@@ -39,7 +39,7 @@ func (s *Server) Missing() []string {
 
 func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 	tick := time.Tick(peersEvery)
-	var counted int
+	var counted, members, compactions int
 	var named, campaigned time.Time
 	var compacted bool
 	for {
@@ -50,9 +50,18 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 			if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= namesEvery {
 				counted, named = n, now
 				s.updatePeers()
+				// A former voter that joins again must not find its own removal in the log: it would turn JetStream off.
+				// nats-server compacts the log after a removal, but skips that while it is busy.
+				before := members
+				if members = len(s.Members()); members < before {
+					compactions = 2 // the first one may come before the removal is applied
+				}
+				if compactions > 0 && s.compactMeta() == nil {
+					compactions--
+				}
 			}
 			s.keepCompanion()
-			compacted = s.leadsWithoutTwo() && (compacted || s.nats.JetStreamSnapshotMeta() == nil)
+			compacted = s.leadsWithoutTwo() && (compacted || s.compactMeta() == nil)
 			if t.takesTurns && now.Sub(campaigned) > t.campaignMax && s.replaceLostLeaders() {
 				campaigned = time.Now()
 			}

@@ -204,3 +204,10 @@ func TestEmptyVoterMakesNoQuorum(t *testing.T) {
 		t.Error("the report has a quorum")
 	}
 }
+
+func TestOneAppDoesNotHideTheStreamsOfAnother(t *testing.T) {
+	names := append(slices.Repeat([]string{"stream tmp of app web"}, 80), "stream orders of app db")
+	if shown := few(names); len(shown) != 5 || !slices.Contains(shown, "stream orders of app db") || !slices.Contains(shown, "77 more of app web") {
+		t.Error(shown)
+	}
+}

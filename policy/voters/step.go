@@ -200,11 +200,28 @@ func (s State) AtRisk(lost []node.Name) (names []string) {
 	return few(names)
 }
 
-// few shortens a list of streams. An app can create any number of them, and a reply must fit into one message.
-func few(names []string) []string {
-	const shownMax = 20
-	if len(names) <= shownMax+1 {
+// few shortens a list of streams. An app can create any number of them, and a reply must fit into one message. Each
+// app stays in the list, so that one app can't hide the loss of another.
+func few(names []string) (shown []string) {
+	const shownMax, perAppMax = 20, 3
+	if len(names) <= shownMax {
 		return names
 	}
-	return append(names[:shownMax:shownMax], fmt.Sprintf("and %d more", len(names)-shownMax))
+	var owners []string
+	count := map[string]int{}
+	for _, name := range names {
+		owner := "the cluster"
+		if i := strings.LastIndex(name, " of "); i >= 0 { // the names of streams have no spaces
+			owner = name[i+len(" of "):]
+		}
+		if count[owner]++; count[owner] <= perAppMax {
+			shown = append(shown, name)
+		} else if count[owner] == perAppMax+1 {
+			owners = append(owners, owner)
+		}
+	}
+	for _, owner := range owners {
+		shown = append(shown, fmt.Sprintf("%d more of %s", count[owner]-perAppMax, owner))
+	}
+	return shown
 }

@@ -421,3 +421,24 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 		t.Errorf("node1 counts as having its data, with %d of %d bytes", copied, count*size)
 	}
 }
+
+// Beside a dead voter, JetStream needs the vote of the new one. That voter must not read its own earlier removal.
+func TestFormerVoterReplacesADeadOne(t *testing.T) {
+	t.Parallel()
+	all := append(slices.Clone(three), "node4")
+	v := newVoters(t, all...)
+	v.configure(three...)
+	v.boot(all, "--start", app)
+	v.healthy("node1", 3, all...)
+	v.awaitVoters("node1 node2 node3")
+	v.nodes["node2"].kill()
+	v.must(append([]string{"voters"}, atLxw("node1 node3 node4")...)...)
+	v.remove(v.data("node2"))
+	v.boot([]string{"node2"}, "--start", app)
+	v.healthy("node1", 3, all...)
+	v.nodes["node3"].kill()
+	v.must(append([]string{"voters", "--timeout", "30s"}, atLxw("node1 node2 node4")...)...)
+	if log := v.nodes["node2"].said(); strings.Contains(log, "DISABLED") {
+		t.Errorf("node2 has turned JetStream off again:\n%s", log)
+	}
+}

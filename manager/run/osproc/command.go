@@ -54,7 +54,7 @@ func (c Command) Check() error {
 	if err != nil {
 		return err
 	}
-	f, err := os.Open(call.path)
+	f, err := os.OpenFile(call.path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // the app may have replaced it with a pipe since
 	if err != nil {
 		return nil // a program need not be readable
 	}
@@ -155,7 +155,7 @@ func executable(file string) error {
 		return err
 	case info.IsDir():
 		return &os.PathError{Op: "execute", Path: file, Err: syscall.EISDIR}
-	case info.Mode()&0o111 == 0:
+	case info.Mode()&0o111 == 0 || !info.Mode().IsRegular():
 		return &os.PathError{Op: "execute", Path: file, Err: syscall.EACCES}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -32,6 +33,7 @@ type Bus struct {
 	self    node.Name
 	process policy.Nonce
 	log     *limitedLog
+	changes chan *nats.Msg
 
 	mu    sync.Mutex
 	stats Stats
@@ -49,7 +51,7 @@ type Stats struct {
 
 // New returns the Bus of one node. The last parameter is the random ID of this run of the node.
 func New(conn *Conn, cluster Cluster, self node.Name, process policy.Nonce) *Bus {
-	return &Bus{conn: conn, cluster: cluster, self: self, process: process, log: newLimitedLog(conn.log.Logger)}
+	return &Bus{conn: conn, cluster: cluster, self: self, process: process, log: newLimitedLog(conn.log.Logger), changes: make(chan *nats.Msg, changesMax)}
 }
 
 // Stats returns the counts since New.
@@ -71,19 +73,43 @@ func (b *Bus) count(field *uint64) {
 	*field++
 }
 
-// PublishHeartbeat sends a heartbeat to all nodes. It doesn't wait for the network.
-func (b *Bus) PublishHeartbeat(h machine.Heartbeat) error {
+// PublishHeartbeat sends a heartbeat to the given nodes, or else to all. It doesn't wait for the network.
+func (b *Bus) PublishHeartbeat(h machine.Heartbeat, to ...node.Name) error {
 	data, err := encodeHeartbeat(h)
-	if err != nil {
-		return err
+	if err == nil && len(to) == 0 {
+		return b.conn.NATS().Publish(b.cluster.Heartbeat(h.Node), data)
 	}
-	return b.conn.NATS().Publish(b.cluster.Heartbeat(h.Node), data)
+	for _, n := range to {
+		if err == nil {
+			err = b.conn.NATS().Publish(b.cluster.directHeartbeat(n, token(h.Node)), data)
+		}
+	}
+	return err
 }
 
 // SubscribeHeartbeats calls heard() for each heartbeat of another node process, even if that process uses this
-// node's name.
+// node's name. The calls come one after the other.
 func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), err error) {
-	return b.subscribe(b.cluster.subject("hb", "*"), func(msg *nats.Msg) {
+	var inTurn sync.Mutex
+	receive := b.heartbeatHandler(func(h machine.Heartbeat) {
+		inTurn.Lock()
+		defer inTurn.Unlock()
+		heard(h)
+	})
+	stopDirect, err := b.subscribe(b.cluster.directHeartbeat(b.self, "*"), receive)
+	if err != nil {
+		return nil, err
+	}
+	stopAll, err := b.startFeed(receive)
+	if err != nil {
+		stopDirect()
+		return nil, err
+	}
+	return func() { stopAll(); stopDirect() }, nil
+}
+
+func (b *Bus) heartbeatHandler(heard func(machine.Heartbeat)) nats.MsgHandler {
+	return func(msg *nats.Msg) {
 		h, err := read(msg, decodeHeartbeat)
 		drop := func(topic string, counter *uint64) {
 			b.count(counter)
@@ -99,7 +125,7 @@ func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), e
 		case h.Process != b.process:
 			heard(h)
 		}
-	})
+	}
 }
 
 // read decodes a message. It passes the node name from the subject to decode().
@@ -119,7 +145,7 @@ func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), er
 	if err == nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.subs = append(b.subs, sub)
+		b.subs = append(slices.DeleteFunc(b.subs, func(s *nats.Subscription) bool { return !s.IsValid() }), sub)
 	}
 	return stop, err
 }

@@ -9,11 +9,9 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -77,7 +75,7 @@ type Conn struct {
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternate    alternate
 	servers      atomic.Pointer[[]string] // see SetServers
-	discovered   atomic.Pointer[[]string] // the servers that the first server has named
+	greeting     atomic.Pointer[[]string] // the addresses in the latest greeting; see greetedConn
 }
 
 // Dial tries all servers until one accepts the login, or ctx ends, or Options tell it to give up.
@@ -90,7 +88,6 @@ func Dial(ctx context.Context, a cred.Access, o Options) (*Conn, error) {
 	c := &Conn{access: a, opts: o, log: newLimitedLog(o.Logger), closed: make(chan struct{})}
 	c.keyless.Store(o.Keyless)
 	c.servers.Store(new(a.URLs()))
-	c.discovered.Store(new([]string))
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, c.cancel) // ctx cancels attempts only while Dial runs
 	if err := c.connect(ctx); err != nil {
@@ -134,6 +131,14 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+var born = time.Now()
+
+// SleepToBeat is for work that repeats every period. It sleeps until the next multiple of the period. So all such work
+// of a process wakes at the same moments, which costs far less than waking for each.
+func SleepToBeat(ctx context.Context, period time.Duration) bool {
+	return Sleep(ctx, period-time.Since(born)%period)
+}
+
 // tryEachServer stops at the first success. If all servers fail, it returns the first refusal, or else
 // the last error.
 func (c *Conn) tryEachServer() error {
@@ -149,8 +154,7 @@ func (c *Conn) tryEachServer() error {
 			if c.access.InProcess != nil {
 				return nil
 			}
-			c.discovered.Store(new(nc.DiscoveredServers()))
-			if err := nc.SetServerPool(append(urls, nc.DiscoveredServers()...)); err != nil {
+			if err := nc.SetServerPool(slices.Concat(urls, nc.DiscoveredServers(), c.namedInGreeting())); err != nil {
 				c.log.Warn("can't use the list of NATS servers: if the connection breaks, only one server is tried", "cause", err) // the list mixes websocket and other URLs
 			}
 			return nil
@@ -180,7 +184,6 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.PingInterval, o.MaxPingsOut = pingEvery, pingsMax
 		o.ReconnectBufSize = -1 // don't buffer messages while disconnected
 		o.CustomDialer = dialFunc(c.dialTCP)
-		o.SkipHostLookup = c.access.Embedded // dialTCP must see the names
 		o.AsyncErrorCB = c.asyncError
 		c.setKey(o)
 		adjust(o)
@@ -229,20 +232,12 @@ type dialFunc func(network, addr string) (net.Conn, error)
 
 func (f dialFunc) Dial(network, addr string) (net.Conn, error) { return f(network, addr) }
 
-// dialTCP dials only known voters. nats.go learns addresses from a server's greeting, which comes before TLS. So a
-// stranger at a dead voter's address could name many silent addresses, and delay each reconnect beyond the lease.
 func (c *Conn) dialTCP(network, addr string) (net.Conn, error) {
-	names := func(server string) bool {
-		u, err := url.Parse(server)
-		if !strings.Contains(server, "://") {
-			u, err = url.Parse("nats://" + server)
-		}
-		return err == nil && strings.EqualFold(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "4222")), addr)
+	conn, err := (&net.Dialer{Timeout: connectMax}).DialContext(c.ctx, network, addr)
+	if err == nil && c.access.Embedded {
+		conn = &greetedConn{Conn: conn, named: &c.greeting}
 	}
-	if c.access.Embedded && !slices.ContainsFunc(slices.Concat(c.Servers(), *c.discovered.Load()), names) {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED} // nats.go then keeps the error of the real address
-	}
-	return (&net.Dialer{Timeout: connectMax}).DialContext(c.ctx, network, addr)
+	return conn, err
 }
 
 // setKey makes the next attempt use the key of the current cookie.

@@ -132,8 +132,8 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	if in.Phase != machine.PhaseSyncing && in.Phase != machine.PhaseUp && in.Phase != machine.PhaseLeft {
 		in.Phase = machine.PhaseClosing // a node in an unknown phase is alive, but gets no app
 	}
-	if !in.Full {
-		return machine.Heartbeat{Node: in.Node, Process: in.Process, Session: in.Session, N: in.N, Phase: in.Phase, Hidden: in.Hidden}, nil
+	if !in.Full && !in.Changes {
+		return in.Brief(), nil
 	}
 	b = in
 	b.Digest, b.Files = labelOrEmpty(b.Digest, labelMax), labelOrEmpty(b.Files, labelMax)

@@ -40,7 +40,8 @@ func fullBeat() machine.Heartbeat {
 		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Together: true, Orders: true, BadDisk: true,
 		Config:  &policy.Files{State: policy.FilesChanged, OtherSpec: true, Cookie: "0123456789abcdef", Hashes: map[string]string{"apps.runs": "fedcba9876543210"}},
 		Waiting: []string{"node3@lxw to come", "a quorum"},
-		Seq:     4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
+		Edition: 4, Changes: true, Direct: true, Asks: true,
+		Seq: 4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
 	}
 }
 
@@ -102,13 +103,13 @@ func mergeFields(into, from reflect.Value) {
 
 func TestBriefHeartbeatsOmitDetails(t *testing.T) {
 	b := fullBeat()
-	b.Full = false
+	b.Full, b.Changes = false, false
 	data, err := encodeHeartbeat(b)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got, err := decodeHeartbeat(b.Node, data)
-	want := machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
+	want := machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden, Edition: b.Edition, Seq: b.Seq}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}

@@ -43,6 +43,17 @@ func token(n node.Name) string { return node.Token(string(n)) }
 // Heartbeat returns the subject for the heartbeats of node n.
 func (c Cluster) Heartbeat(n node.Name) string { return c.subject("hb", token(n)) }
 
+// directHeartbeat is the subject of heartbeats that go only to one node.
+func (c Cluster) directHeartbeat(to node.Name, fromToken string) string {
+	return c.subject("node", token(to), "hb", fromToken)
+}
+
+// digests is the subject on which a voter passes heartbeats and changes on to its clients.
+func (c Cluster) digests(voter node.Name) string { return c.subject("digest", token(voter)) }
+
+// hello is where a client asks a voter for digests.
+func (c Cluster) hello(voter node.Name) string { return c.subject("node", token(voter), "digest") }
+
 // Death returns the subject on which the warden of node n announces that the node and its apps are dead.
 func (c Cluster) Death(n node.Name) string { return c.subject("cert", token(n)) }
 

@@ -40,13 +40,14 @@ type serverLog struct {
 	onRefusal func(RefusalCause) // may be nil
 	perHost   limit              // limits log lines about connections, which anybody on the network can cause
 	perFormat limit              // limits all other log lines
+	routeNews chan struct{}      // has a value if a route has opened or closed
 	fatal     atomic.Pointer[error]
 	stopping  atomic.Bool
 }
 
 func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(RefusalCause)) *serverLog {
 	return &serverLog{
-		Logger: log, voters: voters, onRefusal: onRefusal,
+		Logger: log, voters: voters, onRefusal: onRefusal, routeNews: make(chan struct{}, 1),
 		perHost:   limit{most: 1, keys: 30, counts: map[string]*lineCount{}},
 		perFormat: limit{most: 10, keys: 1000, counts: map[string]*lineCount{}},
 	}
@@ -108,7 +109,14 @@ const (
 func (l *serverLog) line(level slog.Level, format string, v []any) {
 	text := fmt.Sprintf(format, v...)
 	isOrdinary := slices.ContainsFunc(ordinary, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
-	switch conn := aboutConn.FindStringSubmatch(text); {
+	conn := aboutConn.FindStringSubmatch(text)
+	if conn != nil && conn[2] == "r" {
+		select {
+		case l.routeNews <- struct{}{}:
+		default:
+		}
+	}
+	switch {
 	case strings.HasPrefix(text, "Temporary Route Accept Error"): // takeClusterPort causes this line every second
 	case level == slog.LevelDebug || isOrdinary || catchingUp.MatchString(text):
 		l.Debug(text)

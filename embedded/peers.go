@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// peersEvery is how often the server counts its routes (connections to other voters). It must poll,
-	// because nats-server reports no event when a route closes.
-	peersEvery = 20 * time.Millisecond
+	// peersEvery is how often the server counts its routes (connections to other voters) while they change. Only its
+	// log tells when nats-server opens or closes a route, and it logs that a moment too early.
+	peersEvery = 5 * time.Millisecond
 	// namesEvery is how often the server reads the names of the connected voters even if the number of
 	// routes is unchanged. One voter may have connected just as another disconnected.
 	namesEvery = time.Second
@@ -38,35 +38,50 @@ func (s *Server) Missing() []string {
 }
 
 func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
-	tick := time.Tick(peersEvery)
-	var counted, members, compactions int
+	var counted int
 	var named, campaigned time.Time
-	var compacted bool
-	for {
+	var log metaLog
+	for pause := peersEvery; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-tick:
-			if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= namesEvery {
-				counted, named = n, now
-				s.updatePeers()
-				// A former voter that joins again must not find its own removal in the log: it would turn JetStream off.
-				// nats-server compacts the log after a removal, but skips that while it is busy.
-				before := members
-				if members = len(s.Members()); members < before {
-					compactions = 2 // the first one may come before the removal is applied
-				}
-				if compactions > 0 && s.compactMeta() == nil {
-					compactions--
-				}
-			}
-			s.keepCompanion()
-			compacted = s.leadsWithoutTwo() && (compacted || s.compactMeta() == nil)
-			if t.takesTurns && now.Sub(campaigned) > t.campaignMax && s.replaceLostLeaders() {
-				campaigned = time.Now()
+		case <-s.log.routeNews:
+			pause = peersEvery
+		case <-time.After(pause):
+			if pause = min(2*pause, namesEvery); len(s.Missing()) > 0 || len(s.Peers()) == 0 && s.companion == nil {
+				pause = min(pause, 10*peersEvery)
 			}
 		}
+		if n := s.nats.NumRoutes(); n != counted || time.Since(named) >= namesEvery {
+			counted, named = n, time.Now()
+			s.updatePeers()
+		}
+		s.keepCompanion()
+		log.compactIfDue(s)
+		if time.Since(campaigned) > t.campaignMax && s.replaceLostLeaders() {
+			campaigned = time.Now()
+		}
 	}
+}
+
+// metaLog says when the log of the meta group must become a snapshot.
+type metaLog struct {
+	members    int
+	removedAt  time.Time // when the group has last lost a member
+	withoutTwo bool      // the log was compacted since leadsWithoutTwo is true
+}
+
+// A former voter that joins again must not find its own removal in the log: it would turn JetStream off.
+// nats-server compacts the log after a removal, but skips that while it is busy.
+func (l *metaLog) compactIfDue(s *Server) {
+	before := l.members
+	if l.members = len(s.Members()); l.members < before {
+		l.removedAt = time.Now()
+	}
+	if !l.removedAt.IsZero() && time.Since(l.removedAt) > namesEvery/2 && s.compactMeta() == nil { // by then the removal is applied
+		l.removedAt = time.Time{}
+	}
+	l.withoutTwo = s.leadsWithoutTwo() && (l.withoutTwo || s.compactMeta() == nil)
 }
 
 // leadsWithoutTwo reports whether this server leads the meta group while two members are down. Both may return
@@ -81,8 +96,8 @@ func (s *Server) leadsWithoutTwo() bool {
 	return len(slices.DeleteFunc(missing, func(name string) bool { return !slices.Contains(members, name) })) >= 2
 }
 
-// replaceLostLeaders starts an election for each stream whose leader has disconnected. With slow disks,
-// waiting for the normal election timeout would use up much of the nodes' leases. Only the remaining
+// replaceLostLeaders starts an election for each stream whose leader has disconnected. That is
+// quicker than the election timeout, which with slow disks would use up much of the nodes' leases. Only the remaining
 // voter with the lowest name does this; the others return false.
 func (s *Server) replaceLostLeaders() bool {
 	peers, missing := s.Peers(), s.Missing()

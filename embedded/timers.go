@@ -50,7 +50,6 @@ type raftTiming struct {
 	campaignMin, campaignMax    time.Duration // delay of an election that no timeout has caused
 	heartbeat                   time.Duration // how often an idle leader contacts its followers
 	lostQuorum, lostQuorumCheck time.Duration // a leader resigns after this much silence of its followers; interval of the check
-	takesTurns                  bool          // the disk is slow: see staggerByRank
 }
 
 var stockTiming = raftTiming{
@@ -84,7 +83,7 @@ func timingFor(lease time.Duration) raftTiming {
 func (t raftTiming) staggerByRank(rank int, fsync time.Duration) raftTiming {
 	wait := max(fsync, t.electionMin/6)
 	t.electionMin = time.Duration(10+7*rank) * wait
-	t.electionMax, t.takesTurns = t.electionMin+2*wait, true
+	t.electionMax = t.electionMin + 2*wait
 	return t
 }
 

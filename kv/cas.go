@@ -34,6 +34,9 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
+	if w.Record.App != nil && !w.Alt && w.ID != "" {
+		return s.writeBatched(ctx, w.Record.Key.String(), value, w.Expect, w.ID)
+	}
 	return s.write(ctx, s.through(w.Alt), w.Record.Key.String(), value, &w.Expect, w.ID)
 }
 
@@ -78,13 +81,7 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
 	defer cancel()
 	id = cmp.Or(id, uuid.NewString())
-	msg := &nats.Msg{Subject: s.prefix + key, Data: value, Header: nats.Header{jetstream.MsgIDHeader: {id}}}
-	if s.opts.APIPrefix != "" {
-		msg.Subject = s.opts.APIPrefix + "." + msg.Subject
-	}
-	if expect != nil {
-		msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))
-	}
+	msg := s.message(key, value, expect, id)
 	for {
 		seq, err := via.publish(ctx, msg)
 		if err == nil {
@@ -110,6 +107,17 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 			return 0, policy.OutcomeUnknown, wrap(err, "write %s", key)
 		}
 	}
+}
+
+func (s *Store) message(key string, value []byte, expect *policy.Revision, id string) *nats.Msg {
+	msg := &nats.Msg{Subject: s.prefix + key, Data: value, Header: nats.Header{jetstream.MsgIDHeader: {id}}}
+	if s.opts.APIPrefix != "" {
+		msg.Subject = s.opts.APIPrefix + "." + msg.Subject
+	}
+	if expect != nil {
+		msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))
+	}
+	return msg
 }
 
 // Read asks the leader for a record. An absent record has revision 0. The answer may be old: a leader that

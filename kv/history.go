@@ -96,15 +96,9 @@ func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error
 // minutes add it only once. The report of a death is added only once, even days later. After an error
 // the event may have been added.
 func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
-	e.Seq, e.Time = 0, e.Time.UTC()
-	body, err := policy.EncodeJSON(e)
+	msg, err := h.message(e)
 	if err != nil {
-		return 0, fmt.Errorf("append event: %w", err)
-	}
-	msg := nats.NewMsg(h.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
-	msg.Data = body
-	if e.Process != "" {
-		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
+		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
 	defer cancel()
@@ -115,6 +109,42 @@ func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	}
 	seq, err := h.publish(ctx, msg)
 	return seq, wrap(err, "append event")
+}
+
+func (h *History) message(e audit.Event) (*nats.Msg, error) {
+	e.Seq, e.Time = 0, e.Time.UTC()
+	body, err := policy.EncodeJSON(e)
+	if err != nil {
+		return nil, fmt.Errorf("append event: %w", err)
+	}
+	msg := nats.NewMsg(h.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
+	msg.Data = body
+	if e.Process != "" {
+		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
+	}
+	return msg, nil
+}
+
+// AppendAll adds events in their order. It sends them all before it waits for an answer. After an error, some of them
+// may be stored.
+func (h *History) AppendAll(ctx context.Context, events ...audit.Event) error {
+	if len(events) == 1 || slices.ContainsFunc(events, func(e audit.Event) bool { return e.ReportsDeath() }) {
+		for _, e := range events {
+			if _, err := h.Append(ctx, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var messages []*nats.Msg
+	for _, e := range events {
+		msg, err := h.message(e)
+		if err != nil {
+			return err
+		}
+		messages = append(messages, msg)
+	}
+	return wrap(h.publishAll(ctx, messages), "append events")
 }
 
 // findDeath returns the sequence of another report of the same death, or 0. A node's record shows only its

@@ -51,6 +51,9 @@ type Options struct {
 	// answer at all, so many short attempts succeed sooner than a long one.
 	Attempt time.Duration
 
+	// Changes, if set, delivers the messages that the bucket republishes. Otherwise Watch subscribes to them.
+	Changes <-chan *nats.Msg
+
 	Waiting   func(error)             // called each time Open has a new reason to wait
 	Warn      func(what, hint string) // called for settings that work, but should be changed
 	Alternate func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
@@ -64,6 +67,7 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
+	batcher  batcher
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]
 	floor    atomic.Uint64 // the last policy.View.Floor
@@ -72,7 +76,7 @@ type Store struct {
 }
 
 func newStore(nc *nats.Conn, opts Options) *Store {
-	s := &Store{opts: opts}
+	s := &Store{opts: opts, batcher: batcher{alone: make(chan struct{}, aloneMax)}}
 	client := stream{nc: nc, api: cmp.Or(opts.APIPrefix, "$JS.API"), attempt: cmp.Or(opts.Attempt, 400*time.Millisecond)}
 	s.records, s.events = client, client
 	s.records.name, s.events.name = "KV_"+s.Bucket(), HistoryStream(opts.Cluster)

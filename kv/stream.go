@@ -85,11 +85,48 @@ type object map[string]any
 
 // publish sends msg once and returns its sequence.
 func (s stream) publish(ctx context.Context, msg *nats.Msg) (uint64, error) {
-	var ack jetstream.PubAck
+	return s.commit(ctx, msg, 0)
+}
+
+// publishAll is like publish for each message, but waits only once.
+func (s stream) publishAll(ctx context.Context, messages []*nats.Msg) error {
+	acks, inbox := make(chan *nats.Msg, len(messages)), s.nc.NewInbox()
+	sub, err := s.nc.ChanSubscribe(inbox, acks)
+	if err != nil {
+		return ErrDisconnected
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	for _, msg := range messages {
+		if msg.Reply = inbox; s.nc.PublishMsg(msg) != nil {
+			return ErrDisconnected
+		}
+	}
+	for range messages {
+		select {
+		case <-ctx.Done():
+			return ErrNoAnswer
+		case ack := <-acks:
+			if len(ack.Data) == 0 { // nobody listens on the subject
+				return ErrNoQuorum
+			}
+			if err := decodeReply(ack.Data, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// commit is like publish, for the last message of a batch with so many messages.
+func (s stream) commit(ctx context.Context, msg *nats.Msg, count int) (uint64, error) {
+	var ack struct {
+		jetstream.PubAck
+		Count int
+	}
 	if err := s.request(ctx, msg, &ack, ErrNoQuorum); err != nil {
 		return 0, err
 	}
-	if ack.Stream != s.name || ack.Sequence == 0 {
+	if ack.Stream != s.name || ack.Sequence == 0 || count > 0 && (ack.Count != count || ack.Duplicate) {
 		return 0, fmt.Errorf("%w: acknowledged by stream %q", errUnclear, ack.Stream)
 	}
 	return ack.Sequence, nil

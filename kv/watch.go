@@ -35,22 +35,29 @@ func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	w := &watch{
 		store:   s,
 		deliver: deliver,
-		changes: make(chan *nats.Msg, watchBuffer),
+		changes: s.opts.Changes,
 		status:  nc.StatusChanged(nats.CONNECTED, nats.RECONNECTING, nats.DISCONNECTED, nats.CLOSED),
 	}
 	defer nc.RemoveStatusListener(w.status)
-	sub, err := nc.ChanSubscribe(s.republished()+">", w.changes) // before the snapshot, so that no change is missed
-	if err != nil {
-		return fmt.Errorf("watch %q: %w (%w)", s.Bucket(), ErrDisconnected, err)
+	if w.changes == nil {
+		changes := make(chan *nats.Msg, watchBuffer)
+		sub, err := nc.ChanSubscribe(s.republished()+">", changes) // before the snapshot, so that no change is missed
+		if err != nil {
+			return fmt.Errorf("watch %q: %w (%w)", s.Bucket(), ErrDisconnected, err)
+		}
+		defer func() { _ = sub.Unsubscribe() }()
+		w.changes = changes
 	}
-	defer func() { _ = sub.Unsubscribe() }()
+	for range len(w.changes) { // the snapshot has them
+		<-w.changes
+	}
 	return wrap(w.run(ctx), "watch %q", s.Bucket())
 }
 
 type watch struct {
 	store   *Store
 	deliver func(policy.View)
-	changes chan *nats.Msg
+	changes <-chan *nats.Msg
 	status  chan nats.Status
 
 	// These fields describe what Watch has delivered so far.

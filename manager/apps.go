@@ -315,10 +315,11 @@ func (l *appLogins) create(ctx context.Context, s run.Start, deliver func(*cred.
 }
 
 func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
-	login, rights, err := l.create(ctx, *s, func(*cred.Login) error { return nil }) // the app shares the login's memory
-	if err != nil {
-		return err
-	}
+	start, rights := *s, bus.Cluster(s.Cluster).AppRights(s.App)
+	login := cred.LazyLogin(func() (*cred.Login, error) { // most apps never connect, and a login takes half a millisecond
+		login, _, err := l.create(ctx, start, func(*cred.Login) error { return nil }) // the app shares the login's memory
+		return login, err
+	})
 	s.NATS = &run.NATS{
 		URL: strings.Join(l.urls(), ","), Inbox: rights.Inbox, Store: rights.Store,
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,

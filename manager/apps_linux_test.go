@@ -55,8 +55,10 @@ func TestLoginsOfEndedInstancesAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logins := appLogins{urls: func() []string { return nil }, authority: cred.NewCurrentAuthority(authority)}
 		ctx, end := context.WithCancel(t.Context())
-		s := &run.Start{App: "web", Cluster: "default"}
-		err := errors.Join(logins.forGo(ctx, s), logins.forGo(t.Context(), s))
+		ended, runs, unused := &run.Start{App: "web"}, &run.Start{App: "web"}, &run.Start{App: "web"}
+		err := errors.Join(logins.forGo(ctx, ended), logins.forGo(t.Context(), runs), logins.forGo(t.Context(), unused))
+		_, _ = ended.NATS.Token()
+		_, _ = runs.NATS.Token()
 		end()
 		synctest.Wait()
 		if len(logins.running) != 1 || err != nil {

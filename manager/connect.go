@@ -217,7 +217,7 @@ func probeVoters(ctx context.Context, r *roster, a *agent.Agent) *Exit {
 // store. Without this, the node would still renew its lease through another server, but would see no
 // changes of the records. A connection inside this process stays where it is.
 func leaveCutOffServer(ctx context.Context, conn *connections, own *seat, a *agent.Agent, log *slog.Logger) {
-	for agent.Sleep(ctx, time.Second) {
+	for bus.SleepToBeat(ctx, time.Second) {
 		if !a.Status().Detour || conn.access.InProcess != nil && own.server.Load() != nil {
 			continue
 		}

@@ -130,12 +130,12 @@ func (s *store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.R
 	return b.ReadVia(ctx, key, alt)
 }
 
-func (s *store) appendEvent(ctx context.Context, e audit.Event) error {
+func (s *store) appendEvents(ctx context.Context, events ...audit.Event) error {
 	b, err := s.bucket()
 	if err != nil {
 		return err
 	}
-	_, err = kv.BindHistory(b).Append(ctx, e)
+	err = kv.BindHistory(b).AppendAll(ctx, events...)
 	if errors.Is(err, kv.ErrNoQuorum) { // perhaps somebody has deleted the history: create it for the next attempt
 		_, _ = kv.OpenHistory(ctx, b)
 	}
@@ -192,7 +192,7 @@ const (
 
 // watchLeader calls checkLeader regularly until ctx ends. It is not needed on an external NATS.
 func (s *store) watchLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) {
-	for agent.Sleep(ctx, leaderEvery) {
+	for bus.SleepToBeat(ctx, leaderEvery) {
 		if s.checkLeader(ctx, a, lease) {
 			agent.Sleep(ctx, leaderPause)
 		}

@@ -24,7 +24,7 @@ func TestReplicaOnAHangingDiskIsIncomplete(t *testing.T) {
 	if why := c.behind(now.Add(checkAgeMax)); why != "" {
 		t.Errorf("complete a moment ago: %s", why)
 	}
-	if why := c.behind(now.Add(checkAgeMax + time.Second)); !strings.Contains(why, "for 3s") {
+	if why := c.behind(now.Add(checkAgeMax + time.Second)); !strings.Contains(why, "for 4s") {
 		t.Errorf("an old look says %q", why)
 	}
 	c.lastCheck.Store(&copyCheck{at: now, behind: "stream catching up"})

@@ -146,7 +146,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	n.startTasks(ctx)
 	defer context.AfterFunc(ctx, n.expectStop)()
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
-		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
+		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
 		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
@@ -371,6 +371,12 @@ func (n *Node) openBus(context.Context) error {
 		return err
 	}
 	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
+	n.store.opts.Changes = n.bus.Changes()
+	if !n.plan.external {
+		if err := keep(n.bus.Relay(n.plan.lease.Heartbeat / 2)); err != nil {
+			return err
+		}
+	}
 	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/kvtest"
 )
 
@@ -30,8 +31,8 @@ func runAgent(t *testing.T, n *Node) {
 		defer journal.Close()
 		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Dependencies{
 			Store: kvtest.New(), Journal: journal,
-			Publish: func(machine.Heartbeat) error { return nil },
-			Append:  func(context.Context, audit.Event) error { return nil },
+			Publish: func(machine.Heartbeat, ...node.Name) error { return nil },
+			Append:  func(context.Context, ...audit.Event) error { return nil },
 			Save:    func(machine.Memory) error { return nil },
 			KillAt:  func(machine.Instant) {},
 		})

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/agent"
@@ -233,7 +234,7 @@ func (r *reloader) show(reply *service.ReloadReply) {
 
 // watchFiles keeps the state machine informed about the files on disk, until ctx ends.
 func (r *reloader) watchFiles(ctx context.Context) {
-	for pause := time.Duration(0); agent.Sleep(ctx, pause); {
+	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); {
 		begun, used := time.Now(), r.agent.Config()
 		var files *Config
 		var err error
@@ -246,7 +247,7 @@ func (r *reloader) watchFiles(ctx context.Context) {
 			r.tell(description)
 		}
 		r.mu.Unlock()
-		pause = min(max(time.Second, 50*time.Since(begun)), time.Minute) // large files take long
+		pause = min(time.Second+(200*time.Since(begun)).Truncate(time.Second), time.Minute) // large files take long
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -233,7 +234,7 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 		if !r.get().Fixed() {
 			wait /= 4
 		}
-		if !agent.Sleep(ctx, wait) {
+		if !bus.SleepToBeat(ctx, wait) {
 			return
 		}
 		others := searchMax
@@ -276,6 +277,10 @@ func (r *roster) urls() (urls []string) {
 		return 2
 	}
 	seats := r.seats(now)
+	if _, seated := now.Seat(r.self); !seated && len(seats) > 0 { // so the clients spread over the voters
+		first := int(crc32.ChecksumIEEE([]byte(r.self)) % uint32(len(seats)))
+		seats = slices.Concat(seats[first:], seats[:first])
+	}
 	slices.SortStableFunc(seats, func(a, b voters.Seat) int { return rank(a) - rank(b) })
 	for _, s := range seats {
 		urls = append(urls, "tls://"+s.Client)

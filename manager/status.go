@@ -213,7 +213,7 @@ func (r *reporter) measureDisk(dir string) {
 
 // watchRenewals warns about slow renewals until ctx ends.
 func (r *reporter) watchRenewals(ctx context.Context) {
-	for slow := 0; agent.Sleep(ctx, 2*time.Second); {
+	for slow := 0; bus.SleepToBeat(ctx, 2*time.Second); {
 		took := r.agent.Status().Renewal
 		if hint := r.leaseHint(took); hint == "" {
 			slow = 0

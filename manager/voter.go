@@ -62,7 +62,8 @@ func nameTaken(ctx context.Context, o embedded.Options) bool {
 
 const (
 	checkEvery   = 200 * time.Millisecond // interval between checks of this voter's copy
-	checkAgeMax  = 2 * time.Second        // after this time without a check, the copy counts as incomplete
+	calmEvery    = time.Second            // the same while the copy is complete
+	checkAgeMax  = 3 * time.Second        // after this time without a check, the copy counts as incomplete
 	diskEvery    = 2 * time.Second        // interval between test writes
 	reviveEvery  = 5 * time.Second        // interval between attempts to restart JetStream
 	compareEvery = time.Minute            // interval between comparisons with the leader's copy
@@ -153,10 +154,18 @@ func (r *replica) run(ctx context.Context, onDiskError func()) {
 	agent.Sleep(ended, time.Second)
 }
 
+func (r *replica) pause(ctx context.Context) {
+	if r.behind(clock{}.Now()) == "" && len(r.server.Missing()) == 0 {
+		bus.SleepToBeat(ctx, calmEvery)
+	} else {
+		bus.SleepToBeat(ctx, checkEvery)
+	}
+}
+
 func (r *replica) check(ctx context.Context, onDiskError func()) {
 	var diskErr error
 	var written time.Time
-	for ; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
+	for ; ctx.Err() == nil; r.pause(ctx) {
 		if time.Since(written) > diskEvery {
 			if diskErr, written = r.server.CheckDisk(), time.Now(); diskErr != nil {
 				onDiskError()
@@ -172,7 +181,7 @@ func (r *replica) check(ctx context.Context, onDiskError func()) {
 
 func (r *replica) repair(ctx context.Context) {
 	var revived time.Time
-	for ; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
+	for ; ctx.Err() == nil; r.pause(ctx) {
 		records, _ := r.store.bucket() // nil until the store is open
 		if time.Since(revived) >= reviveEvery {
 			revived = time.Now()
@@ -306,7 +315,7 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 	}
 	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", r.damage)
 	err := fetch(func() bool {
-		time.Sleep(3 * checkEvery) // wait until the other voters have checked their copies again
+		time.Sleep(calmEvery + 2*checkEvery) // wait until the other voters have checked their copies again
 		return r.othersComplete(ctx)
 	})
 	if err != nil {

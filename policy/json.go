@@ -20,6 +20,10 @@ type Extra string
 // DecodeObject reads a JSON object into a pointer to a struct. It returns the members for
 // which the struct has no field.
 func DecodeObject(value []byte, known any) (Extra, error) {
+	strict := json.NewDecoder(bytes.NewReader(value))
+	if strict.DisallowUnknownFields(); strict.Decode(known) == nil && strict.InputOffset() == int64(len(value)) { // the usual case, in a third of the time
+		return "", nil
+	}
 	var extra map[string]json.RawMessage
 	if err := cmp.Or(json.Unmarshal(value, known), json.Unmarshal(value, &extra)); err != nil {
 		return "", err

@@ -2,6 +2,7 @@ package cred
 
 import (
 	"crypto/tls"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,12 @@ func newLogin(l *login) *Login {
 	var now atomic.Pointer[login]
 	now.Store(l)
 	return &Login{get: now.Load, set: now.Store}
+}
+
+// LazyLogin returns a Login that calls create() at its first use. That only fails if the program is broken.
+func LazyLogin(create func() (*Login, error)) *Login {
+	made := sync.OnceValue(func() *Login { return must(create()) })
+	return &Login{get: func() *login { return made().get() }, set: func(l *login) { made().set(l) }}
 }
 
 // LoginOf returns a Login for one of the built-in users, whose keys are derived from the cookie. Don't

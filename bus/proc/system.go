@@ -141,7 +141,7 @@ func (s *System) TickTime() time.Duration { return time.Duration(s.tickTime.Load
 // closes the connections, and waits up to two seconds for the functions of the processes.
 func (s *System) Run(ctx context.Context) {
 	// Several probes must fit into the tick time, because some may be lost.
-	for bus.Sleep(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
+	for bus.SleepToBeat(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
 		s.tick(time.Now())
 	}
 	s.locked(s.close)

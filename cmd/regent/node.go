@@ -216,7 +216,7 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 func (f *nodeFlags) keepNodeFile(ctx context.Context, n *manager.Node, file nodefile.File, written func()) {
 	remove := func() {}
 	defer func() { remove() }()
-	for running := true; running; running = bus.Sleep(ctx, 200*time.Millisecond) {
+	for running := true; running; running = bus.SleepToBeat(ctx, 250*time.Millisecond) {
 		if url := n.URL(); url != file.URL && url != "" {
 			file.URL = url
 			if removeNew, err := nodefile.Write(file); err != nil {

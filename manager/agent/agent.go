@@ -60,11 +60,11 @@ type Dependencies struct {
 	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node
 	Cleanups map[policy.App]run.Cleanup // only for apps that have a cleanup
 
-	Publish func(machine.Heartbeat) error
-	Append  func(context.Context, audit.Event) error // adds an event to the history; a repeated event does no harm
-	Save    func(machine.Memory) error               // returns nil only when the disk is synced
-	Prove   func(policy.SessionRecord) bool          // true: all processes of that session are certainly gone
-	KillAt  func(machine.Instant)                    // tells the warden and the kernel when to kill this process; 0: never
+	Publish func(machine.Heartbeat, ...node.Name) error // without names: to all nodes
+	Append  func(context.Context, ...audit.Event) error // adds events to the history; a repeated event does no harm
+	Save    func(machine.Memory) error                  // returns nil only when the disk is synced
+	Prove   func(policy.SessionRecord) bool             // true: all processes of that session are certainly gone
+	KillAt  func(machine.Instant)                       // tells the warden and the kernel when to kill this process; 0: never
 }
 
 // Store has the cluster's records. Package kv explains the methods.
@@ -198,7 +198,7 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load()) }
 
 // LastStep returns when the loop last handled its inputs, or 0 before Run. If that is much longer
-// ago than 0.1 s, the loop hangs.
+// ago than one heartbeat, the loop hangs.
 func (a *Agent) LastStep() machine.Instant { return machine.Instant(a.lastStep.Load()) }
 
 // Stats count the heartbeats and events that a node has dropped or queued, so that its loop never blocks.

@@ -159,7 +159,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		n.events.mu.Lock()
 		n.events.down = false
 		n.events.mu.Unlock()
-		time.Sleep(2 * (appendMax + appendRetry))
+		time.Sleep(time.Minute)
 		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
 		synctest.Wait()
 		lines := n.events.lines
@@ -183,10 +183,10 @@ func TestStuckLogDoesNotBlockTheHistory(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		stuck := make(chan struct{})
 		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.NewTextHandler(blocked(stuck), nil)) })
-		for range 2 * logMax {
+		for range logMax + 100 {
 			n.Note(audit.Event{Type: audit.Config})
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Minute)
 		if st := n.Stats(); st.EventsWaiting != 0 || st.EventsLost != 0 || len(n.history.toLog) < logMax-1 {
 			r.t.Errorf("%+v", st)
 		}
@@ -322,7 +322,7 @@ func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 		n.startApp(r.t)
 		stuck := make(chan struct{})
 		r.bus.set(func(b *bus) { b.stuck = stuck })
-		time.Sleep(10 * time.Second)
+		time.Sleep(30 * time.Second)
 		i := n.apps.last()
 		if n.Stats().Unsent == 0 || !n.runs(n.Status()) {
 			r.t.Errorf("stats %+v, status %+v", n.Stats(), n.Status())

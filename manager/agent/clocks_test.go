@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/kvtest"
 )
 
@@ -48,11 +49,11 @@ type cutBus struct {
 	cut *atomic.Bool
 }
 
-func (b cutBus) PublishHeartbeat(beat machine.Heartbeat) error {
+func (b cutBus) PublishHeartbeat(beat machine.Heartbeat, to ...node.Name) error {
 	if b.cut.Load() {
 		return errDown
 	}
-	return b.bus.PublishHeartbeat(beat)
+	return b.bus.PublishHeartbeat(beat, to...)
 }
 
 // Leases work between nodes whose dates are decades apart. The node that is cut off kills its app

@@ -22,11 +22,13 @@ import (
 )
 
 const (
-	historyMax  = 4096                   // events that wait for the store: enough for hours of an outage
-	logMax      = 1024                   // events that wait for the log
-	appendMax   = time.Second            // timeout of one attempt to store an event
-	appendRetry = 200 * time.Millisecond // pause between two attempts
-	textMax     = 4 << 10                // bytes of a text from an app or a client: it must fit into a NATS message
+	historyMax     = 16384                  // events that wait for the store: enough for hours of an outage, or the failover of 4000 apps
+	appendTogether = 128                    // events in one attempt
+	burstPause     = 25 * time.Millisecond  // between full attempts: the starts of many apps need the CPU first
+	logMax         = 8192                   // events that wait for the log
+	appendMax      = time.Second            // timeout of one attempt to store an event
+	appendRetry    = 200 * time.Millisecond // pause between two attempts
+	textMax        = 4 << 10                // bytes of a text from an app or a client: it must fit into a NATS message
 )
 
 // Note writes an event to the log, and to the history as soon as the store accepts it. It never
@@ -117,12 +119,12 @@ func (h *history) add(e audit.Event, log bool) {
 
 // start starts the writers. flush() waits up to flushMax for pending events, and then stops the
 // writers.
-func (h *history) start(appendEvent func(context.Context, audit.Event) error, j *Journal) (flush func()) {
+func (h *history) start(appendEvents func(context.Context, ...audit.Event) error, j *Journal) (flush func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	store := func(e audit.Event) bool { // retries until ctx ends
+	store := func(events ...audit.Event) bool { // retries until ctx ends
 		for ; ctx.Err() == nil; Sleep(ctx, appendRetry) {
 			attempt, cancel := context.WithTimeout(ctx, appendMax)
-			err := appendEvent(attempt, e)
+			err := appendEvents(attempt, events...)
 			cancel()
 			if err == nil {
 				return true
@@ -158,17 +160,25 @@ func (h *history) writeLog() {
 	}
 }
 
-func (h *history) writeStore(store func(audit.Event) bool) {
+func (h *history) writeStore(store func(...audit.Event) bool) {
 	defer close(h.toJournal)
 	for e := range h.toStore {
-		stored := store(*e)
+		events := []audit.Event{*e}
+		for len(events) < appendTogether && len(h.toStore) > 0 {
+			events = append(events, *<-h.toStore)
+		}
+		stored := store(events...)
 		h.mu.Lock()
 		if !stored {
-			h.lost++
-		} else if h.waiting--; h.waiting == 0 {
+			h.lost += uint64(len(events))
+		} else if h.waiting -= uint64(len(events)); h.waiting == 0 {
 			trySend(h.toJournal, nil)
 		}
+		busy := len(h.toStore) >= appendTogether && !h.closed
 		h.mu.Unlock()
+		if busy {
+			time.Sleep(burstPause)
+		}
 	}
 	if h.waiting > 0 {
 		// This is normal when all nodes stop: the last ones have no quorum.
@@ -247,7 +257,7 @@ func ReadJournal(dir string) (lines [][]byte, _ error) {
 }
 
 // replay stores the events of earlier runs, and then deletes their file.
-func (j *Journal) replay(store func(audit.Event) bool) {
+func (j *Journal) replay(store func(...audit.Event) bool) {
 	for _, e := range j.old {
 		if !store(e) {
 			return

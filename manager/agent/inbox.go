@@ -1,20 +1,16 @@
 package agent
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
-// heartbeatsMax limits how many heartbeats wait. Further ones are dropped, because the next
-// heartbeat says the same. Other inputs are never dropped.
-const heartbeatsMax = 4096
+// heartbeatsMax limits how many heartbeats wait. Further ones are dropped: the node then asks for what it has
+// missed. Other inputs are never dropped. A heartbeat counts once more for each appsPerHeartbeat of its apps.
+const heartbeatsMax, appsPerHeartbeat = 4096, 16
 
 // inbox holds inputs until the loop takes them.
 type inbox struct {
@@ -35,8 +31,8 @@ func (b *inbox) post(in machine.Input) {
 	if b.closed {
 		return
 	}
-	if _, ok := in.(machine.Heard); ok {
-		if b.heartbeats++; b.heartbeats > heartbeatsMax {
+	if heard, ok := in.(machine.Heard); ok {
+		if b.heartbeats += 1 + len(heard.Heartbeat.Apps)/appsPerHeartbeat; b.heartbeats > heartbeatsMax {
 			b.dropped.Add(1)
 			return
 		}
@@ -62,10 +58,10 @@ func (b *inbox) close() {
 // strangersMax limits how many nodes that are not in the configuration (hidden nodes, for example) this
 // node accepts heartbeats from. It bounds memory: the state machine remembers every sender, and a sender
 // can invent any number of names.
-const strangersMax = 256
+const strangersMax = 512
 
 // Listener returns the function that receives heartbeats. Call that function from one goroutine. It
-// removes unknown apps, and passes the heartbeat to the protocol and to forward().
+// passes the heartbeat to the protocol and to forward().
 func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat) {
 	admitted := map[node.Name]bool{}
 	for _, n := range a.opts.Config.Nodes() {
@@ -81,23 +77,7 @@ func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat
 			return
 		}
 		admitted[b.Node] = true
-		all := b.Apps
-		b.Apps = nil // build a new slice, so that the unfiltered one can be garbage collected
-		for _, app := range all {
-			if a.knows(app.App) {
-				b.Apps = append(b.Apps, app)
-			}
-		}
 		a.Post(machine.Heard{Heartbeat: b})
 		forward(b)
 	}
-}
-
-// knows reports whether the app is in the configuration or was loaded at run time.
-func (a *Agent) knows(app policy.App) bool {
-	if _, ok := a.Config().App(app); ok {
-		return true
-	}
-	_, ok := slices.BinarySearchFunc(a.Status().Apps, app, func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
-	return ok
 }

@@ -8,17 +8,15 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
-func TestHeartbeatsOfUnknownNodesAndAppsAreLimited(t *testing.T) {
+func TestHeartbeatsOfUnknownNodesAreLimited(t *testing.T) {
 	const yaml = "distributed: [{app: myapp, timeout: 0s, nodes: [node2@lxw]}]\napps: {here: {command: [cat]}}"
 	cfg, err := config.Load(func(string) ([]byte, error) { return []byte(yaml), nil }, "cluster.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := New(Options{Config: cfg, Clock: &clock{}, Logger: slog.New(slog.DiscardHandler)})
-	a.status.Store(&machine.Status{Apps: []status.App{{Name: "loaded"}}})
 	heard := map[node.Name]machine.Heartbeat{}
 	hear := a.Listener(func(b machine.Heartbeat) { heard[b.Node] = b })
 	for range 2 {
@@ -29,8 +27,7 @@ func TestHeartbeatsOfUnknownNodesAndAppsAreLimited(t *testing.T) {
 	if posted := len(a.inbox.take()); posted != 2*strangersMax || len(heard) != strangersMax {
 		t.Errorf("%d heartbeats of %d strangers, want %d strangers each time", posted, len(heard), strangersMax)
 	}
-	hear(machine.Heartbeat{Node: "node2@lxw", Apps: []machine.AppHeartbeat{{App: "here"}, {App: "loaded"}, {App: "myapp"}, {App: "unknown"}}})
-	if apps := heard["node2@lxw"].Apps; len(apps) != 3 || apps[0].App != "here" || apps[1].App != "loaded" || apps[2].App != "myapp" {
-		t.Errorf("apps of a node of the configuration: %+v", apps)
+	if hear(machine.Heartbeat{Node: "node2@lxw"}); len(heard) != strangersMax+1 {
+		t.Error("a node of the configuration is ignored")
 	}
 }

@@ -103,7 +103,7 @@ func TestJournaledEventsAreStoredAfterRestart(t *testing.T) {
 		dir := r.t.TempDir()
 		first := r.boot("n1@h", func(o *setup) {
 			o.Journal = journalIn(r.t, dir)
-			o.Append = func(context.Context, audit.Event) error { return errDown }
+			o.Append = func(context.Context, ...audit.Event) error { return errDown }
 		})
 		first.startApp(r.t)
 		first.stop()

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// Go's timers stop while the host is suspended. So the loop never sleeps longer than sleepMax,
-	// and notices soon after the resume that a deadline has passed.
+	// Go's timers stop while the host is suspended. So while apps run, the loop never sleeps longer than
+	// sleepMax. It then notices soon after the resume that a deadline has passed.
 	sleepMax = 100 * time.Millisecond
 	// Without a connection, a write fails at once and the state machine retries at once. unknownPause
 	// prevents a busy loop.
@@ -26,10 +26,12 @@ const (
 	// and an app may change its status text constantly.
 	conditionEvery = 250 * time.Millisecond
 
+	slowStep, gatherMax = time.Millisecond, 20 * time.Millisecond
+
 	statusEvery = 20 * time.Millisecond  // minimum time between statuses, unless a caller waits
 	watchRetry  = 500 * time.Millisecond // pause before a failed watch is retried
 	flushMax    = time.Second            // how long a node that ends waits for its last heartbeat and events
-	outboxMax   = 16                     // enough for four seconds of heartbeats
+	outboxMax   = 64                     // enough for a burst of changes
 )
 
 // loop is the state of the goroutine that owns the state machine.
@@ -110,7 +112,14 @@ func (l *loop) stepUntilExit(ctx context.Context) {
 	}
 	for l.step(ctx); l.exit == nil; l.step(ctx) {
 		now := l.opts.Clock.Now()
-		sleep := min(l.machine.Wake().Sub(now), sleepMax, l.config.Lease.Late)
+		if took := now.Sub(l.LastStep()); took > slowStep { // let inputs gather, or each one would cost a round over many apps
+			time.Sleep(min(3*took, gatherMax, l.machine.Wake().Sub(now)))
+			now = l.opts.Clock.Now()
+		}
+		sleep := l.machine.Wake().Sub(now)
+		if len(l.instances) > 0 {
+			sleep = min(sleep, sleepMax, l.config.Lease.Late)
+		}
 		var mayShow <-chan struct{} // nil: there is nothing new, or it is too early
 		news, tooEarly := l.machine.Decided() != shown, statusEvery-now.Sub(shownAt)
 		if len(l.answers) > 0 || news && tooEarly <= 0 {
@@ -205,7 +214,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 			i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause))
 		}
 	case machine.SendHeartbeat:
-		if !trySend(l.outbox, func() { l.publish(a.Heartbeat) }) { // safe to drop: later heartbeats repeat it
+		if !trySend(l.outbox, func() { l.publish(a) }) { // safe to drop: the others notice a missed edition
 			l.unsent.Add(1)
 		}
 	case machine.Reply:
@@ -245,8 +254,8 @@ func (l *loop) read(ctx context.Context, a machine.Read) {
 	l.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Record: record})
 }
 
-func (l *loop) publish(b machine.Heartbeat) {
-	if err := l.Publish(b); err != nil {
+func (l *loop) publish(a machine.SendHeartbeat) {
+	if err := l.Publish(a.Heartbeat, a.To...); err != nil {
 		l.opts.Logger.Debug("could not send a heartbeat", "err", err)
 	}
 }
@@ -385,6 +394,6 @@ func (l *loop) makeStatuses() {
 		if len(p.answers) > 0 && !trySend(l.outbox, p.answer) {
 			p.answer() // the outbox is full, so don't wait for the heartbeats
 		}
-		time.AfterFunc(4*time.Since(begun), func() { l.idle <- struct{}{} }) // use at most a fifth of a core
+		time.AfterFunc(9*time.Since(begun), func() { l.idle <- struct{}{} }) // use at most a tenth of a core
 	}
 }

@@ -198,7 +198,7 @@ func (b *bus) set(f func(*bus)) {
 
 var errDown = errors.New("not connected")
 
-func (b *bus) PublishHeartbeat(beat machine.Heartbeat) error {
+func (b *bus) PublishHeartbeat(beat machine.Heartbeat, to ...node.Name) error {
 	b.mu.Lock()
 	stuck, down, nodes := b.stuck, b.down, slices.Clone(b.nodes)
 	b.mu.Unlock()
@@ -210,7 +210,7 @@ func (b *bus) PublishHeartbeat(beat machine.Heartbeat) error {
 	}
 	b.set(func(b *bus) { b.sent = append(b.sent, beat) })
 	for _, n := range nodes {
-		if n.opts.Self != beat.Node {
+		if n.opts.Self != beat.Node && (to == nil || slices.Contains(to, n.opts.Self)) {
 			n.Post(machine.Heard{Heartbeat: beat})
 		}
 	}
@@ -232,7 +232,16 @@ type fakeHistory struct {
 	refuse int  // number of attempts that fail immediately
 }
 
-func (l *fakeHistory) Append(ctx context.Context, h audit.Event) error {
+func (l *fakeHistory) Append(ctx context.Context, events ...audit.Event) error {
+	for _, e := range events {
+		if err := l.appendOne(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *fakeHistory) appendOne(ctx context.Context, h audit.Event) error {
 	id := h.ID()
 	l.mu.Lock()
 	down := l.down

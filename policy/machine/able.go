@@ -57,7 +57,7 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 	if n == m.cfg.Self {
 		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.session.valid(m.now)}
 	} else if mb := m.memberOf[n]; mb.isUp() {
-		r = report{mb.apps[a.App], mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
+		r = report{a.reportBy(n), mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
 	}
 	return r
 }
@@ -126,7 +126,7 @@ func (m *Machine) lacksDisk(a *app) bool {
 }
 
 func (m *Machine) hasBadDisk() bool {
-	return m.diskStuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
+	return m.diskStuck() || m.disk.broken && m.basisPassed(m.disk.since.Add(diskPatience))
 }
 
 // failure describes the app's last failed start or crash loop on this node. After a failure, the node is

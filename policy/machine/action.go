@@ -57,7 +57,10 @@ type (
 	}
 
 	// SendHeartbeat publishes a heartbeat. It needs no answer.
-	SendHeartbeat struct{ Heartbeat Heartbeat }
+	SendHeartbeat struct {
+		Heartbeat Heartbeat
+		To        []node.Name // nil: all nodes
+	}
 
 	// Prove asks whether all processes of a node on this host are gone. The result arrives as Proved.
 	Prove struct{ Record policy.SessionRecord }

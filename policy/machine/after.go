@@ -98,7 +98,7 @@ func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
 
 // localAppIsStopped reports whether the app is local, has a command on this node, and is started on no node.
 func (m *Machine) localAppIsStopped(a *app) bool {
-	return a.Spec == nil && a.Defined && !a.started && !m.anyMember(func(mb *member) bool { return m.reportOf(a, mb.name).Started })
+	return a.Spec == nil && a.Defined && !a.started && len(m.startedOn(a)) == 0
 }
 
 func needsStart(a, dependency *app) *Refusal {

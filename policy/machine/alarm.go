@@ -119,6 +119,18 @@ func (m *Machine) checkNewOwner(a *app) {
 	})
 }
 
+// isSecondInstance reports whether a node has said that it runs an older claim than the record has.
+func (a *app) isSecondInstance(mb *member, ab *AppHeartbeat) bool {
+	return a.rec != nil && ab.Run != 0 && ab.Run < a.rec.Owner.Epoch && !ab.Ending && mb.name != a.rec.Owner.Node
+}
+
+// doubtSecondInstances asks for the full heartbeats that checkInstances needs.
+func (m *Machine) doubtSecondInstances(a *app) {
+	for mb, ab := range m.reporters(a) {
+		mb.doubted = mb.doubted || a.alarms.up && mb.isUp() && a.isSecondInstance(mb, ab)
+	}
+}
+
 // checkInstances looks in a full heartbeat for instances that must not run beside the owner's.
 func (m *Machine) checkInstances(mb *member, b *Heartbeat) {
 	for i := range b.Apps {

@@ -35,6 +35,26 @@ type app struct {
 	firstStart firstStart
 	yielding   yielding
 	alarms     alarms
+
+	reports reports
+	told    AppHeartbeat // the app's part of the present edition
+
+	onAgenda        bool
+	waits           bool // its last decision has waited for a time
+	throttled       bool // its last decision could not write
+	untold, unshown bool // it was decided since the last heartbeat; since the last status
+}
+
+// clone returns a copy that shares nothing that the machine changes in place.
+func (a *app) clone() *app {
+	c := *a
+	if a.run != nil {
+		c.run = new(*a.run)
+	}
+	if a.claim != nil {
+		c.claim = new(*a.claim)
+	}
+	return &c
 }
 
 // addApp adds an app, with its epochs and permission from the state file.
@@ -43,27 +63,45 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
 	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
-	for _, mb := range m.members {
-		a.reported = max(a.reported, mb.apps[ac.App].Epoch)
+	a.told.App, m.shown.apps = ac.App, nil
+	for _, mb := range m.members { // this node has ignored what they said about the app
+		if mb.doubted = true; mb.isUp() && !mb.older {
+			m.askForFull(mb)
+		}
 	}
+	m.enlist(a)
 	m.disk.recallApp(a)
 	return a
 }
 
-// decideApps makes the decisions for all apps, in name order. The order matters: an app that is placed on
-// a node adds to that node's load when later apps are placed.
+// decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
+// placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	for _, a := range m.apps {
-		m.forgetCrashes(a)
-		m.reportEarlierCleanupFailure(a)
-		m.followOrder(a)
-		if a.Spec == nil {
-			m.decideLocal(a) // may make the app distributed
-		}
-		if a.Spec != nil {
-			m.decideApp(a)
+	m.agenda.claims = 0
+	for _, a := range m.agenda.apps {
+		if a.req != nil && a.req.op == OpClaim {
+			m.agenda.claims++
 		}
 	}
+	for _, a := range m.agenda.apps {
+		m.decideAbout(a)
+		m.noteDecided(a)
+	}
+}
+
+func (m *Machine) decideAbout(a *app) {
+	waits := m.agenda.waits
+	a.throttled = false
+	m.forgetCrashes(a)
+	m.reportEarlierCleanupFailure(a)
+	m.followOrder(a)
+	if a.Spec == nil {
+		m.decideLocal(a) // may make the app distributed
+	}
+	if a.Spec != nil {
+		m.decideApp(a)
+	}
+	a.waits = m.agenda.waits != waits
 }
 
 func (m *Machine) decideApp(a *app) {
@@ -72,6 +110,7 @@ func (m *Machine) decideApp(a *app) {
 	m.reconsider(a)
 	m.supervise(a)
 	m.watchOwner(a)
+	m.doubtSecondInstances(a)
 	m.endLostSession(a)
 	m.decideFailure(a)
 	m.decideIntent(a)
@@ -93,7 +132,9 @@ func (m *Machine) decideWrite(a *app) {
 	switch rec := a.rec; {
 	case m.unrecorded(a):
 		m.reassert(a)
-	case !m.mayWriteApps() || m.throttle.full():
+	case !m.mayWriteApps():
+	case m.throttle.full():
+		a.throttled = true
 	case m.orderIsDue(a):
 		m.carryOutOrder(a)
 	case rec == nil:
@@ -216,7 +257,7 @@ func (m *Machine) learnApp(c policy.Record) {
 	if !a.update(c, m.now) {
 		return
 	}
-	m.markDirty()
+	m.touch(a)
 	if c.App != nil {
 		m.checkClaim(a, c.App.Owner)
 	}

@@ -211,7 +211,7 @@ func TestHeartbeats(t *testing.T) {
 		}
 		return full, brief
 	}
-	if full, brief := count(); full < 2 || full+brief != 20 {
+	if full, brief := count(); full > 0 || brief != 20 {
 		t.Errorf("%d full and %d brief heartbeats in five seconds", full, brief)
 	}
 	t.Run("at once when something changes", func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestHeartbeats(t *testing.T) {
 		r := newRig(t)
 		p := r.standby(n1)
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: p.process, Session: p.session, N: 99, Phase: PhaseUp}})
-		if !r.m.memberOf[n1].apps[theApp].Started || !r.m.memberOf[n1].known {
+		if !r.m.appOf[theApp].reportBy(n1).Started || !r.m.memberOf[n1].known {
 			t.Error("forgotten")
 		}
 	})

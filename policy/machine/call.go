@@ -79,7 +79,7 @@ func (m *Machine) begin(c *call) *Refusal {
 		return m.commandFollower(a, c)
 	}
 	c.app, c.list = a, &a.callers
-	m.markDirty()
+	m.touch(a)
 	switch c.Verb {
 	case VerbStart:
 		return m.commandStart(a, c)
@@ -106,7 +106,7 @@ func (c *call) isPause() bool { return c.Verb == VerbPause || c.Verb == VerbResu
 // calls lists all commands that wait for a result, oldest first.
 func (m *Machine) calls() []*call {
 	all := slices.Concat(m.spec.callers, m.orderCalls)
-	for _, a := range m.apps {
+	for _, a := range m.agenda.apps {
 		all = append(all, a.callers...)
 	}
 	slices.SortFunc(all, func(a, b *call) int { return cmp.Compare(a.n, b.n) })

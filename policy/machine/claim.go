@@ -53,7 +53,7 @@ const (
 // checked already that this node may write at all.
 func (m *Machine) mayClaim(a *app) bool {
 	switch rec := a.rec; {
-	case rec.Want != policy.WantRun || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
+	case rec.Want != policy.WantRun || !a.listed(m.cfg.Self) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
 	case m.follows(a):
 		return m.groupStopReason(a) == ""
@@ -66,7 +66,7 @@ func (m *Machine) mayClaim(a *app) bool {
 		return true
 	case m.heldOn(a) != "":
 		return m.heldOn(a) == m.cfg.Self
-	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a):
+	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfBetter(a):
 		return false
 	}
 	best := m.placeAndCount(a)
@@ -78,7 +78,7 @@ func (m *Machine) freeByRecord(a *app) bool {
 	switch {
 	case m.owns(a):
 		return true
-	case m.contradicted(a) || m.awaitsHeartbeats(a):
+	case m.contradicted(a) || m.live(a.rec.Owner) || m.awaitsHeartbeats(a):
 		return false
 	case a.rec.Owner.Empty():
 		return !m.nextGoesFirst(a)

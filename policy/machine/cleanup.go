@@ -51,7 +51,7 @@ const (
 )
 
 func (in CleanupBegun) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil && a.run.goneAt == 0 {
+	if a := m.touchRun(in.Run); a != nil && a.run.goneAt == 0 {
 		a.run.goneAt = m.now
 		if !a.run.stopping() {
 			m.markChanged()
@@ -60,7 +60,7 @@ func (in CleanupBegun) apply(m *Machine) {
 }
 
 func (in CleanupDetached) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil {
+	if a := m.touchRun(in.Run); a != nil {
 		a.run.detached = true
 	}
 }
@@ -72,17 +72,19 @@ func (m *Machine) onlyCleanupsLeft() bool {
 }
 
 func (in CleanupFailed) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil && a.cleanup == cleanupDone {
+	if a := m.touchRun(in.Run); a != nil && a.cleanup == cleanupDone {
 		m.failCleanup(a, in.Error)
 	}
 }
 
 func (in CleanupRetried) apply(m *Machine) {
-	switch a := m.appOf[in.App]; {
-	case a == nil || a.cleanup != cleanupRetrying:
-	case in.Error != "":
+	a := m.appOf[in.App]
+	if a == nil || a.cleanup != cleanupRetrying {
+		return
+	}
+	if m.touch(a); in.Error != "" {
 		m.failCleanup(a, in.Error)
-	default:
+	} else {
 		a.cleanup, a.CleanupError = cleanupDone, ""
 		m.retryCleanup(a)
 		m.head(a).allowReturn()
@@ -156,8 +158,8 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 	} else if b != nil {
 		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
 	}
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.isUp() {
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() {
 			add(mb.name, ab.Unable, ab.Error)
 		}
 	}

@@ -228,7 +228,7 @@ func (m *Machine) anyMayRun(a *app) bool {
 // localStartResult waits until each copy of a local app is up or has failed.
 func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
 	var failure *Refusal
-	for _, n := range m.nodesWhere(a, true, func(AppHeartbeat) bool { return true }) {
+	for _, n := range m.nodesThatAreUp() {
 		r, up := m.reportOf(a, n), false
 		if n == m.cfg.Self {
 			r.Crashes, up = m.crashReport(a), a.run.works()

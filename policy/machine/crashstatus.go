@@ -55,8 +55,8 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 		}
 	}
 	add(m.cfg.Self, m.crashReport(a), a.failed)
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.isUp() {
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() {
 			add(mb.name, ab.Crashes, ab.Error)
 		}
 	}

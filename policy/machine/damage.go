@@ -53,7 +53,7 @@ func (m *Machine) reconsider(a *app) {
 		return
 	}
 	mb := m.memberOf[rec.Owner.Node]
-	if !mb.isUp() || mb.heartbeat.Session != rec.Owner.Session || mb.apps[a.App].Run != rec.High {
+	if !mb.isUp() || mb.heartbeat.Session != rec.Owner.Session || a.reportBy(mb.name).Run != rec.High {
 		return
 	}
 	a.rec, a.last, a.damaged, a.missing = rec, rec, "", 0
@@ -89,7 +89,7 @@ func (m *Machine) decideMissing(a *app) {
 	a.missing = cmp.Or(a.missing, m.now)
 	mine := a.implausible() != nil && m.mine(a.implausible().Owner)
 	switch {
-	case m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run }) > 0:
+	case m.highest(a, func(ab *AppHeartbeat) policy.Epoch { return ab.Run }) > 0:
 		// A live node runs the app and writes the record again.
 	case a.implausible() != nil && !mine && m.live(a.implausible().Owner):
 		// The owner is alive. It writes the record again when it hears our higher epoch.
@@ -111,6 +111,7 @@ func (m *Machine) unheardLeaseHolder(a *app) bool {
 // decideCreate creates the first record of an app.
 func (m *Machine) decideCreate(a *app) {
 	switch {
+	case a.order.starts() && m.leavesCreationToOther(a):
 	case a.order.starts(), a.started && a.last != nil && a.last.Want == policy.WantRun: // the second case: the record was lost before the first claim
 		m.write(a, OpCreate, func(rec *policy.AppRecord) {
 			rec.First, rec.Since = policy.FirstWait, m.cfg.Wall()
@@ -123,6 +124,15 @@ func (m *Machine) decideCreate(a *app) {
 		a.order = orderNone
 		m.markDirty()
 	}
+}
+
+// leavesCreationToOther reports whether this node has just booted, and a node that comes earlier by name has started the app
+// too. Otherwise all nodes would write all records at once, and most writes would be refused.
+func (m *Machine) leavesCreationToOther(a *app) bool {
+	creates := func(mb *member, ab *AppHeartbeat) bool {
+		return mb.name < m.cfg.Self && mb.isUp() && ab.Started && !mb.heartbeat.Hidden
+	}
+	return a.intent == nil && m.anyReport(a, creates) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL/2))
 }
 
 // recreate writes a lost record again, with an epoch far above every one that anybody remembers. The new

@@ -54,7 +54,7 @@ type disk struct {
 // diskStuck reports whether the current or the last write of the state file has taken longer than a
 // lease.
 func (m *Machine) diskStuck() bool {
-	return m.disk.slow || m.disk.open != 0 && m.passed(m.disk.asked.Add(m.cfg.Lease.TTL))
+	return m.disk.slow || m.disk.open != 0 && m.basisPassed(m.disk.asked.Add(m.cfg.Lease.TTL))
 }
 
 // Pauses after a failed write of the state file, and after a slow one. The next write then shows

@@ -16,7 +16,7 @@ func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
 		a.seen = e
 		a.allotted = max(a.allotted, e)
 		m.disk.note(a)
-		m.heartbeat.changed = true
+		m.heartbeat.changed = m.heartbeat.changed || m.tellsEpoch(a)
 	}
 }
 
@@ -50,14 +50,14 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 	if a.rec != nil && a.reported <= a.rec.High {
 		return a.reported
 	}
-	return m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Epoch })
+	return m.highest(a, func(ab *AppHeartbeat) policy.Epoch { return ab.Epoch })
 }
 
 // highest returns the highest value of one field in heartbeats of live nodes. It ignores
 // impossible epochs: they were damaged on the way, or forged.
-func (m *Machine) highest(a *app, of func(AppHeartbeat) policy.Epoch) (high policy.Epoch) {
-	for _, mb := range m.members {
-		if e := of(mb.apps[a.App]); mb.isUp() && !e.Impossible(max(a.allotted, 1)) {
+func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high policy.Epoch) {
+	for mb, ab := range m.reporters(a) {
+		if e := of(ab); mb.isUp() && !e.Impossible(max(a.allotted, 1)) {
 			high = max(high, e)
 		}
 	}
@@ -73,7 +73,7 @@ func (m *Machine) contradicted(a *app) bool {
 		return false
 	}
 	a.allotted = max(a.allotted, heard) // remember the epoch even if the node that reported it goes down
-	runs := m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run })
+	runs := m.highest(a, func(ab *AppHeartbeat) policy.Epoch { return ab.Run })
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 
@@ -82,8 +82,7 @@ func (m *Machine) contradicted(a *app) bool {
 // instance with an older epoch than the record's is ignored, unless the record names its session as the
 // owner.
 func (m *Machine) runsElsewhere(a *app) bool {
-	return m.anyMember(func(mb *member) bool {
-		ab := mb.apps[a.App]
+	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool {
 		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // the node's next heartbeat may be late or lost
 		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.heartbeat.Session == a.rec.Owner.Session
 		return ab.Run > 0 && recorded && !released && m.mayHoldLease(mb, a.rec.Owner)

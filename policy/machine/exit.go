@@ -103,7 +103,10 @@ func (m *Machine) exit(code int, reason, hint string) {
 	for _, a := range m.apps {
 		m.kill(a, reason)
 	}
-	m.sendHeartbeat(true)
+	m.touchAll()
+	m.closeAgenda()
+	m.heartbeat.changed = true
+	m.sendHeartbeat()
 	m.answer()
 	x := ExitNode{Code: code, Reason: reason, Hint: hint}
 	if code == exitDigest {

@@ -39,8 +39,8 @@ func (m *Machine) announceFailback(a *app, wants bool) {
 // nextFailback returns the earliest return that a node has announced. It is empty if there is none.
 func (m *Machine) nextFailback(a *app) status.Failback {
 	next := a.failback
-	for _, mb := range m.members {
-		if f := mb.apps[a.App].Failback; mb.isUp() && f.At != 0 && (next.At == 0 || f.At < next.At) {
+	for mb, ab := range m.reporters(a) {
+		if f := ab.Failback; mb.isUp() && f.At != 0 && (next.At == 0 || f.At < next.At) {
 			next = f
 		}
 	}

@@ -113,7 +113,7 @@ func (in Disconnected) apply(m *Machine) {
 // name sorts first writes the event.
 func (m *Machine) suspect(mb *member, why string) {
 	mb.suspected, mb.silentSince = true, m.wallAt(mb.lastHeardAt)
-	m.markDirty()
+	m.touchNode(mb)
 	earlier := func(other *member) bool { return other.canOwn() && other.name < m.cfg.Self }
 	if m.phase == PhaseUp && !m.anyMember(earlier) {
 		m.emit(audit.Event{Type: audit.NodeSuspect, Node: mb.name, Detail: why})

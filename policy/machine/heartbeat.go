@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"cmp"
+	"reflect"
 	"slices"
 	"time"
 
@@ -10,25 +12,35 @@ import (
 )
 
 // Each node publishes a Heartbeat on the subject regent.CLUSTER.hb.NODE, every Lease.Heartbeat and at
-// once after a change (decideHeartbeat). Every other node reads it (Heard.apply), to learn which nodes
+// once after a change (decideHeartbeat). Every other node reads it (heard.go), to learn which nodes
 // are up and can run an app. Package bus/proc reads heartbeats too (System.Heard), to report nodes as up
 // or down. A heartbeat gives no right to run an app: only the records do.
+//
+// Most heartbeats are brief: they only name the edition of the node's details. A heartbeat with a new edition has the
+// apps that have changed. A full heartbeat has all apps. It goes only to a node that is new, or has missed an edition.
 
 // Heartbeat is what a node says about itself. It travels as JSON, with the version "v" in front:
 //
-//	{"v":1,"node":"node1@lxw","agent":"5f0c…","session":"9d2e…","n":17,"phase":"up","full":true,
+//	{"v":1,"node":"node1@lxw","agent":"5f0c…","session":"9d2e…","n":17,"phase":"up","edition":4,"full":true,
 //	 "apps":[{"app":"myapp","started":true,"type":"permanent","epoch":12}],"bucket":"…","vouches":true}
 //
 // New versions may add fields, but never change the meaning of one.
 type Heartbeat struct {
-	Node    node.Name      `json:"node"`
-	Process policy.Nonce   `json:"agent"` // ID of the node's process; new after each restart
-	Session policy.Session `json:"session,omitempty"`
-	N       uint64         `json:"n"` // counts the heartbeats of this process
-	Phase   NodePhase      `json:"phase"`
-	Hidden  bool           `json:"hidden,omitempty"`
-	Full    bool           `json:"full,omitempty"` // false: the fields below are left out, and have not changed
+	Node    node.Name       `json:"node"`
+	Process policy.Nonce    `json:"agent"` // ID of the node's process; new after each restart
+	Session policy.Session  `json:"session,omitempty"`
+	N       uint64          `json:"n"` // counts the heartbeats of this process
+	Phase   NodePhase       `json:"phase"`
+	Hidden  bool            `json:"hidden,omitempty"`
+	Edition uint64          `json:"edition,omitempty"` // counts the changes of the details; 0: an older version, which sends no changes
+	Seq     policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to this revision
 
+	Full    bool `json:"full,omitempty"`    // the heartbeat has all details
+	Changes bool `json:"changes,omitempty"` // it has all details, but only the apps that differ from the previous edition
+	Direct  bool `json:"direct,omitempty"`  // it goes only to some nodes
+	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
+
+	// The details.
 	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
 	Files    string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
 	Spec     policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
@@ -42,12 +54,17 @@ type Heartbeat struct {
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
 	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
-	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to this revision
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 }
 
-// AppHeartbeat is what a node says about one app. An app is left out if there is nothing to say.
+// Brief returns the heartbeat without its details.
+func (b Heartbeat) Brief() Heartbeat {
+	return Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden, Edition: b.Edition, Seq: b.Seq}
+}
+
+// AppHeartbeat is what a node says about one app. A full heartbeat leaves an app out if there is nothing
+// to say. Among changes, such an app has only its name.
 type AppHeartbeat struct {
 	App     policy.App         `json:"app"`
 	Started bool               `json:"started,omitempty"`
@@ -90,33 +107,53 @@ const (
 	PhaseLeft    NodePhase = "left"    // sent in the node's last heartbeat
 )
 
-// heartbeatTimer says when the next heartbeat is due, and whether it is a full one.
-type heartbeatTimer struct {
-	changed         bool    // something in the full heartbeat has changed
+// heartbeats is what this node has told the others, and what it must tell them next.
+type heartbeats struct {
+	changed         bool    // the others must get a heartbeat at once
 	cannotReadStore bool    // what cannotReadStore returned last
 	backlogEnds     Instant // when the backlog of the rate limit is zero again
 	due             Instant
-	fullDue         Instant
+	fullDue         Instant // for the nodes that can't ask
 	n               uint64
+
+	told   Heartbeat   // the details of the present edition. Each app has its own part
+	untold []*app      // their part may have changed
+	to     []node.Name // these nodes get a full heartbeat
+	asked  []node.Name // these nodes get a full heartbeat that asks for theirs
 }
 
-// fullEvery is how often a node sends a full heartbeat if nothing changes.
+// fullEvery is how often a node sends a full heartbeat to nodes that can't ask for one: those of an older
+// version, and those with a lease whose heartbeats don't arrive here.
 const fullEvery = 2 * time.Second
 
-// A node sends a change at once, in a full heartbeat, but limits the rate of those. Each one adds time
-// to a backlog, more for more apps. The backlog shrinks as time passes. While it is above backlogMax,
-// changes wait and are then sent together.
+// A node sends a change at once, but limits the rate of such heartbeats. Each one adds time to a backlog, more in a
+// large cluster. The backlog shrinks as time passes. While it is above backlogMax, changes wait and are then sent together.
 const (
 	backlogPerApp  = 100 * time.Microsecond
 	backlogStepMax = 100 * time.Millisecond
 	backlogMax     = time.Second
 )
 
-func (b *heartbeatTimer) wake() Instant {
-	if b.changed {
+func (b *heartbeats) urgent() bool { return b.changed || len(b.to)+len(b.asked) > 0 }
+
+func (b *heartbeats) wake() Instant {
+	if b.urgent() {
 		return min(b.due, b.backlogEnds.Add(-backlogMax))
 	}
 	return b.due
+}
+
+// sendFullTo sends a full heartbeat to one node soon. If ask is set, that node answers with its own.
+func (m *Machine) sendFullTo(mb *member, ask bool) {
+	b := &m.heartbeat
+	isIt := func(n node.Name) bool { return n == mb.name }
+	ask = ask || slices.ContainsFunc(b.asked, isIt)
+	b.to, b.asked = slices.DeleteFunc(b.to, isIt), slices.DeleteFunc(b.asked, isIt)
+	if ask {
+		b.asked = append(b.asked, mb.name)
+	} else {
+		b.to = append(b.to, mb.name)
+	}
 }
 
 func (m *Machine) decideHeartbeat() {
@@ -130,207 +167,150 @@ func (m *Machine) decideHeartbeat() {
 	if m.now < b.wake() {
 		return
 	}
-	full := b.changed || m.now >= b.fullDue
-	if b.changed {
+	if b.urgent() {
 		b.backlogEnds = max(b.backlogEnds, m.now).Add(min(time.Duration(len(m.apps))*backlogPerApp, backlogStepMax))
 	}
-	m.sendHeartbeat(full)
-	b.changed = false
-	b.due = m.now.Add(m.cfg.Lease.Heartbeat)
-	if full {
+	if b.changed || m.now >= b.due {
+		m.sendHeartbeat()
+	}
+	m.sendDirect(b.to, false)
+	m.sendDirect(b.asked, true)
+	b.to, b.asked = nil, nil
+}
+
+// sendHeartbeat sends a heartbeat to all nodes. If the details have changed, it begins a new edition.
+func (m *Machine) sendHeartbeat() {
+	b := &m.heartbeat
+	first, details, apps := b.told.Edition == 0, m.details(), m.changedApps()
+	news := first || len(apps) > 0 || !reflect.DeepEqual(details, b.told)
+	if news {
+		b.told = details
+		b.told.Edition++
+	}
+	out, fullDue := Heartbeat{Edition: b.told.Edition}, m.now >= b.fullDue
+	if fullDue {
 		b.fullDue = m.now.Add(fullEvery)
-	}
-}
-
-func (m *Machine) sendHeartbeat(full bool) {
-	m.heartbeat.n++
-	b := Heartbeat{
-		Node: m.cfg.Self, Process: m.cfg.Process, Session: m.session.id, N: m.heartbeat.n,
-		Phase: m.phase, Hidden: m.cfg.Hidden, Full: full,
-	}
-	if full {
-		b.Digest, b.Spec, b.Version, b.Since = m.spec.current.Digest, m.spec.adopted, m.cfg.Version, policy.Time(m.cfg.Since)
-		b.Identity, b.Memory, b.Vouches = m.bucket.identity, m.disk.remembers(), m.mayWrite()
-		if m.spec.files != m.spec.current.Digest {
-			b.Files = m.spec.files
-		}
-		b.Apps, b.Config = m.appHeartbeats(), m.filesReport()
-		b.Waiting, b.BadDisk, b.Together, b.Orders = m.waitingFor(), m.hasBadDisk(), true, true
-		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
-	}
-	m.do(SendHeartbeat{Heartbeat: b})
-}
-
-func (m *Machine) appHeartbeats() []AppHeartbeat {
-	var out []AppHeartbeat
-	for _, a := range m.apps {
-		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
-		// Say why this node can't run the app only if the app is defined here or lists this node. A node
-		// with a broken disk always says why, because its copy of the app's node list may be outdated.
-		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
-			ab.Unable, ab.Error = m.groupObstacle(a)
-		}
-		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
-		ab.Unready, ab.Condition = a.readiness()
-		ab.Ending = m.isStoppingOn(a, m.cfg.Self)
-		if a.Spec != nil && a.run != nil {
-			ab.Run = a.run.claimed
-			if a.run.epoch != ab.Run {
-				ab.Given = a.run.epoch
+		for _, mb := range m.members {
+			if !mb.isUp() && mb.liveSession() != nil {
+				m.sendFullTo(mb, false)
 			}
 		}
-		ab.Stuck = a.stuckPID()
-		if a.run != nil {
-			ab.Began, ab.PID = a.run.beganWall, a.run.pid
-		}
-		ab.Crashes, ab.Failback = m.crashReport(a), a.failback
-		if ab == (AppHeartbeat{App: a.App}) {
-			continue
-		}
-		if a.started {
-			ab.Type = a.restartType
-		}
-		out = append(out, ab)
 	}
-	return out
+	switch {
+	case first, (news || b.changed || fullDue) && m.anyMember(func(mb *member) bool { return mb.older && mb.isUp() }):
+		out = m.fullHeartbeat(nil)
+	case news:
+		out = b.told
+		out.Changes, out.Apps = true, apps
+	}
+	m.send(out, nil)
+	b.changed, b.due = false, m.now.Add(m.cfg.Lease.Heartbeat)
 }
 
-// echoes lists the latest heartbeat received from each live node. Receivers use the list to tell that
+func (m *Machine) sendDirect(to []node.Name, ask bool) {
+	if len(to) > 0 {
+		out := m.fullHeartbeat(to)
+		out.Direct, out.Asks = true, ask
+		m.send(out, to)
+	}
+}
+
+func (m *Machine) send(b Heartbeat, to []node.Name) {
+	m.heartbeat.n++
+	b.Node, b.Process, b.Session, b.N = m.cfg.Self, m.cfg.Process, m.session.id, m.heartbeat.n
+	b.Phase, b.Hidden, b.Seq = m.phase, m.cfg.Hidden, m.bucket.seq
+	m.do(SendHeartbeat{Heartbeat: b, To: to})
+}
+
+// details returns the details without the apps, under the number of the present edition.
+func (m *Machine) details() Heartbeat {
+	b := Heartbeat{
+		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
+		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
+		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
+		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(),
+	}
+	if m.spec.files != m.spec.current.Digest {
+		b.Files = m.spec.files
+	}
+	return b
+}
+
+// changedApps returns what has changed about the apps since its last call.
+func (m *Machine) changedApps() (changes []AppHeartbeat) {
+	for _, a := range m.heartbeat.untold {
+		if now := m.appHeartbeat(a); now != a.told {
+			a.told, changes = now, append(changes, now)
+		}
+		a.untold = false
+	}
+	m.heartbeat.untold = m.heartbeat.untold[:0]
+	slices.SortFunc(changes, func(a, b AppHeartbeat) int { return cmp.Compare(a.App, b.App) })
+	return changes
+}
+
+// fullHeartbeat returns the whole present edition, for some nodes or for all.
+func (m *Machine) fullHeartbeat(to []node.Name) Heartbeat {
+	b := m.heartbeat.told
+	for _, a := range m.apps {
+		if a.told != (AppHeartbeat{App: a.App}) {
+			b.Apps = append(b.Apps, a.told)
+		}
+	}
+	b.Full, b.Heard = true, m.echoes(b.Apps, to)
+	return b
+}
+
+func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
+	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries}
+	if m.tellsEpoch(a) {
+		ab.Epoch = a.seen
+	}
+	// A node with a broken disk always says why it can't run the app, because its copy of the app's node list may be outdated.
+	if a.Defined && (a.started || !a.permitted || a.CleanupError != "" || a.failed != "" || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
+		ab.Unable, ab.Error = m.groupObstacle(a)
+	}
+	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
+	ab.Unready, ab.Condition = a.readiness()
+	ab.Ending = m.isStoppingOn(a, m.cfg.Self)
+	if a.Spec != nil && a.run != nil {
+		ab.Run = a.run.claimed
+		if a.run.epoch != ab.Run {
+			ab.Given = a.run.epoch
+		}
+	}
+	ab.Stuck = a.stuckPID()
+	if a.run != nil {
+		ab.Began, ab.PID = a.run.beganWall, a.run.pid
+	}
+	ab.Crashes, ab.Failback = m.crashReport(a), a.failback
+	if told := a.told.Crashes.Next; told != 0 && ab.Crashes.Next.Sub(told).Abs() < 10*time.Millisecond { // two clocks round differently
+		ab.Crashes.Next = told
+	}
+	if a.started {
+		ab.Type = a.restartType
+	}
+	return ab
+}
+
+// tellsEpoch reports whether the heartbeats name the app's highest epoch. A node outside the app's list names it only if
+// the record may lack that epoch. Otherwise all nodes would speak of all apps.
+func (m *Machine) tellsEpoch(a *app) bool {
+	return a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.cannotReadStore() || m.bucket.ready && a.rec == nil
+}
+
+// echoes lists the latest heartbeat received from each addressee. Receivers use the list to tell that
 // this node's heartbeat is recent (see provesSecondInstance). It is empty unless this node runs a
 // distributed app.
-func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
+func (m *Machine) echoes(apps []AppHeartbeat, to []node.Name) []Echo {
 	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
 		return nil
 	}
 	var out []Echo
 	for _, mb := range m.members {
-		if mb.isUp() && len(out) < EchoesMax {
+		if mb.isUp() && len(out) < EchoesMax && (to == nil || slices.Contains(to, mb.name)) {
 			out = append(out, Echo{Process: mb.process, N: mb.heartbeat.N})
 		}
 	}
 	return out
-}
-
-// heard is what this node knows from the heartbeats of another node.
-type heard struct {
-	process      policy.Nonce   // the process whose heartbeats are accepted now
-	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
-	ignored      ignoredProcess
-	heartbeat    Heartbeat // the latest heartbeat, with the details of the latest full one
-	apps         map[policy.App]AppHeartbeat
-	known        bool // a full heartbeat has arrived from the current process
-	count        int  // heartbeats received from the current process
-	firstHeardAt Instant
-	lastHeardAt  Instant
-	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
-	lastFullAt   Instant
-}
-
-func (in Heard) apply(m *Machine) {
-	b := in.Heartbeat
-	if b.Process == m.cfg.Process || b.Node == "" || b.Process == "" {
-		return
-	}
-	mb := m.member(b.Node)
-	old := b.Process == mb.process && b.N <= mb.heartbeat.N
-	if (old || mb.fromWrongProcess(b)) && !m.provesAlive(mb, b) {
-		return
-	}
-	if b.Process != mb.process || old {
-		m.switchProcess(mb, b)
-	}
-	if mb.suspected || mb.heartbeat.Session != b.Session || mb.heartbeat.Phase != b.Phase || mb == m.self {
-		m.markDirty()
-	}
-	mb.suspected, mb.otherCookie = false, false
-	mb.lastHeardAt = m.now
-	if b.Phase == PhaseLeft {
-		mb.silentSince = m.cfg.Wall()
-	}
-	mb.count++
-	mb.heartbeat.Session, mb.heartbeat.N, mb.heartbeat.Phase, mb.heartbeat.Hidden = b.Session, b.N, b.Phase, b.Hidden
-	if b.Full {
-		m.learnDetails(mb, b)
-		m.checkInstances(mb, &b)
-	}
-}
-
-// learnDetails stores a full heartbeat. The machine decides again only if the heartbeat has news.
-func (m *Machine) learnDetails(mb *member, b Heartbeat) {
-	old := &mb.heartbeat
-	if !mb.known || !slices.Equal(old.Apps, b.Apps) || old.Identity != b.Identity || old.Vouches != b.Vouches ||
-		old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
-		mb.apps = make(map[policy.App]AppHeartbeat, len(b.Apps))
-		for _, ab := range b.Apps {
-			mb.apps[ab.App] = ab
-			if a := m.appOf[ab.App]; a != nil {
-				a.reported = max(a.reported, ab.Epoch)
-			}
-		}
-		m.markDirty()
-	}
-	if len(m.orderCalls) > 0 { // they wait for b.Seq
-		m.markDirty()
-	}
-	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now
-}
-
-// switchProcess begins to listen to another process of a node.
-func (m *Machine) switchProcess(mb *member, b Heartbeat) {
-	const formerMax = 8
-	if i := slices.Index(mb.former, b.Process); i >= 0 {
-		// b.Process was taken for a former process, but it still runs. Don't add mb.process to the
-		// former ones: it may still get the node's next session.
-		mb.former = slices.Delete(mb.former, i, i+1)
-	} else if mb.process != "" && mb.process != b.Process {
-		mb.former = appendLimited(mb.former, mb.process, formerMax)
-	}
-	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
-	mb.known, mb.apps, mb.heartbeat = false, nil, Heartbeat{}
-	m.markChanged() // tell the new process about this node soon
-}
-
-// fromWrongProcess reports whether a heartbeat comes from the wrong process of a node: from an earlier
-// one, or from a second one while the process with the session is up. The process with the session is
-// always accepted, even if it was taken for an earlier one.
-func (mb *member) fromWrongProcess(b Heartbeat) bool {
-	holder := mb.liveSession()
-	if holder != nil && holder.Process == b.Process {
-		return false
-	}
-	return slices.Contains(mb.former, b.Process) ||
-		holder != nil && b.Process != mb.process && holder.Process == mb.process && mb.isUp()
-}
-
-// ignoredProcess counts the ignored heartbeats of one process.
-type ignoredProcess struct {
-	process policy.Nonce
-	n       uint64
-	first   Instant
-	count   int
-}
-
-// aliveMin is how many new heartbeats prove that a process is alive. Fewer may be late ones.
-const aliveMin = 3
-
-// provesAlive reports whether to accept an ignored process again, because it keeps sending heartbeats
-// while the accepted process is silent. That happens if somebody with the cookie forged a heartbeat of
-// the accepted process. Late heartbeats of a dead process would soon stop.
-func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
-	r := &mb.ignored
-	if r.process == b.Process && b.N == r.n {
-		return false // a duplicate
-	}
-	if r.process != b.Process || b.N < r.n {
-		*r = ignoredProcess{process: b.Process, n: b.N, first: m.now, count: 1}
-		return false
-	}
-	r.n = b.N
-	r.count++
-	long := m.now.Sub(r.first) > m.cfg.Lease.Suspicion()
-	if r.count < aliveMin || !long || mb.isUp() {
-		return false
-	}
-	*r = ignoredProcess{}
-	return true
 }

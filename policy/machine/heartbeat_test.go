@@ -21,11 +21,9 @@ func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 		id++
 		untold++
 		for _, a := range r.m.Step(r.now, Command{ID: id, Verb: VerbPermit, App: "local0000", Permitted: id%2 == 0}) {
-			switch a := a.(type) {
+			switch a.(type) {
 			case SendHeartbeat:
-				if a.Heartbeat.Full {
-					told++
-				}
+				told++
 			case Reply:
 				untold--
 			}

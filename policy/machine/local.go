@@ -108,13 +108,13 @@ func (m *Machine) keepUndistributed(c policy.Record) {
 	}
 	if a := m.appOf[name]; a != nil && a.unusable(c) == "" && c.App.High > a.seen {
 		m.noteEpoch(a, c.App.High) // the bucket may be lost before the app is distributed again
-		m.markDirty()
+		m.touch(a)
 	}
 }
 
 // anyBecomesDistributed reports whether an app still runs here as a local one and will become distributed.
 func (m *Machine) anyBecomesDistributed() bool {
-	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.pending != nil })
+	return slices.ContainsFunc(m.agenda.apps, func(a *app) bool { return a.pending != nil })
 }
 
 // cutOff reports whether this node may have missed a change of the specification. Such a node refuses to
@@ -139,7 +139,7 @@ func (m *Machine) announces(a *app) bool {
 
 // announcementDue reports whether the latest session record names other local apps than it should.
 func (m *Machine) announcementDue() bool {
-	return slices.ContainsFunc(m.apps, func(a *app) bool { return m.announces(a) != (a.announced > 0) })
+	return slices.ContainsFunc(m.agenda.apps, func(a *app) bool { return m.announces(a) != (a.announced > 0) })
 }
 
 // announceLocalApps returns the local apps for the session record that this node is about to write.
@@ -202,8 +202,9 @@ func (m *Machine) mayRunLocally(a *app) bool {
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.
 func (m *Machine) localCopy(a *app) node.Name {
+	runs := m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return ab.Running })
 	for _, mb := range m.members {
-		if m.hasLocal(mb, a.App) {
+		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App, a) {
 			return mb.name
 		}
 	}
@@ -211,19 +212,22 @@ func (m *Machine) localCopy(a *app) node.Name {
 }
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its
-// heartbeats say so.
-func (m *Machine) hasLocal(mb *member, name policy.App) bool {
-	said := mb.apps[name]
-	if m.isForgotten(mb) {
-		return false
+// heartbeats say so. a is nil if this node doesn't know the app.
+func (m *Machine) hasLocal(mb *member, name policy.App, a *app) bool {
+	var said AppHeartbeat
+	if a != nil {
+		said = a.reportBy(mb.name)
 	}
 	if !slices.Contains(mb.local, string(name)) {
-		return said.Running && (mb.isUp() || mb.heartbeat.Hidden)
+		return said.Running && (mb.isUp() || mb.heartbeat.Hidden) && !m.isForgotten(mb)
+	}
+	if m.isForgotten(mb) {
+		return false
 	}
 	// The node's session record lists the app, but a node with a broken disk may never update that
 	// record. A node that has seen its session end starts no new local app, so its heartbeat can be
 	// trusted instead.
-	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
+	if a != nil && !mb.doubted && mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.process == mb.localBy
 	}
 	return true
@@ -236,7 +240,7 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 		return nil
 	}
 	for _, mb := range m.members {
-		if !mb.isUp() && m.hasLocal(mb, name) {
+		if !mb.isUp() && m.hasLocal(mb, name, m.appOf[name]) {
 			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back. If it is gone for good, run: regent forget %[1]s", mb.name, name)
 		}
 	}

@@ -28,8 +28,8 @@
 //     gone.
 //   - Send a Tick at Wake() or soon after.
 //
-// An input only updates what the machine knows. Then decide looks at everything known, and orders
-// what is missing. So a lost, late or repeated input costs time, but never correctness.
+// An input only updates what the machine knows. Then decide looks at the node and at the apps on its agenda,
+// and orders what is missing. So a lost, late or repeated input costs time, but never correctness.
 //
 // The mirror is this node's copy of the records; it may be behind. A field named Process holds the ID
 // of one process of a node: a node that restarts gets a new ID.
@@ -121,7 +121,9 @@ type Machine struct {
 	bucket    bucket
 	longest   time.Duration // the longest lease of any node, this one's included
 	disk      disk
-	heartbeat heartbeatTimer
+	heartbeat heartbeats
+	agenda    agenda
+	shown     shown
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name
@@ -135,12 +137,13 @@ type Machine struct {
 	orders               []*orderRecord // sorted by key
 	orderCalls           []*call        // commands that wait for the result of an order, oldest first
 
-	requests   map[RequestID]*request
-	requestSeq RequestID
-	throttle   throttle
-	runs       map[InstanceID]*app
-	runSeq     InstanceID
-	callSeq    uint64
+	requests        map[RequestID]*request
+	requestSeq      RequestID
+	throttle        throttle
+	runs            map[InstanceID]*app
+	distributedRuns int // how many of the runs have a claim
+	runSeq          InstanceID
+	callSeq         uint64
 
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
@@ -185,6 +188,7 @@ func (m *Machine) Step(now Instant, inputs ...Input) []Action {
 	if m.phase == PhaseLeft {
 		return nil
 	}
+	m.agenda.decided = m.agenda.decided[:0]
 	// Check the deadline first: an acknowledgement that comes too late must not extend the session.
 	m.fenceIfDue()
 	for _, in := range inputs {
@@ -221,10 +225,11 @@ const decideRoundsMax = 8
 func (m *Machine) decide() {
 	steps := [...]func(){
 		m.decideBarrier, m.decideTrust, m.decideMemory, m.decideLiveness, m.decideSpec,
-		m.decideSession, m.decidePermits, m.decideOrders, m.decideApps, m.noteHeldMoves,
+		m.decideAgenda, m.decideSession, m.decidePermits, m.decideOrders, m.decideApps, m.noteHeldMoves,
 		m.decideHeartbeat, m.decideCalls, m.decideClose,
 	}
 	m.decided++
+	defer m.closeAgenda()
 	for range decideRoundsMax {
 		m.dirty = false
 		m.wakeAt = never
@@ -250,16 +255,23 @@ func (m *Machine) emit(e audit.Event) {
 // markDirty makes the machine decide again.
 func (m *Machine) markDirty() { m.dirty = true }
 
-// markChanged makes the machine decide again, and tell the other nodes in a full heartbeat.
+// markChanged makes the machine decide again, and tell the other nodes at once.
 func (m *Machine) markChanged() { m.dirty, m.heartbeat.changed = true, true }
 
 // passed reports whether the time has come. If not, the machine wakes up at that time.
 func (m *Machine) passed(at Instant) bool {
-	if m.now >= at {
-		return true
+	if m.now < at {
+		m.agenda.waits++
 	}
-	m.wakeAt = min(m.wakeAt, at)
-	return false
+	return m.basisPassed(at)
+}
+
+// basisPassed is like passed, for a time that changes the basis. No app stays on the agenda for such a time.
+func (m *Machine) basisPassed(at Instant) bool {
+	if m.now < at {
+		m.wakeAt = min(m.wakeAt, at)
+	}
+	return m.now >= at
 }
 
 // putSorted adds or replaces v in a list that is sorted by name. It reports whether the list changed.
@@ -277,9 +289,9 @@ func putSorted[T comparable, N cmp.Ordered](list *[]T, v T, name func(T) N) bool
 // ErrInvariant is wrapped by every error of Check. It means a bug in this package.
 var ErrInvariant = errors.New("invariant violated")
 
-// Check tests what must hold after every Step.
+// Check tests what must hold after every Step. It skips the apps at rest: the end of a session ends their rest.
 func (m *Machine) Check() error {
-	for _, a := range m.apps {
+	for _, a := range m.agenda.decided {
 		if err := m.checkApp(a); err != nil {
 			return fmt.Errorf("%w: app %s: %w", ErrInvariant, a.App, err)
 		}

@@ -15,6 +15,7 @@ type member struct {
 
 	heard
 	suspected   bool // the node is silent or disconnected, but may still run apps
+	changed     bool // see touchNode
 	otherCookie bool // the node has another cookie and refuses our credentials
 
 	record                       // the session record
@@ -100,7 +101,9 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	old, wasNewer := mb.value, mb.newer
 	mb.set(c, m.now)
-	if mb == m.self || mb.req != nil || wasNewer || !isOnlyRenewal(old.Node, c.Node) {
+	if wasNewer || !isOnlyRenewal(old.Node, c.Node) {
+		m.touchNode(mb)
+	} else if mb == m.self || mb.req != nil {
 		m.markDirty()
 	}
 	if c.Node == nil {
@@ -153,4 +156,16 @@ func altered(old, rec *policy.SessionRecord) bool {
 func (mb *member) rewritten(c policy.Record) bool {
 	old := mb.value
 	return old.Rev == c.Rev && old.Node != nil && c.Node != nil && *old.Node != *c.Node
+}
+
+// nodesThatAreUp returns this node and all others that are up, sorted by name.
+func (m *Machine) nodesThatAreUp() []node.Name {
+	nodes := []node.Name{m.cfg.Self}
+	for _, mb := range m.members {
+		if mb.isUp() {
+			nodes = append(nodes, mb.name)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }

@@ -78,6 +78,11 @@ func (m *Machine) learnOrder(c policy.Record) {
 		return
 	}
 	r.last = o
+	if a := m.appOf[policy.App(c.Key.Name)]; a != nil && c.Key.Kind == policy.KeyRun {
+		m.touch(a)
+	} else {
+		m.touchAll()
+	}
 	if !was.Is(policy.OrderPause) {
 		r.held = nil
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
+// claimsFirst is how many unanswered claims make a node postpone the news that an app runs.
+const claimsFirst = 8
+
 // decideOwned decides what this node, the owner, writes to the app's record next.
 func (m *Machine) decideOwned(a *app) {
 	if !m.ownsByClaim(a) {
@@ -18,8 +21,9 @@ func (m *Machine) decideOwned(a *app) {
 	}
 	a.take = takeNone
 	rec, c := a.rec, a.claim
-	switch {
-	case a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a):
+	switch up := a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a); {
+	case up && m.agenda.claims > claimsFirst: // apps that don't run yet need the store more urgently
+	case up:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
 			for i, e := range rec.Ended {

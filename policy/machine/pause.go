@@ -61,7 +61,7 @@ const heldMax = 50
 // noteHeldMoves remembers what would have moved without a pause.
 func (m *Machine) noteHeldMoves() {
 	var load weights
-	for _, a := range m.apps {
+	for _, a := range m.agenda.apps {
 		home := m.heldOn(a)
 		if home == "" || m.follows(a) {
 			continue

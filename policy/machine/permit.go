@@ -22,8 +22,7 @@ func (m *Machine) permittedOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return a.permitted
 	}
-	mb := m.memberOf[n]
-	return mb == nil || mb.apps[a.App].Unable != status.StandingDenied
+	return a.reportBy(n).Unable != status.StandingDenied
 }
 
 // nobodyPermitted reports whether no node that is up may run the app. Then a start returns at once.
@@ -130,21 +129,29 @@ func (m *Machine) learnPermit(c policy.Record) {
 	m.disk.notePermit(PermitMemory{App: name, Permitted: permitted})
 	if a := m.appOf[name]; a != nil && !a.permitCalled && a.permitted != permitted {
 		a.permitted, m.heartbeat.changed = permitted, true
+		m.touch(a)
 	}
 }
 
 // decidePermits stores permissions that must survive a restart of this node.
 func (m *Machine) decidePermits() {
-	for _, a := range m.apps {
-		m.forbidGroup(a)
-		s := m.permits[a.App]
-		if a.persist == nil && (s == nil || s.req == nil) {
-			continue
-		}
-		if s = m.permitRecord(a.App); m.mayWriteShared(s) && a.persist != nil {
-			m.persist(a, s)
-		}
+	for _, a := range m.agenda.apps {
+		m.decidePermit(a)
 	}
+}
+
+func (m *Machine) decidePermit(a *app) {
+	if m.forbidGroup(a); !m.storesPermit(a) {
+		return
+	}
+	if s := m.permitRecord(a.App); m.mayWriteShared(s) && a.persist != nil {
+		m.persist(a, s)
+	}
+}
+
+func (m *Machine) storesPermit(a *app) bool {
+	s := m.permits[a.App]
+	return a.persist != nil || s != nil && s.req != nil
 }
 
 // persist stores a permission. It is done when the record has it and no earlier write of this node

@@ -32,7 +32,17 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 	if m.loads == nil { // most rounds never need the count
 		m.loads = m.countWeights()
 	}
-	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) && !m.expected(a, n) })
+	var candidates []node.Name
+	for _, equals := range a.Spec.Groups {
+		for _, n := range equals {
+			if m.candidate(a, n) || m.expected(a, n) {
+				candidates = append(candidates, n)
+			}
+		}
+		if len(candidates) > 0 && (a.rec == nil || a.rec.Error == "") { // only skipFailed needs the worse nodes
+			break
+		}
+	}
 	n := a.Spec.Choose(m.skipFailed(a, candidates), m.loads, "") // no owner: the app is free, or leaves its owner
 	m.loads[n]++
 	return n
@@ -110,7 +120,7 @@ func (m *Machine) awaitsStart(a *app) bool {
 
 // stopAwaiting is called when a node's session has ended: first starts no longer wait for that node.
 func (m *Machine) stopAwaiting(n node.Name) {
-	for _, a := range m.apps {
+	for _, a := range m.agenda.apps {
 		if a.firstStart.waits && n != m.cfg.Self && !slices.Contains(a.firstStart.ended, n) {
 			a.firstStart.ended = append(a.firstStart.ended, n)
 		}
@@ -148,4 +158,18 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 	}
 	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords)
 	return why == ""
+}
+
+// awaitsLeaseOfBetter reports whether this node has just got its lease, and a better node is up and lacks only that.
+// When the quorum returns, all nodes register at once. The app must not go to the node that happens to be first.
+func (m *Machine) awaitsLeaseOfBetter(a *app) bool {
+	registers := func(n node.Name) bool {
+		if !a.Spec.Better(n, m.cfg.Self) && (n != a.rec.Owner.Node || a.Spec.Better(m.cfg.Self, n)) || m.candidate(a, n) {
+			return false
+		}
+		why, _ := m.whyUnable(a, n, status.StandingNoSession, status.StandingNoRecords)
+		return why == ""
+	}
+	until := m.session.began.Add(m.cfg.Lease.TTL / 2)
+	return m.now < until && !a.rec.Owner.Empty() && slices.ContainsFunc(a.Spec.Nodes(), registers) && !m.passed(until)
 }

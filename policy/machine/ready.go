@@ -57,7 +57,7 @@ type Checked struct {
 }
 
 func (in Checked) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil && a.run.condition != in.Condition {
+	if a := m.touchRun(in.Run); a != nil && a.run.condition != in.Condition {
 		a.run.condition = in.Condition
 		m.markChanged()
 	}

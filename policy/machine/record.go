@@ -311,7 +311,7 @@ type throttle struct {
 }
 
 const (
-	roomMin, roomMax = 2, 32
+	roomMin, roomMax = 2, 512
 	skipMax          = 6
 )
 

@@ -40,6 +40,7 @@ func (m *Machine) commandReload(c *call) *Refusal {
 			m.renew(a)
 		}
 	}
+	m.touchAll()
 	m.markChanged()
 	return nil
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -130,7 +131,11 @@ func (r *rig) step(ev Input) {
 	r.t.Helper()
 	r.perform(r.m.Step(r.now, ev))
 	for range 100 {
-		if err := r.m.Check(); err != nil {
+		err := r.m.Check()
+		if len(r.m.apps) < 100 { // otherwise too slow
+			err = cmp.Or(err, r.m.CheckRest())
+		}
+		if err != nil {
 			r.t.Fatal(err)
 		}
 		if r.exit != nil || r.m.Wake() > r.now {
@@ -157,8 +162,11 @@ func (r *rig) perform(actions []Action) {
 		case KillApp:
 			r.kills = append(r.kills, a.Run)
 		case SendHeartbeat:
-			if a.Heartbeat.Full {
-				r.heartbeat = a.Heartbeat
+			if b := a.Heartbeat; b.Full || b.Changes {
+				b.Apps = r.m.fullHeartbeat(nil).Apps
+				r.heartbeat = b
+			} else {
+				r.heartbeat.N, r.heartbeat.Session, r.heartbeat.Phase = b.N, b.Session, b.Phase
 			}
 		case Prove:
 			r.proves = append(r.proves, a)

@@ -3,7 +3,6 @@ package machine
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -117,7 +116,16 @@ const (
 func (m *Machine) anyRun() bool { return len(m.runs) > 0 }
 
 func (m *Machine) anyDistributedRuns() bool {
-	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.Spec != nil && a.run != nil })
+	return m.distributedRuns > 0
+}
+
+// touchRun puts the app of an instance on the agenda, and returns it. It returns nil if the instance is gone.
+func (m *Machine) touchRun(id InstanceID) *app {
+	a := m.runs[id]
+	if a != nil {
+		m.touch(a)
+	}
+	return a
 }
 
 // startOwned starts an app if this node has the right to run it. The latest claim must be
@@ -147,6 +155,9 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	m.runs[a.run.id] = a
+	if c.session != "" {
+		m.distributedRuns++
+	}
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
 	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, HoldCleanup: len(m.later(a)) > 0})
@@ -219,7 +230,7 @@ func (m *Machine) kill(a *app, why string) {
 }
 
 func (in Started) apply(m *Machine) {
-	a := m.runs[in.Run]
+	a := m.touchRun(in.Run)
 	if a == nil || a.run.id != in.Run || a.run.up {
 		return
 	}
@@ -240,7 +251,7 @@ func (in StartFailed) apply(m *Machine) {
 	e.cause.NeverReady = in.NeverReady
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
-	if a := m.runs[in.Run]; a != nil && in.NeverReady && !a.hasErlangDefaults() {
+	if a := m.touchRun(in.Run); a != nil && in.NeverReady && !a.hasErlangDefaults() {
 		e.kind = endAbnormalEarly
 		if in.Status == 0 {
 			e.kind = endNormalEarly
@@ -250,7 +261,7 @@ func (in StartFailed) apply(m *Machine) {
 }
 
 func (in Exited) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil {
+	if a := m.touchRun(in.Run); a != nil {
 		a.crashes.paused += in.Unhealthy // otherwise hangs would never reach the restart limit
 	}
 	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason}
@@ -262,11 +273,14 @@ func (in Exited) apply(m *Machine) {
 
 // runEnded handles the end of a run. All its processes are gone.
 func (m *Machine) runEnded(id InstanceID, e runEnd) {
-	a := m.runs[id]
+	a := m.touchRun(id)
 	if a == nil {
 		return
 	}
 	delete(m.runs, id)
+	if a.run.session != "" {
+		m.distributedRuns--
+	}
 	r := a.run
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)

@@ -152,6 +152,7 @@ func (m *Machine) rereadOwned(rev policy.Revision) {
 	for _, a := range m.apps {
 		if a.claim != nil && a.req == nil {
 			m.reread(&a.record)
+			m.touch(a)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Status is everything that a node reports. It is a copy that the caller may keep.
+// Status is everything that a node reports. The caller may keep it, but must not change it.
 type Status struct {
 	Node      node.Name
 	Phase     NodePhase
@@ -44,41 +44,15 @@ func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []nod
 }
 
 // Status describes what this node knows now.
-func (m *Machine) Status() Status { return m.StatusFunc()() }
-
-// StatusFunc copies the machine's state, and returns a function that builds the Status from the copy.
-// Copying is quick (apps plus nodes). Building is slow (apps times nodes), and another goroutine may do
-// it while the machine keeps running.
-//
-// Records, specifications and heartbeats are not copied: the machine never changes them in place.
-func (m *Machine) StatusFunc() func() Status {
-	p, wall := *m, m.cfg.Wall()
-	p.cfg.Wall = func() policy.Time { return wall }
-	p.self, p.members, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.apps)
-	p.orders = cloneEach(m.orders)
-	p.memberOf = make(map[node.Name]*member, len(p.members))
-	for _, mb := range p.members {
-		p.memberOf[mb.name] = mb
+func (m *Machine) Status() Status {
+	apps := make([]*app, len(m.apps))
+	for i, a := range m.apps {
+		apps[i] = a.clone()
 	}
-	for _, a := range p.apps {
-		if a.run != nil {
-			a.run = new(*a.run)
-		} else if a.claim != nil {
-			a.claim = new(*a.claim)
-		}
-	}
-	return p.status
+	return m.copyWith(apps).status(&statusCache{})
 }
 
-func cloneEach[T any](list []*T) []*T {
-	values, clones := make([]T, len(list)), make([]*T, len(list))
-	for i := range list {
-		values[i], clones[i] = *list[i], &values[i]
-	}
-	return clones
-}
-
-func (m *Machine) status() Status {
+func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase, Detour: m.session.viaOtherServer && m.cannotReadStore(), Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
@@ -92,37 +66,10 @@ func (m *Machine) status() Status {
 		}
 	}
 	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
-	load := m.countWeights()
-	for _, a := range m.apps {
-		if a.run != nil {
-			s.Instances = append(s.Instances, a.App)
-		}
-		if a.dropped && !a.awaitsApply && !m.inUse(a) {
-			continue
-		}
-		if a.dropped && a.run == nil && m.localCopy(a) != "" { // nodes that booted with new files run it as a local app
-			a = new(*a)
-			a.Spec = nil
-		}
-		st := m.appStatus(a)
-		st.Cause, st.Candidates = m.explain(a, load)
-		m.addCrashes(a, &st)
-		m.addBlocked(a, &st)
-		m.showReadiness(a, &st)
-		m.showStuck(a, &st)
-		m.addAfter(a, &st)
-		m.showUnclean(a, &st)
-		m.addSince(a, &st)
-		st.PID = m.pidOn(a, st.Node)
-		a.showAwaitsApply(&st)
-		m.addOrders(a, &st)
-		st.Wanted = m.isWanted(a, &st)
-		s.Apps = append(s.Apps, st)
-	}
-	m.addGroups(s.Apps)
-	s.Pauses = m.pauses()
+	cache.update(m)
+	s.Apps, s.Instances, s.Pauses = cache.apps, cache.instances, m.pauses()
 	for i := range s.Nodes {
-		s.Nodes[i].Running = runningOn(s.Apps, s.Nodes[i].Name)
+		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
 		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
 			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o
 		}
@@ -130,14 +77,29 @@ func (m *Machine) status() Status {
 	return s
 }
 
-func runningOn(apps []status.App, n node.Name) []policy.App {
-	var out []policy.App
-	for _, a := range apps {
-		if a.Node == n && (a.State == status.AppRunning || a.State == status.AppStopping) || slices.Contains(a.RunningOn, n) {
-			out = append(out, a.Name)
-		}
+// describe returns the status of an app, without what addGroups adds. It returns nil if the status leaves the app out.
+func (m *Machine) describe(a *app, load weights) *status.App {
+	if a.dropped && !a.awaitsApply && !m.inUse(a) {
+		return nil
 	}
-	return out
+	if a.dropped && a.run == nil && m.localCopy(a) != "" { // nodes that booted with new files run it as a local app
+		a = new(*a)
+		a.Spec = nil
+	}
+	st := m.appStatus(a)
+	st.Cause, st.Candidates = m.explain(a, load)
+	m.addCrashes(a, &st)
+	m.addBlocked(a, &st)
+	m.showReadiness(a, &st)
+	m.showStuck(a, &st)
+	m.addAfter(a, &st)
+	m.showUnclean(a, &st)
+	m.addSince(a, &st)
+	st.PID = m.pidOn(a, st.Node)
+	a.showAwaitsApply(&st)
+	m.addOrders(a, &st)
+	st.Wanted = m.isWanted(a, &st)
+	return &st
 }
 
 // waitingFor says what this node waits for. Each text continues the words "waits for".
@@ -305,8 +267,8 @@ func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
 	if n == m.cfg.Self && a.run != nil {
 		return a.run.epoch
 	}
-	if mb := m.memberOf[n]; mb.isUp() && !mb.apps[a.App].Ending {
-		return cmp.Or(mb.apps[a.App].Given, mb.apps[a.App].Run)
+	if ab := a.reportBy(n); m.memberOf[n].isUp() && !ab.Ending {
+		return cmp.Or(ab.Given, ab.Run)
 	}
 	return 0
 }
@@ -318,8 +280,8 @@ func (m *Machine) newerStatus(a *app, s *status.App) {
 	if a.run != nil {
 		s.State, s.Node = status.AppRunning, m.cfg.Self
 	}
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.isUp() && ab.Run != 0 {
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() && ab.Run != 0 {
 			s.State, s.Node, s.Epoch = status.AppRunning, mb.name, ab.Run
 		}
 	}
@@ -331,8 +293,8 @@ func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (n
 	if here {
 		nodes = append(nodes, m.cfg.Self)
 	}
-	for _, mb := range m.members {
-		if mb.isUp() && says(mb.apps[a.App]) {
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() && says(*ab) {
 			nodes = append(nodes, mb.name)
 		}
 	}
@@ -357,8 +319,8 @@ func (m *Machine) failures(a *app) string {
 	if a.failed != "" {
 		out = append(out, fmt.Sprintf("%s: %s", m.cfg.Self, a.failed))
 	}
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.isUp() && ab.Unable == status.StandingFailed {
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() && ab.Unable == status.StandingFailed {
 			out = append(out, fmt.Sprintf("%s: %s", mb.name, ab.Error))
 		}
 	}
@@ -392,7 +354,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 
 func (m *Machine) ownedState(a *app) status.AppState {
 	mine, owner := m.owns(a), m.member(a.rec.Owner.Node)
-	crashed := mine && a.run == nil || !mine && owner.known && owner.apps[a.App].Run == 0 // the app will start again
+	crashed := mine && a.run == nil || !mine && owner.known && a.reportBy(owner.name).Run == 0 // the app will start again
 	switch {
 	case m.isStoppingOn(a, a.rec.Owner.Node), a.startedAgain():
 		return status.AppStopping

@@ -91,7 +91,7 @@ func (m *Machine) KillDeadline() Instant {
 // cannotReadStore reports whether this node's copy of the records has been out of date for so long that the
 // others must not count on this node. The node may still renew its lease, through another server.
 func (m *Machine) cannotReadStore() bool {
-	return m.bucket.lost != "" && m.passed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
+	return m.bucket.lost != "" && m.basisPassed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
 }
 
 // newBucket forgets all records and revisions after the bucket was replaced or rolled back. The session
@@ -124,6 +124,7 @@ func (m *Machine) newBucket(id policy.Identity) {
 	for _, c := range slices.Concat(m.spec.callers, m.orderCalls) {
 		c.writtenRev = min(c.writtenRev, 1)
 	}
+	m.touchAll()
 	m.markChanged()
 }
 

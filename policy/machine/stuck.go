@@ -19,7 +19,7 @@ type Stuck struct {
 }
 
 func (in Stuck) apply(m *Machine) {
-	a := m.runs[in.Run]
+	a := m.touchRun(in.Run)
 	if a == nil || a.run.stuckPID != 0 {
 		return
 	}
@@ -43,9 +43,9 @@ func (a *app) stuckPID() int {
 // showStuck shows an app as blocked if one of its processes is stuck on any node.
 func (m *Machine) showStuck(a *app, s *status.App) {
 	where, pid := m.cfg.Self, a.stuckPID()
-	for _, mb := range m.members {
+	for mb, ab := range m.reporters(a) {
 		if pid == 0 && mb.isUp() {
-			where, pid = mb.name, mb.apps[a.App].Stuck
+			where, pid = mb.name, ab.Stuck
 		}
 	}
 	if pid != 0 {

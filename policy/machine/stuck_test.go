@@ -20,7 +20,7 @@ func TestStuckProcess(t *testing.T) {
 		r.step(Stuck{Run: run, PID: 4711})
 		r.pass(time.Minute)
 		r.noWrite()
-		if !blocked(r) || r.m.Fence() <= r.now || r.m.KillDeadline() == 0 || r.m.appHeartbeats()[0].Stuck != 4711 {
+		if !blocked(r) || r.m.Fence() <= r.now || r.m.KillDeadline() == 0 || r.m.fullHeartbeat(nil).Apps[0].Stuck != 4711 {
 			t.Fatalf("status: %+v", r.m.Status())
 		}
 		r.step(Exited{Run: run})

@@ -34,9 +34,10 @@ type cluster struct {
 	kept     map[policy.Key]policy.Record // a snapshot to which a test can roll the store back
 	keptRev  policy.Revision
 
-	queue []func()
-	trace strings.Builder
-	see   func(Seen) // receives every observable event; may be nil
+	queue   []func()
+	waiting int // the events of the queue that were not due
+	trace   strings.Builder
+	see     func(Seen) // receives every observable event; may be nil
 
 	voters int  // number of nodes that are voters; 0 means an external store
 	met    bool // all voters have been up together at least once
@@ -61,7 +62,8 @@ type testNode struct {
 	files   []policy.Spec // the config files for the node's next boot; nil means the cluster's files
 	old     bool          // runs an older version, which must not touch the app records of newer nodes
 
-	cut            bool          // cut off from everything, the store included
+	cut            bool // cut off from everything, the store included
+	steps          int
 	deaf           bool          // gets no heartbeats and no changes of the bucket
 	unknown        int           // the next n writes are applied, but not answered
 	lose           int           // the next n writes are lost, not counting writes of session records
@@ -228,7 +230,11 @@ func (n *testNode) step(ev machine.Input) {
 	if n.m == nil {
 		return
 	}
-	if err := n.m.Check(); err != nil {
+	err := n.m.Check()
+	if n.steps++; err == nil && n.steps%restEvery == 0 {
+		err = n.m.CheckRest()
+	}
+	if err != nil {
 		n.c.t.Fatalf("%s: %v\n%s", n.name, err, n.c.trace.String())
 	}
 	for range 100 {
@@ -286,8 +292,8 @@ func (n *testNode) perform(a machine.Action) {
 		n.stopRun(a.Run, 0, false)
 	case machine.SendHeartbeat:
 		for _, o := range c.nodes {
-			if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n {
-				o.later(machine.Heard(a))
+			if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n && (a.To == nil || slices.Contains(a.To, o.name)) {
+				o.later(machine.Heard{Heartbeat: a.Heartbeat})
 			}
 		}
 	case machine.Prove:
@@ -409,7 +415,7 @@ func (n *testNode) after(d time.Duration, do func()) {
 	var wait func()
 	wait = func() {
 		if n.c.now < due {
-			n.c.queue = append(n.c.queue, wait)
+			n.c.keepWaiting(wait)
 			return
 		}
 		if n.m == m {
@@ -460,7 +466,7 @@ func (n *testNode) stopRun(id machine.InstanceID, d time.Duration, normal bool) 
 	wait = func() {
 		switch {
 		case n.c.now < due:
-			n.c.queue = append(n.c.queue, wait)
+			n.c.keepWaiting(wait)
 		case n.m == m && !r.gone:
 			n.c.tell("%s GONE %s epoch=%d", n.name.Base(), r.start.App, r.start.Epoch)
 			r.gone = true
@@ -542,16 +548,19 @@ func (c *cluster) checkStore() {
 	}
 }
 
+// keepWaiting queues an event again that is not due yet.
+func (c *cluster) keepWaiting(event func()) { c.queue, c.waiting = append(c.queue, event), c.waiting+1 }
+
 // settle delivers all queued events, including the events that they immediately cause.
 func (c *cluster) settle() {
 	for range 200 {
 		q := c.queue
-		c.queue = nil
+		c.queue, c.waiting = nil, 0
 		for _, f := range q {
 			f()
 		}
 		c.atMostOne()
-		if len(c.queue) == len(q) {
+		if c.waiting == len(q) {
 			return
 		}
 	}
@@ -602,3 +611,6 @@ func (n *testNode) call(cmd machine.Command) {
 
 // timeoutLate makes every timeout a little late, as in reality.
 const timeoutLate = 10 * time.Millisecond
+
+// restEvery says after how many steps a node checks its apps at rest. That check is slow.
+const restEvery = 41

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -154,7 +155,7 @@ func TestFailoverDespiteADamagedUnreadSession(t *testing.T) {
 	}
 	n1.boot()
 	c.starts("n1")
-	c.run(time.Second)
+	c.run(4 * time.Second) // n1 waits one lease for the details of the others
 	c.runsOn(t, "n1")
 	n1.kill()
 	c.damage(policy.NodeKey("n1@h"))
@@ -395,4 +396,25 @@ func TestNodeThatCannotStopPassesOnAGroupAfterTheHeadsTimeout(t *testing.T) {
 	n1.call(machine.Command{Verb: machine.VerbShutdown})
 	c.run(time.Minute)
 	c.wantCopies(1)
+}
+
+func TestAppStaysOnItsNodeWhenTheQuorumReturns(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	for _, n := range c.nodes {
+		n.serverIsolated, n.readsNothing, n.cut = true, true, true
+	}
+	c.run(time.Minute)
+	c.trace.Reset()
+	for _, n := range c.nodes {
+		n.cut = false
+	}
+	for _, name := range []string{"n3", "n2", "n1"} {
+		c.node(name).serverIsolated = false
+		c.node(name).snapshot()
+		c.run(500 * time.Millisecond)
+	}
+	c.run(5 * time.Second)
+	if c.runsOn(t, "n1"); strings.Count(c.trace.String(), "START") != 1 {
+		t.Errorf("the app has moved:\n%s", c.trace.String())
+	}
 }

@@ -94,7 +94,7 @@ func (w *World) Freeze(n string) {
 		switch {
 		case node.m != m || !node.frozen:
 		case w.c.now < due:
-			w.c.queue = append(w.c.queue, wait)
+			w.c.keepWaiting(wait)
 		default:
 			node.kill()
 			w.c.saw(Seen{What: SeenFenced, Node: node.name})

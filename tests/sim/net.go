@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,25 +9,28 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// sendHeartbeat sends a heartbeat to all other nodes. The heartbeat may be lost, delayed or duplicated.
-func (w *World) sendHeartbeat(a *simNode, b machine.Heartbeat) {
+// sendHeartbeat sends a heartbeat to its addressees. The heartbeat may be lost, delayed or duplicated.
+func (w *World) sendHeartbeat(a *simNode, act machine.SendHeartbeat) {
+	b := act.Heartbeat
 	b.Heard = asSent(b.Heard)
-	if b.Full {
-		a.heartbeat = b
+	if a.noteHeartbeat(b); b.Full || b.Changes {
 		w.checkAdopted(a)
-	} else {
-		a.heartbeat.Phase, a.heartbeat.Session = b.Phase, b.Session
 	}
 	if w.net.happens(w.round.corruptHeartbeats) {
-		b.Apps = corrupted(b.Apps)
+		b.Apps, b.Edition = corrupted(b.Apps), b.Edition+1<<32
 	}
 	b.N *= 2 // leaves a free number for heartbeatsSplit
 	if w.heartbeatForm == heartbeatsMerged && !b.Full {
 		b = a.merged(b)
 	}
+	if a.old && b.Direct {
+		return
+	} else if a.old {
+		b = withoutEditions(b)
+	}
 	var ev machine.Input = machine.Heard{Heartbeat: b}
 	for _, to := range w.nodes {
-		if to == a || to.pid == 0 || a.cut[to.index] || w.net.happens(w.round.heartbeatLoss) {
+		if to == a || to.pid == 0 || act.To != nil && !slices.Contains(act.To, to.name) || a.cut[to.index] || w.net.happens(w.round.heartbeatLoss) {
 			continue
 		}
 		w.carry(a, to, ev)
@@ -37,6 +41,32 @@ func (w *World) sendHeartbeat(a *simNode, b machine.Heartbeat) {
 			w.carry(a, to, ev)
 		}
 	}
+}
+
+// noteHeartbeat keeps everything that the node has said, as one full heartbeat.
+func (a *simNode) noteHeartbeat(b machine.Heartbeat) {
+	switch {
+	case b.Full:
+		a.heartbeat = b
+	case b.Changes:
+		apps := slices.Clone(a.heartbeat.Apps)
+		for _, change := range b.Apps {
+			if i, found := findApp(apps, change.App); found {
+				apps[i] = change
+			} else {
+				apps = slices.Insert(apps, i, change)
+			}
+		}
+		a.heartbeat = b
+		a.heartbeat.Apps = apps
+	default:
+		a.heartbeat.Phase, a.heartbeat.Session, a.heartbeat.Seq = b.Phase, b.Session, b.Seq
+	}
+	a.heartbeat.Full, a.heartbeat.Changes, a.heartbeat.Direct, a.heartbeat.Asks = true, false, false, false
+}
+
+func findApp(apps []machine.AppHeartbeat, app policy.App) (int, bool) {
+	return slices.BinarySearchFunc(apps, app, func(ab machine.AppHeartbeat, app policy.App) int { return cmp.Compare(ab.App, app) })
 }
 
 // corrupted returns the apps of a heartbeat with impossible epochs.
@@ -72,11 +102,12 @@ func (a *simNode) merged(b machine.Heartbeat) machine.Heartbeat {
 
 // split derives a brief heartbeat from a full heartbeat.
 func split(b machine.Heartbeat) machine.Heartbeat {
-	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
+	b.N--
+	return b.Brief()
 }
 
 func (w *World) carry(from, to *simNode, ev machine.Input) {
-	if b := ev.(machine.Heard).Heartbeat; w.heartbeatForm == heartbeatsSplit && b.Full {
+	if b := ev.(machine.Heard).Heartbeat; w.heartbeatForm == heartbeatsSplit && b.Full && !b.Direct {
 		w.schedule(event{at: w.now, kind: kindHeartbeat, node: to.index, pid: to.pid, a: uint64(from.index), what: machine.Heard{Heartbeat: split(b)}})
 	}
 	d := time.Duration(w.net.Uint64() & (1<<21 - 1)) // about two milliseconds

@@ -549,7 +549,7 @@ var packageTeeth = []tooth{
 		{inMachine + "record.go", "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
-		{inMachine + "status.go", "cloneEach(m.members)", "m.members"},
+		{inMachine + "statuscache.go", "cloneEach(m.members)", "m.members"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
@@ -618,7 +618,7 @@ var packageTeeth = []tooth{
 		{inMachine + "together.go", "head != a && a.started && a.boot", "head != a && a.boot"},
 	}},
 	{name: "groups: a new group runs where a member is forbidden", pkg: "tests/machinetest", by: "TestNewGroupAvoidsANodeWhereAMemberIsForbidden", edits: []edit{
-		{inMachine + "permit.go", "\t\tm.forbidGroup(a)\n", ""},
+		{inMachine + "permit.go", "m.forbidGroup(a); ", ""},
 	}},
 	{name: "groups: a member that stops slowly hides a crash loop", pkg: "tests/machinetest", by: "TestSlowStopOfALaterMemberHidesNoCrashLoop", edits: []edit{
 		{inMachine + "run.go", "c.state == claimRestarting && m.group(a) != nil", "false"},

@@ -35,6 +35,11 @@ func (a *simNode) reads(c policy.Record) policy.Record {
 // understood returns an event with its records as the node's version reads them.
 func (a *simNode) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
+	case machine.Heard:
+		if e.Heartbeat.Direct {
+			return machine.Tick{}
+		}
+		return machine.Heard{Heartbeat: withoutEditions(e.Heartbeat)}
 	case machine.ReadDone:
 		e.Record = a.reads(e.Record)
 		return e
@@ -46,4 +51,12 @@ func (a *simNode) understood(ev machine.Input) machine.Input {
 		return e
 	}
 	return ev
+}
+
+// withoutEditions returns a heartbeat as the older version sends and reads it. That version knows only full and brief ones.
+func withoutEditions(b machine.Heartbeat) machine.Heartbeat {
+	if b.Edition = 0; b.Full {
+		return b
+	}
+	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
 }

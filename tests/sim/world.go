@@ -342,8 +342,16 @@ func (w *World) turn(a *simNode) {
 	if err := a.m.Check(); err != nil {
 		w.check.Fail("machine", "%s: %v", a.name, err)
 	}
+	if w.Stats.Steps%restEvery == 0 {
+		if err := a.m.CheckRest(); err != nil {
+			w.check.Fail("rest", "%s: %v", a.name, err)
+		}
+	}
 	w.arm(a)
 }
+
+// restEvery says after how many steps the simulation checks the apps at rest. A missed change stays for many steps.
+var restEvery = 101
 
 // repeatable reports whether an event may arrive twice. A command that arrives twice is two
 // commands.
@@ -378,7 +386,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 	case machine.KillApp:
 		w.killApp(a, act.Run)
 	case machine.SendHeartbeat:
-		w.sendHeartbeat(a, act.Heartbeat)
+		w.sendHeartbeat(a, act)
 	case machine.Prove:
 		w.prove(a, act.Record)
 	case machine.Reply:

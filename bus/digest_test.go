@@ -1,0 +1,83 @@
+package bus
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+func FuzzChangedNumbersRestoreTheText(f *testing.F) {
+	for _, pair := range [][2]string{{`"n":9,"seq":70`, `"n":10,"seq":71`}, {"a007", "a008"}, {"a1", "a"}, {"a", "a1"}, {"1", "99999999999999999999"}, {"1.2.3.4", "5.6.7.8"}} {
+		f.Add([]byte(pair[0]), []byte(pair[1]))
+	}
+	f.Fuzz(func(t *testing.T, old, text []byte) {
+		if pairs := changedNumbers(old, text); pairs != nil && !bytes.Equal(withNumbers(old, pairs), text) {
+			t.Errorf("%q with %v is %q, not %q", old, pairs, withNumbers(old, pairs), text)
+		}
+	})
+}
+
+// A client must get each change, in order, with or without digests, and while its voter begins to send them.
+func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
+	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
+	voter, conn, sender := New(dial(t, s), "c", "voter@h", "p0"), dial(t, s), New(dial(t, s), "c", "other@h", "p1")
+	conn.access.Embedded = true
+	client := New(conn, "c", "client@h", "p2")
+	var heard atomic.Uint64
+	stop, err := client.SubscribeHeartbeats(func(b machine.Heartbeat) { heard.Store(b.N) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	var seq, got uint64
+	text := func(seq uint64) string { return fmt.Sprintf(`{"name":"n%d","seq":%d}`, seq%50, seq) }
+	send := func(count int) {
+		t.Helper()
+		for range count {
+			seq++
+			msg := &nats.Msg{Subject: fmt.Sprint("regent.c.kv.node.n", seq%50), Data: []byte(text(seq)), Header: nats.Header{jetstream.SequenceHeader: {fmt.Sprint(seq)}}}
+			_ = sender.conn.NATS().PublishMsg(msg)
+			_ = sender.PublishHeartbeat(machine.Heartbeat{Node: node.Name(fmt.Sprintf("n%d@h", seq%50)), Process: "p", Phase: machine.PhaseUp, N: seq})
+		}
+		for got < seq {
+			select {
+			case msg := <-client.Changes():
+				n, _ := strconv.ParseUint(msg.Header.Get(jetstream.SequenceHeader), 10, 64)
+				if got = max(got, min(n, got+1)); n > got || string(msg.Data) != text(n) {
+					t.Fatalf("change %d has come in place of %d: %s", n, got, msg.Data)
+				}
+			case <-time.After(20 * time.Second):
+				t.Fatalf("change %d is missing", got+1)
+			}
+		}
+	}
+	direct := func() bool { return s.GlobalAccount().Interest("regent.c.kv.x") > 0 }
+	fewMessages := func() bool {
+		before := conn.NATS().Stats().InMsgs
+		send(200)
+		return conn.NATS().Stats().InMsgs-before < 40
+	}
+
+	eventually(t, "the client subscribes by itself", direct)
+	stopRelay, err := voter.Relay(50 * time.Millisecond)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "400 messages come in few digests", fewMessages)
+	send(1)
+	eventually(t, "the last heartbeat", func() bool { return heard.Load() == seq })
+	stopRelay()
+	_ = voter.conn.NATS().Flush()
+	eventually(t, "the client subscribes by itself again", direct)
+	send(100)
+}

@@ -1,0 +1,131 @@
+package kv
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy"
+)
+
+// How do a thousand apps move at once? The first write goes out alone. The writes that come while it is under way
+// go out together, as one atomic batch. JetStream checks the expected revision of each, and syncs its disk once.
+//
+// If JetStream refuses a batch, it has applied nothing, and each write continues alone.
+
+const (
+	batchMax      = 256
+	batchBytesMax = 256 << 10 // a renewal waits for at most one batch of each node
+	aloneMax      = 32        // how many writes of a refused batch are under way at once
+)
+
+type batcher struct {
+	mu      sync.Mutex
+	waiting []*batched
+	sending bool
+	alone   chan struct{}
+}
+
+// batched is a write that waits for its batch.
+type batched struct {
+	ctx  context.Context
+	msg  *nats.Msg
+	done chan batchResult
+}
+
+// batchResult is empty if the write must continue alone.
+type batchResult struct {
+	rev policy.Revision // not 0: the write was applied
+	err error           // not nil: the outcome is unknown
+}
+
+// writeBatched is like write, but may join the write with others.
+func (s *Store) writeBatched(ctx context.Context, key string, value []byte, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
+	b, w := &s.batcher, &batched{ctx, s.message(key, value, &expect, id), make(chan batchResult, 1)}
+	b.mu.Lock()
+	first := !b.sending
+	if b.sending = true; !first {
+		b.waiting = append(b.waiting, w)
+	}
+	b.mu.Unlock()
+	if first {
+		defer func() { go s.sendWaiting() }()
+		return s.write(ctx, s.records, key, value, &expect, id)
+	}
+	var r batchResult
+	select {
+	case r = <-w.done:
+	case <-ctx.Done():
+		r.err = ErrNoAnswer
+	}
+	switch {
+	case r.rev != 0:
+		return r.rev, policy.OutcomeOK, nil
+	case r.err != nil:
+		return 0, policy.OutcomeUnknown, wrap(r.err, "write %s", key)
+	}
+	select {
+	case b.alone <- struct{}{}:
+		defer func() { <-b.alone }()
+	case <-ctx.Done():
+		return 0, policy.OutcomeUnknown, wrap(ErrNoAnswer, "write %s", key)
+	}
+	return s.write(ctx, s.records, key, value, &expect, id)
+}
+
+// sendWaiting sends batches until no write waits.
+func (s *Store) sendWaiting() {
+	for writes := s.batcher.next(); len(writes) > 0; writes = s.batcher.next() {
+		var last uint64
+		var err error
+		if len(writes) > 1 {
+			last, err = s.sendBatch(writes)
+		}
+		for i, w := range writes {
+			switch {
+			case err == nil && last != 0: // the revisions of a batch have no gaps
+				w.done <- batchResult{rev: policy.Revision(last) - policy.Revision(len(writes)-1-i)}
+			case isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum):
+				w.done <- batchResult{err: err}
+			default:
+				w.done <- batchResult{}
+			}
+		}
+	}
+}
+
+// next takes the writes of the next batch. It drops those whose caller has given up.
+func (b *batcher) next() (writes []*batched) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = slices.DeleteFunc(b.waiting, func(w *batched) bool { return w.ctx.Err() != nil })
+	n, size := 0, 0
+	for ; n < min(len(b.waiting), batchMax) && size < batchBytesMax; n++ {
+		size += len(b.waiting[n].msg.Data)
+	}
+	writes, b.waiting, b.sending = b.waiting[:n:n], slices.Clone(b.waiting[n:]), n > 0
+	return writes
+}
+
+// sendBatch returns the revision of the last write.
+func (s *Store) sendBatch(writes []*batched) (uint64, error) {
+	id := uuid.NewString()
+	for i, w := range writes {
+		msg := &nats.Msg{Subject: w.msg.Subject, Data: w.msg.Data, Header: maps.Clone(w.msg.Header)}
+		msg.Header.Set("Nats-Batch-Id", id)
+		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))
+		if i == len(writes)-1 {
+			msg.Header.Set("Nats-Batch-Commit", "1")
+			return s.records.commit(w.ctx, msg, len(writes))
+		}
+		if err := s.records.nc.PublishMsg(msg); err != nil {
+			return 0, ErrDisconnected
+		}
+	}
+	return 0, nil
+}

@@ -1,0 +1,252 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// What does this node learn from the heartbeats of another node? It keeps one whole edition of that
+// node's details. If it misses an edition, it asks for a full heartbeat.
+
+// heard is what this node knows from the heartbeats of another node.
+type heard struct {
+	process      policy.Nonce   // the process whose heartbeats are accepted now
+	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
+	ignored      ignoredProcess
+	heartbeat    Heartbeat // the latest heartbeat, with the latest details. The apps have their part: see reports
+	known        bool      // details have arrived from the current process
+	count        int       // heartbeats received from the current process
+	firstHeardAt Instant
+	lastHeardAt  Instant
+	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
+	lastFullAt   Instant     // when a heartbeat last confirmed the details
+
+	older    bool    // the node's version needs full heartbeats
+	doubted  bool    // this node wants a full heartbeat, although it has missed no edition
+	askAgain Instant // no new request for a full heartbeat before this time
+}
+
+func (in Heard) apply(m *Machine) {
+	b := in.Heartbeat
+	if b.Process == m.cfg.Process || b.Node == "" || b.Process == "" {
+		return
+	}
+	mb := m.member(b.Node)
+	old := b.Process == mb.process && b.N <= mb.heartbeat.N
+	if old && b.Direct && b.N < mb.heartbeat.N { // it took another way than the later heartbeats
+		m.learnLate(mb, b)
+		return
+	}
+	if (old || mb.fromWrongProcess(b)) && !m.provesAlive(mb, b) {
+		return
+	}
+	if b.Process != mb.process || old {
+		m.switchProcess(mb, b)
+	}
+	if mb.suspected || mb.heartbeat.Session != b.Session || mb.heartbeat.Phase != b.Phase || mb.heartbeat.Hidden != b.Hidden {
+		m.touchNode(mb)
+	}
+	if mb == m.self || len(m.orderCalls) > 0 { // the callers wait for b.Seq
+		m.markDirty()
+	}
+	mb.suspected, mb.otherCookie, mb.older = false, false, b.Edition == 0
+	mb.lastHeardAt = m.now
+	if b.Phase == PhaseLeft {
+		mb.silentSince = m.cfg.Wall()
+	}
+	mb.count++
+	mb.heartbeat.Session, mb.heartbeat.N, mb.heartbeat.Phase, mb.heartbeat.Hidden = b.Session, b.N, b.Phase, b.Hidden
+	if b.Asks {
+		m.sendFullTo(mb, false)
+	}
+	switch {
+	case mb == m.self:
+	case b.Full, mb.known && b.Changes && b.Edition == mb.heartbeat.Edition+1:
+		m.learnDetails(mb, b)
+	case mb.older || b.Phase == PhaseLeft:
+	case mb.known && b.Edition == mb.heartbeat.Edition:
+		mb.heartbeat.Seq, mb.lastFullAt = b.Seq, m.now
+		if mb.doubted {
+			m.askForFull(mb)
+		}
+	default:
+		m.askForFull(mb)
+	}
+}
+
+// learnLate takes what is still useful from a direct heartbeat that others have overtaken.
+func (m *Machine) learnLate(mb *member, b Heartbeat) {
+	if b.Asks {
+		m.sendFullTo(mb, false)
+	}
+	if now := mb.heartbeat; mb != m.self && b.Full && (!mb.known || b.Edition > now.Edition) {
+		confirmed := mb.lastFullAt
+		b.Session, b.N, b.Phase = now.Session, now.N, now.Phase
+		m.learnDetails(mb, b)
+		mb.lastFullAt = confirmed
+	}
+}
+
+func (m *Machine) askForFull(mb *member) {
+	if m.now >= mb.askAgain {
+		mb.askAgain, mb.doubted = m.now.Add(2*m.cfg.Lease.Heartbeat), false
+		m.sendFullTo(mb, true)
+	}
+}
+
+// learnDetails takes a full heartbeat, or the changes of the next edition.
+func (m *Machine) learnDetails(mb *member, b Heartbeat) {
+	old := &mb.heartbeat
+	if !mb.known || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
+		m.touchNode(mb)
+	}
+	if b.Full {
+		m.replaceReports(mb, b.Apps)
+		m.checkInstances(mb, &b)
+	} else {
+		for _, ab := range b.Apps {
+			if a := m.appOf[ab.App]; a != nil {
+				m.setReport(a, mb, ab)
+			}
+		}
+	}
+	b.Apps, b.Heard = nil, nil
+	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now
+}
+
+// reports has what the other nodes say about one app, sorted by node. It is replaced and never changed, because a
+// status may share it.
+type reports []nodeReport
+
+type nodeReport struct {
+	node node.Name
+	*AppHeartbeat
+}
+
+func (r reports) find(n node.Name) (int, bool) {
+	return slices.BinarySearchFunc(r, n, func(r nodeReport, n node.Name) int { return cmp.Compare(r.node, n) })
+}
+
+// reportBy returns what a node said last about the app, even if that node is down.
+func (a *app) reportBy(n node.Name) AppHeartbeat {
+	if i, found := a.reports.find(n); found {
+		return *a.reports[i].AppHeartbeat
+	}
+	return AppHeartbeat{}
+}
+
+// reporters yields the other nodes that say something about the app, sorted by name. They may be down.
+func (m *Machine) reporters(a *app) func(yield func(*member, *AppHeartbeat) bool) {
+	return func(yield func(*member, *AppHeartbeat) bool) {
+		for _, r := range a.reports {
+			if !yield(m.memberOf[r.node], r.AppHeartbeat) {
+				return
+			}
+		}
+	}
+}
+
+func (m *Machine) anyReport(a *app, is func(*member, *AppHeartbeat) bool) bool {
+	return slices.ContainsFunc(a.reports, func(r nodeReport) bool { return is(m.memberOf[r.node], r.AppHeartbeat) })
+}
+
+// replaceReports forgets what a node has said about the apps that the sorted list lacks.
+func (m *Machine) replaceReports(mb *member, list []AppHeartbeat) {
+	for _, a := range m.apps {
+		for len(list) > 0 && list[0].App < a.App { // this node doesn't know that app
+			list = list[1:]
+		}
+		if len(list) > 0 && list[0].App == a.App {
+			m.setReport(a, mb, list[0])
+		} else if _, said := a.reports.find(mb.name); said {
+			m.setReport(a, mb, AppHeartbeat{App: a.App})
+		}
+	}
+}
+
+func (m *Machine) setReport(a *app, mb *member, ab AppHeartbeat) {
+	i, found := a.reports.find(mb.name)
+	var entry reports
+	if ab != (AppHeartbeat{App: a.App}) {
+		entry = reports{{mb.name, new(ab)}}
+	}
+	switch {
+	case found && *a.reports[i].AppHeartbeat == ab, !found && entry == nil:
+		return
+	case found:
+		a.reports = slices.Concat(a.reports[:i], entry, a.reports[i+1:])
+	default:
+		a.reports = slices.Concat(a.reports[:i], entry, a.reports[i:])
+	}
+	a.reported = max(a.reported, ab.Epoch)
+	m.touch(a)
+}
+
+// switchProcess begins to listen to another process of a node.
+func (m *Machine) switchProcess(mb *member, b Heartbeat) {
+	const formerMax = 8
+	if i := slices.Index(mb.former, b.Process); i >= 0 {
+		// b.Process was taken for a former process, but it still runs. Don't add mb.process to the
+		// former ones: it may still get the node's next session.
+		mb.former = slices.Delete(mb.former, i, i+1)
+	} else if mb.process != "" && mb.process != b.Process {
+		mb.former = appendLimited(mb.former, mb.process, formerMax)
+	}
+	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
+	mb.known, mb.heartbeat, mb.askAgain = false, Heartbeat{}, 0
+	m.replaceReports(mb, nil)
+	m.touchNode(mb)
+	if b.Edition == 0 || mb == m.self { // tell the new process about this node soon
+		m.markChanged()
+	} else if !b.Direct {
+		m.sendFullTo(mb, false)
+	}
+}
+
+// fromWrongProcess reports whether a heartbeat comes from the wrong process of a node: from an earlier
+// one, or from a second one while the process with the session is up. The process with the session is
+// always accepted, even if it was taken for an earlier one.
+func (mb *member) fromWrongProcess(b Heartbeat) bool {
+	holder := mb.liveSession()
+	if holder != nil && holder.Process == b.Process {
+		return false
+	}
+	return slices.Contains(mb.former, b.Process) ||
+		holder != nil && b.Process != mb.process && holder.Process == mb.process && mb.isUp()
+}
+
+// ignoredProcess counts the ignored heartbeats of one process.
+type ignoredProcess struct {
+	process policy.Nonce
+	n       uint64
+	first   Instant
+	count   int
+}
+
+// aliveMin is how many new heartbeats prove that a process is alive. Fewer may be late ones.
+const aliveMin = 3
+
+// provesAlive reports whether to accept an ignored process again, because it keeps sending heartbeats
+// while the accepted process is silent. That happens if somebody with the cookie forged a heartbeat of
+// the accepted process. Late heartbeats of a dead process would soon stop.
+func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
+	r := &mb.ignored
+	if r.process == b.Process && b.N == r.n {
+		return false // a duplicate
+	}
+	if r.process != b.Process || b.N < r.n {
+		*r = ignoredProcess{process: b.Process, n: b.N, first: m.now, count: 1}
+		return false
+	}
+	r.n = b.N
+	r.count++
+	long := m.now.Sub(r.first) > m.cfg.Lease.Suspicion()
+	if r.count < aliveMin || !long || mb.isUp() {
+		return false
+	}
+	*r = ignoredProcess{}
+	return true
+}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test external scripted-night upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short examples soak vm night clean
+.PHONY: build demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-quick chaos chaos-short examples soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -70,6 +70,9 @@ FROM     ?= 1
 sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 
+sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes minutes and needs 8 GB
+	go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -large -from=$(FROM)
+
 TOOTH ?=
 teeth: ## checks that the tests notice a broken protocol; takes minutes
 	go test ./tests/sim -run 'TestTeeth$$' -v -count=1 -timeout 0 -teeth -tooth='$(TOOTH)'
@@ -88,13 +91,13 @@ fuzz: ## runs every fuzz target for FUZZTIME
 		go test "$$dir" -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x || exit 1; \
 	done
 
-# If erl is installed, this also measures failovers of Erlang. BENCHFLAGS=-write updates the tables in
-# docs/benchmarks.md.
-FAILOVERS  ?= 20
-BENCHFLAGS ?=
-bench: ## measures failovers and messages, also for Erlang; then runs Go's benchmarks
-	go test ./tests/bench -v -count=1 -timeout 30m -failovers=$(FAILOVERS) $(BENCHFLAGS)
-	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /tests/)
+# These two need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client.
+RUNS ?= 20
+bench: ## measures regent, Erlang and etcd, and writes the tables of docs/benchmarks.md and docs/scale.md
+	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
+
+bench-quick: ## fails if regent has become much slower than these tables say
+	go test ./tests/bench -v -count=1 -timeout 10m -runs=5 -quick -run 'TestRatios|TestManyCommands'
 
 # Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/reliability.md, -row=NAME runs
 # only one row, -story prints what happened.
@@ -119,7 +122,7 @@ soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external scripted-night upgrade long race lint model sim teeth conformance chaos examples soak vm fuzz bench demo
+NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos examples soak vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

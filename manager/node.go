@@ -491,6 +491,9 @@ func (n *Node) startTasks(ctx context.Context) {
 		})
 	}
 	go n.reloader.watchFiles(ctx) // nobody waits for it, because a file may be on a mount that hangs
+	if !n.opts.Shared {
+		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.path, n.log) })
+	}
 	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
 	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })
 	tasks.Go(func() { connectForeign(ctx, n.opts.Config.Cookies, n.SetCookie, n.log) })

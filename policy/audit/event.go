@@ -93,6 +93,7 @@ const (
 	AppStopped     EventType = "app_stopped"
 	AppExited      EventType = "app_exited"
 	Failover       EventType = "failover"
+	SlowFailover   EventType = "slow_failover"
 	Takeover       EventType = "takeover"
 	Claimed        EventType = "claimed"
 	Fenced         EventType = "fenced"

@@ -186,7 +186,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	a, old := m.appOf[policy.App(value.Key.Name)], r.old
 	switch r.op {
 	case OpClaim:
-		a.claim = r.claim
+		a.claim, r.claim.times.confirmed = r.claim, m.now
 		a.take, a.asked = takeNone, false
 		m.clearFailure(a)
 		if old.First != policy.FirstNone {

@@ -48,6 +48,7 @@ func (a *app) timeout() time.Duration { return time.Duration(a.Spec.Timeout) }
 type silence struct {
 	session policy.Session // the silent owner's session; empty: the owner sends heartbeats, or there is no owner
 	since   Instant
+	held    bool           // see noteHeldFailover
 	atStart policy.Session // the owner's session, if it was already silent when the app was started or permitted here
 }
 
@@ -60,8 +61,9 @@ func (m *Machine) watchOwner(a *app) {
 		return
 	}
 	if s := a.rec.Owner.Session; a.silence.session != s {
-		a.silence.session, a.silence.since = s, m.now
+		a.silence.session, a.silence.since, a.silence.held = s, m.now, false
 	}
+	m.noteHeldFailover(a)
 }
 
 func (m *Machine) ownerHeard(a *app) bool {

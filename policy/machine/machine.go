@@ -145,6 +145,7 @@ type Machine struct {
 	runSeq          InstanceID
 	callSeq         uint64
 
+	slowFailovers uint64
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
 	dirty         bool     // something that decisions depend on has changed

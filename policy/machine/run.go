@@ -144,6 +144,9 @@ func (m *Machine) startOwned(a *app) {
 		if c.state == claimRestarting && m.group(a) != nil {
 			a.crashes.paused += m.now.Sub(max(c.restart, c.ended)) // otherwise members that stop slowly would hide a crash loop
 		}
+		if c.progress == startNotBegun {
+			m.reportSlowFailover(a, c)
+		}
 		c.state, c.end, c.progress = claimActive, nil, max(c.progress, startBegun)
 		m.start(a, c, a.Spec.StartPhases)
 	}

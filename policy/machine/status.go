@@ -33,6 +33,7 @@ type Status struct {
 	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
 	ProofsIgnored uint64
+	SlowFailovers uint64 // how many failovers to this node were slower than forecast
 }
 
 // Document returns the status as "regent status" shows it.
@@ -56,7 +57,7 @@ func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase, Detour: m.session.viaOtherServer && m.cannotReadStore(), Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
-		ProofsIgnored: m.proofsIgnored,
+		ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
 	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
 	s.Nodes = append(s.Nodes, m.selfStatus())

@@ -43,7 +43,7 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 			continue
 		}
 		switch e.Type {
-		case audit.AppStarting:
+		case audit.AppStarting, audit.SlowFailover:
 			move = append(move, e)
 		case audit.AppStarted, audit.AppStartFailed, audit.AppExited, audit.AppStopped:
 			return append(move, e)
@@ -106,6 +106,8 @@ func eventText(e audit.Event) string {
 		text = fmt.Sprintf("%s is certified dead", e.Node)
 	case audit.Fenced:
 		text = fmt.Sprintf("%s has fenced itself: it kills its apps", e.Node)
+	case audit.SlowFailover:
+		text = "the failover was slow"
 	case audit.Claimed:
 		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
 	default:

@@ -3,46 +3,39 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/regent/regent/tests/port"
 )
 
-// erlang starts three nodes of Erlang/OTP. It returns nil if Erlang is not installed.
-func (b *lab) erlang(k kind) *erlang {
+// erlang starts three nodes of Erlang/OTP. One app has three equal nodes. Many apps have them in order of priority,
+// because with equal nodes Erlang's nodes may wait for each other.
+func (b *lab) erlang(k kind, apps int) *erlang {
 	b.t.Helper()
-	if _, err := exec.LookPath("erl"); err != nil {
-		b.t.Log("SKIPPED in part: no erl on PATH: nothing to compare with")
-		return nil
-	}
-	e := &erlang{lab: b, dir: b.path(fmt.Sprintf("erlang-%d", k)), port: port.Free(b.t, 1)[0]}
-	if err := os.Mkdir(e.dir, 0o700); err != nil {
-		b.t.Fatal(err)
-	}
+	e := &erlang{lab: b, dir: b.tempDir("erlang"), port: port.Free(b.t, 1)[0], apps: appNames(apps)}
 	e.stamps = stampFile{b.t, filepath.Join(e.dir, "stamps")}
 	e.env = append(os.Environ(), "HOME="+e.dir, "ERL_EPMD_PORT="+strconv.Itoa(e.port), "ERL_EPMD_ADDRESS=127.0.0.1", "STAMP_FILE="+e.stamps.path)
 	if k == processApp {
 		e.env = append(e.env, "STAMP_PROGRAM="+b.path("stamp"))
 	}
-	app, err := os.ReadFile("erlang/bench.app")
-	if err == nil {
-		err = os.WriteFile(filepath.Join(e.dir, "bench.app"), app, 0o600)
+	nodes := `'n1@127.0.0.1', 'n2@127.0.0.1', 'n3@127.0.0.1'`
+	list, specs := nodes, []string{}
+	if apps == 1 {
+		list = "{" + nodes + "}"
 	}
-	if err != nil {
-		b.t.Fatal(err)
+	for _, app := range e.apps {
+		specs = append(specs, fmt.Sprintf("{%s, 0, [%s]}", app, list))
 	}
-	if out, err := exec.Command("erlc", "-o", e.dir, "erlang/bench.erl").CombinedOutput(); err != nil {
-		b.t.Fatalf("erlc: %v\n%s", err, out)
-	}
-	config := `[{kernel, [{distributed, [{bench, 0, [{'n1@127.0.0.1', 'n2@127.0.0.1', 'n3@127.0.0.1'}]}]},
-		{sync_nodes_optional, ['n1@127.0.0.1', 'n2@127.0.0.1', 'n3@127.0.0.1']}, {sync_nodes_timeout, 10000}]}].`
+	config := fmt.Sprintf("[{kernel, [{distributed, [%s]}, {sync_nodes_optional, [%s]}, {sync_nodes_timeout, 10000}]}].", strings.Join(specs, ","), nodes)
 	if err := os.WriteFile(filepath.Join(e.dir, "bench.config"), []byte(config), 0o600); err != nil {
 		b.t.Fatal(err)
 	}
@@ -62,10 +55,23 @@ func (b *lab) erlang(k kind) *erlang {
 	return e
 }
 
+// compileErlang writes the code and the descriptions of all apps into the directory "ebin".
+func (b *lab) compileErlang() {
+	err := os.Mkdir(b.path("ebin"), 0o700)
+	for _, app := range appNames(appCount) {
+		text := fmt.Sprintf(`{application, %s, [{vsn, "1"}, {applications, [kernel, stdlib]}, {mod, {bench, %[1]s}}]}.`, app)
+		err = errors.Join(err, os.WriteFile(filepath.Join(b.path("ebin"), app+".app"), []byte(text), 0o600))
+	}
+	if out, failed := exec.Command("erlc", "-o", b.path("ebin"), "erlang/bench.erl").CombinedOutput(); failed != nil || err != nil {
+		b.t.Fatalf("erlc: %v, %v\n%s", failed, err, out)
+	}
+}
+
 type erlang struct {
 	*lab
 	dir    string
 	port   int
+	apps   []string
 	epmd   *exec.Cmd
 	env    []string
 	nodes  []*node
@@ -77,9 +83,9 @@ func (e *erlang) ready(n *node) string { return filepath.Join(e.dir, n.name+".re
 func (e *erlang) boot(n *node) {
 	e.t.Helper()
 	_ = os.Remove(e.ready(n))
-	eval := fmt.Sprintf(`application:start(bench), ok = file:write_file(%q, "")`, e.ready(n))
+	eval := fmt.Sprintf(`[application:start(A) || A <- [%s]], ok = file:write_file(%q, "")`, strings.Join(e.apps, ","), e.ready(n))
 	// Without this option the other nodes drop their connections when a node is lost.
-	n.cmd = exec.Command("erl", "-noinput", "-name", n.name, "-setcookie", "bench", "-pa", e.dir,
+	n.cmd = exec.Command("erl", "-noinput", "-name", n.name, "-setcookie", "bench", "-pa", e.path("ebin"),
 		"-config", filepath.Join(e.dir, "bench"), "-kernel", "prevent_overlapping_partitions", "false", "-eval", eval)
 	n.cmd.Env, n.cmd.Dir = e.env, e.dir
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -88,15 +94,18 @@ func (e *erlang) boot(n *node) {
 	}
 }
 
-// measure kills the app's node n times and measures each failover. It uses only
-// one app, because with several apps Erlang nodes may wait for each other.
+func (e *erlang) awaitReady() {
+	for _, n := range e.nodes {
+		until(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
+	}
+	time.Sleep(settle)
+}
+
+// measure kills the app's node n times and measures each failover.
 func (e *erlang) measure(n int) (times []time.Duration) {
 	e.t.Helper()
 	for range n {
-		for _, n := range e.nodes {
-			until(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
-		}
-		time.Sleep(settle)
+		e.awaitReady()
 		all := e.stamps.all()
 		i := slices.IndexFunc(e.nodes, func(n *node) bool { return n.name == all[len(all)-1].node })
 		owner := e.nodes[i]

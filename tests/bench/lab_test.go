@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,14 +18,15 @@ import (
 
 // lab is a directory with the compiled programs that the benchmarks run.
 type lab struct {
-	t   *testing.T
-	dir string
+	t       *testing.T
+	dir     string
+	details *table // the figures that have no peer
 }
 
 func newLab(t *testing.T, programs ...string) *lab {
 	t.Helper()
 	leftover.RemoveAfter(t)
-	b := &lab{t, t.TempDir()}
+	b := &lab{t, t.TempDir(), &table{page: "benchmarks.md", name: "details", head: []string{"what", "unit", "figure"}}}
 	for _, program := range programs {
 		out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.dir, "github.com/regent/regent/"+program).CombinedOutput()
 		if err != nil {
@@ -35,6 +37,30 @@ func newLab(t *testing.T, programs ...string) *lab {
 }
 
 func (b *lab) path(name string) string { return filepath.Join(b.dir, name) }
+
+func (b *lab) tempDir(name string) string {
+	dir, err := os.MkdirTemp(b.dir, name)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return dir
+}
+
+func (b *lab) note(what, unit string, s series) { b.details.add(b.t, what, unit, s.String()) }
+
+// syncedWrites measures how long the disk needs for a small write.
+func (b *lab) syncedWrites(n int) (times []time.Duration) {
+	f, err := os.Create(b.path("synced"))
+	for ; n > 0 && err == nil; n-- {
+		begin := time.Now()
+		_, err = f.Write(make([]byte, 500))
+		err, times = errors.Join(err, f.Sync()), append(times, time.Since(begin))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		b.t.Fatal(err)
+	}
+	return times
+}
 
 // spawns measures the time from the request for a process to its first instruction.
 func (b *lab) spawns(n int) (times []time.Duration) {

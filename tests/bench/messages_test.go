@@ -40,23 +40,19 @@ type measured struct {
 // TestMessages measures messages between two nodes, for regent, for plain NATS on the same servers,
 // and for Erlang.
 func TestMessages(t *testing.T) {
-	if *failovers <= 0 {
-		t.Skip("SKIPPED: measures for minutes: make bench")
-	}
+	measures(t)
 	servers := threeServers(t)
 	var all []measured
 	// Measure the transports in turn, so that other load on the machine affects
 	// them equally.
-	for range min(3, *failovers) {
+	for range min(3, *runs) {
 		all = append(all, natsSeries(t, servers)...)
 		all = append(all, regentSeries(t, servers)...)
 		all = append(all, erlangSeries(t)...)
 	}
 	tab := messageTable(all)
 	t.Log("\n" + tab.String())
-	if *write {
-		tab.write(t)
-	}
+	tab.write(t)
 }
 
 func threeServers(t *testing.T) []*embedded.Server {
@@ -371,7 +367,7 @@ func erlangResults(file string) (out []measured) {
 // messageTable returns the median results, with one row for each kind of
 // message and transport.
 func messageTable(all []measured) *table {
-	tab := &table{name: "messages", head: []string{"what", "way", "median µs", "least µs", "messages/s", "allocations", "to nats.go", "to Erlang"}}
+	tab := &table{page: "benchmarks.md", name: "messages", head: []string{"what", "way", "median µs", "least µs", "messages/s", "allocations", "to nats.go", "to Erlang"}}
 	for _, what := range []string{"call", "apply", "spawn", "one-way-100", "one-way-1000", "one-way-10000"} {
 		for _, way := range []string{"regent", "plain nats.go", "Erlang/OTP"} {
 			if cells := messageRow(all, what, way); cells != nil {

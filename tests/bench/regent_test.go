@@ -49,10 +49,7 @@ func (b *lab) regent(k kind) *cluster {
 // configuration must not contain addresses.
 func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 	b.t.Helper()
-	dir, err := os.MkdirTemp(b.dir, "regent-")
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	dir := b.tempDir("regent")
 	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, ports: port.Free(b.t, 6)}
 	c.env = append(os.Environ(), "HOME="+dir, "XDG_STATE_HOME="+dir, "XDG_RUNTIME_DIR="+dir)
 	var text strings.Builder
@@ -129,8 +126,8 @@ func (c *cluster) explain() {
 	}
 }
 
-func (c *cluster) connect() {
-	c.t.Helper()
+// login returns a login that tries one of the voters first.
+func (c *cluster) login(user cred.User, first int) cred.Access {
 	cookie, err := cred.NewCookie(cookieText, false)
 	if err != nil {
 		c.t.Fatal(err)
@@ -139,14 +136,19 @@ func (c *cluster) connect() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	login := authority.Access(cred.Cluster)
 	var urls []string
 	for i := range 3 {
-		urls = append(urls, fmt.Sprintf("tls://127.0.0.1:%d", c.ports[2*i]))
+		urls = append(urls, fmt.Sprintf("tls://127.0.0.1:%d", c.ports[2*((first+i)%3)]))
 	}
+	return authority.Access(user).At(urls...)
+}
+
+func (c *cluster) connect() {
+	c.t.Helper()
+	var err error
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	if c.conn, err = bus.Dial(ctx, login.At(urls...), bus.Options{Name: "bench"}); err != nil {
+	if c.conn, err = bus.Dial(ctx, c.login(cred.Cluster, 0), bus.Options{Name: "bench"}); err != nil {
 		c.t.Fatal(err)
 	}
 	if c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: "default", Node: "bench"}); err != nil {
@@ -226,10 +228,28 @@ func recovered(d *status.Document) bool {
 }
 
 // settle is the pause before a kill, in which replicas catch up.
-const settle = 1500 * time.Millisecond
+const settle = 700 * time.Millisecond
 
-// measure kills the owner n times and measures each failover.
-func (c *cluster) measure(n int, led bool) (times []time.Duration) {
+// takeovers moves the app from node to node by command.
+func (c *cluster) takeovers(n int) (times []time.Duration) {
+	c.t.Helper()
+	for i := range n {
+		owner, before := c.calm(false), len(c.stamps.all())
+		to := c.nodes[(slices.Index(c.nodes, owner)+1+i%2)%len(c.nodes)]
+		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+		begin := time.Now()
+		err := c.service().Call(ctx, nodename.Name(to.name), service.Request{Verb: service.VerbTakeover, App: "bench"}, nil)
+		if cancel(); err != nil {
+			c.t.Fatal(err)
+		}
+		times = append(times, c.stamps.after(before).at.Sub(begin))
+		until(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
+	}
+	return times
+}
+
+// measure sends a signal to the owner n times, and measures each failover.
+func (c *cluster) measure(n int, led bool, signal syscall.Signal) (times []time.Duration) {
 	c.t.Helper()
 	for range n {
 		c.calm(led)
@@ -238,7 +258,7 @@ func (c *cluster) measure(n int, led bool) (times []time.Duration) {
 		}
 		owner, before := c.calm(led), len(c.stamps.all())
 		begin := time.Now()
-		if err := owner.cmd.Process.Kill(); err != nil {
+		if err := owner.cmd.Process.Signal(signal); err != nil {
 			c.t.Fatal(err)
 		}
 		times = append(times, c.stamps.after(before).at.Sub(begin))

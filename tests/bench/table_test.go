@@ -11,41 +11,46 @@ import (
 	"time"
 )
 
-// row is the result of one series of measurements.
-type row struct {
-	what               string
-	n                  int
-	least, median, max time.Duration
-}
+// series has the results of one measurement.
+type series []float64
 
-func summary(what string, times []time.Duration) row {
-	slices.Sort(times)
-	if len(times) == 0 {
-		return row{what: what}
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+func inMS(times []time.Duration) (s series) {
+	for _, d := range times {
+		s = append(s, millis(d))
 	}
-	return row{what, len(times), times[0], times[len(times)/2], times[len(times)-1]}
+	return s
 }
 
-func ms(d time.Duration) string { return fmt.Sprintf("%.1f", float64(d.Microseconds())/1000) }
+func (s series) least() float64  { return slices.Min(s) }
+func (s series) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
 
-func (r row) String() string {
-	return fmt.Sprintf("%-60s n %3d   min %7s   median %7s   max %7s ms", r.what, r.n, ms(r.least), ms(r.median), ms(r.max))
+// String returns the median, the range and the number of results.
+func (s series) String() string {
+	number := func(f float64) string {
+		if f >= 100 {
+			return fmt.Sprintf("%.0f", f)
+		}
+		return fmt.Sprintf("%.1f", f)
+	}
+	if len(s) == 1 {
+		return number(s[0])
+	}
+	return fmt.Sprintf("**%s** (%s to %s, n=%d)", number(s.median()), number(s.least()), number(slices.Max(s)), len(s))
 }
 
-// figures formats the result as one table cell.
-func (r row) figures() string {
-	return fmt.Sprintf("%s ms (median of %d; %s to %s)", ms(r.median), r.n, ms(r.least), ms(r.max))
-}
-
-func (r row) cells() []string {
-	return []string{r.what, fmt.Sprint(r.n), ms(r.least), ms(r.median), ms(r.max)}
-}
-
-// table is a table in docs/benchmarks.md. Two HTML comments mark its place.
+// table is a table in a page of docs. Two HTML comments mark its place.
 type table struct {
-	name string
-	head []string
-	rows [][]string
+	page, name string
+	head       []string
+	rows       [][]string
+}
+
+func (tab *table) add(t *testing.T, cells ...string) {
+	t.Helper()
+	t.Log(strings.Join(cells, " | "))
+	tab.rows = append(tab.rows, cells)
 }
 
 func (tab *table) String() string {
@@ -59,21 +64,36 @@ func (tab *table) String() string {
 	return b.String()
 }
 
-// write replaces the old table in docs/benchmarks.md.
-func (tab *table) write(t *testing.T) {
+// cut splits the page into the text before the table, the table, and the rest.
+func (tab *table) cut(t *testing.T) (before, old, after string) {
 	t.Helper()
-	const path = "../../docs/benchmarks.md"
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, err := os.ReadFile("../../docs/" + tab.page)
 	begin, end := "<!-- measured: "+tab.name+" -->\n", "<!-- end -->\n"
 	before, rest, found := strings.Cut(string(text), begin)
-	_, after, ended := strings.Cut(rest, end)
+	old, after, ended := strings.Cut(rest, end)
 	if !found || !ended {
-		t.Fatalf("docs/benchmarks.md has no place for the table %q", tab.name)
+		t.Fatalf("docs/%s has no place for the table %q: %v", tab.page, tab.name, err)
 	}
-	if err := os.WriteFile(path, []byte(before+begin+tab.String()+end+after), 0o644); err != nil {
-		t.Fatal(err)
+	return before + begin, old, end + after
+}
+
+// read returns the last cell of each row in the page, by the first cell.
+func (tab *table) read(t *testing.T) map[string]string {
+	_, old, _ := tab.cut(t)
+	last := map[string]string{}
+	for line := range strings.Lines(old) {
+		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+		last[cells[0]] = cells[len(cells)-1]
+	}
+	return last
+}
+
+// write replaces the table in the page, if the flag -write is set.
+func (tab *table) write(t *testing.T) {
+	t.Helper()
+	if before, _, after := tab.cut(t); *write {
+		if err := os.WriteFile("../../docs/"+tab.page, []byte(before+tab.String()+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -255,7 +255,10 @@ func (w *World) instruct(how rest) (told bool) {
 			if done || a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp {
 				continue
 			}
-			a.told[i], told = true, true
+			if a.told[i] = true; w.Knobs.ListMax > 0 && !slices.Contains(w.specOf(w.Knobs.Specs[i]).Nodes(), a.name) {
+				continue
+			}
+			told = true
 			w.instructOne(a, how, w.Knobs.Specs[i].App)
 			if i == 0 && w.Knobs.Local {
 				w.instructOne(a, how, switcher)
@@ -353,10 +356,8 @@ func (w *World) specOf(s *policy.Spec) *policy.Spec {
 }
 
 func appHeartbeat(b *machine.Heartbeat, app policy.App) machine.AppHeartbeat {
-	for _, ab := range b.Apps {
-		if ab.App == app {
-			return ab
-		}
+	if i, found := findApp(b.Apps, app); found {
+		return b.Apps[i]
 	}
 	return machine.AppHeartbeat{}
 }

@@ -37,6 +37,7 @@ type Knobs struct {
 	Busy       float64 // multiplies the frequency of faults and commands
 	Lively     bool    // operators give many commands
 	Big        bool    // many nodes and apps, and a shorter simulation
+	ListMax    int     // not 0: no app has more nodes in its list, and only these nodes get the commands of a calm
 	Mixed      bool    // the nodes run two different versions of regent
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
 	ByFiles    bool    // if Local is set: only new config files change the specification, never config apply
@@ -291,6 +292,9 @@ func (k *Knobs) drawGroups(c chance) (groups [][]node.Name) {
 	c.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	if c.happens(0.2) {
 		order = order[:1+c.IntN(len(order))]
+	}
+	if k.ListMax > 0 {
+		order = order[:min(len(order), k.ListMax)]
 	}
 	tuples := pick(c, 0, 0, 0.5, 1)
 	for _, n := range order {

@@ -17,7 +17,8 @@ type store struct {
 	era      uint64       // number of rollbacks so far
 	seq      policy.Revision
 	keys     []*register // in order of their creation
-	log      []entry     // the latest writes, by revision modulo logLen
+	byKey    map[policy.Key]*register
+	log      []entry // the latest writes, by revision modulo logLen
 	ids      map[string]policy.Revision
 	idAge    []idSeen
 
@@ -56,18 +57,15 @@ const (
 )
 
 func newStore(identity string) store {
-	return store{identity: policy.Identity(identity), log: make([]entry, logLen), ids: map[string]policy.Revision{}, syncing: map[policy.Key]Time{}}
+	return store{identity: policy.Identity(identity), byKey: map[policy.Key]*register{}, log: make([]entry, logLen), ids: map[string]policy.Revision{}, syncing: map[policy.Key]Time{}}
 }
 
 func (s *store) register(k policy.Key) *register {
-	for _, r := range s.keys {
-		if r.key == k {
-			return r
-		}
+	if s.byKey[k] == nil {
+		s.byKey[k] = &register{key: k}
+		s.keys = append(s.keys, s.byKey[k])
 	}
-	r := &register{key: k}
-	s.keys = append(s.keys, r)
-	return r
+	return s.byKey[k]
 }
 
 // asOf returns the value at a time, which must be recent.

@@ -506,7 +506,7 @@ var packageTeeth = []tooth{
 		{inMachine + "able.go", " && !f.isCrashLoop()", ""},
 	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
-		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
+		{inMachine + "placement.go", " || m.expected(a, n)", ""},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
@@ -546,7 +546,7 @@ var packageTeeth = []tooth{
 		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
 	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
-		{inMachine + "record.go", "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
+		{inMachine + "record.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
 		{inMachine + "statuscache.go", "cloneEach(m.members)", "m.members"},

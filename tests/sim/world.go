@@ -53,6 +53,7 @@ type World struct {
 	twice bool // every answer and every change of a record arrives twice
 
 	heartbeatForm heartbeatForm
+	timeStep      func(step func()) // may be nil
 }
 
 // heartbeatForm selects how the simulated network delivers heartbeats.
@@ -323,7 +324,12 @@ func (w *World) turn(a *simNode) {
 	now := a.host.clock.read(w.now)
 	events := a.inbox
 	a.inbox = nil
-	actions := a.m.Step(now, events...)
+	var actions []machine.Action
+	if w.timeStep == nil {
+		actions = a.m.Step(now, events...)
+	} else {
+		w.timeStep(func() { actions = a.m.Step(now, events...) })
+	}
 	if killDeadline := a.m.KillDeadline(); killDeadline != a.killDeadline {
 		a.killDeadline = killDeadline
 		w.armWarden(a)
@@ -342,7 +348,7 @@ func (w *World) turn(a *simNode) {
 	if err := a.m.Check(); err != nil {
 		w.check.Fail("machine", "%s: %v", a.name, err)
 	}
-	if w.Stats.Steps%restEvery == 0 {
+	if w.Stats.Steps%(restEvery+len(w.Knobs.Specs)/10*10) == 0 {
 		if err := a.m.CheckRest(); err != nil {
 			w.check.Fail("rest", "%s: %v", a.name, err)
 		}
@@ -350,8 +356,9 @@ func (w *World) turn(a *simNode) {
 	w.arm(a)
 }
 
-// restEvery says after how many steps the simulation checks the apps at rest. A missed change stays for many steps.
-var restEvery = 101
+// restEvery says after how many steps the simulation checks the apps at rest. With many apps that check is rarer.
+// A missed change stays for many steps.
+const restEvery = 101
 
 // repeatable reports whether an event may arrive twice. A command that arrives twice is two
 // commands.

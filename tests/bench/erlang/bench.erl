@@ -4,12 +4,12 @@
 -behaviour(application).
 -export([start/2, stop/1]).
 
-start(_Type, _Args) ->
+start(_Type, App) ->
     Now = os:system_time(nanosecond),
     File = os:getenv("STAMP_FILE"),
     case os:getenv("STAMP_PROGRAM") of
         false ->
-            ok = file:write_file(File, io_lib:format("~b ~s~n", [Now, node()]), [append]),
+            ok = file:write_file(File, io_lib:format("~b ~s ~s~n", [Now, node(), App]), [append]),
             {ok, spawn_link(fun() -> receive stop -> ok end end)};
         Program ->
             {ok, spawn_link(fun() ->

@@ -1,0 +1,69 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/trace"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+const (
+	traceFile = "slow-failover.trace"
+	// Recording costs CPU, and its start would delay a quick failover. So it begins only when a failover has lasted this long.
+	traceAfter = 250 * time.Millisecond
+)
+
+// traceSlowFailovers records what the process does during a failover. It keeps the record if the failover was
+// slower than forecast (policy/machine/slow.go).
+func traceSlowFailovers(ctx context.Context, a *agent.Agent, dir string, log *slog.Logger) {
+	var recorder *trace.FlightRecorder
+	var reported uint64
+	for range a.Statuses(ctx) {
+		if recorder == nil && failsOver(a.Status()) && agent.Sleep(ctx, traceAfter) && failsOver(a.Status()) {
+			recorder = trace.NewFlightRecorder(trace.FlightRecorderConfig{MinAge: 15 * time.Second, MaxBytes: 8 << 20})
+			_ = recorder.Start() // fails if the program has a recorder of its own
+		}
+		st := a.Status()
+		if path := filepath.Join(dir, traceFile); st.SlowFailovers > reported && recorder != nil && recorder.Enabled() {
+			if err := saveTrace(recorder, path); err != nil {
+				log.Warn("can't save the trace of a slow failover", "err", err)
+			} else {
+				log.Warn("this node has saved a trace of the slow failover", "hint", "to read it, run: go tool trace "+path)
+			}
+			recorder.Stop() // one trace is enough for all apps of a failover
+		}
+		if reported = st.SlowFailovers; recorder != nil && !failsOver(st) {
+			recorder.Stop()
+			recorder = nil
+		}
+	}
+	if recorder != nil {
+		recorder.Stop()
+	}
+}
+
+// failsOver reports whether this node may be about to start an app in place of another node.
+func failsOver(st *machine.Status) bool {
+	return slices.ContainsFunc(st.Apps, func(a status.App) bool {
+		_, starts := slices.BinarySearch(st.Instances, a.Name)
+		listed := slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == st.Node })
+		return a.State == status.AppFailingOver && a.TimeoutMS != nil && listed || a.State == status.AppStarting && a.Node == st.Node && !starts
+	})
+}
+
+func saveTrace(recorder *trace.FlightRecorder, path string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = recorder.WriteTo(f)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,67 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// Was a failover slower than forecast? The forecast is the end of the failover timeout, or the proof of death if that
+// comes later. The proof is due one lease after the owner's last sign of life. The new owner checks this by its own clock.
+
+// slack is how much later than forecast an app may start.
+const slack = time.Second
+
+// failoverTimes has the steps of one failover. It is empty if the claim is no failover, or was held back on purpose.
+type failoverTimes struct{ proofDue, proved, claimDue, sent, confirmed Instant }
+
+// noteHeldFailover notes that this node has a good reason to claim later than forecast.
+func (m *Machine) noteHeldFailover(a *app) {
+	if !a.silence.held && a.listed(m.cfg.Self) {
+		a.silence.held = !a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil || m.awaitedApp(a) != nil
+	}
+}
+
+func (m *Machine) timesOfFailover(a *app) failoverTimes {
+	owner := m.memberOf[a.rec.Owner.Node]
+	if owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a) || a.silence.since < m.session.began {
+		return failoverTimes{}
+	}
+	t := failoverTimes{proofDue: a.silence.since.Add(m.longest), proved: max(owner.since, a.silence.since), sent: m.now}
+	t.claimDue = max(t.proved, a.silence.since.Add(a.timeout()))
+	return t
+}
+
+// reportSlowFailover is called at the first start under a claim.
+func (m *Machine) reportSlowFailover(a *app, c *claim) {
+	t := c.times
+	if t.sent == 0 {
+		return
+	}
+	type step struct {
+		took time.Duration
+		text string
+	}
+	steps := []step{
+		{min(t.proved.Sub(t.proofDue), t.proved.Sub(a.silence.since.Add(a.timeout()))), "the proof of the owner's death came %v late"},
+		{t.sent.Sub(t.claimDue), "this node waited %v before it claimed the app"},
+		{t.confirmed.Sub(t.sent), "the store needed %v to confirm the claim"},
+	}
+	if m.group(a) == nil {
+		steps = append(steps, step{m.now.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"})
+	}
+	var late time.Duration
+	for _, s := range steps {
+		late += max(s.took, 0)
+	}
+	if late > slack {
+		slowest := slices.MaxFunc(steps, func(a, b step) int { return cmp.Compare(a.took, b.took) })
+		detail := fmt.Sprintf("%v later than forecast: "+slowest.text, late.Round(time.Millisecond), slowest.took.Round(time.Millisecond))
+		m.slowFailovers++
+		m.emit(audit.Event{Type: audit.SlowFailover, App: a.App, Node: m.cfg.Self, Epoch: c.epoch, Warning: true, Detail: detail})
+	}
+}

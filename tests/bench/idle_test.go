@@ -1,0 +1,101 @@
+//go:build linux
+
+package bench
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	quietAfter = 4 * time.Second // a warden releases memory three seconds after its start
+	idle       = 6 * time.Second
+)
+
+// cost has one figure for each node of a cluster.
+type cost struct{ cpu, resident, private series }
+
+// idleCosts measures several clusters at the same time. A cluster is a list of nodes, and a node is a list of processes.
+func idleCosts(t *testing.T, clusters ...[][]int) []cost {
+	time.Sleep(quietAfter)
+	before, costs := map[int]time.Duration{}, make([]cost, len(clusters))
+	for _, nodes := range clusters {
+		for _, pids := range nodes {
+			before[pids[0]] = cpuTime(t, pids)
+		}
+	}
+	time.Sleep(idle)
+	for i, nodes := range clusters {
+		for _, pids := range nodes {
+			c := &costs[i]
+			c.cpu = append(c.cpu, 100*(cpuTime(t, pids)-before[pids[0]]).Seconds()/idle.Seconds())
+			c.resident, c.private = append(c.resident, megabytes(pids, "VmRSS:")), append(c.private, megabytes(pids, "RssAnon:"))
+		}
+	}
+	return costs
+}
+
+func pidsOf(nodes []*node) (pids [][]int) {
+	for _, n := range nodes {
+		pids = append(pids, []int{n.cmd.Process.Pid})
+	}
+	return pids
+}
+
+// withWardens returns the process IDs of each node and its warden.
+func (c *cluster) withWardens() [][]int {
+	c.t.Helper()
+	nodes := pidsOf(c.nodes)
+	for i := range nodes {
+		until(c.t, "a warden", func() bool {
+			files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+			for _, f := range files {
+				line, _ := os.ReadFile(f)
+				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(f)))
+				if strings.HasPrefix(string(line), "regent-warden\x00") && statusField(pid, "PPid:") == nodes[i][0] {
+					nodes[i] = append(nodes[i], pid)
+				}
+			}
+			return len(nodes[i]) > 1
+		})
+	}
+	return nodes
+}
+
+// statusField returns a number from /proc/PID/status, or 0.
+func statusField(pid int, name string) (n int) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, after, _ := strings.Cut(string(text), "\n"+name)
+	_, _ = fmt.Sscan(after, &n)
+	return n
+}
+
+func megabytes(pids []int, field string) (sum float64) {
+	for _, pid := range pids {
+		sum += float64(statusField(pid, field)<<10) / 1e6
+	}
+	return sum
+}
+
+// cpuTime returns the CPU time of all threads of these processes.
+func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
+	t.Helper()
+	for _, pid := range pids {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+		if len(files) == 0 {
+			t.Fatalf("process %d has ended", pid)
+		}
+		for _, f := range files {
+			text, _ := os.ReadFile(f)
+			var ns int64
+			_, _ = fmt.Sscan(string(text), &ns)
+			sum += time.Duration(ns)
+		}
+	}
+	return sum
+}

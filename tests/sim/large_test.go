@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+var flagLarge = flag.Bool("large", false, "TestLargeCluster: 100 nodes and 10,000 apps (make sim-large)")
+
+// large makes a cluster in which each app has a list of three nodes, and is started on these.
+func large(seed uint64, nodes, apps int) *Knobs {
+	c := newChance(seed, streamKnobs)
+	k := &Knobs{DriftPPM: DriftPPM, Busy: 10, Audit: 4 * time.Second, Round: time.Minute, Turn: 50 * time.Millisecond, ListMax: 3, Orders: true, Pauses: true}
+	lease := policy.NewLease(6*time.Second, 0)
+	lease.Heartbeat = time.Second
+	for i := range nodes {
+		k.Nodes = append(k.Nodes, node.Name(fmt.Sprintf("n%03d@sim", i)))
+		k.Hosts, k.Leases, k.AutoStart = append(k.Hosts, i), append(k.Leases, lease), append(k.AutoStart, make([]bool, apps))
+	}
+	for i := range apps {
+		s := &policy.Spec{
+			App: policy.App(fmt.Sprintf("app%05d", i)), Timeout: pick(c, 0, policy.Timeout(time.Second)), Groups: k.drawGroups(c),
+			Takeover: drawTakeover(c), OnCrashLoop: policy.CrashNextNode,
+		}
+		k.Specs, k.Apps = append(k.Specs, s), append(k.Apps, AppKnobs{Type: policy.Temporary, StartMax: 100 * time.Millisecond, StopMax: 100 * time.Millisecond})
+		for _, n := range s.Nodes() {
+			k.AutoStart[slices.Index(k.Nodes, n)][i] = true
+		}
+	}
+	return k
+}
+
+// costs has the real time of the steps in one period.
+type costs []time.Duration
+
+func (c costs) String() string {
+	slices.Sort(c)
+	var sum time.Duration
+	for _, d := range c {
+		sum += d
+	}
+	return fmt.Sprintf("%d steps, mean %v, median %v, 99 %% below %v, longest %v", len(c), sum/time.Duration(len(c)), c[len(c)/2], c[len(c)*99/100], c[len(c)-1])
+}
+
+// The usual faults and invariants, and what a step costs.
+func TestLargeCluster(t *testing.T) {
+	nodes, apps := 20, 500
+	if *flagLarge {
+		nodes, apps = 100, 10_000
+	}
+	w := New(*flagFrom, large(*flagFrom, nodes, apps))
+	var steps costs
+	w.timeStep = func(step func()) {
+		begin := time.Now()
+		step()
+		steps = append(steps, time.Since(begin))
+	}
+	period := func(name string, run func()) {
+		steps = nil
+		if run(); w.check.Err() != nil {
+			t.Fatalf("%s, at %v: %v", name, w.now, w.check.Err())
+		}
+		t.Logf("%s: %v", name, steps)
+	}
+	period("boot", func() {
+		for _, a := range w.nodes {
+			w.after(w.faulty.upTo(3*time.Second), func() { w.boot(a) })
+		}
+		w.runUntil(30 * time.Second)
+	})
+	if len(w.runs) != apps {
+		t.Fatalf("%d of %d apps run", len(w.runs), apps)
+	}
+	period("idle", func() { w.runUntil(w.now + 10*time.Second) })
+
+	m := w.nodes[0].m
+	m.StatusFunc()()
+	period("one node dies", func() {
+		w.fall(w.nodes[1])
+		w.runUntil(w.now + 15*time.Second)
+	})
+	begin := time.Now()
+	build := m.StatusFunc()
+	copied := time.Since(begin)
+	if st := build(); len(st.Apps) != apps || st.Phase != machine.PhaseUp {
+		t.Errorf("the status has %d apps", len(st.Apps))
+	}
+	t.Logf("the status after that: %v in the loop, %v outside", copied, time.Since(begin)-copied)
+
+	period("faults", func() {
+		w.begin(w.storm())
+		w.runUntil(w.now + w.Knobs.Round)
+	})
+	period("recovery", func() {
+		w.rest()
+		w.verify()
+	})
+	t.Logf("%+v", w.Stats)
+}

@@ -188,8 +188,8 @@ func (a *apps) checkCleanup(name policy.App) error {
 	return nil
 }
 
-// poolSize is the number of idle processes kept ready to run a command. When a node dies, its apps
-// spread over the other nodes, so a node rarely has to start more at once.
+// poolSize is the number of idle processes of a node that has commands. One is ready to run the next command.
+// The other one must keep waiting: it kills the apps if both the node and its warden die.
 const poolSize = 2
 
 // prepare makes a runner for each app, and starts the pool of idle processes. Call stop() before you
@@ -205,11 +205,11 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 // of a removed app stay, in case the app was started at the same moment.
 func (a *apps) makeRunners(g *guard, logins *appLogins) {
 	commands := a.commands()
-	size := min(len(commands), poolSize)
-	if slices.ContainsFunc(a.opts.Config.Apps, hasCleanup) {
-		size = max(size, 1) // an idle process also cleans up after apps in Go
+	if len(commands) > 0 {
+		a.pool.Grow(poolSize)
+	} else if slices.ContainsFunc(a.opts.Config.Apps, hasCleanup) {
+		a.pool.Grow(1) // an idle process also cleans up after apps in Go
 	}
-	a.pool.Grow(size)
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
 	for _, app := range a.opts.allApps() {
 		addCleanup := func(output func(line string)) run.Cleanup {

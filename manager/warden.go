@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -130,7 +131,8 @@ type certifier struct {
 	conn      *bus.Conn
 	store     *kv.Store
 
-	written *policy.SessionRecord // the record with the proof, once it is in the store
+	readAhead atomic.Pointer[policy.Record] // the node's record as Prepare has read it; may be outdated
+	written   *policy.SessionRecord         // the record with the proof, once it is in the store
 }
 
 const (
@@ -181,6 +183,19 @@ func (c *certifier) Renew(credentials json.RawMessage) error {
 	}
 }
 
+// Prepare implements warden.Certifier.
+func (c *certifier) Prepare() {
+	select {
+	case <-c.connected:
+		ctx, cancel := context.WithTimeout(context.Background(), certifyMax)
+		defer cancel()
+		if record, err := c.store.Read(ctx, policy.NodeKey(c.watched.Node)); err == nil {
+			c.readAhead.Store(&record)
+		}
+	default:
+	}
+}
+
 // Certify implements warden.Certifier.
 func (c *certifier) Certify(ctx context.Context) error {
 	select {
@@ -189,9 +204,14 @@ func (c *certifier) Certify(ctx context.Context) error {
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}
 	defer c.conn.Close()
-	err := c.retry(ctx, certifyRetry, "the proof of death is not in the store yet", func() error { return c.markDead(ctx) })
-	if err != nil || c.written == nil {
-		return err
+	if record := c.readAhead.Load(); record != nil {
+		_ = c.markDead(ctx, func(context.Context, policy.Key) (policy.Record, error) { return *record, nil })
+	}
+	if c.written == nil {
+		err := c.retry(ctx, certifyRetry, "the proof of death is not in the store yet", func() error { return c.markDead(ctx, c.store.Read) })
+		if err != nil || c.written == nil {
+			return err
+		}
 	}
 	// The nodes report the death too, but perhaps no other node runs.
 	for _, event := range audit.ReportDeath(c.written.Node, c.written.Death) {
@@ -221,10 +241,10 @@ func (c *certifier) retry(ctx context.Context, pause time.Duration, warning stri
 // markDead writes the proof of death into the node's record, by compare-and-set. It returns nil once the
 // record no longer shows this run as alive. It is safe to repeat after an unanswered write: the next
 // read shows whether that write has arrived, and only one write can replace a given revision.
-func (c *certifier) markDead(ctx context.Context) error {
+func (c *certifier) markDead(ctx context.Context, read func(context.Context, policy.Key) (policy.Record, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, certifyMax)
 	defer cancel()
-	record, err := c.store.Read(ctx, policy.NodeKey(c.watched.Node))
+	record, err := read(ctx, policy.NodeKey(c.watched.Node))
 	if err != nil {
 		return err
 	}

@@ -180,7 +180,10 @@ func panicOnBug(err error, inputs []machine.Input, status func() machine.Status)
 func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
-		l.workers.Go(func() { l.write(ctx, a) })
+		if a.Op == machine.OpClaim {
+			l.prepareStart(ctx, policy.App(a.Write.Record.Key.Name))
+		}
+		l.workers.Go(func() { l.write(ctx, a) }) // Go runs the newest goroutine first
 	case machine.Read:
 		l.workers.Go(func() { l.read(ctx, a) })
 	case machine.Prove:
@@ -257,6 +260,17 @@ func (l *loop) read(ctx context.Context, a machine.Read) {
 func (l *loop) publish(a machine.SendHeartbeat) {
 	if err := l.Publish(a.Heartbeat, a.To...); err != nil {
 		l.opts.Logger.Debug("could not send a heartbeat", "err", err)
+	}
+}
+
+// prepareStart uses the time that the store needs to confirm a claim.
+func (l *loop) prepareStart(ctx context.Context, app policy.App) {
+	if runner, ok := l.Runners[app].(run.Preparer); ok {
+		l.workers.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
+			defer cancel()
+			runner.Prepare(ctx, run.Start{App: app, Node: l.config.Self, Cluster: l.config.Cluster})
+		})
 	}
 }
 

@@ -33,6 +33,13 @@ type Runner interface {
 	Start(s Start) *Instance
 }
 
+// Preparer is a Runner that can do a part of a start while the node still claims the app.
+type Preparer interface {
+	// Prepare runs nothing of the app. Only App, Node and Cluster are set in s. Prepare returns when
+	// a start has taken its result. If ctx ends first, it undoes its work.
+	Prepare(ctx context.Context, s Start)
+}
+
 // Result says how an instance ended.
 type Result struct {
 	// Started is false when the start failed; Err says why.

@@ -32,6 +32,7 @@ type app struct {
 	local
 
 	silence    silence // how long the owner has been silent
+	failover   failoverTimes
 	firstStart firstStart
 	yielding   yielding
 	alarms     alarms
@@ -186,7 +187,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	a, old := m.appOf[policy.App(value.Key.Name)], r.old
 	switch r.op {
 	case OpClaim:
-		a.claim, r.claim.times.confirmed = r.claim, m.now
+		a.claim, a.failover.confirmed = r.claim, m.now
 		a.take, a.asked = takeNone, false
 		m.clearFailure(a)
 		if old.First != policy.FirstNone {

@@ -20,7 +20,6 @@ type claim struct {
 	spec          string // version of the specification that placed the app here
 	countsAsStart bool   // the owner is dead, but the claim is a normal start, not a failover
 
-	times      failoverTimes
 	state      claimState
 	progress   startProgress
 	end        *runEnd // how its last instance ended; nil while the next one runs
@@ -101,7 +100,7 @@ func (m *Machine) sendClaim(a *app) {
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
 	c.startType, c.from = m.startType(a)
-	c.times = m.timesOfFailover(a)
+	m.timeFailover(a)
 	if m.mine(old.Next) && a.askedInSpec != "" {
 		c.spec = a.askedInSpec // a later change of the specification must not move the app again
 	}

@@ -61,7 +61,7 @@ func (m *Machine) watchOwner(a *app) {
 		return
 	}
 	if s := a.rec.Owner.Session; a.silence.session != s {
-		a.silence.session, a.silence.since, a.silence.held = s, m.now, false
+		a.silence = silence{session: s, since: m.now, atStart: a.silence.atStart}
 	}
 	m.noteHeldFailover(a)
 }

@@ -16,8 +16,13 @@ import (
 // slack is how much later than forecast an app may start.
 const slack = time.Second
 
-// failoverTimes has the steps of one failover. It is empty if the claim is no failover, or was held back on purpose.
-type failoverTimes struct{ proofDue, proved, claimDue, sent, confirmed Instant }
+// failoverTimes has the steps of a failover to this node, from its first claim until the start. It is empty if the claim
+// is no failover, or was held back on purpose.
+type failoverTimes struct {
+	from                    policy.Session
+	proofLate               time.Duration
+	due, claimed, confirmed Instant
+}
 
 // noteHeldFailover notes that this node has a good reason to claim later than forecast.
 func (m *Machine) noteHeldFailover(a *app) {
@@ -26,20 +31,25 @@ func (m *Machine) noteHeldFailover(a *app) {
 	}
 }
 
-func (m *Machine) timesOfFailover(a *app) failoverTimes {
-	owner := m.memberOf[a.rec.Owner.Node]
-	if owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a) || a.silence.since < m.session.began {
-		return failoverTimes{}
+// timeFailover is called for each claim. A claim without an answer is sent again, even if it has arrived.
+func (m *Machine) timeFailover(a *app) {
+	owner, silent := m.memberOf[a.rec.Owner.Node], a.silence.since
+	switch {
+	case m.owns(a):
+	case owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a) || silent < m.session.began:
+		a.failover = failoverTimes{}
+	case a.failover.from != a.rec.Owner.Session:
+		a.failover = failoverTimes{
+			from: a.rec.Owner.Session, proofLate: owner.since.Sub(silent.Add(max(m.longest, a.timeout()))),
+			due: max(owner.since, silent.Add(a.timeout())), claimed: m.now,
+		}
 	}
-	t := failoverTimes{proofDue: a.silence.since.Add(m.longest), proved: max(owner.since, a.silence.since), sent: m.now}
-	t.claimDue = max(t.proved, a.silence.since.Add(a.timeout()))
-	return t
 }
 
 // reportSlowFailover is called at the first start under a claim.
 func (m *Machine) reportSlowFailover(a *app, c *claim) {
-	t := c.times
-	if t.sent == 0 {
+	t := a.failover
+	if a.failover = (failoverTimes{}); t.from == "" {
 		return
 	}
 	type step struct {
@@ -47,9 +57,9 @@ func (m *Machine) reportSlowFailover(a *app, c *claim) {
 		text string
 	}
 	steps := []step{
-		{min(t.proved.Sub(t.proofDue), t.proved.Sub(a.silence.since.Add(a.timeout()))), "the proof of the owner's death came %v late"},
-		{t.sent.Sub(t.claimDue), "this node waited %v before it claimed the app"},
-		{t.confirmed.Sub(t.sent), "the store needed %v to confirm the claim"},
+		{t.proofLate, "the proof of the owner's death came %v late"},
+		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
+		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},
 	}
 	if m.group(a) == nil {
 		steps = append(steps, step{m.now.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"})

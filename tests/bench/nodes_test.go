@@ -129,7 +129,7 @@ func (c *idleClient) run(ctx context.Context, slowest *atomic.Int64) {
 	})
 	rec := policy.SessionRecord{Node: c.name, Session: policy.Session(id), Process: policy.Nonce(id), State: policy.SessionLive, TTL: policy.Duration(lease.TTL)}
 	var rev policy.Revision
-	for begin := time.Now(); ctx.Err() == nil; bus.Sleep(ctx, lease.Renew-time.Since(begin)) {
+	for begin := (time.Time{}); ctx.Err() == nil; bus.Sleep(ctx, lease.Renew-time.Since(begin)) {
 		rec.Seq, begin = rec.Seq+1, time.Now()
 		w := policy.Write{Record: policy.Record{Key: policy.NodeKey(c.name), Node: &rec}, Expect: rev, ID: fmt.Sprint(id, rec.Seq)}
 		next, outcome, err := c.store.CAS(ctx, w)

@@ -20,6 +20,7 @@ import (
 type child struct {
 	process        *os.Process
 	group          samehost.Group
+	recorded       bool // Runner.Groups has the group
 	limiter        samehost.Limiter
 	socket         *os.File // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File

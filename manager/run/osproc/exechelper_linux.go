@@ -57,6 +57,7 @@ func Main() {
 		return
 	}
 	runtime.LockOSThread() // DieWithParent and exec must run on the same thread
+	time.AfterFunc(100*time.Millisecond, samehost.ReleaseProgramPages)
 	unix.CloseOnExec(samehost.SocketFD)
 	socket := os.NewFile(samehost.SocketFD, "node")
 	if call, err := readCall(socket); err == nil {

@@ -27,6 +27,8 @@ func (*Pool) Close() {}
 
 func (*Pool) take(context.Context) *child { return nil }
 
+func (*Pool) takeSpare(context.Context) *child { return nil }
+
 func (*Pool) newChild(call execCall) (*child, error) {
 	return startChild(func(c *child, stdio []*os.File) error { return c.startDirectly(call, stdio) })
 }

@@ -73,6 +73,14 @@ func (p *Pool) take(ctx context.Context) *child {
 	}
 }
 
+// takeSpare is like take, but returns nil instead of the last helper.
+func (p *Pool) takeSpare(ctx context.Context) *child {
+	if p.waiting.Load() < 2 {
+		return nil
+	}
+	return p.take(ctx)
+}
+
 // newChild starts a helper. It ignores the command: on Linux, execute() sends the command later.
 func (p *Pool) newChild(execCall) (*child, error) {
 	cgroup := p.newCgroup()

@@ -47,6 +47,7 @@ type Runner struct {
 	OnStart func(run.Start)
 
 	closingSockets atomic.Int32
+	inAdvance      atomic.Pointer[chan *preparation] // set while Prepare runs
 }
 
 // Groups records every process group, so that another process can kill the group if the node dies.
@@ -82,22 +83,16 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := awaitTurn(i); err != nil {
 		return run.Result{}, err
 	}
-	id, err := r.Command.User.lookup()
-	if err != nil {
-		return run.Result{}, fmt.Errorf("app %q can't start on this node: %w", s.App, err)
+	p := r.takePreparation(i.Ending(), s)
+	defer r.discard(p)
+	if err := r.prepareLogin(i.Ending(), s, p); err != nil {
+		return run.Result{}, err
 	}
-	var login loginFiles
-	if r.NATS != nil {
-		if login, err = r.writeLogin(i.Ending(), s, id); err != nil {
-			return run.Result{}, err
-		}
-		defer login.remove()
-	}
-	call, err := r.Command.resolve(s, login.NATS, id)
+	call, err := r.Command.resolve(s, p.login.NATS, p.id)
 	if err != nil {
 		return run.Result{}, err
 	}
-	endChecks, err := r.startChecks(i, s, login.NATS, id, &call)
+	endChecks, err := r.startChecks(i, s, p.login.NATS, p.id, &call)
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -105,14 +100,17 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := i.ArrangeCleanup(r.Cleanup, s); err != nil {
 		return run.Result{}, err
 	}
-	if c := r.Pool.take(i.Ending()); c != nil {
-		// If the process has died while it waited in the pool, try again with a new one.
+	c := p.helper
+	if p.helper = nil; c == nil {
+		c = r.Pool.take(i.Ending())
+	}
+	if c != nil {
+		// If the process has died while it waited, try again with a new one.
 		if exit, err := r.supervise(i, s, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {
 			return exit, err
 		}
 	}
-	c, err := r.Pool.newChild(call)
-	if err != nil {
+	if c, err = r.Pool.newChild(call); err != nil {
 		return run.Result{}, err
 	}
 	return r.supervise(i, s, c, call)
@@ -172,7 +170,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 // startCommand records the child's group, and only then lets the child execute the command.
 func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
-	if err := cmp.Or(r.Groups.Add(c.group), i.Ending().Err()); err != nil {
+	if err := cmp.Or(r.record(c), i.Ending().Err()); err != nil {
 		return err
 	}
 	if err := r.Limits.apply(c, &call); err != nil {

@@ -19,6 +19,9 @@ var processStart = time.Now()
 // while the machine sleeps.
 func Boottime() time.Duration { return time.Since(processStart) }
 
+// ReleaseProgramPages does nothing.
+func ReleaseProgramPages() {}
+
 // ClockID returns "": each process has its own clock.
 func ClockID() string { return "" }
 

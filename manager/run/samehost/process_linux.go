@@ -33,8 +33,7 @@ func (p Process) Gone() bool {
 func Self() (Process, error) { return Find(os.Getpid()) }
 
 // Find returns the process with this pid. If there is none, not even a zombie, the error wraps
-// fs.ErrNotExist. It uses plain system calls for speed: a takeover waits until Find has run for every
-// process of the host.
+// fs.ErrNotExist.
 func Find(pid int) (Process, error) {
 	var stat [1024]byte // enough for the command and the first 21 numbers
 	var n int
@@ -84,24 +83,33 @@ func mayBeAlive(pid int, startTime uint64) bool {
 	return p.StartTime == startTime && !p.Gone()
 }
 
-// table finds the members of many groups with one search of the process table. A search takes
-// milliseconds, so one search for each of a thousand groups would be far too slow. The first call of
-// members() starts the search. The zero value is ready to use.
+// table finds the members of many groups with one search of the process table. One search for each of a
+// thousand groups would be far too slow. The first call of members() starts the search. The zero value is
+// ready to use.
 //
 // A search reads /proc in the order of pids, so it can miss a process that is forked meanwhile and gets
 // a lower pid. So an empty result proves that a group is gone only if the whole group was killed before
 // the search began: a process with a pending SIGKILL does not fork.
 type table struct{ found *search }
 
-// members returns the living processes of a group. The caller must not change the slice.
-func (t *table) members(pgid int) ([]Process, error) {
+// members returns the living processes of a group.
+func (t *table) members(pgid int) (members []Process, _ error) {
 	if errors.Is(unix.Kill(-pgid, 0), unix.ESRCH) {
 		return nil, nil
 	}
 	if t.found == nil {
 		t.found = nextSearch()
 	}
-	return t.found.groups[pgid], t.found.err
+	for _, pid := range t.found.groups[pgid] {
+		switch p, err := Find(pid); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
+		case p.PGID == pgid && !p.Gone():
+			members = append(members, p)
+		}
+	}
+	return members, t.found.err
 }
 
 // Members returns the living processes of a group. An empty result is certain only if the caller has
@@ -110,7 +118,7 @@ func Members(pgid int) ([]Process, error) { return new(table).members(pgid) }
 
 // search is the result of one search of the process table.
 type search struct {
-	groups map[int][]Process // the living processes, by group
+	groups map[int][]int // the pids of each group
 	err    error
 }
 
@@ -127,31 +135,34 @@ func nextSearch() *search {
 	searches.mu.Lock()
 	defer searches.mu.Unlock()
 	if searches.begun.CompareAndSwap(before, before+1) {
-		groups, err := livingByGroup()
+		groups, err := pidsByGroup()
 		searches.last = &search{groups, err}
 	}
 	return searches.last
 }
 
-func livingByGroup() (map[int][]Process, error) {
+// pidsByGroup uses getpgid, which is fifty times as fast as Find. Every takeover waits for it.
+func pidsByGroup() (map[int][]int, error) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = dir.Close() }()
 	names, err := dir.Readdirnames(-1)
-	groups := map[int][]Process{}
+	groups := map[int][]int{}
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
 		if err != nil {
 			continue
 		}
-		switch p, err := Find(pid); {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
+		var p Process
+		if p.PGID, err = unix.Getpgid(pid); err != nil { // a security module may forbid it
+			p, err = Find(pid)
+		}
+		if err == nil {
+			groups[p.PGID] = append(groups[p.PGID], pid)
+		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
-		case !p.Gone():
-			groups[p.PGID] = append(groups[p.PGID], p)
 		}
 	}
 	return groups, err

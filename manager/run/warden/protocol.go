@@ -43,6 +43,8 @@ type update struct {
 
 // Certifier writes a warden's proof of death to the store.
 type Certifier interface {
+	// Prepare says that Certify may be called soon. It may run at the same time as the other methods.
+	Prepare()
 	// Certify records that the node and all its apps are gone. It retries until ctx ends.
 	Certify(ctx context.Context) error
 	// Renew replaces Node.Credentials. It is not called after Certify.

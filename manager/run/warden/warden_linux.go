@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,6 +23,10 @@ import (
 
 const processName = "regent-warden"
 
+// The kernel sends earlyWarning when a thread of the node ends. If the node was killed, that is some milliseconds
+// before the kernel has freed its memory and closed its socket. The signal proves nothing.
+const earlyWarning = syscall.SIGWINCH
+
 func startProcess(watchdog *feeder) (*os.Process, samehost.Group, *os.File, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
@@ -34,7 +37,7 @@ func startProcess(watchdog *feeder) (*os.Process, samehost.Group, *os.File, erro
 	if watchdog != nil {
 		files = append(files, watchdog.device)
 	}
-	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: files, Sys: &syscall.SysProcAttr{}})
+	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: files, Sys: &syscall.SysProcAttr{Pdeathsig: earlyWarning}})
 }
 
 // Main must be the first call in main of every program that has a Client. In a warden it never
@@ -51,7 +54,7 @@ func Main(connect Connect) {
 	runtime.GOMAXPROCS(2)
 	debug.SetMemoryLimit(10 << 20)
 	debug.SetGCPercent(30)
-	time.AfterFunc(3*time.Second, releaseStartupCode) // by then the warden has usually connected
+	time.AfterFunc(3*time.Second, samehost.ReleaseProgramPages) // by then the warden has usually connected
 
 	w := &warden{log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("warden of", parent)}
 	err := w.open(parent)
@@ -115,6 +118,13 @@ func (w *warden) awaitFailure(connect Connect) bool {
 		w.log.Error("no connection to the cluster: if the node dies, other nodes wait for the end of its lease", "err", err)
 	} else {
 		w.certifier = certifier
+		warnings := make(chan os.Signal, 1)
+		signal.Notify(warnings, earlyWarning)
+		go func() {
+			for range warnings {
+				certifier.Prepare()
+			}
+		}()
 	}
 	updates, alarms := make(chan update), make(chan struct{})
 	go readUpdates(in, updates)
@@ -237,19 +247,4 @@ func (w *warden) killAndCertify() error {
 	w.log.Info("the warden has certified that the node and its apps are gone", "took", time.Since(begin)-killTime)
 	w.watched.Cgroup.Remove()
 	return nil
-}
-
-// releaseStartupCode unmaps the pages of program code, because the warden needs most of them only to
-// start. The kernel can map the pages again without the disk, because the node has them in memory.
-// Other read-only pages must stay: the loader may have changed them. A failure only costs memory.
-func releaseStartupCode() {
-	exe, _ := os.Readlink("/proc/self/exe")
-	mappings, _ := os.ReadFile("/proc/self/maps")
-	for line := range strings.Lines(string(mappings)) {
-		// Example line: 00401000-00cb5000 r-xp 00001000 fe:00 1234 /usr/bin/regent
-		var begin, end uintptr
-		if _, err := fmt.Sscanf(line, "%x-%x r-xp", &begin, &end); err == nil && slices.Contains(strings.Fields(line), exe) {
-			_, _, _ = unix.Syscall(unix.SYS_MADVISE, begin, end-begin, unix.MADV_DONTNEED)
-		}
-	}
 }

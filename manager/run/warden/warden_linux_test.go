@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -50,6 +49,7 @@ type fileCertifier string
 func (f fileCertifier) Certify(context.Context) error {
 	return os.WriteFile(string(f), []byte("dead"), 0o600)
 }
+func (f fileCertifier) Prepare()                    {}
 func (f fileCertifier) Renew(json.RawMessage) error { return nil }
 
 // actAsNode acts as a node with one process group: a shell with a child. It reads one command per line
@@ -285,26 +285,6 @@ func TestNoWardenStartsUnlessMainWasCalled(t *testing.T) {
 	var none *Client
 	none.Arm(time.Hour)
 	none.Close()
-}
-
-func TestReleaseStartupCodeFreesMemory(t *testing.T) {
-	resident := func() int {
-		text, err := os.ReadFile("/proc/self/status")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, after, _ := strings.Cut(string(text), "RssFile:")
-		n, err := strconv.Atoi(strings.Fields(after)[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
-	}
-	before := resident()
-	releaseStartupCode()
-	if after := resident(); after >= before {
-		t.Errorf("%d kB of files in memory, before %d", after, before)
-	}
 }
 
 func firstUpdate(text string) (update, bool) {

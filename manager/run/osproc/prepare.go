@@ -1,0 +1,89 @@
+package osproc
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/regent/regent/manager/run"
+)
+
+// preparation has the parts of a start that don't need the right to run the app. Each part may be missing.
+type preparation struct {
+	hasLogin bool // id and login are set
+	id       identity
+	login    loginFiles
+	helper   *child // its group is recorded
+}
+
+// Prepare implements run.Preparer. It does nothing unless the pool can spare a helper. That limits the work
+// when hundreds of apps are claimed at once. If something fails here, the start tries it again.
+func (r *Runner) Prepare(ctx context.Context, s run.Start) {
+	handOver := make(chan *preparation)
+	if !r.inAdvance.CompareAndSwap(nil, &handOver) {
+		return
+	}
+	defer r.inAdvance.Store(nil)
+	defer close(handOver)
+	p := &preparation{helper: r.Pool.takeSpare(ctx)}
+	if p.helper == nil {
+		return
+	}
+	p.helper.group.App = s.App
+	if r.record(p.helper) == nil && r.prepareLogin(ctx, s, p) == nil {
+		select {
+		case handOver <- p:
+			return
+		case <-ctx.Done():
+		}
+	}
+	r.discard(p)
+}
+
+// takePreparation waits for the result of Prepare. Without a result it returns an empty preparation.
+func (r *Runner) takePreparation(ctx context.Context, s run.Start) *preparation {
+	if handOver := r.inAdvance.Load(); handOver != nil && s.Session != "" { // Prepare has recorded the group as distributed
+		select {
+		case p, ok := <-*handOver:
+			if ok {
+				return p
+			}
+		case <-ctx.Done():
+		}
+	}
+	return &preparation{}
+}
+
+func (r *Runner) prepareLogin(ctx context.Context, s run.Start, p *preparation) (err error) {
+	if p.hasLogin {
+		return nil
+	}
+	if p.id, err = r.Command.User.lookup(); err != nil {
+		return fmt.Errorf("app %q can't start on this node: %w", s.App, err)
+	}
+	if r.NATS != nil {
+		p.login, err = r.writeLogin(ctx, s, p.id)
+	}
+	p.hasLogin = err == nil
+	return err
+}
+
+// record adds a child's group to Groups, unless that is done already.
+func (r *Runner) record(c *child) (err error) {
+	if !c.recorded {
+		err = r.Groups.Add(c.group)
+		c.recorded = err == nil
+	}
+	return err
+}
+
+// discard removes the login, and ends the helper if no start has taken it.
+func (r *Runner) discard(p *preparation) {
+	if c := p.helper; c != nil {
+		c.killAndReap()
+		closeAll(c.stdout, c.stderr)
+		r.Groups.Remove(c.group)
+	}
+	if p.login.remove != nil {
+		p.login.remove()
+	}
+}

@@ -1,0 +1,56 @@
+//go:build linux
+
+package integration
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
+)
+
+// The store has no quorum at the time when the failover is due.
+func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
+	t.Parallel()
+	m, nodes := newHost(t), map[string]*process{}
+	clients := m.configure("three.yaml", "lease: 20s\narbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
+	for _, n := range three {
+		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+	}
+	m.ready(clients, "myapp")
+	node2, node3 := clients["node2@lxw"], nodes["node3@lxw"].cmd.Process.Pid
+	m.until("node1 does not lead", node2, func(d manager.ClusterStatus) bool { return d.Quorum.OK && d.Quorum.Leader != "node1@lxw" })
+	nodes["node1@lxw"].kill()
+	m.until("myapp fails over", node2, func(d manager.ClusterStatus) bool { return d.Apps[0].State == status.AppFailingOver })
+	signal(t, syscall.SIGSTOP, node3)
+	time.Sleep(6 * time.Second) // the length of the fault
+	signal(t, syscall.SIGCONT, node3)
+
+	nodes["node2@lxw"].says("has saved a trace of the slow failover")
+	if trace := m.read("data-node2@lxw/slow-failover.trace"); !strings.HasPrefix(trace, "go 1.") || !strings.Contains(trace, "agent.(*loop)") {
+		t.Errorf("the file has %d bytes, and is no trace of the node", len(trace))
+	}
+	m.awaitEvent(node2, "slow_failover", "later than forecast")
+	if why := m.run("why", "myapp", "--server", node2); !strings.Contains(why.out, "the failover was slow") || !strings.Contains(why.out, "the store") {
+		t.Errorf("why does not name the slow step: %+v", why)
+	}
+}
+
+// The warden reads the node's record when the kernel warns it. That record may be outdated when the node really dies.
+func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
+	t.Parallel()
+	g := newGuarded(t, longLease)
+	signal(t, syscall.SIGWINCH, g.warden("node1@lxw"))
+	time.Sleep(2 * time.Second) // longer than the interval of renewals
+	old := g.runsOn("node1@lxw")
+	w := watch(t, old...)
+	if len(w.left()) != len(old) {
+		t.Fatal("the warning has killed the app")
+	}
+	g.nodes["node1@lxw"].kill()
+	g.moved(old, w)
+	g.awaitEvent(g.clients["node2@lxw"], "node_down", "warden")
+}

@@ -1,0 +1,49 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+func TestSlowFailoverNamesItsSlowStep(t *testing.T) {
+	const delay = 2 * time.Second
+	for _, test := range []struct {
+		name  string
+		fault func(c *cluster) // n1 has just died
+		want  string           // empty: the failover is not slow
+	}{
+		{"no fault", func(*cluster) {}, ""},
+		{"one claim is lost", func(c *cluster) { c.node("n2").lose = 1 }, ""},
+		{"many claims are lost", func(c *cluster) { c.node("n2").lose = 4 }, "the store needed"},
+		{"many answers are lost", func(c *cluster) { c.node("n2").unknown = 4 }, "the store needed"},
+		{"slow disk", func(c *cluster) { c.node("n2").diskSlow = delay }, "to write the epoch to its disk"},
+		{"the better node dies too", func(c *cluster) {
+			c.run(4900 * time.Millisecond)
+			c.node("n2").lose = 1000
+			c.run(delay)
+			c.node("n2").kill()
+		}, "for a better node"},
+		{"paused on purpose", func(c *cluster) {
+			c.node("n2").call(machine.Command{Verb: machine.VerbPause, For: 10 * time.Second})
+		}, ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			app := startedAtBoot(distributedApp(myappSpec))
+			app.Spec.Timeout = policy.Timeout(5 * time.Second)
+			c := clusterWith(t, app)
+			c.bootAll()
+			c.node("n1").kill()
+			test.fault(c)
+			c.run(30 * time.Second)
+			c.wantCopies(1)
+			_, report, _ := strings.Cut(c.trace.String(), "slow_failover")
+			if report, _, _ = strings.Cut(report, "\n"); !strings.Contains(report, test.want) || test.want == "" && report != "" {
+				c.failWithTrace("the report is \"" + report + "\", want \"" + test.want + "\"")
+			}
+		})
+	}
+}

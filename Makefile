@@ -71,7 +71,7 @@ sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 
 sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes minutes and needs 8 GB
-	go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -large -from=$(FROM)
+	go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
 
 TOOTH ?=
 teeth: ## checks that the tests notice a broken protocol; takes minutes

@@ -127,7 +127,7 @@ func (m *Machine) atRest(a *app) bool {
 		return a.run == nil && !a.started || a.run.works()
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)
-	case m.pauseOf(a) != nil || m.isDrained(a.home()):
+	case m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()):
 		return false
 	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, a.isSecondInstance):
 		return false
@@ -137,7 +137,12 @@ func (m *Machine) atRest(a *app) bool {
 		return a.isStopped() || !a.listed(m.cfg.Self)
 	}
 	staysThere := !a.started || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
-	return m.ownerHeard(a) && staysThere
+	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && staysThere
+}
+
+// runsOnFirstChoice reports whether the owner is up, and no node is better. A pause then holds nothing back.
+func (m *Machine) runsOnFirstChoice(a *app) bool {
+	return slices.Contains(a.Spec.Groups[0], m.liveOwner(a))
 }
 
 // CheckRest decides again about each app that is not on the agenda. It returns an error if that changes anything, or if

@@ -296,7 +296,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 // tellsEpoch reports whether the heartbeats name the app's highest epoch. A node outside the app's list names it only if
 // the record may lack that epoch. Otherwise all nodes would speak of all apps.
 func (m *Machine) tellsEpoch(a *app) bool {
-	return a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.cannotReadStore() || m.bucket.ready && a.rec == nil
+	return a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.bucket.ready && a.rec == nil
 }
 
 // echoes lists the latest heartbeat received from each addressee. Receivers use the list to tell that

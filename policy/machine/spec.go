@@ -40,7 +40,7 @@ func (s *spec) stored() *policy.SpecRecord { return s.value.Config }
 
 func (m *Machine) learnSpec(c policy.Record) {
 	s := &m.spec
-	if c.Config != nil && c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster) {
+	if c.Rev > s.rev && c.Config != nil && c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster) { // slow with many apps
 		c.Config, c.Damaged = nil, "its content does not match its digest"
 	}
 	wasNewer := s.newer

@@ -179,7 +179,7 @@ func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.
 // over much later, when the best node goes down. The wait gives nodes of equal priority time to divide
 // the apps among themselves.
 func (m *Machine) expireReturn(a *app, wants bool) {
-	if wants || !a.respecified() || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) {
+	if wants || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) || !a.respecified() { // the last check is slow
 		a.passedOver = 0
 		return
 	}

@@ -23,19 +23,26 @@ var causesOfRest = map[bool][]status.Cause{
 // wrongExplanation returns the first wrong explanation that a node gives for an app, or "" if all are
 // correct.
 func (w *World) wrongExplanation(how rest) string {
+	index, runs := map[policy.App]int{}, map[policy.App]*run{}
+	for i, s := range w.Knobs.Specs {
+		index[s.App] = i
+	}
+	for _, r := range slices.Backward(w.allRuns()) {
+		runs[r.app] = r
+	}
 	for _, a := range w.nodes {
 		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp || a.heartbeat.Session == "" {
 			continue
 		}
 		var head status.App
 		for _, said := range a.m.Status().Apps {
-			i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == said.Name })
-			if i < 0 {
+			i, distributed := index[said.Name]
+			if !distributed {
 				continue // see checkSwitcher
 			}
 			why := wrongAboutFollower(&said, &head)
 			if w.Knobs.head(i) == i {
-				head, why = said, w.contradicts(&said, w.standing(how, i), i)
+				head, why = said, w.contradicts(&said, runs[said.Name], w.standing(how, i), i)
 			}
 			if why != "" {
 				return fmt.Sprintf("%s says of %s: %s: %s", a.name, said.Name, said.Cause, why)
@@ -45,18 +52,16 @@ func (w *World) wrongExplanation(how rest) string {
 	return ""
 }
 
-func (w *World) contradicts(said *status.App, st checkers.Standing, i int) string {
-	runs := w.allRuns()
-	at := slices.IndexFunc(runs, func(r *run) bool { return r.app == said.Name })
+func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i int) string {
 	switch {
-	case at >= 0 != (said.State == status.AppRunning):
+	case (r != nil) != (said.State == status.AppRunning):
 		return fmt.Sprintf("it is %s", said.State)
-	case at >= 0 && runs[at].node.name != said.Node:
-		return fmt.Sprintf("it runs at %s, not at %s", runs[at].node.name, said.Node)
-	case at >= 0 && runs[at].epoch != said.Epoch:
-		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
+	case r != nil && r.node.name != said.Node:
+		return fmt.Sprintf("it runs at %s, not at %s", r.node.name, said.Node)
+	case r != nil && r.epoch != said.Epoch:
+		return fmt.Sprintf("it runs with epoch %d, not %d", r.epoch, said.Epoch)
 	case said.Cause == status.CauseAfter && w.awaits(i):
-	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
+	case !slices.Contains(causesOfRest[r != nil], said.Cause):
 		return "that would pass"
 	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name):
 		return "it was not stopped"

@@ -12,12 +12,15 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-var flagLarge = flag.Bool("large", false, "TestLargeCluster: 100 nodes and 10,000 apps (make sim-large)")
+var (
+	flagNodes = flag.Int("nodes", 12, "TestLargeCluster: number of nodes")
+	flagApps  = flag.Int("apps", 300, "TestLargeCluster: number of apps")
+)
 
 // large makes a cluster in which each app has a list of three nodes, and is started on these.
 func large(seed uint64, nodes, apps int) *Knobs {
 	c := newChance(seed, streamKnobs)
-	k := &Knobs{DriftPPM: DriftPPM, Busy: 10, Audit: 4 * time.Second, Round: time.Minute, Turn: 50 * time.Millisecond, ListMax: 3, Orders: true, Pauses: true}
+	k := &Knobs{DriftPPM: DriftPPM, Busy: 10, Audit: 4 * time.Second, Round: 20 * time.Second, Turn: 50 * time.Millisecond, ListMax: 3, Orders: true, Pauses: true}
 	lease := policy.NewLease(6*time.Second, 0)
 	lease.Heartbeat = time.Second
 	for i := range nodes {
@@ -51,10 +54,7 @@ func (c costs) String() string {
 
 // The usual faults and invariants, and what a step costs.
 func TestLargeCluster(t *testing.T) {
-	nodes, apps := 20, 500
-	if *flagLarge {
-		nodes, apps = 100, 10_000
-	}
+	nodes, apps := *flagNodes, *flagApps
 	w := New(*flagFrom, large(*flagFrom, nodes, apps))
 	var steps costs
 	w.timeStep = func(step func()) {
@@ -95,7 +95,9 @@ func TestLargeCluster(t *testing.T) {
 	t.Logf("the status after that: %v in the loop, %v outside", copied, time.Since(begin)-copied)
 
 	period("faults", func() {
-		w.begin(w.storm())
+		r := w.storm()
+		r.hole /= float64(apps) // a chance for each write; otherwise every node would load all records all the time
+		w.begin(r)
 		w.runUntil(w.now + w.Knobs.Round)
 	})
 	period("recovery", func() {

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strconv"
 	"sync/atomic"
@@ -80,4 +81,25 @@ func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
 	_ = voter.conn.NATS().Flush()
 	eventually(t, "the client subscribes by itself again", direct)
 	send(100)
+}
+
+// A voter of an older version has no relay. Somebody who watches all subjects hides that from the client.
+func TestClientHearsOthersWithoutARelay(t *testing.T) {
+	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
+	conn, sender, watcher := dial(t, s), New(dial(t, s), "c", "other@h", "p1"), dial(t, s).NATS()
+	if _, err := watcher.SubscribeSync("regent.>"); err != nil || watcher.Flush() != nil {
+		t.Fatal("can't subscribe")
+	}
+	conn.access.Embedded = true
+	heard, done := context.WithCancel(t.Context())
+	stop, err := New(conn, "c", "client@h", "p2").SubscribeHeartbeats(func(machine.Heartbeat) { done() })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	for n := uint64(1); Sleep(heard, 50*time.Millisecond); n++ {
+		if _ = sender.PublishHeartbeat(machine.Heartbeat{Node: "other@h", Process: "p1", Phase: machine.PhaseUp, N: n}); n > 400 {
+			t.Fatal("the client hears nothing")
+		}
+	}
 }

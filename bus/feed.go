@@ -29,6 +29,7 @@ type feed struct {
 	reconnected chan nats.Status
 	stopDirect  func() // nil: the feed has no subscriptions of its own
 	slots       map[int]item
+	unanswered  int // hellos in a row. If somebody subscribes to all subjects, a missing relay causes only timeouts
 }
 
 // Changes has the messages that the bucket republishes, once SubscribeHeartbeats was called. If the channel is full, messages
@@ -47,7 +48,7 @@ func (b *Bus) startFeed(heard nats.MsgHandler) (stop func(), _ error) {
 	return inBackground(func(ctx context.Context) {
 		defer nc.RemoveStatusListener(f.reconnected)
 		for ctx.Err() == nil {
-			if err := f.follow(ctx); errors.Is(err, nats.ErrNoResponders) {
+			if err := f.follow(ctx); errors.Is(err, nats.ErrNoResponders) || f.unanswered >= 3 {
 				_ = f.subscribeDirectly() // fails only if the connection is closed
 				f.pause(ctx, askAgain)
 			} else {
@@ -109,9 +110,10 @@ func (f *feed) follow(ctx context.Context) error {
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	last, err := f.hello(ctx, voter)
-	if err != nil {
+	if f.unanswered++; err != nil {
 		return err
 	}
+	f.unanswered = 0
 	f.unsubscribe() // the digests continue where these subscriptions are, or earlier
 	for silence := time.NewTimer(digestSilence); ; silence.Reset(digestSilence) {
 		select {

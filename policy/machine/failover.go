@@ -61,7 +61,7 @@ func (m *Machine) watchOwner(a *app) {
 		return
 	}
 	if s := a.rec.Owner.Session; a.silence.session != s {
-		a.silence = silence{session: s, since: m.now, atStart: a.silence.atStart}
+		a.silence = silence{session: s, since: m.now, held: m.session.id == "", atStart: a.silence.atStart}
 	}
 	m.noteHeldFailover(a)
 }
@@ -97,7 +97,7 @@ func (a *app) countsAsStart() bool {
 // whose processes are gone.
 func (m *Machine) decideLiveness() {
 	for _, mb := range m.members {
-		if mb.isUp() && m.passed(mb.lastHeardAt.Add(m.cfg.Lease.Suspicion())) {
+		if mb.isUp() && m.passed(max(mb.lastHeardAt, m.resumed).Add(m.cfg.Lease.Suspicion())) {
 			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt).Round(time.Millisecond)))
 		}
 		m.decideSessionEnd(mb)

@@ -24,9 +24,10 @@ type heard struct {
 	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
 	lastFullAt   Instant     // when a heartbeat last confirmed the details
 
-	older    bool    // the node's version needs full heartbeats
-	doubted  bool    // this node wants a full heartbeat, although it has missed no edition
-	askAgain Instant // no new request for a full heartbeat before this time
+	older     bool    // the node's version needs full heartbeats
+	doubted   bool    // this node wants a full heartbeat, although it has missed no edition
+	appsAdded int     // Machine.appsAdded at the last full heartbeat
+	askAgain  Instant // no new request for a full heartbeat before this time
 }
 
 func (in Heard) apply(m *Machine) {
@@ -82,7 +83,7 @@ func (m *Machine) learnLate(mb *member, b Heartbeat) {
 	if b.Asks {
 		m.sendFullTo(mb, false)
 	}
-	if now := mb.heartbeat; mb != m.self && b.Full && (!mb.known || b.Edition > now.Edition) {
+	if now := mb.heartbeat; mb != m.self && b.Full && (!mb.known || b.Edition > now.Edition || mb.doubted && b.Edition == now.Edition) {
 		confirmed := mb.lastFullAt
 		b.Session, b.N, b.Phase = now.Session, now.N, now.Phase
 		m.learnDetails(mb, b)
@@ -92,7 +93,7 @@ func (m *Machine) learnLate(mb *member, b Heartbeat) {
 
 func (m *Machine) askForFull(mb *member) {
 	if m.now >= mb.askAgain {
-		mb.askAgain, mb.doubted = m.now.Add(2*m.cfg.Lease.Heartbeat), false
+		mb.askAgain = m.now.Add(2 * m.cfg.Lease.Heartbeat)
 		m.sendFullTo(mb, true)
 	}
 }
@@ -104,6 +105,10 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		m.touchNode(mb)
 	}
 	if b.Full {
+		if mb.appsAdded != m.appsAdded {
+			m.markDirty()
+		}
+		mb.doubted, mb.appsAdded = false, m.appsAdded
 		m.replaceReports(mb, b.Apps)
 		m.checkInstances(mb, &b)
 	} else {
@@ -128,6 +133,12 @@ type nodeReport struct {
 
 func (r reports) find(n node.Name) (int, bool) {
 	return slices.BinarySearchFunc(r, n, func(r nodeReport, n node.Name) int { return cmp.Compare(r.node, n) })
+}
+
+// lacksReports reports whether this node has learned of the app after some live node's last full heartbeat. It then
+// doesn't know what that node says about the app.
+func (m *Machine) lacksReports(a *app) bool {
+	return a.addedAs > 0 && m.anyMember(func(mb *member) bool { return mb.isUp() && mb.appsAdded < a.addedAs })
 }
 
 // reportBy returns what a node said last about the app, even if that node is down.

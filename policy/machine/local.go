@@ -197,7 +197,7 @@ func (m *Machine) mayRunLocally(a *app) bool {
 		m.bucket.watched = true
 		return true
 	}
-	return !m.spec.inForce() || m.localCopy(a) != ""
+	return !m.spec.inForce() || m.lacksReports(a) || m.localCopy(a) != ""
 }
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.

@@ -145,6 +145,9 @@ type Machine struct {
 	runSeq          InstanceID
 	callSeq         uint64
 
+	appsAdded     int     // since the boot
+	stall         span    // the last slow renewal
+	resumed       Instant // when this process last continued after a freeze; the heartbeats of that time still wait
 	slowFailovers uint64
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
@@ -185,6 +188,9 @@ func New(cfg Config, now Instant) *Machine {
 // Step handles the inputs in order and returns the actions that the caller must perform. The caller
 // may keep the slice.
 func (m *Machine) Step(now Instant, inputs ...Input) []Action {
+	if now.Sub(m.now) > m.cfg.Lease.Suspicion() {
+		m.resumed = now
+	}
 	m.now = max(m.now, now)
 	if m.phase == PhaseLeft {
 		return nil

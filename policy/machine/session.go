@@ -123,6 +123,9 @@ func (m *Machine) extendLease(r *request) {
 	s.acked, s.viaOtherServer = r.sent, r.write.Alt
 	s.renewAt = r.sent.Add(m.cfg.Lease.Renew)
 	took := m.now.Sub(r.sent)
+	if took > slack {
+		m.stall = span{r.sent, m.now}
+	}
 	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); m.throttle.slow {
 		s.renewAt = r.sent.Add(min(3*took, fence/2)) // renew less often, so that a slow store can answer all nodes in time
 	}

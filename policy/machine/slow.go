@@ -11,7 +11,7 @@ import (
 )
 
 // Was a failover slower than forecast? The forecast is the end of the failover timeout, or the proof of death if that
-// comes later. The proof is due one lease after the owner's last sign of life. The new owner checks this by its own clock.
+// comes later. The new owner checks this by its own clock.
 
 // slack is how much later than forecast an app may start.
 const slack = time.Second
@@ -36,14 +36,31 @@ func (m *Machine) timeFailover(a *app) {
 	owner, silent := m.memberOf[a.rec.Owner.Node], a.silence.since
 	switch {
 	case m.owns(a):
-	case owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a) || silent < m.session.began:
+	case owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a):
 		a.failover = failoverTimes{}
 	case a.failover.from != a.rec.Owner.Session:
 		a.failover = failoverTimes{
-			from: a.rec.Owner.Session, proofLate: owner.since.Sub(silent.Add(max(m.longest, a.timeout()))),
+			from: a.rec.Owner.Session, proofLate: m.proofDelay(a, owner),
 			due: max(owner.since, silent.Add(a.timeout())), claimed: m.now,
 		}
 	}
+}
+
+// span is a period in which the store has not answered this node.
+type span struct{ from, to Instant }
+
+// proofDelay returns how long a late proof of death has held up the failover. The proof is due after one lease.
+// If somebody saw that the owner's processes were gone, it was due as soon as the store would take it.
+func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
+	proved, timedOut, stall := owner.since, a.silence.since.Add(a.timeout()), m.stall
+	if r := m.self.req; r != nil && m.now.Sub(r.sent) > slack {
+		stall = span{r.sent, m.now}
+	}
+	due := a.silence.since.Add(m.longest)
+	if rec := owner.value.Node; rec != nil && rec.Death.Proof != policy.ProofLease && proved < stall.to.Add(slack) {
+		due = min(due, stall.from)
+	}
+	return proved.Sub(max(due, timedOut))
 }
 
 // reportSlowFailover is called at the first start under a claim.

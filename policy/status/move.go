@@ -37,7 +37,7 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	if i < 0 {
 		return nil
 	}
-	move := append(eventsBefore(events[:i], events[i]), events[i])
+	move := slices.Concat(slowFailoverBefore(events[:i], events[i]), eventsBefore(events[:i], events[i]), events[i:i+1])
 	for _, e := range events[i+1:] {
 		if e.App != app || e.Epoch != events[i].Epoch {
 			continue
@@ -50,6 +50,19 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 		}
 	}
 	return move
+}
+
+// slowFailoverBefore returns a slow failover that came shortly before the claim. After a slow failover, an app often moves again at once.
+func slowFailoverBefore(events []audit.Event, claim audit.Event) []audit.Event {
+	for _, e := range slices.Backward(events) {
+		if claim.Time.Sub(e.Time) > moveMax {
+			break
+		}
+		if e.Type == audit.SlowFailover && e.App == claim.App {
+			return []audit.Event{e}
+		}
+	}
+	return nil
 }
 
 // eventsBefore returns the events that led to a claim: the last one of each type, since the previous
@@ -66,7 +79,7 @@ func eventsBefore(events []audit.Event, claim audit.Event) (steps []audit.Event)
 	slices.Reverse(steps)
 	isDown := slices.ContainsFunc(steps, func(e audit.Event) bool { return e.Type == audit.NodeDown })
 	return slices.DeleteFunc(steps, func(e audit.Event) bool {
-		return e.Type == audit.Certified && isDown || e.Type == audit.Failover || e.Type == audit.Takeover // other steps say the same
+		return e.Type == audit.Certified && isDown || e.Type == audit.Failover || e.Type == audit.Takeover || e.Type == audit.SlowFailover // other steps say the same
 	})
 }
 
@@ -107,7 +120,7 @@ func eventText(e audit.Event) string {
 	case audit.Fenced:
 		text = fmt.Sprintf("%s has fenced itself: it kills its apps", e.Node)
 	case audit.SlowFailover:
-		text = "the failover was slow"
+		text = fmt.Sprintf("the failover to %s was slow", e.Node)
 	case audit.Claimed:
 		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
 	default:

@@ -17,6 +17,7 @@ func TestLastMove(t *testing.T) {
 	ms := func(n int) time.Time { return at.Add(time.Duration(n) * time.Millisecond) }
 	events := []audit.Event{
 		{Time: ms(-9000), Type: audit.Claimed, App: "a", Node: "n1@h", Epoch: 1},
+		{Time: ms(-8995), Type: audit.SlowFailover, App: "a", Node: "n1@h", Epoch: 1, Detail: "2s later"},
 		{Time: ms(-8990), Type: audit.AppStarted, App: "a", Node: "n1@h", Epoch: 1},
 		{Time: ms(0), Type: audit.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
 		{Time: ms(0), Type: audit.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
@@ -35,6 +36,7 @@ func TestLastMove(t *testing.T) {
 		got = append(got, eventText(e))
 	}
 	want := []string{
+		"the failover to n1@h was slow (2s later)",
 		"n1@h is suspect (connection closed)", "n1@h is certified dead", "n2@h claimed a, epoch 2", "a starting on n2@h", "a started on n2@h",
 	}
 	if !slices.Equal(got, want) {

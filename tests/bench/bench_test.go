@@ -76,8 +76,8 @@ func TestCompare(t *testing.T) {
 	}
 	b.note("floor: start of a process", "ms", inMS(b.spawns(3**runs)))
 	b.note("floor: one synced write to a file", "ms", inMS(b.syncedWrites(3**runs)))
-	b.note("a node starts a command, with a spare process", "ms", inMS(commandStarts(t, *runs, true)))
-	b.note("a node starts a command, without a spare process", "ms", inMS(commandStarts(t, *runs, false)))
+	b.note("a node starts a command, with a waiting helper", "ms", inMS(commandStarts(t, *runs, true)))
+	b.note("a node starts a command, without a waiting helper", "ms", inMS(commandStarts(t, *runs, false)))
 	tab.write(t)
 	b.details.write(t)
 	(&table{page: "benchmarks.md", name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
@@ -169,6 +169,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		if i == 0 {
 			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
 			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
+			b.note("idle node with its warden, resident memory if the program file counts once", "MB", costs[0].shared)
 			b.note("idle node with its warden, memory without the pages of files", "MB", costs[0].private)
 			b.note("the same for etcd", "MB", costs[1].private)
 			b.note("idle node of Erlang, CPU", "% of a core", costs[2].cpu)

@@ -18,7 +18,7 @@ const (
 )
 
 // cost has one figure for each node of a cluster.
-type cost struct{ cpu, resident, private series }
+type cost struct{ cpu, resident, shared, private series }
 
 // idleCosts measures several clusters at the same time. A cluster is a list of nodes, and a node is a list of processes.
 func idleCosts(t *testing.T, clusters ...[][]int) []cost {
@@ -34,6 +34,7 @@ func idleCosts(t *testing.T, clusters ...[][]int) []cost {
 		for _, pids := range nodes {
 			c := &costs[i]
 			c.cpu = append(c.cpu, 100*(cpuTime(t, pids)-before[pids[0]]).Seconds()/idle.Seconds())
+			c.shared = append(c.shared, megabytes(pids, "RssAnon:")+megabytes(pids[:1], "RssFile:"))
 			c.resident, c.private = append(c.resident, megabytes(pids, "VmRSS:")), append(c.private, megabytes(pids, "RssAnon:"))
 		}
 	}

@@ -23,8 +23,12 @@ func inMS(times []time.Duration) (s series) {
 	return s
 }
 
-func (s series) least() float64  { return slices.Min(s) }
-func (s series) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
+func (s series) least() float64 { return slices.Min(s) }
+
+func (s series) median() float64 {
+	sorted := slices.Sorted(slices.Values(s))
+	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
+}
 
 // String returns the median, the range and the number of results.
 func (s series) String() string {

@@ -34,7 +34,7 @@ func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 		t.Errorf("the file has %d bytes, and is no trace of the node", len(trace))
 	}
 	m.awaitEvent(node2, "slow_failover", "later than forecast")
-	if why := m.run("why", "myapp", "--server", node2); !strings.Contains(why.out, "the failover was slow") || !strings.Contains(why.out, "the store") {
+	if why := m.run("why", "myapp", "--server", node2); !strings.Contains(why.out, "the failover to node2@lxw was slow") || !strings.Contains(why.out, "the store") {
 		t.Errorf("why does not name the slow step: %+v", why)
 	}
 }

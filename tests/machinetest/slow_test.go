@@ -47,3 +47,34 @@ func TestSlowFailoverNamesItsSlowStep(t *testing.T) {
 		})
 	}
 }
+
+// The store can't take the proof of death. A short loss of the quorum costs no lease, and a long one costs all leases.
+func TestLostQuorumMakesAFailoverSlow(t *testing.T) {
+	for _, outage := range []time.Duration{6 * time.Second, 30 * time.Second} {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+		c.node("n1").host, c.node("n2").host = c.node("n3").host, c.node("n3").host
+		c.bootAll()
+		c.run(20 * time.Second)
+		c.lost = true
+		c.node("n1").kill()
+		c.run(outage)
+		c.lost = false
+		c.run(30 * time.Second)
+		c.wantInTrace("the proof of the owner's death came")
+	}
+}
+
+func TestThawedNodeSuspectsNobody(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+	c.bootAll()
+	c.node("n2").frozen = true
+	c.run(2 * time.Second)
+	c.node("n2").frozen = false
+	c.node("n2").step(machine.Tick{})
+	c.run(time.Second)
+	if strings.Contains(c.trace.String(), "n2 node_suspect") {
+		c.failWithTrace("n2 suspects a healthy node")
+	}
+}

@@ -508,6 +508,12 @@ var packageTeeth = []tooth{
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " || m.expected(a, n)", ""},
 	}},
+	{name: "package machine: a question for a full heartbeat is not repeated", pkg: "tests/machinetest", by: "TestStatusOfAnAddedAppBecomesTrue", edits: []edit{
+		{inMachine + "heard.go", "mb.askAgain = m.now.Add(2 * m.cfg.Lease.Heartbeat)", "mb.askAgain, mb.doubted = m.now.Add(2*m.cfg.Lease.Heartbeat), false"},
+	}},
+	{name: "package machine: an added app is claimed before all nodes have reported", pkg: "tests/machinetest", by: "TestAddedAppWaitsUntilAllLiveNodesHaveReported", edits: []edit{
+		{inMachine + "local.go", " || m.lacksReports(a)", ""},
+	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},

@@ -73,7 +73,7 @@ func (m *Machine) decideAgenda() {
 		m.session.valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
 	}
 	if now != g.basis {
-		g.basis = now
+		g.basis, m.heartbeat.witness = now, m.isWitness()
 		m.touchAll()
 	}
 	if g.nodes {

@@ -33,7 +33,6 @@ type app struct {
 
 	silence    silence // how long the owner has been silent
 	failover   failoverTimes
-	addedAs    int // Machine.appsAdded when this node learned of the app; 0: at its boot
 	firstStart firstStart
 	yielding   yielding
 	alarms     alarms
@@ -66,13 +65,9 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
 	a.told.App, m.shown.apps = ac.App, nil
-	if len(m.members) > 0 {
-		m.appsAdded++
-		a.addedAs = m.appsAdded
-	}
-	for _, mb := range m.members { // this node has ignored what they said about the app
-		if mb.doubted = true; mb.isUp() && !mb.older {
-			m.askForFull(mb)
+	for _, mb := range m.members {
+		if i, found := mb.findSaid(a.App); found {
+			a.setReport(mb.name, mb.said[i])
 		}
 	}
 	m.enlist(a)

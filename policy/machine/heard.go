@@ -16,18 +16,18 @@ type heard struct {
 	process      policy.Nonce   // the process whose heartbeats are accepted now
 	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
 	ignored      ignoredProcess
-	heartbeat    Heartbeat // the latest heartbeat, with the latest details. The apps have their part: see reports
-	known        bool      // details have arrived from the current process
-	count        int       // heartbeats received from the current process
+	heartbeat    Heartbeat       // the latest heartbeat, with the latest details, but without the apps
+	said         []*AppHeartbeat // about each app, also about unknown ones; sorted. The known apps share these: see reports
+	known        bool            // details have arrived from the current process
+	count        int             // heartbeats received from the current process
 	firstHeardAt Instant
 	lastHeardAt  Instant
 	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
 	lastFullAt   Instant     // when a heartbeat last confirmed the details
 
-	older     bool    // the node's version needs full heartbeats
-	doubted   bool    // this node wants a full heartbeat, although it has missed no edition
-	appsAdded int     // Machine.appsAdded at the last full heartbeat
-	askAgain  Instant // no new request for a full heartbeat before this time
+	older    bool    // the node's version needs full heartbeats
+	doubted  bool    // this node wants a full heartbeat, although it has missed no edition
+	askAgain Instant // no new request for a full heartbeat before this time
 }
 
 func (in Heard) apply(m *Machine) {
@@ -53,7 +53,7 @@ func (in Heard) apply(m *Machine) {
 	if mb == m.self || len(m.orderCalls) > 0 { // the callers wait for b.Seq
 		m.markDirty()
 	}
-	mb.suspected, mb.otherCookie, mb.older = false, false, b.Edition == 0
+	mb.suspected, mb.otherCookie, mb.older = mb.suspected && mb.certifiedDead(b.Session), false, b.Edition == 0
 	mb.lastHeardAt = m.now
 	if b.Phase == PhaseLeft {
 		mb.silentSince = m.cfg.Wall()
@@ -76,6 +76,12 @@ func (in Heard) apply(m *Machine) {
 	default:
 		m.askForFull(mb)
 	}
+}
+
+// certifiedDead reports whether the store has a proof of this session's death. A last heartbeat may arrive after that proof.
+func (mb *member) certifiedDead(s policy.Session) bool {
+	rec := mb.value.Node
+	return rec != nil && rec.Session == s && rec.State == policy.SessionDead
 }
 
 // learnLate takes what is still useful from a direct heartbeat that others have overtaken.
@@ -105,17 +111,12 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		m.touchNode(mb)
 	}
 	if b.Full {
-		if mb.appsAdded != m.appsAdded {
-			m.markDirty()
-		}
-		mb.doubted, mb.appsAdded = false, m.appsAdded
+		mb.doubted = false
 		m.replaceReports(mb, b.Apps)
 		m.checkInstances(mb, &b)
 	} else {
 		for _, ab := range b.Apps {
-			if a := m.appOf[ab.App]; a != nil {
-				m.setReport(a, mb, ab)
-			}
+			m.setReport(mb, ab)
 		}
 	}
 	b.Apps, b.Heard = nil, nil
@@ -133,12 +134,6 @@ type nodeReport struct {
 
 func (r reports) find(n node.Name) (int, bool) {
 	return slices.BinarySearchFunc(r, n, func(r nodeReport, n node.Name) int { return cmp.Compare(r.node, n) })
-}
-
-// lacksReports reports whether this node has learned of the app after some live node's last full heartbeat. It then
-// doesn't know what that node says about the app.
-func (m *Machine) lacksReports(a *app) bool {
-	return a.addedAs > 0 && m.anyMember(func(mb *member) bool { return mb.isUp() && mb.appsAdded < a.addedAs })
 }
 
 // reportBy returns what a node said last about the app, even if that node is down.
@@ -166,34 +161,58 @@ func (m *Machine) anyReport(a *app, is func(*member, *AppHeartbeat) bool) bool {
 
 // replaceReports forgets what a node has said about the apps that the sorted list lacks.
 func (m *Machine) replaceReports(mb *member, list []AppHeartbeat) {
-	for _, a := range m.apps {
-		for len(list) > 0 && list[0].App < a.App { // this node doesn't know that app
-			list = list[1:]
+	for i := len(mb.said) - 1; i >= 0; i-- {
+		name := mb.said[i].App
+		if _, kept := slices.BinarySearchFunc(list, name, func(ab AppHeartbeat, name policy.App) int { return cmp.Compare(ab.App, name) }); !kept {
+			m.setReport(mb, AppHeartbeat{App: name})
 		}
-		if len(list) > 0 && list[0].App == a.App {
-			m.setReport(a, mb, list[0])
-		} else if _, said := a.reports.find(mb.name); said {
-			m.setReport(a, mb, AppHeartbeat{App: a.App})
-		}
+	}
+	for _, ab := range list {
+		m.setReport(mb, ab)
 	}
 }
 
-func (m *Machine) setReport(a *app, mb *member, ab AppHeartbeat) {
-	i, found := a.reports.find(mb.name)
-	var entry reports
-	if ab != (AppHeartbeat{App: a.App}) {
-		entry = reports{{mb.name, new(ab)}}
-	}
+// unknownAppsMax limits the memory for apps that another node has and this node lacks.
+const unknownAppsMax = 10_000
+
+func (mb *member) findSaid(name policy.App) (int, bool) {
+	return slices.BinarySearchFunc(mb.said, name, func(ab *AppHeartbeat, name policy.App) int { return cmp.Compare(ab.App, name) })
+}
+
+func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
+	i, found := mb.findSaid(ab.App)
+	empty, a := ab == AppHeartbeat{App: ab.App}, m.appOf[ab.App]
+	var said *AppHeartbeat
 	switch {
-	case found && *a.reports[i].AppHeartbeat == ab, !found && entry == nil:
+	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= len(m.apps)+unknownAppsMax):
 		return
+	case empty:
+		mb.said = slices.Delete(mb.said, i, i+1)
 	case found:
-		a.reports = slices.Concat(a.reports[:i], entry, a.reports[i+1:])
+		said = new(ab)
+		mb.said[i] = said
 	default:
-		a.reports = slices.Concat(a.reports[:i], entry, a.reports[i:])
+		said = new(ab)
+		mb.said = slices.Insert(mb.said, i, said)
 	}
-	a.reported = max(a.reported, ab.Epoch)
-	m.touch(a)
+	if a != nil {
+		a.setReport(mb.name, said)
+		m.touch(a)
+	}
+}
+
+// setReport replaces what a node says about the app. nil removes it.
+func (a *app) setReport(n node.Name, said *AppHeartbeat) {
+	i, found := a.reports.find(n)
+	before, after := a.reports[:i], a.reports[i:]
+	if found {
+		after = after[1:]
+	}
+	if said == nil {
+		a.reports = slices.Concat(before, after)
+	} else {
+		a.reports, a.reported = slices.Concat(before, reports{{n, said}}, after), max(a.reported, said.Epoch)
+	}
 }
 
 // switchProcess begins to listen to another process of a node.

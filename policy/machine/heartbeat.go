@@ -115,6 +115,7 @@ type heartbeats struct {
 	due             Instant
 	fullDue         Instant // for the nodes that can't ask
 	n               uint64
+	witness         bool // see isWitness
 
 	told   Heartbeat   // the details of the present edition. Each app has its own part
 	untold []*app      // their part may have changed
@@ -197,7 +198,7 @@ func (m *Machine) sendHeartbeat() {
 		}
 	}
 	switch {
-	case first, (news || b.changed || fullDue) && m.anyMember(func(mb *member) bool { return mb.older && mb.isUp() }):
+	case first, m.phase == PhaseLeft, (news || b.changed || fullDue) && m.anyMember(func(mb *member) bool { return mb.older && mb.isUp() }):
 		out = m.fullHeartbeat(nil)
 	case news:
 		out = b.told
@@ -293,10 +294,28 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	return ab
 }
 
-// tellsEpoch reports whether the heartbeats name the app's highest epoch. A node outside the app's list names it only if
-// the record may lack that epoch. Otherwise all nodes would speak of all apps.
+// tellsEpoch reports whether the heartbeats name the app's highest epoch. That protects the epoch if the store loses writes.
 func (m *Machine) tellsEpoch(a *app) bool {
-	return a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.bucket.ready && a.rec == nil
+	return m.heartbeat.witness || a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.bucket.ready && (a.rec == nil || a.rec.High < a.seen)
+}
+
+// witnessesMax limits the nodes that name the epochs of all apps. Otherwise all nodes would speak of all apps.
+const witnessesMax = 5
+
+// isWitness reports whether fewer than witnessesMax nodes of the apps' lists sort before this node.
+func (m *Machine) isWitness() bool {
+	var before []node.Name
+	for _, s := range m.spec.current.Specs {
+		for _, n := range slices.Concat(s.Groups...) {
+			if n < m.cfg.Self && !slices.Contains(before, n) {
+				before = append(before, n)
+			}
+		}
+		if len(before) >= witnessesMax {
+			return false
+		}
+	}
+	return true
 }
 
 // echoes lists the latest heartbeat received from each addressee. Receivers use the list to tell that

@@ -197,14 +197,14 @@ func (m *Machine) mayRunLocally(a *app) bool {
 		m.bucket.watched = true
 		return true
 	}
-	return !m.spec.inForce() || m.lacksReports(a) || m.localCopy(a) != ""
+	return !m.spec.inForce() || m.localCopy(a) != ""
 }
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.
 func (m *Machine) localCopy(a *app) node.Name {
 	runs := m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return ab.Running })
 	for _, mb := range m.members {
-		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App, a) {
+		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App) {
 			return mb.name
 		}
 	}
@@ -212,11 +212,11 @@ func (m *Machine) localCopy(a *app) node.Name {
 }
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its
-// heartbeats say so. a is nil if this node doesn't know the app.
-func (m *Machine) hasLocal(mb *member, name policy.App, a *app) bool {
+// heartbeats say so.
+func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	var said AppHeartbeat
-	if a != nil {
-		said = a.reportBy(mb.name)
+	if i, found := mb.findSaid(name); found {
+		said = *mb.said[i]
 	}
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden) && !m.isForgotten(mb)
@@ -227,7 +227,7 @@ func (m *Machine) hasLocal(mb *member, name policy.App, a *app) bool {
 	// The node's session record lists the app, but a node with a broken disk may never update that
 	// record. A node that has seen its session end starts no new local app, so its heartbeat can be
 	// trusted instead.
-	if a != nil && !mb.doubted && mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
+	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.process == mb.localBy
 	}
 	return true
@@ -240,7 +240,7 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 		return nil
 	}
 	for _, mb := range m.members {
-		if !mb.isUp() && m.hasLocal(mb, name, m.appOf[name]) {
+		if !mb.isUp() && m.hasLocal(mb, name) {
 			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back. If it is gone for good, run: regent forget %[1]s", mb.name, name)
 		}
 	}

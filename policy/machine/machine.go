@@ -145,7 +145,6 @@ type Machine struct {
 	runSeq          InstanceID
 	callSeq         uint64
 
-	appsAdded     int     // since the boot
 	stall         span    // the last slow renewal
 	resumed       Instant // when this process last continued after a freeze; the heartbeats of that time still wait
 	slowFailovers uint64

@@ -79,7 +79,6 @@ type testNode struct {
 	readsNothing   bool          // with serverIsolated: reads through the other server fail too
 	deafTo         *testNode     // this node and the given node get no heartbeats from each other
 	diskSlow       time.Duration // how long a write of the state file takes
-	slowDirect     time.Duration // delay of the heartbeats that this node sends to single nodes
 	slowStop       time.Duration
 	slowStart      time.Duration
 
@@ -294,11 +293,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.SendHeartbeat:
 		for _, o := range c.nodes {
 			if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n && (a.To == nil || slices.Contains(a.To, o.name)) {
-				if a.Heartbeat.Direct && n.slowDirect > 0 {
-					o.at(n.slowDirect, machine.Heard{Heartbeat: a.Heartbeat})
-				} else {
-					o.later(machine.Heard{Heartbeat: a.Heartbeat})
-				}
+				o.later(machine.Heard{Heartbeat: a.Heartbeat})
 			}
 		}
 	case machine.Prove:

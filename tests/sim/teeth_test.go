@@ -508,11 +508,11 @@ var packageTeeth = []tooth{
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " || m.expected(a, n)", ""},
 	}},
-	{name: "package machine: a question for a full heartbeat is not repeated", pkg: "tests/machinetest", by: "TestStatusOfAnAddedAppBecomesTrue", edits: []edit{
-		{inMachine + "heard.go", "mb.askAgain = m.now.Add(2 * m.cfg.Lease.Heartbeat)", "mb.askAgain, mb.doubted = m.now.Add(2*m.cfg.Lease.Heartbeat), false"},
+	{name: "package machine: reports about unknown apps are dropped", pkg: "tests/machinetest", by: "TestAddedAppWaitsForASilentHiddenCopy", edits: []edit{
+		{inMachine + "heard.go", "a == nil && len(mb.said) >= len(m.apps)+unknownAppsMax", "a == nil"},
 	}},
-	{name: "package machine: an added app is claimed before all nodes have reported", pkg: "tests/machinetest", by: "TestAddedAppWaitsUntilAllLiveNodesHaveReported", edits: []edit{
-		{inMachine + "local.go", " || m.lacksReports(a)", ""},
+	{name: "package machine: no node is a witness of epochs", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
+		{inMachine + "heartbeat.go", "return m.heartbeat.witness || ", "return "},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},

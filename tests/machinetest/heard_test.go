@@ -1,0 +1,102 @@
+package machinetest
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+func (n *testNode) reloadApps(apps ...machine.AppConfig) {
+	n.call(machine.Command{Verb: machine.VerbReload, Reload: &machine.Reload{Apps: apps}})
+}
+
+func TestAddedAppWaitsForASilentHiddenCopy(t *testing.T) {
+	withAndWithout(t, "n1 learning of the app during the cut", func(t *testing.T, late bool) {
+		base, spec := distributedApp(specOf("base", "n1", "n2")), specOf("myapp", "n1")
+		c := clusterWith(t, base)
+		n1, n3 := c.node("n1"), c.node("n3")
+		n3.hidden = true
+		c.bootAll()
+		n3.reloadApps(base, startedAtBoot(localApp))
+		c.run(5 * time.Second)
+		c.wantCopies(1)
+		if !late {
+			n1.reloadApps(base, startedAtBoot(distributedApp(spec)))
+			c.run(time.Second)
+		}
+		n3.disconnect()
+		n1.reloadApps(base, startedAtBoot(distributedApp(spec)))
+		n1.call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied(append(n1.specification().Specs, spec))})
+		c.run(time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+func TestLastHeartbeatCountsAfterAMissedEdition(t *testing.T) {
+	withAndWithout(t, "one lost heartbeat", func(t *testing.T, lose bool) {
+		c := clusterWith(t, distributedApp(specOf("base", "n1", "n2")), localApp)
+		n1, n3 := c.node("n1"), c.node("n3")
+		n3.hidden, n3.slowStop = true, 100*time.Millisecond
+		c.bootAll()
+		c.starts("n3")
+		c.run(5 * time.Second)
+		if lose {
+			n1.deafTo = n3
+		}
+		n3.call(machine.Command{Verb: machine.VerbShutdown})
+		n1.deafTo = nil
+		c.run(time.Minute)
+		c.wantCopies(0)
+		c.applyAt("n2", specOf("base", "n1", "n2"), specOf("myapp", "n1"))
+		c.starts("n1")
+		c.run(5 * time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+func TestUnlistedNodeProtectsTheEpoch(t *testing.T) {
+	for _, how := range []string{"n3 reads", "n3 cannot read"} {
+		t.Run(how, func(t *testing.T) {
+			c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
+			n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+			c.bootAll()
+			n2.kill()
+			c.run(10 * time.Second)
+			kept, rev := maps.Clone(c.records), c.rev
+			n1.reboot() // epoch 2
+			n1.kill()
+			c.run(10 * time.Second)
+			if how == "n3 cannot read" {
+				n3.serverIsolated, n3.readsNothing = true, true
+				n3.step(machine.Viewed{View: policy.View{Lost: "isolated"}})
+			}
+			c.records, c.rev = kept, rev
+			n3.snapshot()
+			n2.boot()
+			c.run(time.Minute)
+			if trace := c.trace.String(); strings.Count(trace, "epoch=2\n") > 1 {
+				c.failWithTrace("epoch 2 was used twice")
+			}
+		})
+	}
+}
+
+func TestLateHeartbeatDoesNotReviveADeadNode(t *testing.T) {
+	app := startedAtBoot(distributedApp(myappSpec))
+	app.Spec.Timeout = policy.Timeout(100 * time.Millisecond)
+	c := clusterWith(t, app)
+	n1, n2 := c.node("n1"), c.node("n2")
+	n1.host = n2.host
+	c.bootAll()
+	late := machine.Heartbeat{Node: n1.name, Process: n1.process, Session: n1.m.Status().Session, Phase: machine.PhaseUp, N: 1 << 20, Edition: 1}
+	n1.kill()
+	n2.step(machine.Disconnected{Node: n1.name})
+	c.settle()
+	n2.step(machine.Heard{Heartbeat: late})
+	c.run(200 * time.Millisecond)
+	c.wantOn("n2")
+}

@@ -83,6 +83,9 @@ func (m *Machine) decideAgenda() {
 			}
 		}
 		for _, mb := range m.members {
+			if mb.changed && mb.isUp() {
+				m.touchInstancesOf(mb)
+			}
 			mb.changed = false
 		}
 		g.nodes, m.self.changed = false, false
@@ -90,6 +93,15 @@ func (m *Machine) decideAgenda() {
 	if !g.sorted {
 		slices.SortFunc(g.apps, func(a, b *app) int { return cmp.Compare(a.App, b.App) })
 		g.sorted = true
+	}
+}
+
+// touchInstancesOf touches the apps that a node says it runs. They may be second instances.
+func (m *Machine) touchInstancesOf(mb *member) {
+	for _, said := range mb.said {
+		if a := m.appOf[said.App]; a != nil && said.Run != 0 {
+			m.touch(a)
+		}
 	}
 }
 
@@ -122,6 +134,7 @@ func (m *Machine) atRest(a *app) bool {
 		a.pending != nil || m.storesPermit(a) || m.announces(a) != (a.announced > 0) {
 		return false
 	}
+	runsToo := func(mb *member, ab *AppHeartbeat) bool { return a.isSecondInstance(mb, ab) && mb.isUp() }
 	switch rec := a.rec; {
 	case a.Spec == nil:
 		return a.run == nil && !a.started || a.run.works()
@@ -129,7 +142,7 @@ func (m *Machine) atRest(a *app) bool {
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)
 	case m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()):
 		return false
-	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, a.isSecondInstance):
+	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, runsToo):
 		return false
 	case a.run != nil || a.claim != nil || m.owns(a):
 		return a.run.works() && m.ownsByClaim(a) && m.isRunning(a)

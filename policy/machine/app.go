@@ -134,7 +134,7 @@ func (m *Machine) decideWrite(a *app) {
 	case m.unrecorded(a):
 		m.reassert(a)
 	case !m.mayWriteApps():
-	case m.throttle.full():
+	case m.throttle.full() && !m.onlyWatches(a):
 		a.throttled = true
 	case m.orderIsDue(a):
 		m.carryOutOrder(a)
@@ -155,6 +155,11 @@ func (m *Machine) decideWrite(a *app) {
 	case m.live(rec.Owner):
 		m.decideTakeover(a)
 	}
+}
+
+// onlyWatches reports whether this node is outside the app's list, and has no reason to write its record.
+func (m *Machine) onlyWatches(a *app) bool {
+	return a.rec != nil && !a.listed(m.cfg.Self) && a.order == orderNone && !m.orderIsDue(a) && !m.outdated(a) && !m.owns(a) && !m.mine(a.rec.Next)
 }
 
 // mayWriteApps reports whether this node may change the records of apps.

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -40,6 +41,7 @@ type target struct {
 	cookie  cookieSource
 	timeout time.Duration // for the whole command; 0: no limit
 	quiet   bool          // print no warnings about the connection
+	needs   access.Role   // if set, the command needs this role with these arguments, and not the one in leastRole
 
 	// readLogin sets these fields.
 	login  cred.Access

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -43,6 +44,7 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 				r.Voters = append(r.Voters, node.Name(arg))
 			}
 			if len(args) > 0 || r.LoseData {
+				t.needs = access.Admin
 				if r.Voters, err = voters.CheckList(r.Voters); err != nil {
 					return usage("voters", "%w", err)
 				}

@@ -211,3 +211,18 @@ func TestOneAppDoesNotHideTheStreamsOfAnother(t *testing.T) {
 		t.Error(shown)
 	}
 }
+
+// All nodes crashed while c's copy moved to e. Then c was lost.
+func TestRecoverAfterACrashInTheMiddleOfAMove(t *testing.T) {
+	r, s := cluster("a b d e", "a")
+	r, s.Members, s.Empty = r.WithSeat(Seat{Node: "d@d"}).WithSeat(Seat{Node: "e@e"}), nodes("a b c d e"), nodes("d e")
+	r.Want = nodes("b d e")
+	s.Streams = []Stream{{Own: true, Moving: true, Placed: nodes("a b c e"), Holders: nodes("a b c"), Complete: nodes("a b")}}
+	if _, _, err := Recover(r, s, "a@a"); err == nil {
+		t.Error("a move that continues is recovered")
+	}
+	s.Streams[0].Complete = nil
+	if _, plan, err := Recover(r, s, "a@a"); err != nil || !slices.Equal(plan.Removed(), nodes("c d e")) || !Describe(r, s).MajorityLost() {
+		t.Errorf("%+v, %v", plan, err)
+	}
+}

@@ -30,8 +30,8 @@ var errNoCopy = errors.New("no voter that is up has a copy of the records. Start
 // The voter self decides.
 func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	plan := Recovery{Lost: without(s.Members, s.Up), Empty: []node.Name{}, AtRisk: []string{}, Gone: []string{}, Partial: s.Partial}
-	left := among(among(r.Seated(), s.Up), s.Members) // a new voter that has not joined has no vote
-	if s.Leader == "" || !r.Changing() {              // a voter that has lost its disk has no vote either
+	left := among(among(r.Seated(), s.Up), s.Members)       // a new voter that has not joined has no vote
+	if s.Leader == "" || !r.Changing() || s.moveIsStuck() { // a voter that has lost its disk has no vote either
 		plan.Empty, left = append(plan.Empty, among(left, s.Empty)...), without(left, s.Empty)
 	}
 	if len(without(left, s.Empty)) == 0 {
@@ -40,7 +40,7 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	// During a change, the holders of the records may differ from JetStream's members. Both groups need a majority.
 	voting := without(s.Up, plan.Empty)
 	switch {
-	case len(plan.Removed()) == 0 || !s.recordsOutvoted(voting) && (s.Leader != "" || !outvoted(s.Members, voting)):
+	case len(plan.Removed()) == 0 || !s.recordsOutvoted(voting) && !s.moveIsStuck() && (s.Leader != "" || !outvoted(s.Members, voting)):
 		return r, plan, errors.New("a majority of the voters is up, so there is nothing to recover. To replace a lost voter, see: regent voters --help")
 	case len(among(plan.Lost, s.WithQuorum)) > 0:
 		return r, plan, fmt.Errorf("%s %w", List(among(plan.Lost, s.WithQuorum)), ErrOnlyCutOff)
@@ -75,4 +75,12 @@ func outvoted(group, voting []node.Name) bool { return 2*len(among(group, voting
 
 func (s State) recordsOutvoted(voting []node.Name) bool {
 	return slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && outvoted(st.Holders, voting) })
+}
+
+// moveIsStuck reports whether the records have lost a holder and their leader in the middle of a move. Their group may
+// count a new voter already, which Holders doesn't show. That voter is empty, so JetStream ignores its vote.
+func (s State) moveIsStuck() bool {
+	return slices.ContainsFunc(s.Streams, func(st Stream) bool {
+		return st.Own && st.Moving && len(st.Complete) == 0 && len(without(st.Holders, s.Up)) > 0
+	})
 }

@@ -32,7 +32,7 @@ type Voter struct {
 func Describe(r Roster, s State) Report {
 	report := Report{Schema: 1, Quorum: s.Leader != "", Want: append([]node.Name{}, r.Want...), Spares: []node.Name{}, Notes: []string{}}
 	// With the vote of an empty voter, JetStream keeps its leader. But that vote doesn't count for the records.
-	if !r.Changing() && len(s.Empty) > 0 && s.recordsOutvoted(without(s.Up, s.Empty)) {
+	if !r.Changing() && len(s.Empty) > 0 && s.recordsOutvoted(without(s.Up, s.Empty)) || s.moveIsStuck() {
 		report.Quorum = false
 	}
 	if r.Changing() {

@@ -110,6 +110,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	})
 	m.prints("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera")
 	reportHas(t, m.report("--creds", "vera"), map[string]string{"machines/node2@lxw.json": "free_bytes", "output": "this needs the role admin"})
+	m.fails(4, []string{"needs the role admin"}, "voters", "node1@lxw", "--creds", "vera")
 
 	nodes[1].kill()
 	nodes[2].kill()

@@ -21,8 +21,8 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )

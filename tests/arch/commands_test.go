@@ -35,17 +35,19 @@ var ranBy = map[string]string{
 
 // notRun are commands that no test runs, with the reasons.
 var notRun = map[string]string{
-	"make sim":   "a soak of any length; the same lives are lived by make test",
-	"make chaos": "CI runs its short form: make chaos-short",
-	"make soak":  "of any length, by hand",
-	"make long":  "make night calls it: it needs the machine for itself",
-	"make fuzz":  "make night calls it; make test tries again what it has found",
-	"make model": "make night calls it; make test looks at smaller models",
-	"make vm":    "make night calls it: it needs qemu and downloads a kernel",
-	"make night": "hours; it calls the other verbs",
-	"scp":        "there is one machine; the cookie and the file are the test's",
-	"pkill":      "the test kills its own process",
-	"export":     "the test gives the variable to what it runs",
+	"make sim":       "a soak of any length; the same lives are lived by make test",
+	"make sim-large": "takes many minutes; make test runs a smaller cluster",
+	"make bench":     "needs a quiet machine; CI runs its short form: make bench-quick",
+	"make chaos":     "CI runs its short form: make chaos-short",
+	"make soak":      "of any length, by hand",
+	"make long":      "make night calls it: it needs the machine for itself",
+	"make fuzz":      "make night calls it; make test tries again what it has found",
+	"make model":     "make night calls it; make test looks at smaller models",
+	"make vm":        "make night calls it: it needs qemu and downloads a kernel",
+	"make night":     "hours; it calls the other verbs",
+	"scp":            "there is one machine; the cookie and the file are the test's",
+	"pkill":          "the test kills its own process",
+	"export":         "the test gives the variable to what it runs",
 }
 
 var (

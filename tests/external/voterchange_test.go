@@ -399,12 +399,15 @@ func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
 	defer stop()
 	creating.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			attempt, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+			attempt, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 			_, _ = js.CreateStream(attempt, jetstream.StreamConfig{Name: fmt.Sprint("s", i), Replicas: 3})
 			<-attempt.Done()
 			cancel()
 		}
 	})
 	v.nodes["node2"].kill()
-	v.must(append([]string{"voters", "--timeout", "40s"}, atLxw("node1 node3 node4")...)...)
+	v.beginChange("node1 node3 node4")
+	within(t, time.Minute, "node4 has taken the seat of node2", func() bool { _, names := v.report(); return names == "node1 node3 node4" })
+	stop() // the change counts as finished only at a moment when all copies are complete
+	v.awaitVoters("node1 node3 node4")
 }

@@ -422,14 +422,14 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 			signal(g.t, syscall.SIGKILL, warden, -node)
 		},
 		"the waiting process was killed before": func(g *guarded, node, warden int) {
-			waiting := watch(g.t, g.waiting(node))
+			waiting := watch(g.t, g.waiting(node)...)
 			signal(g.t, syscall.SIGKILL, waiting.pids...)
 			waiting.all(g.t, runMax)
 			g.waiting(node)
 			signal(g.t, syscall.SIGKILL, warden, node)
 		},
 		"all had stood still": func(g *guarded, node, warden int) {
-			pause(g.t, g.waiting(node), warden, node)
+			pause(g.t, append(g.waiting(node), warden, node)...)
 			signal(g.t, syscall.SIGKILL, warden, node)
 		},
 	} {
@@ -461,8 +461,8 @@ func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
 	leader, others := watch(t, old[0]), watch(t, old[1:3]...)
 	node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 	waiting := g.waiting(node)
-	pause(t, warden, node)                            // so that the node can't start another spare process
-	signal(t, syscall.SIGKILL, waiting, warden, node) // kill the node last, because its death would wake the other two
+	pause(t, warden, node)                                       // so that the node can't start another spare process
+	signal(t, syscall.SIGKILL, append(waiting, warden, node)...) // kill the node last, because its death would wake the others
 	leader.all(t, treeMax)
 	if left := others.left(); len(left) != 2 {
 		t.Errorf("of the children %v only %v are alive: then the documentation can promise more", old[1:3], left)
@@ -486,17 +486,16 @@ func newSingleNode(t *testing.T) *guarded {
 	return g
 }
 
-// waiting returns the PID of the spare process that the node keeps ready for
-// its next app start.
-func (g *guarded) waiting(node int) int {
+// waiting returns the PIDs of the node's idle helpers.
+func (g *guarded) waiting(node int) []int {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if pids := childrenOf(node, "regent-exec"); len(pids) == 1 {
-			return pids[0]
+		if pids := childrenOf(node, "regent-exec"); len(pids) == 2 {
+			return pids
 		}
 	}
-	g.t.Fatal("no process waits")
-	return 0
+	g.t.Fatal("the two helpers don't wait")
+	return nil
 }
 
 // TestWardenKillsAppWithoutNetwork: a warden that can't reach the cluster must still kill the app.

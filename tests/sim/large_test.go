@@ -20,7 +20,7 @@ var (
 // large makes a cluster in which each app has a list of three nodes, and is started on these.
 func large(seed uint64, nodes, apps int) *Knobs {
 	c := newChance(seed, streamKnobs)
-	k := &Knobs{DriftPPM: DriftPPM, Busy: 10, Audit: 4 * time.Second, Round: 20 * time.Second, Turn: 50 * time.Millisecond, ListMax: 3, Orders: true, Pauses: true}
+	k := &Knobs{DriftPPM: DriftPPM, Busy: 10, Audit: 4 * time.Second, Round: 15 * time.Second, Turn: 50 * time.Millisecond, ListMax: 3, Orders: true, Pauses: true}
 	lease := policy.NewLease(6*time.Second, 0)
 	lease.Heartbeat = time.Second
 	for i := range nodes {

@@ -137,7 +137,7 @@ func (a *Authority) UserJWT(u User) (string, error) {
 	switch u {
 	case Cluster:
 		// Only the servers may publish changes of the bucket. Otherwise a client could report a
-		// change that was never stored.
+		// change that was never stored, by mistake. On purpose it still can, through a digest.
 		claims.Pub.Deny.Add(changeSubjects("*"))
 	case Holder:
 		claims.Name = access.CookieHolder

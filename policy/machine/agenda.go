@@ -28,11 +28,11 @@ type agenda struct {
 
 // basis is the part of the node's state on which the decisions about every app depend.
 type basis struct {
-	phase                                              NodePhase
-	session                                            policy.Session
-	identity                                           policy.Identity
-	spec, adopted                                      policy.Revision
-	valid, mayWrite, ready, lost, cannotRead, bad, new bool
+	phase                                                       NodePhase
+	session                                                     policy.Session
+	identity                                                    policy.Identity
+	spec, adopted                                               policy.Revision
+	valid, mayWrite, ready, lost, setBack, cannotRead, bad, new bool
 }
 
 // touch puts the app and its group on the agenda.
@@ -70,10 +70,11 @@ func (m *Machine) decideAgenda() {
 	g, b := &m.agenda, &m.bucket
 	now := basis{
 		m.phase, m.session.id, b.identity, m.spec.rev, m.spec.adopted,
-		m.session.valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
+		m.session.valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", b.maybeSetBack, m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
 	}
 	if now != g.basis {
-		g.basis, m.heartbeat.witness = now, m.isWitness()
+		m.heartbeat.changed = m.heartbeat.changed || now.setBack
+		g.basis, m.heartbeat.witness = now, now.setBack || m.isWitness()
 		m.touchAll()
 	}
 	if g.nodes {

@@ -115,7 +115,7 @@ type heartbeats struct {
 	due             Instant
 	fullDue         Instant // for the nodes that can't ask
 	n               uint64
-	witness         bool // see isWitness
+	witness         bool // the heartbeats name the epochs of all apps: see isWitness. All nodes do so if the store went back
 
 	told   Heartbeat   // the details of the present edition. Each app has its own part
 	untold []*app      // their part may have changed

@@ -59,9 +59,12 @@ func TestLastHeartbeatCountsAfterAMissedEdition(t *testing.T) {
 }
 
 func TestUnlistedNodeProtectsTheEpoch(t *testing.T) {
-	for _, how := range []string{"n3 reads", "n3 cannot read"} {
+	for _, how := range []string{"n3 reads", "n3 cannot read", "n3 is no witness"} {
 		t.Run(how, func(t *testing.T) {
 			c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
+			if how == "n3 is no witness" {
+				c.apps = append(c.apps, distributedApp(specOf("other", "a1", "a2", "a3")))
+			}
 			n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
 			c.bootAll()
 			n2.kill()

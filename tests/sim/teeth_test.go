@@ -514,6 +514,9 @@ var packageTeeth = []tooth{
 	{name: "package machine: no node is a witness of epochs", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
 		{inMachine + "heartbeat.go", "return m.heartbeat.witness || ", "return "},
 	}},
+	{name: "package machine: only witnesses name epochs after a rollback", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
+		{inMachine + "agenda.go", "now.setBack || m.isWitness()", "m.isWitness()"},
+	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},

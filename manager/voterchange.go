@@ -241,6 +241,7 @@ func (v *voterChanges) look(ctx context.Context, server *embedded.Server, asker 
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.roster.self)}
 	answers := v.roster.askAll(ctx, v.store.nc, s.Up, question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
+	s.NewDisks = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !v.roster.get().LostDisk(n, answers[n].Disk) })
 	if lost, answered := v.roster.lostDisks(); len(lost) > 0 { // these voters run, but have no routes to all others
 		s.Up, s.Empty = union(s.Up, answered), union(s.Empty, lost)
 	}

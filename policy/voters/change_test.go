@@ -226,3 +226,15 @@ func TestRecoverAfterACrashInTheMiddleOfAMove(t *testing.T) {
 		t.Errorf("%+v, %v", plan, err)
 	}
 }
+
+func TestVoterWithANewDiskHoldsNoData(t *testing.T) {
+	s := State{Up: nodes("a b c e"), NewDisks: nodes("e"), Streams: []Stream{
+		{Name: "two", Holders: nodes("d e")},
+		{Name: "three", Holders: nodes("c d e")},
+		{Name: "fetched", Holders: nodes("c d e"), Complete: nodes("c e")},
+		{Name: "elsewhere", Holders: nodes("a b d")},
+	}}
+	if risk := s.AtRisk(nodes("d")); !slices.Equal(risk, []string{"two", "three"}) {
+		t.Error(risk)
+	}
+}

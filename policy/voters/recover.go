@@ -55,7 +55,7 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 		case gone && !st.Own:
 			plan.Gone = append(plan.Gone, st.Name)
 		default:
-			plan.AtRisk = append(plan.AtRisk, State{Up: left, Streams: []Stream{st}}.AtRisk(removed)...)
+			plan.AtRisk = append(plan.AtRisk, State{Up: left, NewDisks: s.NewDisks, Streams: []Stream{st}}.AtRisk(removed)...)
 		}
 	}
 	plan.AtRisk, plan.Gone = few(plan.AtRisk), few(plan.Gone)

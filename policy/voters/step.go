@@ -14,6 +14,7 @@ type State struct {
 	Members    []node.Name // of that group
 	Up         []node.Name // this voter, and the servers that it is connected to
 	Empty      []node.Name // the servers that are up, and have no files of the records
+	NewDisks   []node.Name // the servers that have lost their disks, and still lack some copies
 	WithQuorum []node.Name // the servers that have just said at their client ports that they see a leader
 	Streams    []Stream    // of all accounts
 	Partial    bool        // Streams may be out of date: this voter has not had a leader since its start
@@ -186,10 +187,11 @@ func (s State) unsettled(leaving []node.Name) string {
 }
 
 // AtRisk names the streams that may lose acknowledged writes if the lost servers are removed. A majority
-// of a stream's holders has each such write. So the stream is safe only if at least half of its holders are up.
+// of a stream's holders has each such write. So the stream is safe only if at least half of its holders are up,
+// and still have their copies.
 func (s State) AtRisk(lost []node.Name) (names []string) {
 	for _, st := range s.Streams {
-		left := among(st.Holders, s.Up)
+		left := without(among(st.Holders, s.Up), without(s.NewDisks, st.Complete))
 		if st.Moving { // a new holder may have the log, but not yet the messages
 			left = among(left, st.Complete)
 		}

@@ -391,6 +391,7 @@ func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
 	v.configure(three...)
 	v.boot(all, "--start", app)
 	v.healthy("node1", 3, all...)
+	v.restarted(v.tls("node1"), 0)
 	v.awaitVoters("node1 node2 node3")
 	js := streams(t, v.reconnecting(v.asApp("node1")))
 	ctx, stop := context.WithCancel(t.Context())

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -441,4 +443,40 @@ func TestFormerVoterReplacesADeadOne(t *testing.T) {
 	if log := v.nodes["node2"].said(); strings.Contains(log, "DISABLED") {
 		t.Errorf("node2 has turned JetStream off again:\n%s", log)
 	}
+}
+
+// Two voters have the copies of a stream. One is down, and the other returns with an empty disk.
+func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
+	t.Parallel()
+	five := append(slices.Clone(three), "node4", "node5")
+	v := newVoters(t, five...)
+	v.configure(five...)
+	v.boot(five, "--start", app)
+	v.healthy("node1", 5, five...)
+	v.restarted(v.tls("node1"), 0)
+	var info *jetstream.StreamInfo
+	js := streams(t, v.reconnecting(v.asApp("node1")))
+	within(t, patience, "the app has a stream", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		s, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "pair", Replicas: 2})
+		if err == nil {
+			info = s.CachedInfo()
+		}
+		return err == nil && info.Cluster.Leader != "" && len(info.Cluster.Replicas) == 1
+	})
+	v.awaitVoters(strings.Join(five, " "))
+	dead, wiped := strings.TrimSuffix(info.Cluster.Leader, "@lxw"), strings.TrimSuffix(info.Cluster.Replicas[0].Name, "@lxw")
+	v.nodes[dead].kill()
+	v.nodes[wiped].kill()
+	if err := os.RemoveAll(v.data(wiped)); err != nil {
+		t.Fatal(err)
+	}
+	v.boot([]string{wiped})
+	within(t, time.Minute, "the new disk has the records", func() bool {
+		report, _ := v.report()
+		return report.Quorum && slices.ContainsFunc(report.Voters, func(o policyvoters.Voter) bool { return o.Node.Base() == wiped && o.Up && !o.Empty })
+	})
+	rest := slices.DeleteFunc(five, func(n string) bool { return n == dead || n == wiped })
+	v.refuses(1, "only copy of: stream pair", append([]string{"voters"}, atLxw(strings.Join(rest, " "))...)...)
 }

@@ -70,8 +70,8 @@ FROM     ?= 1
 sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 
-sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes minutes and needs 8 GB
-	go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
+sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes ten minutes and needs 16 GB
+	GOGC=50 go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
 
 TOOTH ?=
 teeth: ## checks that the tests notice a broken protocol; takes minutes

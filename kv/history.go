@@ -165,11 +165,14 @@ type EventFilter struct {
 	Since time.Time // by the clock of the server that stored the event
 	App   policy.App
 	Node  node.Name // the event's Node or From
+
+	// WithNodes adds events without an app. Read adds only those of the app's previous owner, after the app's events.
+	WithNodes bool
 }
 
 // Match reports whether the filter selects the app and the node of an event.
 func (f EventFilter) Match(e audit.Event) bool {
-	return (f.App == "" || e.App == f.App) && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
+	return (f.App == "" || e.App == f.App || f.WithNodes && e.App == "") && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
 }
 
 // event decodes m. ok is false if m is not an event, or if the filter does not select it.
@@ -181,14 +184,24 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 
 // Read passes the selected events to a function, oldest first, until the function returns an error.
 func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
-	return wrap(h.readAfter(ctx, new(policy.Revision), f, each), "read events")
+	var previous node.Name
+	err := h.readAfter(ctx, new(policy.Revision), string(f.App), f, func(e audit.Event) error {
+		if e.Type == audit.Claimed && e.From != e.Node {
+			previous = e.From
+		}
+		return each(e)
+	})
+	if err == nil && f.WithNodes && previous != "" {
+		err = h.readAfter(ctx, new(policy.Revision), string(previous), f, each)
+	}
+	return wrap(err, "read events")
 }
 
-// readAfter reads the events after the sequence *last, and advances *last.
-func (h *History) readAfter(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
+// readAfter reads the events after the sequence *last, and advances *last. about may name an app or a node.
+func (h *History) readAfter(ctx context.Context, last *policy.Revision, about string, f EventFilter, each func(audit.Event) error) error {
 	subject := h.prefix + ">"
-	if f.App != "" {
-		subject = h.prefix + "*." + node.Token(string(f.App))
+	if about != "" {
+		subject = h.prefix + "*." + node.Token(about)
 	}
 	if *last == 0 && !f.Since.IsZero() {
 		first, err := h.get(ctx, object{"next_by_subj": subject, "start_time": f.Since})
@@ -217,7 +230,7 @@ func (h *History) Follow(ctx context.Context, last *policy.Revision, f EventFilt
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	for ctx.Err() == nil {
-		err := h.readAfter(ctx, last, f, each)
+		err := h.readAfter(ctx, last, string(f.App), f, each)
 		if err != nil && ctx.Err() == nil && !isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum) {
 			return wrap(err, "follow events")
 		}

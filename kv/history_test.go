@@ -126,7 +126,7 @@ func TestReadFiltersEvents(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
-	add(t, l, event(audit.Failover, "a", "n2@h", "n1@h"))
+	add(t, l, event(audit.Claimed, "a", "n2@h", "n1@h"))
 	add(t, l, event(audit.Claimed, "b", "n2@h", ""))
 	add(t, l, audit.Event{Type: audit.NodeDown, Node: "n1@h"})
 	if _, err := jetStream(t, nc).Publish(t.Context(), "regent.test.event.junk.a", []byte("{")); err != nil {
@@ -138,6 +138,8 @@ func TestReadFiltersEvents(t *testing.T) {
 	}{
 		{kv.EventFilter{}, []uint64{1, 2, 3, 4}},
 		{kv.EventFilter{App: "a"}, []uint64{1, 2}},
+		{kv.EventFilter{App: "a", WithNodes: true}, []uint64{1, 2, 4}},
+		{kv.EventFilter{App: "b", WithNodes: true}, []uint64{3}},
 		{kv.EventFilter{App: "c"}, nil},
 		{kv.EventFilter{Node: "n1@h"}, []uint64{1, 2, 4}},
 		{kv.EventFilter{App: "a", Node: "n2@h"}, []uint64{2}},

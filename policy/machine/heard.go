@@ -179,6 +179,14 @@ func (mb *member) findSaid(name policy.App) (int, bool) {
 	return slices.BinarySearchFunc(mb.said, name, func(ab *AppHeartbeat, name policy.App) int { return cmp.Compare(ab.App, name) })
 }
 
+// saidAbout is like app.reportBy, but also knows unknown apps. A status can't use it.
+func (mb *member) saidAbout(name policy.App) AppHeartbeat {
+	if i, found := mb.findSaid(name); found {
+		return *mb.said[i]
+	}
+	return AppHeartbeat{}
+}
+
 func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 	i, found := mb.findSaid(ab.App)
 	empty, a := ab == AppHeartbeat{App: ab.App}, m.appOf[ab.App]

@@ -204,7 +204,7 @@ func (m *Machine) mayRunLocally(a *app) bool {
 func (m *Machine) localCopy(a *app) node.Name {
 	runs := m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return ab.Running })
 	for _, mb := range m.members {
-		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App) {
+		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App, a.reportBy(mb.name)) {
 			return mb.name
 		}
 	}
@@ -213,11 +213,7 @@ func (m *Machine) localCopy(a *app) node.Name {
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its
 // heartbeats say so.
-func (m *Machine) hasLocal(mb *member, name policy.App) bool {
-	var said AppHeartbeat
-	if i, found := mb.findSaid(name); found {
-		said = *mb.said[i]
-	}
+func (m *Machine) hasLocal(mb *member, name policy.App, said AppHeartbeat) bool {
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden) && !m.isForgotten(mb)
 	}
@@ -240,7 +236,7 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 		return nil
 	}
 	for _, mb := range m.members {
-		if !mb.isUp() && m.hasLocal(mb, name) {
+		if !mb.isUp() && m.hasLocal(mb, name, mb.saidAbout(name)) {
 			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back. If it is gone for good, run: regent forget %[1]s", mb.name, name)
 		}
 	}

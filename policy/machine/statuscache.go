@@ -53,7 +53,7 @@ func (m *Machine) copyWith(apps []*app) *Machine {
 	p.self, p.members, p.orders, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.orders), apps
 	p.memberOf = make(map[node.Name]*member, len(p.members))
 	for _, mb := range p.members {
-		p.memberOf[mb.name] = mb
+		p.memberOf[mb.name], mb.said = mb, nil // the machine changes that list in place
 	}
 	return &p
 }

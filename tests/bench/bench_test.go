@@ -43,7 +43,7 @@ var suites = []suite{
 	{[]comparison{{"the same for an app inside the node", "ms", "Erlang"}}, failovers(goApp)},
 	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock"}}, stops},
 	{[]comparison{
-		{"first boot of three nodes, until they work", "ms", "etcd"},
+		{"first boot of three nodes, until they work", "ms", "Erlang"},
 		{"idle node, CPU", "% of a core", "etcd"},
 		{"idle node with its warden, resident memory", "MB", "etcd"},
 	}, bootAndIdle},
@@ -156,16 +156,16 @@ func stops(b *lab, n int) (ours, theirs []series) {
 
 func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 	ours, theirs = make([]series, 3), make([]series, 3)
-	var erlangBoots series
+	var etcdBoots series // no good for a ratio: the first election of etcd begins after a random time
 	for i := range few(n) {
 		begin := time.Now()
 		c := b.regent(processApp)
 		ours[0] = append(ours[0], millis(c.stamps.after(0).at.Sub(begin)))
 		e := b.etcd()
-		theirs[0] = append(theirs[0], millis(e.boot))
+		etcdBoots = append(etcdBoots, millis(e.boot))
 		begin = time.Now()
 		erl := b.erlang(processApp, 1)
-		erlangBoots = append(erlangBoots, millis(erl.stamps.after(0).at.Sub(begin)))
+		theirs[0] = append(theirs[0], millis(erl.stamps.after(0).at.Sub(begin)))
 		if i == 0 {
 			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
 			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
@@ -179,7 +179,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		e.end()
 		erl.end()
 	}
-	b.note("first boot of three nodes of Erlang", "ms", erlangBoots)
+	b.note("first boot of three nodes of etcd", "ms", etcdBoots)
 	return ours, theirs
 }
 

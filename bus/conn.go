@@ -312,6 +312,11 @@ func Refuses(err error) bool {
 // NATS returns the connection of nats.go. Don't close it and don't replace its handlers.
 func (c *Conn) NATS() *nats.Conn { return c.nc.Load() }
 
+// Access returns the login of the connection, with all servers that it knows.
+func (c *Conn) Access() cred.Access {
+	return c.access.At(slices.Concat(c.Servers(), c.NATS().DiscoveredServers(), c.namedInGreeting())...)
+}
+
 // Servers returns the servers of Dial, or of the last SetServers.
 func (c *Conn) Servers() []string { return slices.Clone(*c.servers.Load()) }
 

@@ -67,6 +67,8 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
+	singletons watchedSingletons
+
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]

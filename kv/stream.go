@@ -167,6 +167,7 @@ type message struct {
 	Subject string
 	Seq     policy.Revision
 	Data    []byte
+	Time    time.Time // when the server stored the message; unset if it was republished
 	header  nats.Header
 }
 

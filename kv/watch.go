@@ -128,6 +128,7 @@ func (w *watch) load(ctx context.Context) error {
 
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
+	w.store.singletons.add(key, m)
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, m.record(k))
 	}
@@ -218,7 +219,7 @@ func (s *Store) parseRepublished(msg *nats.Msg) (m message, ok bool) {
 		return ""
 	}
 	seq, err := strconv.ParseUint(last(jetstream.SequenceHeader), 10, 64)
-	m = message{last(jetstream.SubjectHeader), policy.Revision(seq), msg.Data, msg.Header}
+	m = message{Subject: last(jetstream.SubjectHeader), Seq: policy.Revision(seq), Data: msg.Data, header: msg.Header}
 	return m, err == nil && seq > 0 && s.Has(m.Subject) && last(jetstream.StreamHeader) == s.records.name
 }
 

@@ -298,6 +298,11 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 			"the running nodes have the voters %v, but the new configuration has %v. Write the present voters into servers, and try again. "+
 				"Only if the voters should change, run first: %s", now, listed, voters.Command(listed))}
 	}
+	for _, s := range specs {
+		if conflict := n.store.singletonConflict(s.App); conflict != "" {
+			return Applied{}, &machine.Refusal{Kind: machine.RefuseInUse, Reason: conflict}
+		}
+	}
 	rec := &policy.SpecRecord{Digest: policy.Digest(n.opts.Cluster, stored.Voters, specs), Voters: stored.Voters, Specs: specs}
 	done := Applied{Changed: []string{}}
 	for _, d := range config.CompareSpecs(stored.Specs, specs) {

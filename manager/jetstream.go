@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -160,6 +161,14 @@ func (s *store) specification(ctx context.Context) *policy.SpecRecord {
 	return record.Config
 }
 
+// singletonConflict returns why this node must not run an app: "regent run" runs that name. Otherwise it returns "".
+func (s *store) singletonConflict(app policy.App) string {
+	if b := s.opened.Load(); b != nil {
+		return b.WatchedSingleton(app).Conflict()
+	}
+	return ""
+}
+
 // removeForeignStreams removes all consumers, and all streams except regent's own, from the cluster's
 // own NATS account. Only somebody with a cookie can have made them. Never call it for an external NATS:
 // other programs may share the account there.
@@ -209,7 +218,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 		return false
 	}
 	b := s.opened.Load()
-	to, better := betterLeader(q, a.Status())
+	to, better := betterLeader(q, a.Status(), b.WatchedSingletons())
 	switch {
 	case better && !s.roster.get().Changing() && s.hasCompleteCopy(ctx, to): // a change of the voters chooses the leader itself
 	case !better && leaderStuck(q, lease, a.Fence()):
@@ -228,10 +237,17 @@ func leaderStuck(q kv.Quorum, lease policy.Lease, fence machine.Instant) bool {
 
 // betterLeader returns a voter that should lead the store instead of this node. It returns false if
 // this node does not lead.
-func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
+func betterLeader(q kv.Quorum, st *machine.Status, singletons []candidate.Stored) (node.Name, bool) {
 	owned := map[node.Name]int{}
 	for _, a := range st.Apps {
 		owned[a.Node]++
+	}
+	for _, s := range singletons { // with "regent run --peers", the owner and its voter are one process
+		for _, n := range st.Nodes {
+			if s.Active() && s.Record.Owner.Base() == candidate.NameOf(n.PID, n.Host).Base() {
+				owned[n.Name]++
+			}
+		}
 	}
 	var followers []node.Name
 	for _, p := range q.Peers {

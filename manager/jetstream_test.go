@@ -58,7 +58,7 @@ func TestLeaderThatOwnsAppsStepsDown(t *testing.T) {
 		{"alone", self, nil, []status.App{app(self)}, "", false},
 	} {
 		q := kv.Quorum{OK: true, Leader: c.leader, Peers: c.peers}
-		if to, move := betterLeader(q, &machine.Status{Node: self, Apps: c.apps}); string(to) != c.to || move != c.move {
+		if to, move := betterLeader(q, &machine.Status{Node: self, Apps: c.apps}, nil); string(to) != c.to || move != c.move {
 			t.Errorf("%s: %q %t, want %q %t", c.what, to, move, c.to, c.move)
 		}
 	}

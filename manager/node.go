@@ -148,7 +148,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
 		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
-		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
+		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.singletonConflict,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -31,10 +32,11 @@ func runAgent(t *testing.T, n *Node) {
 		defer journal.Close()
 		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Dependencies{
 			Store: kvtest.New(), Journal: journal,
-			Publish: func(machine.Heartbeat, ...node.Name) error { return nil },
-			Append:  func(context.Context, ...audit.Event) error { return nil },
-			Save:    func(machine.Memory) error { return nil },
-			KillAt:  func(machine.Instant) {},
+			Publish:  func(machine.Heartbeat, ...node.Name) error { return nil },
+			Append:   func(context.Context, ...audit.Event) error { return nil },
+			Save:     func(machine.Memory) error { return nil },
+			KillAt:   func(machine.Instant) {},
+			Conflict: func(policy.App) string { return "" },
 		})
 	})
 }

@@ -247,10 +247,10 @@ func (o *Options) serverOptions(a voters.Seat) (s embedded.Options) {
 	s.Name, s.Hosts = o.Name, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
 	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
 	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
-		s.ClientListen = onAllInterfaces(a.Client)
+		s.ClientListen = OnAllInterfaces(a.Client)
 	}
 	if s.ClusterListen = cmp.Or(o.ClusterListen, configured.Cluster); s.ClusterListen == "" {
-		s.ClusterListen = onAllInterfaces(a.Cluster)
+		s.ClusterListen = OnAllInterfaces(a.Cluster)
 	}
 	return s
 }
@@ -260,9 +260,9 @@ func hostOf(checkedAddr string) string {
 	return host
 }
 
-// onAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
+// OnAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
 // IPv6, because systems without IPv6 can't listen on "::".
-func onAllInterfaces(addr string) string {
+func OnAllInterfaces(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr

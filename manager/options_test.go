@@ -152,7 +152,7 @@ func TestWildcardAddressMatchesTheIPVersion(t *testing.T) {
 		"no-such.invalid:1":     "0.0.0.0:1",
 		"without a port at all": "without a port at all",
 	} {
-		if got := onAllInterfaces(addr); got != want {
+		if got := OnAllInterfaces(addr); got != want {
 			t.Errorf("%s: %s, want %s", addr, got, want)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -94,7 +95,11 @@ func (r *reporter) status(ctx context.Context) status.Document {
 			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone
 		}
 	}
-	return st.Document(r.opts.Cluster, quorum, quorum.Down())
+	doc := st.Document(r.opts.Cluster, quorum, quorum.Down())
+	if b := s.store.opened.Load(); b != nil {
+		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
+	}
+	return doc
 }
 
 // reaches reports whether a voter is up. This needs no leader: a voter looks at its connections to the

@@ -108,11 +108,19 @@ func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Documen
 	if err != nil {
 		return nil, nil, err
 	}
-	i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return a.Name == app })
-	if i < 0 {
-		return nil, nil, &ExitError{Code: exitFailed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
+	a, err := requireApp(doc, app)
+	return doc, a, err
+}
+
+func requireApp(doc *status.Document, app policy.App) (*status.App, error) {
+	if a := findApp(doc, app); a != nil {
+		return a, nil
 	}
-	return doc, &doc.Apps[i], nil
+	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
+		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
+		return nil, failure("", "%s is a name of regent run, so the nodes don't control it", app).withHint(hint + string(app))
+	}
+	return nil, &ExitError{Code: exitFailed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
 }
 
 // nearNodes returns the nodes on this machine, and the node whose server the client uses.

@@ -36,6 +36,7 @@ cluster. To see how it works, run: regent demo
 
 Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
 		Example: `  regent demo
+  regent run backup-job -- ./backup.sh --all
   regent node --sname node1@lxw --config node1.config --start myapp
   regent status --watch`,
 		SilenceErrors: true,
@@ -49,6 +50,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 			root.AddCommand(c)
 		}
 	}
+	section("Run one command, without configuration:", newRun())
 	section("Run a node:", newNode(), newErl(), newDemo())
 	section("Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newPermit(), newReset())
 	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())

@@ -51,9 +51,13 @@ type target struct {
 }
 
 func (t *target) bind(cmd *cobra.Command) {
-	t.command = cmd
 	cmd.PersistentPreRun = t.startWaiter
 	t.bindTimeout(cmd)
+	t.bindLogin(cmd)
+}
+
+func (t *target) bindLogin(cmd *cobra.Command) {
+	t.command = cmd
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVar(&t.server, "server", "", "`URL` of a NATS server of the cluster (default $NATS_URL, else a node on this machine)")

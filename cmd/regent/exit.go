@@ -143,6 +143,9 @@ func report(w io.Writer, err error) int {
 	if !ok {
 		e = &ExitError{Code: exitUsage, Err: err}
 	}
+	if _, passedOn := e.Err.(commandExit); passedOn {
+		return e.Code
+	}
 	if found := diagnosticsOf(e.Err); found != nil {
 		for _, d := range found {
 			printError(w, d.Error(), d.Hint)

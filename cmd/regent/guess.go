@@ -47,6 +47,7 @@ var otherWords = []struct{ words, purpose, command string }{
 	{"refresh reread reconfigure daemon-reload", "read the configuration files again", "reload"},
 	{"apply", "give the cluster new lists of nodes", "config apply FILE"},
 	{"quorum raft", "see the voters", "voters"},
+	{"lock flock exec singleton elect", "run a command on exactly one machine", "run NAME -- COMMAND"},
 	{"agent server serve daemon join", "run a node", "node --sname NAME --config FILE"},
 }
 

@@ -39,7 +39,7 @@ func (f *loginFlags) fromFlags() (cred.Access, error) {
 	if err != nil {
 		return a, fmt.Errorf("--creds: %w", err)
 	}
-	a.JetStream = domainPrefix(f.domain)
+	a.JetStream = cmp.Or(domainPrefix(f.domain), a.JetStream)
 	return a.Checked()
 }
 
@@ -99,7 +99,7 @@ func (f *loginFlags) forNode() (cred.Access, error) {
 	case s.URL == "":
 		return a, fmt.Errorf("--context %s: the context has no URL", f.context)
 	case cmp.Or(s.SocksProxy, s.NSCLookup, s.UserJwt, s.WinCertStoreType) != "":
-		return a, fmt.Errorf("--context %s: socks_proxy, nsc, user_jwt and windows_cert_store in a context can't be used by a node. Use --server and --creds", f.context)
+		return a, fmt.Errorf("--context %s: socks_proxy, nsc, user_jwt and windows_cert_store in a context can't be used here. Use --server and --creds", f.context)
 	}
 	return withContext(a, s).Checked()
 }
@@ -215,7 +215,11 @@ func (s cookieSource) authorities(cluster string) (a, next *cred.Authority, err 
 
 // forNode sets the cookies of a node, and hides them from child processes. alsoFile names a second cookie
 // to accept; if it is "", the .next file is used, if present.
-func (s cookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
+func (s cookieSource) forNode(o *manager.Options, alsoFile string) error {
+	return cmp.Or(s.readForNode(o, alsoFile), os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
+}
+
+func (s cookieSource) readForNode(o *manager.Options, alsoFile string) (err error) {
 	if o.Cookie, err = s.Load(); err != nil {
 		return err
 	}
@@ -231,7 +235,7 @@ func (s cookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
 		also, alsoErr := cookieIfPresent(alsoFile, s.Insecure)
 		return slices.DeleteFunc([]cred.Cookie{own, also}, cred.Cookie.IsZero), cmp.Or(ownErr, alsoErr)
 	}
-	return cmp.Or(err, os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
+	return err
 }
 
 func cookieError(err error) error {

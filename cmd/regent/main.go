@@ -9,10 +9,12 @@ import (
 	"syscall"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/foreground"
 )
 
 func main() {
 	manager.Main()
+	foreground.Main(connectWarden)
 	ctx, stop := signal.NotifyContext(endOnHangup(context.Background()), os.Interrupt, syscall.SIGTERM)
 	code := Main(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()

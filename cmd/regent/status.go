@@ -126,7 +126,9 @@ func visible(nodes []status.Node, hidden, all bool) []status.Node {
 func knownNodes(d *status.Document) []status.Node {
 	nodes, mentioned := slices.Clone(d.Nodes), slices.Concat(d.WaitingFor, d.Quorum.Voters)
 	for _, a := range d.Apps {
-		mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
+		if !a.Singleton {
+			mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
+		}
 	}
 	for _, name := range mentioned {
 		if !slices.ContainsFunc(nodes, func(n status.Node) bool { return n.Name == name }) {
@@ -156,7 +158,7 @@ func (t *target) printStatus(format statusFormat) error {
 func (c *client) statusOrRefusal(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := c.cancelOnLoginRefusal(ctx)
 	defer cancel()
-	d, err := c.status(ctx)
+	d, err := c.statusWithSingletons(ctx)
 	if errors.Is(context.Cause(ctx), bus.ErrRefused) {
 		return nil, c.refusedError(context.Cause(ctx))
 	}
@@ -188,6 +190,9 @@ func (c *client) checkStatus(ctx context.Context) error {
 
 func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
+	if d.Node == "" { // see statusFromStore
+		return fmt.Sprintf("cluster %s, no node answers, %s\n\n%s", d.Cluster, quorumText(&d.Quorum), appTable(d, colours))
+	}
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	for _, line := range d.OrderLines() {
 		b.WriteString(colours.paint(toneWarning, line) + "\n")
@@ -309,7 +314,9 @@ func appTable(d *status.Document, colours palette) string {
 
 func appRow(a *status.App) []string {
 	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
-	if a.Local() {
+	if a.Singleton {
+		timeout, nodes = "", "regent run, "+counted(max(len(a.Nodes)-1, 0), "standby")
+	} else if a.Local() {
 		owner, timeout, nodes = status.Join(a.RunningOn, " "), "", "local"
 	} else if a.TimeoutMS != nil {
 		timeout = (time.Duration(*a.TimeoutMS) * time.Millisecond).String()

@@ -33,7 +33,7 @@ func (c *client) watchStatus(ctx context.Context, interval time.Duration) error 
 	}
 	for {
 		var text string
-		d, err := c.status(ctx)
+		d, err := c.statusWithSingletons(ctx)
 		switch {
 		case errors.Is(context.Cause(ctx), bus.ErrRefused):
 			return c.refusedError(context.Cause(ctx))

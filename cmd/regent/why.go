@@ -39,9 +39,16 @@ With --without, the command says what would happen to the app if those nodes wen
 				}
 			}
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, a, err := c.appStatus(ctx, app)
+				doc, err := c.statusWithSingletons(ctx)
 				if err != nil {
 					return err
+				}
+				a, err := requireApp(doc, app)
+				if err != nil {
+					return err
+				}
+				if without != nil && a.Singleton {
+					return failure("why", "--without does not work for a name of regent run").withHint("the first standby takes over. To see it, run: regent why " + string(app))
 				}
 				if without != nil {
 					if err := checkNodesExist(doc, without); err != nil {

@@ -60,11 +60,12 @@ type Dependencies struct {
 	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node
 	Cleanups map[policy.App]run.Cleanup // only for apps that have a cleanup
 
-	Publish func(machine.Heartbeat, ...node.Name) error // without names: to all nodes
-	Append  func(context.Context, ...audit.Event) error // adds events to the history; a repeated event does no harm
-	Save    func(machine.Memory) error                  // returns nil only when the disk is synced
-	Prove   func(policy.SessionRecord) bool             // true: all processes of that session are certainly gone
-	KillAt  func(machine.Instant)                       // tells the warden and the kernel when to kill this process; 0: never
+	Publish  func(machine.Heartbeat, ...node.Name) error // without names: to all nodes
+	Append   func(context.Context, ...audit.Event) error // adds events to the history; a repeated event does no harm
+	Save     func(machine.Memory) error                  // returns nil only when the disk is synced
+	Prove    func(policy.SessionRecord) bool             // true: all processes of that session are certainly gone
+	Conflict func(policy.App) string                     // why the app must not start; empty: it may
+	KillAt   func(machine.Instant)                       // tells the warden and the kernel when to kill this process; 0: never
 }
 
 // Store has the cluster's records. Package kv explains the methods.

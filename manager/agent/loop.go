@@ -280,6 +280,10 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "the app has no command, and no Go program has registered it"})
 		return
 	}
+	if conflict := l.Conflict(a.App); conflict != "" {
+		l.Post(machine.StartFailed{Run: a.Run, Reason: conflict})
+		return
+	}
 	s := run.Start{
 		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
 		StartType: a.StartType, From: a.From, Phases: a.Phases,

@@ -93,9 +93,10 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 		},
 		Dependencies: Dependencies{
 			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishHeartbeat, Append: n.events.Append, Save: n.disk.Save,
-			Runners: runners,
-			Prove:   func(policy.SessionRecord) bool { return false },
-			KillAt:  func(machine.Instant) {},
+			Runners:  runners,
+			Prove:    func(policy.SessionRecord) bool { return false },
+			KillAt:   func(machine.Instant) {},
+			Conflict: func(policy.App) string { return "" },
 		},
 		Machine: machine.Config{
 			Lease: lease, Specification: &policy.SpecRecord{Digest: "d"}, NewCluster: true,

@@ -45,6 +45,9 @@ type Event struct {
 	Mono     time.Duration  `json:"mono,omitempty"`      // when the node learned of the event
 	Sent     time.Duration  `json:"sent,omitempty"`      // when the acknowledged request was sent
 
+	// Singleton says that App is a name of "regent run". An app may have had that name earlier, with epochs of its own.
+	Singleton bool `json:"singleton,omitempty"`
+
 	Warning bool `json:"-"` // the node logs the event as a warning
 
 	extra policy.Extra

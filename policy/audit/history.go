@@ -15,7 +15,7 @@ type history struct {
 	writers map[policy.Nonce]writer
 	ends    map[policy.Session][]*Event // events that say that a session has ended
 	apps    []*app                      // in the order of their first events
-	appOf   map[policy.App]*app
+	appOf   map[appKey]*app
 	alarms  []*Event
 	report  Report
 }
@@ -41,7 +41,7 @@ type instance struct {
 const gapNewer = "events and records that were written by a newer regent: run verify with that version"
 
 func newHistory(events []Event, opts Options) *history {
-	h := &history{opts: opts, writers: map[policy.Nonce]writer{}, ends: map[policy.Session][]*Event{}, appOf: map[policy.App]*app{}}
+	h := &history{opts: opts, writers: map[policy.Nonce]writer{}, ends: map[policy.Session][]*Event{}, appOf: map[appKey]*app{}}
 	seen := map[string]bool{}
 	for _, e := range slices.SortedStableFunc(slices.Values(events), func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) }) {
 		if id := e.ID(); !seen[id] { // a node writes an event again if the answer was lost
@@ -108,17 +108,24 @@ func (h *history) add(e *Event) {
 			h.ends[e.Session] = append(h.ends[e.Session], e)
 		}
 	case Claimed:
-		a := h.app(e.App)
+		a := h.app(e)
 		a.claims = append(a.claims, e)
 		h.report.Claims++
 	}
 }
 
-func (h *history) app(name policy.App) *app {
-	a := h.appOf[name]
+type appKey struct {
+	name      policy.App
+	singleton bool
+}
+
+// app returns the app that an event is about.
+func (h *history) app(e *Event) *app {
+	key := appKey{e.App, e.Singleton}
+	a := h.appOf[key]
 	if a == nil {
-		a = &app{name: name}
-		h.appOf[name] = a
+		a = &app{name: e.App}
+		h.appOf[key] = a
 		h.apps = append(h.apps, a)
 	}
 	return a
@@ -131,7 +138,7 @@ func (h *history) addInstances(w writer) {
 		case e.Session == "" || e.Run == 0: // a local app, or no instance at all
 		case in == nil && e.Type == AppStarting:
 			byRun[e.Run] = &instance{start: e, alive: e}
-			a := h.app(e.App)
+			a := h.app(e)
 			a.instances = append(a.instances, byRun[e.Run])
 			h.report.Instances++
 		case in == nil: // the instance's start is not recorded

@@ -51,7 +51,7 @@ func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && a.should
 // so the state counts too.
 func (a *App) shouldRun() bool {
 	switch {
-	case a.Order.Is(policy.OrderStop):
+	case a.Order.Is(policy.OrderStop), a.Singleton: // nobody has told the cluster whether a singleton should run
 		return false
 	case a.Wanted:
 		return true
@@ -125,7 +125,9 @@ func (d *Document) weaknesses() []string {
 func (d *Document) neededNodes() []node.Name {
 	all := slices.Clone(d.Quorum.Voters)
 	for i := range d.Apps {
-		all = append(all, slices.Concat(d.Apps[i].Nodes...)...)
+		if !d.Apps[i].Singleton {
+			all = append(all, slices.Concat(d.Apps[i].Nodes...)...)
+		}
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -33,6 +33,9 @@ type Document struct {
 
 	Files []FileProblem `json:"files,omitempty"`
 
+	// Singletons are the names of "regent run". Commands print them among the apps.
+	Singletons []App `json:"singletons,omitempty"`
+
 	Nodes     []Node `json:"nodes"`
 	MoreNodes int    `json:"more_nodes,omitempty"` // number of down, unconfigured nodes that Nodes leaves out
 	Apps      []App  `json:"apps"`
@@ -77,6 +80,17 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	d.warnOfFailedReload()
 	d.shortenTexts()
 	return d
+}
+
+// ShowSingletons moves the singletons into the list of apps. An app hides a singleton of the same name, unless that runs.
+func (d *Document) ShowSingletons() {
+	for _, s := range d.Singletons {
+		if s.State == AppRunning || !slices.ContainsFunc(d.Apps, func(a App) bool { return a.Name == s.Name }) {
+			d.Apps = append(d.Apps, s)
+		}
+	}
+	d.Singletons = nil
+	slices.SortStableFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // textsMax limits the texts of all apps together, in bytes. The document must fit into one NATS message.
@@ -239,6 +253,8 @@ type App struct {
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
+	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
+
 	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error
 	Order     *policy.Order `json:"order,omitempty"`      // the last start or stop in the whole cluster
 	StoppedBy string        `json:"stopped_by,omitempty"` // after a stop on one node: on which node, and by whom
@@ -252,7 +268,7 @@ type App struct {
 }
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
-func (a *App) Local() bool { return len(a.Nodes) == 0 }
+func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
 
 func (a *App) clone() App {
 	c := *a

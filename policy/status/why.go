@@ -68,7 +68,9 @@ func (d *Document) Explain(a *App) Why {
 	if a.NextAttempt != 0 {
 		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
-	w.Condition = a.ConditionLines()
+	if w.Condition = a.ConditionLines(); a.Singleton && a.Error != "" {
+		w.Condition = append(w.Condition, OneLine(a.Error))
+	}
 	for _, c := range a.Candidates {
 		text := c.words()
 		if c.Standing == StandingAbsent && d.Suspects(c.Node) {
@@ -201,6 +203,9 @@ const (
 	CauseCleanup   Cause = "cleanup_failed"
 	CauseNobody    Cause = "nobody"
 	CauseClaiming  Cause = "claiming"
+
+	CauseFirstCandidate Cause = "first_candidate" // these two are for a singleton
+	CauseNoCandidate    Cause = "no_candidate"
 )
 
 const (
@@ -238,9 +243,11 @@ var causeWords = map[Cause]string{
 	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
 	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a delay. " +
 		"To try at once, run: regent reset {app}",
-	CauseCleanup:  "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
-	CauseNobody:   "no node of the list can run {app} now",
-	CauseClaiming: "the best node that can run {app} is about to start it",
+	CauseCleanup:        "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
+	CauseNobody:         "no node of the list can run {app} now",
+	CauseFirstCandidate: "{app} runs under regent run, and {owner} was the first candidate to claim it. To move it, stop that process. To see its history, run: regent events --app {app}",
+	CauseNoCandidate:    "{app} is a name of regent run, and no candidate runs it now. To start it, run: regent run {app} -- COMMAND",
+	CauseClaiming:       "the best node that can run {app} is about to start it",
 }
 
 const (
@@ -308,7 +315,7 @@ func (a *App) rule(d *Document) string {
 // Standing says why one node of an app's list runs the app, or why it does not.
 type Standing string
 
-// The possible standings. The last five are those of nodes that could run the app.
+// The possible standings. The last six are those of nodes that could run the app.
 const (
 	StandingRuns      Standing = "runs"
 	StandingChosen    Standing = "chosen"
@@ -331,6 +338,7 @@ const (
 	StandingWeight    Standing = "weight"
 	StandingName      Standing = "name"
 	StandingBetter    Standing = "better"
+	StandingWaits     Standing = "stands_by" // a candidate of a singleton
 )
 
 var standingWords = map[Standing]string{
@@ -355,6 +363,7 @@ var standingWords = map[Standing]string{
 	StandingWeight:    "could run it, but runs more apps ({weight}) than another node of the same priority",
 	StandingName:      "could run it, but another node of the same priority comes first by name",
 	StandingBetter:    "could run it, and comes earlier in the list",
+	StandingWaits:     "stands by",
 }
 
 // standingCommands has the command that lets a node run the app again.
@@ -373,7 +382,7 @@ var standingCommands = map[Standing]string{
 // Unable reports whether a node with this standing can't run the app now.
 func (s Standing) Unable() bool {
 	switch s {
-	case StandingRuns, StandingChosen, StandingPriority, StandingOwner, StandingWeight, StandingName, StandingBetter:
+	case StandingRuns, StandingChosen, StandingPriority, StandingOwner, StandingWeight, StandingName, StandingBetter, StandingWaits:
 		return false
 	}
 	return true

@@ -11,7 +11,8 @@ import (
 // ranBy maps each documentation page to the test that runs the page's commands.
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
-	"README.md":                   ".ci/run",
+	"README.md":                   ".ci/run; regent run by TestDocumentedLines in tests/run",
+	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/erlang/README.md":       "TestTypedCommands in tests/integration",
 	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run",
 	"docs/operations.md":          "TestNight… in tests/external, and TestTypedCommands; see TestOperationsCommandsAreRun",

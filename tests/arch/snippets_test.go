@@ -16,8 +16,7 @@ const notConfiguration = "<!-- not a configuration -->"
 var block = regexp.MustCompile("(?m)(?:^(.*)\n)?^```([a-z]*)\n((?s:.*?))^```$")
 
 // TestConfigsInDocsLoadWithoutWarnings checks that every configuration in the documents loads without a warning. Blocks
-// with commands or output have no language. Go code must be in an example that is compiled, and the
-// documents link to it.
+// with commands or output have no language. Go code must also be in an example that is compiled.
 func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 	loaded := 0
 	if err := walk(".md", func(name string, src []byte) error {
@@ -31,6 +30,10 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 				}
 				loads(t, name, text)
 				loaded++
+			case "go":
+				if !inExample(t, text) {
+					t.Errorf("%s: no example_test.go has this code:\n%s", name, text)
+				}
 			default:
 				t.Errorf("%s: nothing tests a block of %s", name, language)
 			}
@@ -42,6 +45,17 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 	if loaded < 5 {
 		t.Errorf("found only %d configurations: the test looks for the wrong thing", loaded)
 	}
+}
+
+func inExample(t *testing.T, code string) (found bool) {
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	if err := walk("example_test.go", func(_ string, src []byte) error {
+		found = found || strings.Contains(words(string(src)), words(code))
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return found
 }
 
 // TestExampleConfigsLoadWithoutWarnings checks that every configuration in examples loads without a warning.

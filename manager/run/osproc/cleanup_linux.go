@@ -181,7 +181,7 @@ func cleanupMain() {
 			samehost.AwaitEnd(groupsFile, job.After, job.Wait)
 		}
 		_ = timer.Arm(samehost.Boottime() + job.Timeout + filesMax)
-		adoptOrphans()
+		samehost.AdoptOrphans()
 		err = job.run()
 	}
 	_ = file.Finish(err) // the parent notices if the file is still there
@@ -214,8 +214,8 @@ func (j *cleanupJob) run() error {
 	}()
 	<-ctx.Done()
 	for deadline, _ := ctx.Deadline(); ; time.Sleep(100 * time.Microsecond) {
-		killChildren()
-		if len(result) > 0 && reapChildren() { // once() must reap the command itself
+		samehost.KillChildren()
+		if len(result) > 0 && samehost.ReapChildren(0, nil) { // once() must reap the command itself
 			return <-result
 		}
 		if time.Since(deadline) > 2*drainGrace { // a process survives SIGKILL

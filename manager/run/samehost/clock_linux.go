@@ -49,9 +49,14 @@ type sigevent struct {
 }
 
 // NewKillTimer makes a timer that is not armed.
-func NewKillTimer() (*KillTimer, error) {
+func NewKillTimer() (*KillTimer, error) { return newTimer(unix.SIGKILL) }
+
+// NewWakeTimer makes a timer that sends SIGCONT instead. That signal wakes a stopped process.
+func NewWakeTimer() (*KillTimer, error) { return newTimer(unix.SIGCONT) }
+
+func newTimer(signal unix.Signal) (*KillTimer, error) {
 	t := &KillTimer{}
-	ev := sigevent{signo: int32(unix.SIGKILL)}
+	ev := sigevent{signo: int32(signal)}
 	_, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ev)), uintptr(unsafe.Pointer(&t.id)))
 	if errno != 0 {
 		return nil, fmt.Errorf("create timer: %w", errno)

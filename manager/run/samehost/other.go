@@ -60,6 +60,9 @@ type KillTimer struct{}
 // NewKillTimer always fails.
 func NewKillTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
 
+// NewWakeTimer always fails.
+func NewWakeTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
+
 // Arm does nothing.
 func (*KillTimer) Arm(time.Duration) error { return nil }
 

@@ -14,7 +14,8 @@ const (
 	// SocketFD is the descriptor on which a child of Reexec has the socket to its parent.
 	SocketFD = 3
 
-	parentVariable = "REGENT_CHILD_OF"
+	// ParentVariable has the pid of the parent in the environment of such a child.
+	ParentVariable = "REGENT_CHILD_OF"
 )
 
 // Reexec starts this program again in a new process session, under the given name and without
@@ -29,7 +30,7 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 	_ = unix.SetNonblock(fds[0], true) // SetWriteDeadline works only on a non-blocking socket
 	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
 	defer func() { _ = theirs.Close() }()
-	attr.Env = append(attr.Env, parentVariable+"="+strconv.Itoa(os.Getpid()))
+	attr.Env = append(attr.Env, ParentVariable+"="+strconv.Itoa(os.Getpid()))
 	attr.Files = slices.Insert(attr.Files, SocketFD, theirs)
 	attr.Sys.Setsid = true
 	// Don't use the program's path: an upgrade may have put another version there.
@@ -49,7 +50,7 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 // StartedAs reports whether Reexec started this process with this name, and returns the parent's pid.
 // If so, it also sets the name that ps and top show, which would be "exe".
 func StartedAs(name string) (parent int, ok bool) {
-	parent, err := strconv.Atoi(os.Getenv(parentVariable))
+	parent, err := strconv.Atoi(os.Getenv(ParentVariable))
 	if ok = err == nil && slices.Equal(os.Args, []string{name}); ok {
 		// The capital letter keeps "pkill -9 regent" from killing the processes that must outlive the node.
 		_ = os.WriteFile("/proc/self/comm", []byte(strings.ToUpper(name[:1])+name[1:]), 0)

@@ -1,0 +1,304 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/signal"
+	"regexp"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/manager/run/foreground"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
+)
+
+// Exit codes of "regent run". All others belong to the command.
+const (
+	exitElsewhere = 75  // EX_TEMPFAIL of sysexits.h
+	exitRunFailed = 125 // as in env and timeout
+)
+
+// windowDefault is a little shorter than the shortest interval of cron.
+const windowDefault = 50 * time.Second
+
+// runFlags are the flags of "regent run".
+type runFlags struct {
+	target
+	peers    []string
+	priority int
+	lease    time.Duration
+	onLost   string
+	job      candidate.Job
+	silent   bool
+}
+
+func newRun() *cobra.Command {
+	var f runFlags
+	cmd := &cobra.Command{
+		Use:   "run NAME [FLAGS] -- COMMAND [ARG…]",
+		Short: "Run a command on exactly one of all machines that run this line",
+		Long: `Runs COMMAND on exactly one of all machines that run this line. The other candidates stand by.
+If that machine dies, freezes or is cut off, its command is killed before a standby starts.
+
+The candidates need one of these, and no configuration:
+  - a NATS with JetStream: --server, --context or $NATS_URL
+  - a regent node on this machine
+  - --peers, and the same cookie on all machines
+
+The command gets the input, the output, the terminal and the signals of "regent run".
+$REGENT_EPOCH is higher at each start. When the command ends, "regent run" ends too, and a
+standby starts the command again. For a job that must not repeat, add --once or --or-skip.
+
+The exit code is that of the command, or:
+  75     another candidate has run the job, or runs it
+  125    regent has failed
+  126    the command can't be executed
+  127    the command was not found
+  128+N  signal N has ended the command or the standby`,
+		Example: `  regent run scheduler -- ./scheduler --port 8080
+  regent run migrate --once --server nats://nats.example:4222 -- ./migrate.sh
+  regent run backup-job --or-skip -- ./backup.sh --all
+  regent run bot --peers host1,host2,host3 -- ./bot`,
+		RunE: func(cmd *cobra.Command, args []string) error { return asRunFailure(f.execute(cmd, args)) },
+	}
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return asRunFailure(flagError(cmd, err)) })
+	fs := cmd.Flags()
+	fs.StringSliceVar(&f.peers, "peers", nil, "make these three or five `HOSTS` a cluster; separate them by commas")
+	fs.IntVar(&f.priority, "priority", 0, "the standby with the highest `N` takes over; among equals, the oldest")
+	fs.DurationVar(&f.lease, "lease", 0, "take over from a lost machine after `DUR` (default 3s; 20s on an external NATS)")
+	fs.StringVar(&f.onLost, "on-lost", "", "send `SIGNAL` to the command shortly before the lease ends; SIGKILL follows at the end")
+	fs.BoolVar(&f.job.Once, "once", false, "when the command has ended, all candidates end")
+	fs.IntVar(&f.job.Retry, "retry", 0, "with --once: if the command fails, up to `N` other candidates try it")
+	fs.BoolVar(&f.job.Skip, "or-skip", false, "for cron: don't stand by, and skip if another candidate runs the command or has just run it")
+	fs.DurationVar(&f.job.Window, "window", windowDefault, "a run counts for `DUR` after its end (--once) or its start (--or-skip)")
+	fs.BoolVarP(&f.silent, "quiet", "q", false, "print only warnings and errors")
+	f.bindLogin(cmd)
+	return cmd
+}
+
+// commandExit is an exit code that regent only passes on. It prints nothing.
+type commandExit int
+
+func (e commandExit) Error() string { return fmt.Sprint("exit code ", int(e)) }
+
+// asRunFailure gives all errors of regent one exit code, because the low codes belong to the command.
+func asRunFailure(err error) error {
+	if code, ok := errors.AsType[commandExit](err); ok || err == nil {
+		return &ExitError{Code: int(code), Err: code}
+	}
+	e, ok := errors.AsType[*ExitError](err)
+	if !ok {
+		e = &ExitError{Err: err}
+	}
+	if e.Code < exitElsewhere {
+		e.Code = exitRunFailed
+	}
+	return e
+}
+
+func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Signal, _ error) {
+	wrong := func(format string, args ...any) (syscall.Signal, error) {
+		return 0, withHelp(cmd, usage("run", format, args...))
+	}
+	onLost, changed := osproc.Signal(strings.TrimPrefix(strings.ToUpper(f.onLost), "SIG")), cmd.Flags().Changed
+	switch {
+	case cmd.ArgsLenAtDash() != 1 || len(args) < 2:
+		return wrong("expected one NAME, then --, then the command. For example: regent run backup-job -- ./backup.sh")
+	case f.onLost != "" && onLost == 0:
+		return wrong("--on-lost: %q is not a signal such as TERM or USR1", f.onLost)
+	case changed("retry") && !f.job.Once:
+		return wrong("--retry needs --once")
+	case changed("window") && !f.job.Once && !f.job.Skip:
+		return wrong("--window needs --once or --or-skip")
+	case f.job.Retry < 0 || f.job.Window < 0:
+		return wrong("--retry and --window can't be negative")
+	case len(f.peers) > 0 && f.loginFlags != loginFlags{}:
+		return wrong("--peers makes its own cluster, so it can't be combined with the flags for a NATS server")
+	case len(f.peers) > 0 && f.job.Skip:
+		return wrong("--or-skip can't use --peers: the candidates that skip would take the cluster's majority away. Use a NATS or regent nodes")
+	}
+	_, err := campaign.NewConfig(args[0], cmp.Or(f.lease, policy.ExternalTTL))
+	return onLost, err
+}
+
+func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
+	onLost, err := f.check(cmd, args)
+	if err != nil {
+		return err
+	}
+	path, err := findProgram(args[1])
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
+	defer stop(nil)
+	var o campaign.Options
+	var login func() []byte
+	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost}
+	options.Env = func(s candidate.Start) []string { return runEnvironment(&o, s) }
+	options.Warning = func() time.Duration { return o.Warning() }
+	options.Watched = func() any {
+		return campaign.Watched{Name: o.Name, Self: o.Self, Process: o.Process, Clock: o.Clock, TTL: o.Lease.TTL, Cluster: f.cluster, Login: login()}
+	}
+	command, err := foreground.New(options)
+	if err != nil {
+		return err
+	}
+	defer command.Close()
+	stoppedBy := f.passSignals(command, stop)
+
+	store, err := f.connectForRun(ctx, stop)
+	if err != nil {
+		return cmp.Or(stoppedBy(), failureOf(ctx), err)
+	}
+	defer store.close()
+	if err := store.refuseLocalApp(ctx, policy.App(args[0])); err != nil {
+		return err
+	}
+	o, login = store.options(), store.wardenLogin
+	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
+	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
+	defer time.AfterFunc(time.Second, func() { debug.FreeOSMemory(); samehost.ReleaseProgramPages() }).Stop()
+	end := campaign.Run(ctx, o, command)
+	return f.exitFor(end, command.Close(), stoppedBy())
+}
+
+// exitFor turns the end of a candidate into its exit code and message. signalled is nil unless a signal has ended it.
+func (f *runFlags) exitFor(end candidate.End, r foreground.Result, signalled error) error {
+	switch {
+	case end.Reason == candidate.Elsewhere && f.silent:
+		return commandExit(exitElsewhere)
+	case end.Reason == candidate.Elsewhere:
+		return &ExitError{Code: exitElsewhere, Err: errors.New(end.Text), Hint: end.Hint}
+	case end.Reason == candidate.GaveUp:
+		return endError(end)
+	case end.Reason == candidate.Finished && r.Outcome != "":
+		return commandExit(r.Code)
+	case signalled != nil:
+		return signalled
+	}
+	return &ExitError{Code: r.Code, Err: errors.New("the command " + r.Text)}
+}
+
+func endError(end candidate.End) error {
+	return &ExitError{Code: exitRunFailed, Err: errors.New(end.Text), Hint: end.Hint}
+}
+
+// failureOf returns the error that has ended ctx, or nil.
+func failureOf(ctx context.Context) error {
+	if failure, ok := errors.AsType[campaign.Failure](context.Cause(ctx)); ok {
+		return endError(candidate.End(failure))
+	}
+	return nil
+}
+
+func (f *runFlags) print(n candidate.Note) {
+	if n.Warning || !f.silent {
+		printError(f.command.ErrOrStderr(), n.Text, "")
+	}
+}
+
+// passSignals passes signals on to the command, and lets them end a standby. The result returns the exit code for
+// the last signal that has asked this process to end, or nil.
+func (f *runFlags) passSignals(command *foreground.Command, stop context.CancelCauseFunc) (stoppedBy func() error) {
+	signals := make(chan os.Signal, 16)
+	for _, s := range foreground.Signals {
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed standard error must not end the candidate
+	if f.command.Context().Err() != nil {                   // a signal came even earlier
+		signals <- syscall.SIGTERM
+	}
+	var last atomic.Int32
+	go func() {
+		for s := range signals {
+			s := s.(syscall.Signal)
+			running := command.Signal(s)
+			if s != syscall.SIGTERM && (running || !foreground.Ends(s)) { // a program may use the other signals for anything
+				continue
+			}
+			if last.Swap(int32(s)) == 0 && running {
+				time.AfterFunc(noticeAfter, func() {
+					if command.Signal(0) {
+						f.print(candidate.Note{Text: fmt.Sprintf("waiting for the command to end after SIGTERM. To kill it, run: kill -9 %d", os.Getpid())})
+					}
+				})
+			}
+			stop(nil)
+		}
+	}()
+	return func() error {
+		if s := last.Load(); s != 0 {
+			return commandExit(foreground.ExitSignal + s)
+		}
+		return nil
+	}
+}
+
+// findProgram finds a program as a shell does. A candidate must not stand by with a command that can't start.
+func findProgram(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	switch {
+	case err == nil, errors.Is(err, exec.ErrDot):
+		return path, nil
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
+		e := &ExitError{Code: foreground.ExitNotFound, What: name, Err: errors.New("command not found")}
+		if strings.Contains(name, " ") {
+			e.Hint = "there is no shell. Give each argument by itself, or use: sh -c 'COMMAND'"
+		}
+		return "", e
+	}
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return "", &ExitError{Code: foreground.ExitCannotExecute, What: name, Err: fmt.Errorf("can't be executed: %w", err)}
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWords returns a command as somebody would type it.
+func shellWords(args []string) string {
+	var words []string
+	for _, arg := range args {
+		if !plainWord.MatchString(arg) {
+			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+		words = append(words, arg)
+	}
+	return strings.Join(words, " ")
+}
+
+func runEnvironment(o *campaign.Options, s candidate.Start) []string {
+	startType := policy.StartNormal
+	if s.From != "" {
+		startType = policy.StartFailover
+	}
+	return []string{
+		"REGENT_APP=" + string(o.Name), "REGENT_NODE=" + string(o.Self), "REGENT_CLUSTER=" + o.Store.Cluster, "REGENT_SESSION=" + string(s.Claim),
+		fmt.Sprint("REGENT_EPOCH=", s.Epoch), "REGENT_START_TYPE=" + string(startType), "REGENT_START_FROM=" + string(s.From),
+	}
+}
+
+// connectWarden runs in the warden of "regent run".
+func connectWarden(watched json.RawMessage) func(candidate.Ended) error {
+	var w campaign.Watched
+	_ = json.Unmarshal(watched, &w) // the same program has encoded it
+	return w.Connect()
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// This file connects "regent run" to its NATS.
+
+const (
+	quickCheck   = 100 * time.Millisecond // a check that takes longer must not delay the first start
+	compareEvery = 500 * time.Millisecond
+	compareMax   = time.Minute
+)
+
+// runStore is the connection of a candidate.
+type runStore struct {
+	*client
+	close func()
+	tried []string // fingerprints of the cookies that the servers have refused
+}
+
+// connectForRun connects as other commands do. A later failure that no retry can fix ends ctx.
+func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFunc) (*runStore, error) {
+	stopVoter := func() {}
+	var err error
+	switch {
+	case len(f.peers) > 0:
+		stopVoter, err = f.joinPeers(ctx, fail)
+	case f.context != "":
+		err = f.expandContext()
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.quiet = true // it is normal here to have no cookie
+	notice := time.AfterFunc(noticeAfter, func() {
+		f.print(candidate.Note{Text: fmt.Sprintf("waiting up to %v for a connection to NATS", reachMax)})
+	})
+	c, err := f.dial(ctx, forFullAccess)
+	if notice.Stop(); err != nil {
+		stopVoter()
+		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {
+			e.Hint = "name a NATS with --server URL, or three machines with --peers HOST1,HOST2,HOST3. Or " + e.Hint
+		}
+		return nil, err
+	}
+	if addr := bus.ClearText(c.nc); addr != "" && !f.silent {
+		printError(f.command.ErrOrStderr(), "warning: "+addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
+	}
+	s := &runStore{client: c, close: func() { c.close(); stopVoter() }}
+	c.onRefused.Store(new(context.CancelCauseFunc(func(err error) { s.loginRefused(err, fail) })))
+	if len(f.peers) == 0 { // peers check one another
+		s.lookForSecondCluster(ctx, fail)
+	}
+	return s, nil
+}
+
+// expandContext replaces --context by its settings. The warden needs them too, and a candidate reconnects for ever.
+func (f *runFlags) expandContext() error {
+	server := f.server
+	f.server = ""
+	login, err := f.forNode()
+	if err != nil {
+		return err
+	}
+	if f.files, f.server, f.context = login, server, ""; f.server == "" {
+		f.server = login.Server
+	}
+	return nil
+}
+
+// onVoters reports whether the server is inside a regent node.
+func (s *runStore) onVoters() bool {
+	_, err := node.Parse(s.nc.ConnectedServerName())
+	return err == nil
+}
+
+func (s *runStore) defaultLease() time.Duration {
+	if s.onVoters() {
+		return policy.EmbeddedTTL
+	}
+	return policy.ExternalTTL
+}
+
+func (s *runStore) options() campaign.Options {
+	o := kv.Options{Cluster: s.cluster, APIPrefix: s.apiPrefix, Alternate: s.conn.Alternate, Recreate: !s.onVoters()} // voters make their own bucket
+	if s.cookieKeys != nil && !s.onVoters() {
+		o.Fingerprint, o.Accepted = s.cookieKeys.Fingerprint(), s.cookieKeys.Fingerprints()
+	}
+	return campaign.Options{Conn: s.nc, Store: o}
+}
+
+// wardenLogin puts the candidate's own server last, because that server may die with the candidate.
+func (s *runStore) wardenLogin() []byte {
+	login := s.conn.Access()
+	if urls := login.URLs(); login.Embedded && len(urls) > 1 {
+		login = login.At(append(slices.DeleteFunc(urls[1:], func(url string) bool { return url == urls[0] }), urls[0])...)
+	}
+	return login.Export()
+}
+
+// loginRefused reads the cookie files again, because the cluster may have a new cookie. If they offer nothing
+// new, the candidate ends.
+func (s *runStore) loginRefused(refusal error, fail context.CancelCauseFunc) {
+	if current := s.conn.Access().Cookie(); current != nil {
+		cookie, next, _ := s.cookie.authorities(s.cluster)
+		for _, a := range []*cred.Authority{next, cookie} {
+			if a != nil && !slices.Contains(s.tried, a.Fingerprint()) && a.Fingerprint() != current.Get().Fingerprint() {
+				s.tried = append(s.tried, current.Get().Fingerprint())
+				current.Set(a)
+				return
+			}
+		}
+	}
+	fail(campaign.Failure{Reason: candidate.GaveUp, Text: refusal.Error(), Hint: "check the login or the cookie, and start regent run again"})
+}
+
+// refuseLocalApp refuses the name of an app that only the files of the nodes have. The candidate itself finds
+// distributed apps in the store.
+func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App) error {
+	doc, _ := s.firstStatus(ctx, s.nearNodes(), quickCheck)
+	if a := findApp(doc, name); a != nil && a.Local() {
+		return endError(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", ")))
+	}
+	return nil
+}
+
+// lookForSecondCluster ends the candidate if its servers have different stores. It returns after a moment, and
+// keeps looking in the background.
+func (s *runStore) lookForSecondCluster(ctx context.Context, fail context.CancelCauseFunc) {
+	var firstRound sync.WaitGroup
+	for _, url := range s.conn.Servers() {
+		if url != s.nc.ConnectedUrl() {
+			firstRound.Add(1)
+			go s.compareWith(ctx, url, sync.OnceFunc(firstRound.Done), fail)
+		}
+	}
+	done := make(chan struct{})
+	go func() { firstRound.Wait(); close(done) }()
+	select {
+	case <-done:
+	case <-time.After(quickCheck):
+	}
+}
+
+func (s *runStore) compareWith(ctx context.Context, url string, compared func(), fail context.CancelCauseFunc) {
+	defer compared()
+	ctx, cancel := context.WithTimeout(ctx, compareMax)
+	defer cancel()
+	other, err := bus.Dial(ctx, s.conn.Access().At(url), bus.Options{Name: clientName, Once: true})
+	if err != nil {
+		return
+	}
+	defer other.Close()
+	const absentMax = 4 // the servers of one cluster need a moment to learn of a new bucket
+	for absent := 0; ; {
+		ours, errOurs := kv.Bind(ctx, s.nc, s.storeOptions())
+		theirs, err := kv.Bind(ctx, other.NATS(), s.storeOptions())
+		switch {
+		case errOurs != nil || ours.Identity() == "":
+		case err == nil && theirs.Identity() == ours.Identity():
+			return
+		case errors.Is(err, kv.ErrNoBucket) && absent < absentMax:
+			absent++
+		case errors.Is(err, kv.ErrNoBucket), err == nil && theirs.Identity() != "":
+			fail(campaign.Failure(candidate.TwoClusters()))
+			return
+		}
+		if compared(); !bus.Sleep(ctx, compareEvery) {
+			return
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+)
+
+// "regent run --peers" runs a node without apps in its own process. That node is a voter.
+
+const (
+	peerPort       = 4222
+	peerPortOffset = 2000 // from a peer's port for clients to its port for the other voters
+)
+
+// peer is one entry of --peers.
+type peer struct {
+	host string
+	port int
+}
+
+var notInLabel = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+
+// node returns the name of the peer's node. All names are short, because a cluster can't mix short and long names.
+func (p peer) node() node.Name {
+	return node.Name(fmt.Sprintf("peer%d@%s", p.port, notInLabel.ReplaceAllString(p.host, "-")))
+}
+
+func (p peer) address(offset int) string {
+	return net.JoinHostPort(p.host, strconv.Itoa(p.port+offset))
+}
+
+func parsePeers(list []string) (peers []peer, _ error) {
+	for _, text := range list {
+		p := peer{strings.Trim(text, "[] "), peerPort}
+		if host, port, err := net.SplitHostPort(strings.TrimSpace(text)); err == nil {
+			p.host = host
+			p.port, _ = strconv.Atoi(port)
+		}
+		if _, err := node.Parse("peer@" + p.host); err != nil || p.port <= 0 || p.port+peerPortOffset > 65535 {
+			return nil, usage("--peers", "%q is not HOST or HOST:PORT", text)
+		}
+		if slices.Contains(peers, p) {
+			return nil, usage("--peers", "%s is listed twice", text)
+		}
+		peers = append(peers, p)
+	}
+	if len(peers) != 3 && len(peers) != 5 {
+		return nil, usage("--peers", "expected three or five hosts, because a majority must survive the loss of one").withHint("use the same list on all machines")
+	}
+	return peers, nil
+}
+
+func peersConfig(peers []peer) (*config.Config, error) {
+	var servers []node.Name
+	hosts, addresses := map[string]string{}, map[node.Name]map[string]string{}
+	for _, p := range peers {
+		servers, hosts[p.node().Host()] = append(servers, p.node()), p.host
+		addresses[p.node()] = map[string]string{"client": p.address(0), "cluster": p.address(peerPortOffset)}
+	}
+	text, _ := json.Marshal(map[string]any{"servers": servers, "hosts": hosts, "addresses": addresses}) // JSON is YAML
+	return config.Load(func(string) ([]byte, error) { return text, nil }, "peers.yaml")
+}
+
+// takeSeat returns a peer that is this machine, and that no other process runs. Closing the lock gives the seat up.
+func takeSeat(peers []peer) (own peer, lock net.Listener) {
+	hasData := func(p peer) bool {
+		dir, _ := manager.DefaultDataDir(p.node())
+		_, err := os.Stat(dir)
+		return err == nil
+	}
+	// One machine may be several peers. Then a restarted candidate must find its old data.
+	for _, p := range append(slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !hasData(p) }), peers...) {
+		probe, err := net.Listen("tcp", net.JoinHostPort(p.host, "0"))
+		if err != nil {
+			continue
+		}
+		_ = probe.Close()
+		if lock, err := net.Listen("unix", "@regent/peer/"+p.address(0)); err == nil {
+			return p, lock
+		}
+	}
+	return peer{}, nil
+}
+
+// joinPeers makes the flags name the peers, and runs a voter if this machine is one of them. If another process
+// runs that voter, this process takes its place later.
+func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) (stop func(), _ error) {
+	peers, err := parsePeers(f.peers)
+	if err != nil {
+		return nil, err
+	}
+	voter := nodeFlags{Options: manager.Options{Cluster: f.cluster, Shared: true, Version: thisVersion().Version, Logger: slog.New(slog.DiscardHandler)}}
+	if _, err := f.cookie.LoadExisting(); errors.Is(err, os.ErrNotExist) {
+		path, _ := f.cookie.path()
+		const hint = "on one machine, run: regent cookie init. Then copy the file to the other machines"
+		return nil, usage("--peers", "all peers need the same cookie, and %s does not exist", path).withHint(hint)
+	}
+	if voter.Config, err = peersConfig(peers); err != nil {
+		return nil, err
+	}
+	if err := f.cookie.readForNode(&voter.Options, ""); err != nil {
+		return nil, err
+	}
+	own, lock := takeSeat(peers)
+	for _, p := range peers {
+		if url := "nats://" + p.address(0); p == own {
+			f.server = url + "," + f.server
+		} else {
+			f.server += url + ","
+		}
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the candidate needs the voter until it has ended
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; lock == nil; own, lock = takeSeat(peers) {
+			if !bus.Sleep(ctx, time.Second) {
+				return
+			}
+		}
+		defer func() { _ = lock.Close() }()
+		if exit := voter.runAsPeer(ctx, own); exit.Code != exitOK {
+			fail(campaign.Failure{Reason: candidate.GaveUp, Text: "--peers: " + exit.Reason, Hint: exit.Hint})
+		}
+	})
+	return func() { cancel(); running.Wait() }, nil
+}
+
+func (f *nodeFlags) runAsPeer(ctx context.Context, own peer) manager.Exit {
+	f.Name = string(own.node())
+	if net.ParseIP(own.host) == nil { // on Debian, the machine's own name means 127.0.1.1
+		f.Listen, f.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
+	}
+	n, err := manager.New(f.Options)
+	if err != nil {
+		return manager.Exit{Code: exitUsage, Reason: err.Error()}
+	}
+	var announcing sync.WaitGroup
+	defer announcing.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	announcing.Go(func() { f.announce(ctx, n) })
+	return n.Run(ctx)
+}

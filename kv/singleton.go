@@ -1,0 +1,159 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/node"
+)
+
+const singletonPrefix = "singleton."
+
+func singletonKey(name policy.App) string { return singletonPrefix + node.Token(string(name)) }
+
+// singleton decodes the record of a singleton. It never fails: an unreadable value is no record.
+func (s *Store) singleton(m message) candidate.Stored {
+	stored, r := candidate.Stored{Rev: m.Seq}, &candidate.Record{}
+	err := checkVersion(m.value())
+	if stored.Newer = errors.Is(err, ErrNewer); err == nil {
+		r.Extra, err = policy.DecodeObject(m.value(), r)
+	}
+	_, badName := policy.ParseApp(string(r.Name))
+	validTTL := r.TTL > 0 && time.Duration(r.TTL) <= policy.TTLMax
+	if err == nil && badName == nil && s.Key(m.Subject) == singletonKey(r.Name) && validTTL && (r.Owner == "" || checkNames(r.Owner) == nil) {
+		stored.Record = r
+	}
+	return stored
+}
+
+// ReadSingleton asks the leader for the record of a singleton, without its age. The answer may be old, as that of Read.
+func (s *Store) ReadSingleton(ctx context.Context, name policy.App) (candidate.Stored, error) {
+	m, err := s.records.last(ctx, s.prefix+singletonKey(name))
+	return s.singleton(m), wrap(err, "read %s", singletonKey(name))
+}
+
+// Look carries out a candidate.Look. It fails with ErrNoBucket if the bucket or its identity is missing.
+func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) (l candidate.Looked, _ error) {
+	via := s.through(look.Alt)
+	var record, config, identity message
+	var info *jetstream.StreamInfo
+	both := func(a, b func() error) error {
+		var requests errgroup.Group
+		requests.Go(a)
+		requests.Go(b)
+		return requests.Wait()
+	}
+	read := func(key string, into *message) func() error {
+		return func() (err error) { *into, err = via.last(ctx, s.prefix+key); return err }
+	}
+	if err := both(read(singletonKey(name), &record), read(policy.ConfigKey().String(), &config)); err != nil {
+		return l, err
+	}
+	// The identity comes after the record. So if the identity is a known one, the record is not from a later bucket.
+	if err := both(read(identityKey, &identity), func() (err error) { info, err = via.info(ctx, ""); return err }); err != nil {
+		return l, err
+	}
+	id := parseIdentity(identity)
+	if !id.valid {
+		return l, ErrNoBucket
+	}
+	l.Stored, l.Bucket, l.Floor = s.singleton(record), identityOf(info.Created, id.ID), id.Floor
+	if l.BucketAge = info.TimeStamp.Sub(identity.Time); record.Seq > 0 {
+		l.Age = max(info.TimeStamp.Sub(record.Time), 0)
+	}
+	if spec := config.record(policy.ConfigKey()).Config; spec != nil && spec.Spec(name) != nil {
+		l.Configured = slices.Concat(spec.Spec(name).Groups...)
+	}
+	return l, s.checkSettings(info.Config)
+}
+
+// WriteSingleton carries out a candidate.Write. The outcomes are those of CAS.
+func (s *Store) WriteSingleton(ctx context.Context, w candidate.Write) (policy.Revision, policy.Outcome, error) {
+	value, err := policy.EncodeObject(w.Record, w.Record.Extra)
+	if err != nil {
+		return 0, policy.OutcomeUnknown, err
+	}
+	return s.write(ctx, s.through(w.Alt), singletonKey(w.Record.Name), value, &w.Expect, "")
+}
+
+// SubscribeSingleton calls changed() for each write of a singleton's record. Writes may be missed.
+func (s *Store) SubscribeSingleton(name policy.App, changed func(candidate.Stored)) (*nats.Subscription, error) {
+	return s.records.nc.Subscribe(s.republished()+singletonKey(name), func(msg *nats.Msg) {
+		if m, ok := s.parseRepublished(msg); ok {
+			changed(s.singleton(m))
+		}
+	})
+}
+
+// ReadSingletons asks the leader for the records of all singletons, sorted by name.
+func (s *Store) ReadSingletons(ctx context.Context) (all []candidate.Stored, _ error) {
+	info, err := s.records.info(ctx, s.prefix+singletonPrefix+">")
+	if err != nil {
+		return nil, wrap(err, "read the singletons")
+	}
+	for _, subject := range slices.Sorted(maps.Keys(info.State.Subjects)) {
+		m, err := s.records.last(ctx, subject)
+		if err != nil {
+			return nil, wrap(err, "read the singletons")
+		}
+		stored := s.singleton(m)
+		stored.Age = info.TimeStamp.Sub(m.Time)
+		all = append(all, stored)
+	}
+	return all, nil
+}
+
+// watchedSingletons are the keys of singletons that Watch has seen. The time of each message is when Watch saw it.
+type watchedSingletons struct {
+	mu   sync.Mutex
+	keys map[string]message
+}
+
+func (w *watchedSingletons) add(key string, m message) {
+	if !strings.HasPrefix(key, singletonPrefix) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.keys == nil {
+		w.keys = map[string]message{}
+	}
+	if m.Time = time.Now(); w.keys[key].Seq != m.Seq {
+		w.keys[key] = m
+	}
+}
+
+// WatchedSingletons returns the singletons that Watch has seen, sorted by name. Their age counts from that moment.
+func (s *Store) WatchedSingletons() (all []candidate.Stored) {
+	s.singletons.mu.Lock()
+	keys := maps.Clone(s.singletons.keys)
+	s.singletons.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		all = append(all, s.watched(keys[key]))
+	}
+	return all
+}
+
+// WatchedSingleton is like WatchedSingletons, for one name.
+func (s *Store) WatchedSingleton(name policy.App) candidate.Stored {
+	s.singletons.mu.Lock()
+	defer s.singletons.mu.Unlock()
+	return s.watched(s.singletons.keys[singletonKey(name)])
+}
+
+func (s *Store) watched(m message) candidate.Stored {
+	stored := s.singleton(m)
+	stored.Age = time.Since(m.Time)
+	return stored
+}

@@ -1,0 +1,200 @@
+package foreground
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/candidate"
+)
+
+// Signals are the signals that a candidate passes on to its command.
+var Signals = []os.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGWINCH}
+
+// Command runs in the candidate. It implements campaign.Work. The process must have no other children.
+type Command struct {
+	Options
+
+	mu       sync.Mutex
+	warden   *wardenProcess        // nil: none waits
+	tell     func(candidate.Input) // nil while the command does not run
+	deadline time.Duration
+	stopping bool // a signal has ended the standby, so nothing may start
+	last     Result
+}
+
+type wardenProcess struct {
+	process *os.Process
+	socket  *os.File
+	gone    chan struct{}
+}
+
+// New starts a warden, so that a failover need not wait for one.
+func New(o Options) (*Command, error) {
+	c := &Command{Options: o}
+	samehost.AdoptOrphans()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c, c.startWarden()
+}
+
+func (c *Command) startWarden() error {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return fmt.Errorf("start the warden: %w", err)
+	}
+	defer func() { _ = unix.Close(fds[1]) }()
+	// The socket keeps its number, because each lower number may be a file that the command must inherit.
+	_, _ = unix.FcntlInt(uintptr(fds[1]), unix.F_SETFD, 0)
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE") })
+	w := &wardenProcess{socket: os.NewFile(uintptr(fds[0]), wardenName), gone: make(chan struct{})}
+	pid, err := syscall.ForkExec("/proc/self/exe", []string{wardenName}, &syscall.ProcAttr{
+		Env:   append(env, samehost.ParentVariable+"="+strconv.Itoa(os.Getpid()), socketVariable+"="+strconv.Itoa(fds[1])),
+		Files: []uintptr{0, 1, 2},
+		Sys:   &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGCONT}, // a stopped warden must wake up
+	})
+	if err != nil {
+		_ = w.socket.Close()
+		return fmt.Errorf("start the warden: %w", err)
+	}
+	w.process, _ = os.FindProcess(pid) // never fails on Linux
+	c.warden = w
+	go c.follow(w)
+	return nil
+}
+
+// follow waits until a warden and its command are gone, and reports the end. Each warden starts one command.
+func (c *Command) follow(w *wardenProcess) {
+	defer close(w.gone)
+	var result *Result
+	for in := json.NewDecoder(w.socket); result == nil; {
+		var r report
+		if in.Decode(&r) != nil {
+			break
+		}
+		if result = r.Result; r.Suspended != 0 {
+			c.suspend(r.Suspended)
+		}
+		if r.StartedAt != 0 {
+			c.mu.Lock()
+			tell := c.tell
+			c.mu.Unlock()
+			tell(candidate.Started{At: r.StartedAt})
+		}
+	}
+	_ = w.process.Kill()
+	_, _ = w.process.Wait()
+	_ = w.socket.Close()
+	c.mu.Lock()
+	c.warden = nil
+	tell, deadline := c.tell, c.deadline
+	c.mu.Unlock()
+	if tell == nil {
+		return
+	}
+	if result == nil {
+		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
+		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
+		result.At = min(samehost.Boottime(), deadline+wardenLate)
+		killDescendants(nil)
+	}
+	c.mu.Lock()
+	if c.tell, c.last = nil, *result; result.Outcome == candidate.Killed && !c.stopping {
+		_ = c.startWarden() // Start tries again
+	}
+	c.mu.Unlock()
+	tell(result.Ended)
+}
+
+// suspend stops this process as the terminal has stopped the command, so that the shell shows its prompt.
+func (c *Command) suspend(signal syscall.Signal) {
+	_ = unix.Kill(0, signal)
+	time.Sleep(100 * time.Millisecond) // the signal needs a moment; without a shell, the kernel drops it
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.send(message{Resume: true})
+}
+
+// send needs the lock. It ignores errors: follow notices a warden that is gone.
+func (c *Command) send(m message) {
+	if w := c.warden; w != nil {
+		_ = w.socket.SetWriteDeadline(time.Now().Add(time.Second))
+		_ = w.process.Signal(unix.SIGCONT) // somebody may have stopped the warden
+		_ = json.NewEncoder(w.socket).Encode(m)
+	}
+}
+
+// Start implements campaign.Work.
+func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(candidate.Input)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var err error
+	if c.warden == nil && !c.stopping {
+		err = c.startWarden()
+	}
+	if c.stopping || err != nil {
+		c.last = Result{Ended: candidate.Ended{Text: "has not started: " + fmt.Sprint(cmp.Or[any](err, "regent run was told to stop")), At: samehost.Boottime()}}
+		go tell(c.last.Ended)
+		return
+	}
+	c.tell, c.deadline = tell, deadline
+	c.send(message{Deadline: deadline, Start: &start{
+		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
+	}})
+}
+
+// SetDeadline implements campaign.Work.
+func (c *Command) SetDeadline(deadline time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tell != nil {
+		c.deadline = deadline
+		c.send(message{Deadline: deadline})
+	}
+}
+
+// Signal passes a signal on to the command, and reports whether the command runs. If it does not, a signal that
+// ends processes keeps it from starting. Signal 0 only asks.
+func (c *Command) Signal(signal syscall.Signal) (running bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tell != nil {
+		c.send(message{Signal: signal})
+	} else if Ends(signal) {
+		c.stopping = true
+	}
+	return c.tell != nil
+}
+
+// Close ends the warden, and returns how the last command has ended. No command may run.
+func (c *Command) Close() Result {
+	c.mu.Lock()
+	w, last := c.warden, c.last
+	c.mu.Unlock()
+	if w != nil {
+		_ = w.process.Kill()
+		<-w.gone
+	}
+	return last
+}
+
+// killDescendants kills all children of this process until none is left. It calls reaped() for each, unless that is nil.
+func killDescendants(reaped func(pid int, status unix.WaitStatus)) {
+	defer time.AfterFunc(time.Second, func() {
+		fmt.Fprintln(os.Stderr, "regent: a process of the command survives SIGKILL. Does it run as another user? Then kill it by hand")
+	}).Stop()
+	for pause := 100 * time.Microsecond; !samehost.ReapChildren(0, reaped); pause = min(2*pause, 10*time.Millisecond) {
+		samehost.KillChildren()
+		samehost.Pause(pause)
+	}
+}

@@ -1,0 +1,288 @@
+package foreground
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/candidate"
+)
+
+const (
+	wardenName     = "regent-run-warden"
+	socketVariable = "REGENT_WARDEN_SOCKET"
+
+	wardenLate  = 200 * time.Millisecond // the kernel kills a warden that has not acted this long after the deadline
+	updateGrace = 5 * time.Millisecond   // on a busy host, a later deadline may wait in the socket
+	restMax     = 10 * time.Second       // after SIGTERM, the rest of the group may outlive the first one this long
+)
+
+// Main must be the first call in main. In a warden it never returns.
+func Main(connect Connect) {
+	if _, ok := samehost.StartedAs(wardenName); !ok {
+		return
+	}
+	runtime.LockOSThread() // the kernel kills the command when the thread that started it ends
+	debug.SetGCPercent(30)
+	fd, _ := strconv.Atoi(os.Getenv(socketVariable))
+	unix.CloseOnExec(fd)
+	_ = errors.Join(os.Unsetenv(socketVariable), os.Unsetenv(samehost.ParentVariable))
+	w := &warden{socket: os.NewFile(uintptr(fd), "candidate"), messages: make(chan message), events: make(chan os.Signal, 16)}
+	if err := w.run(connect); err != nil {
+		fmt.Fprintln(os.Stderr, "regent: warden:", err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+type warden struct {
+	socket     *os.File
+	messages   chan message // closed when the candidate has died
+	events     chan os.Signal
+	wake, kill *samehost.KillTimer
+	terminal   *terminal
+
+	start
+	deadline time.Duration
+	warned   bool             // the command has got OnLost, so the deadline can't move later
+	gotTerm  bool             // the command has got SIGTERM
+	pid      int              // of the command's first process, and of its group
+	status   *unix.WaitStatus // set when that process has ended
+	restEnds <-chan time.Time
+	tripwire []int
+}
+
+func (w *warden) run(connect Connect) error {
+	var noWake, noKill error
+	w.wake, noWake = samehost.NewWakeTimer()
+	w.kill, noKill = samehost.NewKillTimer()
+	if err := errors.Join(noWake, noKill); err != nil {
+		return err
+	}
+	samehost.AdoptOrphans()
+	signal.Notify(w.events, unix.SIGCHLD, unix.SIGCONT)
+	for _, s := range Signals {
+		if !signal.Ignored(s) { // the command inherits an ignored signal, as under nohup
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
+	w.terminal = openTerminal()
+	go w.read()
+	time.AfterFunc(500*time.Millisecond, samehost.ReleaseProgramPages)
+	first, alive := <-w.messages
+	if !alive || first.Start == nil {
+		return nil
+	}
+	w.start = *first.Start
+	w.setDeadline(first.Deadline)
+	result, started := w.startCommand()
+	certify := func(candidate.Ended) error { return nil }
+	if started {
+		signal.Ignore(unix.SIGTTOU, unix.SIGPIPE)
+		_ = json.NewEncoder(w.socket).Encode(report{StartedAt: samehost.Boottime()})
+		watched, _ := json.Marshal(w.Watched)
+		certify = connect(watched)
+		result, alive = w.supervise()
+	}
+	if alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil {
+		return nil
+	}
+	_ = w.kill.Arm(samehost.Boottime() + 11*time.Minute) // above the longest lease, in case something hangs
+	if err := certify(result.Ended); err != nil {
+		return fmt.Errorf("the command is gone, but the standbys must wait for the end of the lease: %w", err)
+	}
+	return nil
+}
+
+func (w *warden) read() {
+	defer close(w.messages)
+	for in := json.NewDecoder(w.socket); ; {
+		var m message
+		if in.Decode(&m) != nil {
+			return
+		}
+		w.messages <- m
+	}
+}
+
+// next returns when the warden must act.
+func (w *warden) next() time.Duration {
+	if w.OnLost != 0 && !w.warned {
+		return max(w.deadline-w.Warning, 1)
+	}
+	return w.deadline
+}
+
+func (w *warden) setDeadline(deadline time.Duration) {
+	if !w.warned || deadline < w.deadline {
+		w.deadline = deadline
+	}
+	if errors.Join(w.wake.Arm(w.next()), w.kill.Arm(w.deadline+wardenLate)) != nil {
+		panic("can't set the timers of the warden") // the kernel then kills the command
+	}
+}
+
+func (w *warden) startCommand() (_ Result, started bool) {
+	if samehost.Boottime() >= w.next() { // the candidate was frozen after its claim
+		return Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "has not started, because the lease has ended", At: w.next()}}, false
+	}
+	env := os.Environ()
+	for _, v := range convert[string](w.Env) {
+		name, _, _ := strings.Cut(v, "=")
+		env = append(slices.DeleteFunc(env, func(old string) bool { return strings.HasPrefix(old, name+"=") }), v)
+	}
+	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
+	w.terminal.giveAtStart(attr.Sys)
+	err := w.layTripwire()
+	if err == nil {
+		w.pid, err = syscall.ForkExec(string(w.Path), convert[string](w.Args), attr)
+	}
+	if err != nil {
+		text := fmt.Sprintf("can't start: %s: %v", w.Path, err)
+		if errors.Is(err, unix.ENOENT) {
+			text += ". Is its interpreter missing?"
+		} else if errors.Is(err, unix.ENOEXEC) {
+			text += ". A script must begin with a line such as #!/bin/sh"
+		}
+		w.terminal.takeBack(0)
+		return Result{Ended: candidate.Ended{Text: text, At: samehost.Boottime()}, Code: ExitCode(err)}, false
+	}
+	for _, fd := range w.tripwire {
+		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETOWN, -w.pid)
+	}
+	return Result{}, true
+}
+
+// layTripwire makes a pipe that only this process has. When one end closes, the kernel sends SIGKILL to the
+// process group that owns the other end. So that group dies with this process, even if the candidate dies too.
+func (w *warden) layTripwire() error {
+	w.tripwire = make([]int, 2)
+	err := unix.Pipe2(w.tripwire, unix.O_CLOEXEC)
+	for _, fd := range w.tripwire {
+		if err == nil {
+			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETSIG, int(unix.SIGKILL))
+		}
+		if err == nil {
+			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_ASYNC)
+		}
+	}
+	return err
+}
+
+// supervise returns when all processes of the command are gone. alive is false if the candidate has died.
+func (w *warden) supervise() (_ Result, alive bool) {
+	var due <-chan time.Time
+	for {
+		select {
+		case m, open := <-w.messages:
+			if !open {
+				return w.finish("was killed, because regent run was killed"), false
+			}
+			w.apply(m)
+		case <-w.events:
+		case <-w.restEnds:
+			return w.finish(""), true
+		case <-due:
+			due = nil
+			if now := samehost.Boottime(); now >= w.next() && w.OnLost != 0 && !w.warned && w.status == nil {
+				w.warned = true
+				w.signal(w.OnLost)
+				w.setDeadline(w.deadline)
+			}
+			if samehost.Boottime() >= w.deadline {
+				return w.finish(lostText), true
+			}
+		}
+		if none := samehost.ReapChildren(unix.WUNTRACED, w.childChanged); none || w.status != nil && !w.restMayEnd() {
+			return w.finish(""), true
+		}
+		if w.status != nil && w.restEnds == nil {
+			w.restEnds = time.After(restMax)
+		}
+		if due == nil && samehost.Boottime() >= w.next() {
+			due = time.After(updateGrace)
+		}
+	}
+}
+
+// restMayEnd reports whether the other processes of the group get time to handle their SIGTERM.
+func (w *warden) restMayEnd() bool { return w.gotTerm && unix.Kill(-w.pid, 0) == nil }
+
+const lostText = "was killed, because the lease has ended"
+
+func (w *warden) apply(m message) {
+	switch {
+	case m.Deadline != 0:
+		w.setDeadline(m.Deadline)
+	case m.Signal != 0:
+		w.signal(m.Signal)
+	case m.Resume && w.status == nil && samehost.Boottime() < w.deadline:
+		w.terminal.give(w.pid)
+		_ = unix.Kill(-w.pid, unix.SIGCONT)
+	}
+}
+
+// signal sends a signal that ends processes to the whole group. Other signals, such as the request to reload, are
+// only for the first process.
+func (w *warden) signal(s syscall.Signal) {
+	switch {
+	case w.status != nil: // the kernel may have reused the number
+	case s == unix.SIGTERM || s == unix.SIGINT || s == unix.SIGQUIT:
+		w.gotTerm = w.gotTerm || s == unix.SIGTERM
+		_ = unix.Kill(-w.pid, s)
+		_ = unix.Kill(-w.pid, unix.SIGCONT) // a stopped process handles no signal
+	default:
+		_ = unix.Kill(w.pid, s)
+	}
+}
+
+func (w *warden) childChanged(pid int, status unix.WaitStatus) {
+	switch s := status.StopSignal(); {
+	case pid != w.pid || w.status != nil:
+	case !status.Stopped():
+		w.status = &status
+	case w.terminal == nil || s == unix.SIGSTOP:
+	case s != unix.SIGTSTP && w.terminal.give(w.pid): // the command needs the terminal, and the candidate had it
+		_ = unix.Kill(-w.pid, unix.SIGCONT)
+	default:
+		w.terminal.takeBack(w.pid)
+		_ = json.NewEncoder(w.socket).Encode(report{Suspended: s})
+	}
+}
+
+// finish kills what is left of the command. The text says why, unless the command has ended by itself.
+func (w *warden) finish(why string) Result {
+	samehost.ReapChildren(0, w.childChanged)
+	byItself := w.status != nil && !w.warned
+	for _, fd := range w.tripwire {
+		_ = unix.Close(fd)
+	}
+	samehost.KillChildren()
+	_ = w.kill.Arm(0) // now only this process can find the rest
+	killDescendants(w.childChanged)
+	w.terminal.takeBack(w.pid)
+	r := Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: samehost.Boottime()}, Code: w.status.ExitStatus()}
+	switch r.Text = fmt.Sprintf("has ended with exit code %d", r.Code); {
+	case !byItself && why != "":
+		r.Outcome, r.Text = candidate.Killed, why
+	case !byItself:
+		r.Outcome, r.Text = candidate.Killed, "was stopped, because the lease was about to end"
+	case w.status.Signaled():
+		r.Code, r.Text = ExitSignal+int(w.status.Signal()), "was ended by "+unix.SignalName(w.status.Signal())
+	case r.Code == 0:
+		r.Outcome = candidate.Succeeded
+	}
+	return r
+}

@@ -1,0 +1,95 @@
+package campaign
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/node"
+)
+
+// Watched tells a warden how to reach the record of its candidate. It contains secrets.
+type Watched struct {
+	Name    policy.App
+	Self    node.Name
+	Process policy.Nonce
+	Clock   string
+	TTL     time.Duration
+	Cluster string
+	Login   []byte // from cred.Access.Export
+}
+
+const (
+	certifyPause = 10 * time.Millisecond  // short, because a failover is waiting
+	certifyMax   = 400 * time.Millisecond // one attempt
+)
+
+// Connect connects in the background, so that the connection is ready when the candidate dies. Call the
+// result only when the candidate and its work are gone. It frees the record, so that a standby need not wait
+// for the end of the lease.
+func (w Watched) Connect() (certify func(candidate.Ended) error) {
+	connected := make(chan *kv.Store, 1)
+	go func() {
+		for {
+			if s, err := w.dial(); err == nil {
+				connected <- s
+				return
+			}
+			time.Sleep(appendPause)
+		}
+	}()
+	return func(e candidate.Ended) error {
+		ctx, cancel := context.WithTimeout(context.Background(), w.TTL) // later, the proof saves no time
+		defer cancel()
+		select {
+		case <-ctx.Done():
+			return errors.New("no connection to NATS")
+		case s := <-connected:
+			for {
+				if err := w.certify(ctx, s, e); err == nil || !bus.Sleep(ctx, certifyPause) {
+					return err
+				}
+			}
+		}
+	}
+}
+
+func (w Watched) dial() (*kv.Store, error) {
+	access, err := cred.Import(w.Login, w.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := bus.Dial(context.Background(), access, bus.Options{Name: string(w.Self) + " warden"})
+	if err != nil {
+		return nil, err
+	}
+	s, err := kv.Bind(context.Background(), conn.NATS(), kv.Options{Cluster: w.Cluster, APIPrefix: access.JetStream})
+	if err != nil {
+		conn.Close()
+	}
+	return s, err
+}
+
+func (w Watched) certify(ctx context.Context, s *kv.Store, e candidate.Ended) error {
+	ctx, cancel := context.WithTimeout(ctx, max(certifyMax, w.TTL/8))
+	defer cancel()
+	stored, err := s.ReadSingleton(ctx, w.Name)
+	t := now()
+	death := policy.Death{Process: w.Process, Proof: policy.ProofWarden, By: w.Self, At: t.Wall, Clock: w.Clock, Mono: t.Boot}
+	record, owned := candidate.Certify(stored, candidate.Result{Node: w.Self, Outcome: e.Outcome, Text: e.Text}, death)
+	if err != nil || !owned {
+		return err
+	}
+	if _, outcome, err := s.WriteSingleton(ctx, candidate.Write{Record: record, Expect: stored.Rev}); outcome != policy.OutcomeOK {
+		return cmp.Or(err, errors.New("the record has changed"))
+	}
+	_ = kv.BindHistory(s).AppendAll(ctx, audit.ReportDeath(w.Self, record.Death)...) // the next owner reports the death too
+	return nil
+}

@@ -1,0 +1,46 @@
+package campaign
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	queueMax = 256
+	flushMax = time.Second // how long a candidate that ends waits for its last events
+)
+
+// queue runs functions in order, outside the loop. The loop renews the lease, so it must not wait for the
+// network or for a log.
+type queue struct {
+	waiting chan func()
+	done    chan struct{}
+}
+
+func newQueue() *queue {
+	q := &queue{make(chan func(), queueMax), make(chan struct{})}
+	go func() {
+		defer close(q.done)
+		for f := range q.waiting {
+			f()
+		}
+	}()
+	return q
+}
+
+// add drops the function if the queue is full.
+func (q *queue) add(f func()) {
+	select {
+	case q.waiting <- f:
+	default:
+	}
+}
+
+// close waits until the queue is empty, or until ctx ends.
+func (q *queue) close(ctx context.Context) {
+	close(q.waiting)
+	select {
+	case <-q.done:
+	case <-ctx.Done():
+	}
+}

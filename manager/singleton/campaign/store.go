@@ -1,0 +1,132 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/candidate"
+)
+
+const (
+	startingMax = 5 * time.Second // a server that is starting also says that it has no JetStream
+	appendPause = 200 * time.Millisecond
+)
+
+// store carries out the requests of a candidate. Only append may run at the same time as another method.
+type store struct {
+	*campaign
+	bucket  atomic.Pointer[kv.Store] // nil before the first successful Look
+	changes *nats.Subscription
+}
+
+// open opens the bucket, and subscribes to the record.
+func (s *store) open() error {
+	ctx, cancel := context.WithTimeout(s.ctx, startingMax+2*time.Second)
+	defer cancel()
+	o := s.Store
+	o.Node, o.WaitFor, o.Attempt = string(s.Self), startingMax, min(s.Lease.Request, time.Second)
+	b, err := kv.Bind(ctx, s.Conn, o)
+	if errors.Is(err, kv.ErrNoBucket) && o.Recreate {
+		o.Fingerprint = "" // candidates need no cookie, so their bucket must not ask for one
+		b, err = kv.Open(ctx, s.Conn, o)
+		if err == nil {
+			_, err = kv.OpenHistory(ctx, b)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if s.changes, err = b.SubscribeSingleton(s.Name, func(stored candidate.Stored) { s.post(candidate.Changed{Stored: stored}) }); err == nil {
+		s.bucket.Store(b)
+	}
+	return err
+}
+
+func (s *store) close() {
+	if s.changes != nil {
+		_ = s.changes.Unsubscribe()
+	}
+}
+
+func (s *store) look(look candidate.Look, running bool) {
+	l, err := s.tryLook(look)
+	if err != nil {
+		l = candidate.Looked{Error: err.Error()}
+	}
+	s.post(l)
+	s.endIfHopeless(err, running)
+}
+
+func (s *store) tryLook(look candidate.Look) (candidate.Looked, error) {
+	if s.bucket.Load() == nil {
+		if err := s.open(); err != nil {
+			return candidate.Looked{}, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, s.Lease.Request)
+	defer cancel()
+	b := s.bucket.Load()
+	l, err := b.Look(ctx, s.Name, look)
+	if errors.Is(err, kv.ErrNoBucket) && s.Store.Recreate {
+		// Making a bucket may take longer than one request.
+		ctx, cancel := context.WithTimeout(s.ctx, startingMax)
+		defer cancel()
+		if err = b.Ensure(ctx); err == nil {
+			return b.Look(ctx, s.Name, look)
+		}
+	}
+	return l, err
+}
+
+func (s *store) write(w candidate.Write, running bool) {
+	ctx, cancel := context.WithTimeout(s.ctx, s.Lease.Request)
+	defer cancel()
+	rev, outcome, err := s.bucket.Load().WriteSingleton(ctx, w)
+	answer := candidate.Wrote{Outcome: outcome, Rev: rev}
+	if outcome == policy.OutcomeUnknown {
+		answer.Error = fmt.Sprint(err)
+	}
+	s.post(answer)
+	s.endIfHopeless(err, running)
+}
+
+// endIfHopeless ends the candidate after an error that only an operator can fix. An owner keeps trying until
+// its lease ends.
+func (s *store) endIfHopeless(err error, running bool) {
+	hopeless := []error{kv.ErrNoRights, kv.ErrForeignBucket, kv.ErrOtherCookie, kv.ErrOverlap, kv.ErrOldServer, kv.ErrNewer, nats.ErrConnectionClosed}
+	if s.bucket.Load() == nil { // later, these errors are part of an outage
+		hopeless = append(hopeless, kv.ErrNoSpace, kv.ErrRejected)
+		if s.Store.Recreate {
+			hopeless = append(hopeless, kv.ErrNoJetStream)
+		}
+	}
+	if !running && slices.ContainsFunc(hopeless, func(e error) bool { return errors.Is(err, e) }) {
+		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: err.Error(), Hint: kv.Hint(err)}})
+	}
+}
+
+// append adds an event to the history. It retries until the candidate ends.
+func (s *store) append(e audit.Event) {
+	b := s.bucket.Load() // there are no events before the first Look
+	for {
+		_, err := kv.BindHistory(b).Append(s.ctx, e)
+		if err == nil || !bus.Sleep(s.ctx, appendPause) {
+			return
+		}
+		if errors.Is(err, kv.ErrNoQuorum) && s.Store.Recreate { // perhaps the history was lost
+			ctx, cancel := context.WithTimeout(s.ctx, startingMax)
+			_, _ = kv.OpenHistory(ctx, b)
+			cancel()
+		}
+	}
+}

@@ -1,0 +1,96 @@
+// Package singleton KILLS YOUR WHOLE PROCESS if your function has not returned when its lease ends. That is how
+// it can promise that the function never runs in two processes at once.
+//
+// Call [Run] in several processes, on any machines. One of them runs the function, and the others stand by:
+//
+//	err := singleton.Run(ctx, nc, "scheduler", func(ctx context.Context, epoch uint64) error {
+//		return schedule(ctx, epoch) // must return soon after ctx ends
+//	})
+//
+// The NATS needs JetStream. The package needs no regent node, and does not link the NATS server.
+// "regent status", "regent why", "regent events" and "regent verify" show the singleton.
+//
+// On Linux the kernel does the kill, so it also works if the process is frozen. On other systems the process
+// exits by itself, which a frozen process can't do. docs/run.md has the details.
+package singleton
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
+)
+
+// ErrLost is the cause of the function's context when the lease is about to end. The function then has
+// almost a quarter of the lease to return. It has only 50 ms if the machine was paused, or if somebody has
+// overwritten the record.
+var ErrLost = errors.New("the lease of the singleton is lost")
+
+// Run waits until this process may run the singleton with this name, and then calls fn. Each call of fn gets a
+// higher epoch than all calls before it, in any process.
+//
+//   - If fn returns by itself, Run returns its result, and a standby takes over.
+//   - If the lease is lost, the context of fn ends with ErrLost. When fn has returned, Run stands by again.
+//   - If ctx ends, Run keeps the lease until fn has returned. A standby returns the cause of ctx.
+//
+// When fn returns, nothing that it has started may still work. Run also returns if NATS has no JetStream,
+// refuses a permission, or if nc is closed. So connect with nats.MaxReconnects(-1).
+func Run(ctx context.Context, nc *nats.Conn, name string, fn func(ctx context.Context, epoch uint64) error) error {
+	return Options{}.Run(ctx, nc, name, fn)
+}
+
+// Options change the defaults of Run.
+type Options struct {
+	Cluster  string        // names the bucket, regent_CLUSTER; default: "default"
+	Lease    time.Duration // a failover takes this long after a crash; default: 20 s. Use the same lease in all processes
+	Priority int           // the standby with the highest priority takes over
+	Domain   string        // the JetStream domain, if there is one
+	Logger   *slog.Logger  // default: slog.Default()
+}
+
+// Run is like the function Run.
+func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ctx context.Context, epoch uint64) error) error {
+	config, badConfig := campaign.NewConfig(name, cmp.Or(o.Lease, policy.ExternalTTL))
+	cluster, badCluster := bus.ParseCluster(cmp.Or(o.Cluster, "default"))
+	if err := cmp.Or(badConfig, badCluster); err != nil {
+		return fmt.Errorf("singleton: %w", err)
+	}
+	config.Command, config.Priority = "a function in a Go program", o.Priority
+	log := cmp.Or(o.Logger, slog.Default())
+	c := campaign.Options{Config: config, Conn: nc, Store: kv.Options{Cluster: string(cluster), Recreate: true}}
+	if o.Domain != "" {
+		c.Store.APIPrefix = "$JS." + o.Domain + ".API"
+	}
+	c.Note = func(n candidate.Note) {
+		if n.Warning {
+			log.Warn(n.Text)
+		} else {
+			log.Info(n.Text)
+		}
+	}
+	f, err := newFunction(ctx, fn, config, log)
+	if err != nil {
+		return fmt.Errorf("singleton %s: %w", name, err)
+	}
+	defer f.close()
+	switch end := campaign.Run(ctx, c, f); {
+	case end.Reason == candidate.Finished:
+		return f.result
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case end.Hint != "":
+		return fmt.Errorf("singleton %s: %s (%s)", name, end.Text, end.Hint)
+	default:
+		return fmt.Errorf("singleton %s: %s", name, end.Text)
+	}
+}

@@ -1,0 +1,61 @@
+package candidate
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// shownFor is how long the status lists a singleton that does not run.
+const shownFor = 24 * time.Hour
+
+// Describe returns singletons as the status shows them.
+func Describe(all []Stored, now policy.Time) (apps []status.App) {
+	for _, s := range all {
+		if r := s.Record; s.Active() || r != nil && s.Age < shownFor && (r.Owner != "" || now.Sub(r.Since) < shownFor) {
+			apps = append(apps, describe(s))
+		}
+	}
+	return apps
+}
+
+func describe(s Stored) status.App {
+	r := s.Record
+	a := status.App{
+		Name: r.Name, Singleton: true, State: status.AppStopped, Cause: status.CauseNoCandidate, Epoch: r.Epoch, Since: r.Since,
+		StartType: policy.StartNormal, From: r.From, TimeoutMS: new(int64(0)),
+		Nodes: [][]node.Name{}, StartedOn: []node.Name{}, Permitted: map[node.Name]bool{},
+	}
+	if r.From != "" {
+		a.StartType = policy.StartFailover
+	}
+	switch {
+	case s.Overdue():
+		a.State, a.Error = status.AppFailed, fmt.Sprintf("%s has stopped renewing its lease, and no other candidate has taken over", r.Owner)
+	case r.Owner != "":
+		a.State, a.Cause, a.Node, a.Wanted = status.AppRunning, status.CauseFirstCandidate, r.Owner, true
+		add := func(n node.Name, standing status.Standing) {
+			a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
+			a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: standing})
+		}
+		add(r.Owner, status.StandingRuns)
+		for _, standby := range r.Standbys {
+			add(standby.Node, status.StandingWaits)
+		}
+	case r.Last.Outcome != "" && r.Last.Outcome != Succeeded:
+		a.Error = fmt.Sprintf("on %s, the command %s", cmp.Or(r.Last.Node, "a candidate"), r.Last.Text)
+	}
+	return a
+}
+
+// Conflict returns why a node must not have an app with the name of this singleton, or "".
+func (s Stored) Conflict() string {
+	if !s.Active() {
+		return ""
+	}
+	return fmt.Sprintf("%s already runs under regent run, on %s. End all its candidates first, or give the app another name", s.Record.Name, s.Record.Owner)
+}

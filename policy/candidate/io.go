@@ -1,0 +1,157 @@
+package candidate
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+// Config describes one candidate.
+type Config struct {
+	Name     policy.App
+	Self     node.Name
+	Process  policy.Nonce // new for each candidate
+	Command  string       // candidates of one name must have the same command
+	Priority int          // the highest goes first
+	Lease    policy.Lease
+	Job      Job
+
+	Clock string // two processes have the same Clock if their Time.Boot is comparable
+	NewID func() string
+}
+
+// NameOf returns the name of the candidate in a process.
+func NameOf(pid int, host string) node.Name { return node.Name(fmt.Sprintf("pid%d@%s", pid, host)) }
+
+// Warning returns how long before the deadline a command can ask to be warned. The rest of the lease must
+// outlast an election in the store.
+func (c *Config) Warning() time.Duration { return c.Lease.Fence() / 4 }
+
+// Time is one reading of both clocks of a machine.
+type Time struct {
+	Boot time.Duration // since the boot, including suspend; always above 0
+	Wall policy.Time   // only the time of day shows that a virtual machine was paused
+}
+
+// Input is something that has happened.
+type Input interface{ input() }
+
+// Looked answers Look.
+type Looked struct {
+	Error string // if set, the other fields are empty
+
+	Stored
+	Bucket     policy.Identity // read after the record
+	BucketAge  time.Duration   // the time since the identity was written, by the clock of the NATS server
+	Floor      policy.Epoch    // see policy.View.Floor
+	Configured []node.Name     // if the cluster has an app with this name: the nodes of that app
+}
+
+// Wrote answers Write.
+type Wrote struct {
+	Outcome policy.Outcome
+	Rev     policy.Revision
+	Error   string // why the outcome is unknown
+}
+
+// Changed is a write that the store has announced. Announcements may be lost or late.
+type Changed struct{ Stored }
+
+// Reconnected says that announcements may have been lost.
+type Reconnected struct{}
+
+// Started says that the command runs.
+type Started struct{ At time.Duration }
+
+// Ended says that nothing of a Start is left.
+type Ended struct {
+	Outcome Outcome // empty: the command could not start
+	Text    string  // continues the words "the command"
+	At      time.Duration
+}
+
+// Stop tells the candidate to end as soon as nothing runs. It does not stop the command.
+type Stop struct {
+	Failure End // if set, the candidate ends with it, and the command is killed
+}
+
+// Hello is what candidates tell one another. It is both an Input and an Action. It orders the standbys, and
+// never gives a right to run.
+type Hello struct {
+	Node     node.Name       `json:"node"`
+	Process  policy.Nonce    `json:"process"`
+	Priority int             `json:"priority,omitempty"`
+	Age      policy.Duration `json:"age"`            // the time since the candidate started
+	Command  string          `json:"command"`        // a hash of the command
+	Text     string          `json:"text,omitempty"` // the command itself; only for a candidate with another command
+	Runs     bool            `json:"runs,omitempty"`
+	Leaving  bool            `json:"leaving,omitempty"`
+}
+
+// Action is something that the caller of Step must do.
+type Action interface{ action() }
+
+// Look reads the record, and then the bucket's identity. A candidate has at most one unanswered Look or Write.
+type Look struct {
+	Alt bool // use another server than usual
+}
+
+// Write is a compare-and-set of the record.
+type Write struct {
+	Record Record
+	Expect policy.Revision
+	Alt    bool
+}
+
+// Start starts the command. The caller must kill the command at Machine.Deadline, and report its end with Ended.
+type Start struct {
+	Epoch policy.Epoch
+	Claim policy.Nonce
+	From  node.Name // empty unless this is a failover
+}
+
+// Emit adds an event to the history.
+type Emit struct{ Event audit.Event }
+
+// Note is a line for the operator.
+type Note struct {
+	Text    string
+	Warning bool
+}
+
+// End ends the candidate. It is the last action.
+type End struct {
+	Reason     Reason
+	Text, Hint string
+}
+
+// Reason says why a candidate ends.
+type Reason string
+
+// The reasons for the end of a candidate.
+const (
+	Finished  Reason = "finished"  // its own command has ended, or could not start
+	Stopped   Reason = "stopped"   // it got Stop while nothing ran
+	Elsewhere Reason = "elsewhere" // another candidate runs the job, or has run it
+	GaveUp    Reason = "gave up"   // it can't or may not run the command
+)
+
+func (Looked) input()      {}
+func (Wrote) input()       {}
+func (Changed) input()     {}
+func (Reconnected) input() {}
+func (Started) input()     {}
+func (Ended) input()       {}
+func (Stop) input()        {}
+func (Hello) input()       {}
+
+func (Look) action()  {}
+func (Write) action() {}
+func (Start) action() {}
+func (Hello) action() {}
+func (Emit) action()  {}
+func (Note) action()  {}
+func (End) action()   {}

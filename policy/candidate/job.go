@@ -1,0 +1,66 @@
+package candidate
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// Job says when a candidate ends without running the command. The zero value never does: it describes a service.
+type Job struct {
+	Once   bool          // end if a run has succeeded, or if too many have failed
+	Retry  int           // with Once: how often other candidates repeat a failed run
+	Skip   bool          // end if another candidate runs the command, or has started it
+	Window time.Duration // how long before this candidate's start an earlier run still counts
+}
+
+// skipPatience is how long a candidate with Job.Skip waits, beyond a lease. The next tick of cron brings another one.
+const skipPatience = 30 * time.Second
+
+// counts reports whether something that happened a while ago belongs to this candidate's job.
+func (m *Machine) counts(ago time.Duration) bool { return m.now.Boot-ago >= m.born-m.Job.Window }
+
+// jobOver reports whether other candidates have made this one unnecessary.
+func (m *Machine) jobOver() (End, bool) {
+	s := m.view.current(m.now.Boot)
+	r := s.Record
+	if r == nil || r.Process == m.Process {
+		return End{}, false
+	}
+	again := "to run it anyway, add --window 0"
+	over := func(hint, format string, args ...any) (End, bool) {
+		return End{Reason: Elsewhere, Text: fmt.Sprintf(format, args...), Hint: hint}, true
+	}
+	started := s.Age + time.Duration(r.Ran)
+	switch {
+	case m.Job.Skip && s.Active():
+		if r.Command != m.commandHash() && !m.reached(m.born+answerMax) { // a refusal is more helpful
+			return End{}, false
+		}
+		return over("", "skipped: %s runs on %s", m.Name, r.Owner)
+	case m.Job.Skip && (r.Owner != "" || r.Last.Outcome != "") && m.counts(started):
+		return over(again, "skipped: %s started on %s %v ago", m.Name, cmp.Or(r.Owner, r.Last.Node), started.Round(time.Second))
+	case !m.Job.Once || !m.counts(s.Age):
+	case r.Last.Outcome == Succeeded:
+		return over(again, "%s has run on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
+	case r.Last.Outcome == Failed && r.Failures > m.Job.Retry:
+		return over(again+". To repeat failed runs, use --retry N", "%s has failed on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
+	}
+	return End{}, false
+}
+
+// failuresSoFar returns how many runs of this candidate's job have failed.
+func (m *Machine) failuresSoFar() int {
+	s := m.view.current(m.now.Boot)
+	if s.Record == nil || !m.Job.Once || s.Record.Last.Outcome == Succeeded || !m.counts(s.Age) {
+		return 0
+	}
+	return s.Record.Failures
+}
+
+// giveUpWaiting keeps the candidates of many ticks from piling up during an outage.
+func (m *Machine) giveUpWaiting() {
+	if limit := m.view.longest + skipPatience; m.Job.Skip && m.reached(m.born+limit) {
+		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s has not started: NATS has not confirmed a claim for %v", m.Name, limit), Hint: "run: regent status"})
+	}
+}

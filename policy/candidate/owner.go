@@ -1,0 +1,210 @@
+package candidate
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// claim is one attempt of a candidate to own the singleton.
+type claim struct {
+	Record
+	state    claimState
+	replaced *Record // the record before the claim, if it was readable
+	sent     Time
+	renewed  Time          // when the last acknowledged renewal was sent
+	deadline time.Duration // once this time has passed, nothing moves it
+	result   Result        // in the state releasing
+	giveUpAt time.Duration // in the state releasing
+}
+
+type claimState int
+
+const (
+	unconfirmed claimState = iota // the claim was sent, and no Look has shown it yet
+	running                       // from Start until Ended
+	releasing
+)
+
+func (m *Machine) runs() bool { return m.claim != nil && m.claim.state == running }
+
+// checkDeadline ends the lease if the machine was paused. Such a pause stops Time.Boot.
+func (m *Machine) checkDeadline() {
+	if m.claim != nil && m.now.Wall.Sub(m.claim.renewed.Wall) > m.Lease.Fence() {
+		m.lose()
+	}
+}
+
+// lose makes the caller kill the command now.
+func (m *Machine) lose() {
+	if m.claim != nil {
+		m.claim.deadline = min(m.claim.deadline, m.now.Boot)
+	}
+}
+
+// owns reports whether the view shows the claim.
+func (m *Machine) owns() bool {
+	r := m.view.Record
+	return r != nil && r.Owner != "" && r.Claim == m.claim.Claim
+}
+
+// confirmClaim starts the command if a Look has shown the claim in the bucket that it was meant for. The
+// acknowledgement alone is not enough: it may come from a new bucket that has reused the revision.
+func (m *Machine) confirmClaim(shown policy.Revision) {
+	c := m.claim
+	if c == nil || c.state != unconfirmed {
+		return
+	}
+	timeLeft := c.deadline-m.now.Boot > m.Lease.Fence()/2
+	if !m.owns() || m.view.doubted || m.view.Rev != shown || !timeLeft || m.ending != nil || m.stopping {
+		m.release(Result{})
+		return
+	}
+	c.state = running
+	m.reportClaim()
+	if m.lastNote != "" {
+		m.note("%s runs here now, with epoch %d", m.Name, c.Epoch)
+	}
+	m.do(Start{Epoch: c.Epoch, Claim: c.Claim, From: c.From})
+}
+
+// acknowledged handles the store's acknowledgement of a write.
+func (m *Machine) acknowledged(written Record, sent Time) {
+	switch c := m.claim; {
+	case c == nil || written.Claim != c.Claim || written.Owner == "":
+	case c.state == unconfirmed:
+		m.request.lookAt = 0
+	case m.now.Boot < c.deadline:
+		c.renewed, c.deadline = sent, sent.Boot+m.Lease.Fence()
+	}
+}
+
+// own decides what a candidate with a claim does.
+func (m *Machine) own() {
+	c := m.claim
+	if c.state == unconfirmed && (m.ending != nil || m.reached(c.deadline)) {
+		m.release(Result{})
+	}
+	switch c.state {
+	case running:
+		m.renew()
+	case releasing:
+		m.sendRelease()
+	}
+}
+
+func (m *Machine) renew() {
+	c, v := m.claim, &m.view
+	// Until the deadline no other candidate can have started, so the owner may replace a doubtful record.
+	if replaceable := v.doubted && (v.Record == nil || v.Record.Owner == "" || v.Record.Epoch < c.Epoch); !m.owns() && !replaceable {
+		m.lose()
+	}
+	if m.reached(c.deadline) {
+		return
+	}
+	m.reached(m.now.Boot + pauseCheck)
+	every := m.Lease.Renew
+	if m.rivals.changed || v.doubted {
+		every = min(every, turn)
+	}
+	if m.mayWrite() && m.reached(c.renewed.Boot+every) {
+		m.ask(m.renewal())
+	}
+}
+
+func (m *Machine) renewal() *Record {
+	r := m.claim.Record
+	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.claim.sent.Boot), m.listStandbys()
+	return &r
+}
+
+func (m *Machine) commandEnded(e Ended) {
+	m.reportEnd(e)
+	switch {
+	case e.Outcome != Killed:
+		m.endWith(End{Reason: Finished})
+	case m.ending != nil:
+	case m.Job.Skip || m.stopping:
+		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s: the command %s", m.Name, e.Text)})
+	default:
+		m.warn("%s: the command %s. This process stands by again", m.Name, e.Text)
+		m.rivals.helloAt = 0
+	}
+	if e.Outcome == "" {
+		m.release(Result{})
+	} else {
+		m.release(Result{Node: m.Self, Outcome: e.Outcome, Text: e.Text})
+	}
+}
+
+// release gives up the claim. Nothing of it may run.
+func (m *Machine) release(result Result) {
+	c := m.claim
+	c.state, c.result, c.giveUpAt = releasing, result, m.now.Boot+2*m.Lease.Request
+	if m.Job.Once && result.Outcome != "" && result.Outcome != Killed { // otherwise another candidate repeats the job
+		c.giveUpAt = m.now.Boot + 2*m.Lease.TTL
+	}
+}
+
+func (m *Machine) sendRelease() {
+	c := m.claim
+	switch {
+	case m.ending != nil && m.reached(c.giveUpAt):
+		if m.claim = nil; m.Job.Once && c.result.Outcome != "" && c.result.Outcome != Killed {
+			m.warn("%s: the command %s, but NATS has not confirmed that. Another candidate may run the job again", m.Name, c.result.Text)
+		}
+	case !m.mayWrite():
+	case !m.owns() || m.view.doubted: // a doubtful record may hide a later owner
+		m.claim = nil
+	default:
+		m.ask(new(m.renewal().released(c.result, m.now.Wall)))
+	}
+}
+
+// reportClaim writes the events of a start. They are the same as those of a node, so that "regent verify" can check them.
+func (m *Machine) reportClaim() {
+	c := m.claim
+	claimed := audit.Event{Type: audit.Claimed, From: c.From, Sent: c.sent.Boot}
+	if old := c.replaced; old != nil && c.From != "" {
+		death := old.Death
+		if old.Owner != "" {
+			death = policy.Death{
+				Session: policy.Session(old.Claim), Process: old.Process, Proof: policy.ProofLease,
+				By: m.Self, At: c.sent.Wall, Clock: m.Clock, Mono: c.sent.Boot,
+			}
+		}
+		if death.Session != "" {
+			for _, e := range audit.ReportDeath(c.From, death) {
+				m.do(Emit{e})
+			}
+		}
+		claimed.Replaces = policy.Session(old.Claim)
+	}
+	m.emit(claimed, m.now.Boot)
+	if c.From != "" {
+		m.emit(audit.Event{Type: audit.Failover, From: c.From}, m.now.Boot)
+	}
+	m.emit(audit.Event{Type: audit.AppStarting, Run: uint64(c.Epoch)}, m.now.Boot)
+}
+
+func (m *Machine) reportEnd(e Ended) {
+	end := audit.Event{Type: audit.AppExited, Run: uint64(m.claim.Epoch), Detail: "the command " + e.Text}
+	switch e.Outcome {
+	case "":
+		end.Type = audit.AppStartFailed
+	case Killed:
+		end.Type = audit.AppStopped
+	}
+	m.emit(end, e.At)
+}
+
+// emit adds an event about the claim. at may be in the past: a frozen candidate learns late what its warden has done.
+func (m *Machine) emit(e audit.Event, at time.Duration) {
+	m.events++
+	c := m.claim
+	e.App, e.Node, e.Epoch, e.Session, e.Claim, e.Singleton = m.Name, m.Self, c.Epoch, policy.Session(c.Claim), c.Claim, true
+	e.By, e.Process, e.N, e.Clock, e.Mono, e.Time = m.Self, m.Process, m.events, m.Clock, at, m.now.Wall.Add(at-m.now.Boot).UTC()
+	m.do(Emit{e})
+}

@@ -1,0 +1,103 @@
+// Package candidate decides which of several processes runs a singleton. A singleton is a command of
+// "regent run", or a function of package manager/singleton. Each such process is a candidate.
+//
+// Candidates need no configuration, no disk and no node. They share one record in the store, which is both
+// the lease and the claim. docs/dev/singleton.md has the rules, and says why they are safe.
+package candidate
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Record is the value of the key singleton.NAME. Tools cut long values, so the fields that operators read
+// come first.
+type Record struct {
+	Owner node.Name           `json:"owner"` // empty: free
+	Epoch policy.Epoch        `json:"epoch"` // of the last claim
+	Since policy.Time         `json:"since"` // the last claim or release; for display only
+	Name  policy.App          `json:"name"`
+	V     policy.VersionField `json:"v"`
+
+	// Bucket is the identity of the bucket that the writer meant. In any other bucket, the record proves nothing.
+	Bucket  policy.Identity `json:"bucket"`
+	Claim   policy.Nonce    `json:"claim"`   // random, new for each claim
+	Process policy.Nonce    `json:"process"` // the candidate that made the last claim
+	TTL     policy.Duration `json:"ttl"`     // that candidate's lease
+	Command string          `json:"command"` // a hash of its command
+	Ran     policy.Duration `json:"ran"`     // the time from the claim until this write
+
+	Last     Result `json:"last,omitzero"`      // how the last claim ended; unset if it has started nothing
+	Failures int    `json:"failures,omitempty"` // failed runs of a job in a row
+
+	// The remaining fields are for display only.
+	From     node.Name    `json:"from,omitempty"` // the owner before a failover
+	Standbys []Standby    `json:"standbys,omitempty"`
+	Death    policy.Death `json:"death,omitzero"` // set by the warden of a candidate that has died
+
+	Extra policy.Extra `json:"-"`
+}
+
+// Standby is a candidate that the owner has heard recently.
+type Standby struct {
+	Node     node.Name `json:"node"`
+	Priority int       `json:"priority,omitempty"`
+}
+
+// Result says how a run has ended.
+type Result struct {
+	Node    node.Name `json:"node"`
+	Outcome Outcome   `json:"outcome"`
+	Text    string    `json:"text"` // continues the words "the command"
+}
+
+// Outcome is the kind of a Result.
+type Outcome string
+
+// The outcomes of a run.
+const (
+	Succeeded Outcome = "succeeded"
+	Failed    Outcome = "failed"
+	Killed    Outcome = "killed" // the candidate has died or lost its lease, so the work is not finished
+)
+
+// Stored is the key of a singleton at one revision.
+type Stored struct {
+	Rev    policy.Revision // 0: the key does not exist
+	Record *Record         // nil if the key does not exist, was deleted, or can't be read
+	Newer  bool            // only a newer version of regent may change the key
+
+	// Age is the time since the write, by the clock of the NATS server. It never gives a right to run.
+	Age time.Duration
+}
+
+// Overdue reports whether the owner seems to have stopped renewing its lease.
+func (s Stored) Overdue() bool {
+	return s.Record != nil && s.Record.Owner != "" && s.Age > time.Duration(s.Record.TTL)
+}
+
+// Active reports whether an owner seems to run the singleton.
+func (s Stored) Active() bool { return s.Record != nil && s.Record.Owner != "" && !s.Overdue() }
+
+// released returns the record without an owner. All processes of the claim must be gone.
+func (r Record) released(result Result, now policy.Time) Record {
+	r.Owner, r.Last, r.Since, r.Standbys = "", result, now, nil
+	if result.Outcome == Failed {
+		r.Failures++
+	}
+	return r
+}
+
+// Certify returns the record that a warden writes when its candidate and the command are gone. It returns
+// false if the stored record belongs to somebody else by now, or is free.
+func Certify(s Stored, result Result, death policy.Death) (Record, bool) {
+	if s.Record == nil || s.Record.Owner == "" || s.Record.Process != death.Process {
+		return Record{}, false
+	}
+	death.Session = policy.Session(s.Record.Claim)
+	r := s.Record.released(result, death.At)
+	r.Death = death
+	return r, true
+}

@@ -1,0 +1,73 @@
+package candidate
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// standBy decides what a candidate without a claim does.
+func (m *Machine) standBy() {
+	v := &m.view
+	m.giveUpWaiting()
+	if v.bucket == "" || m.ending != nil {
+		return
+	}
+	if end, over := m.jobOver(); over {
+		m.endWith(end)
+		return
+	}
+	switch r := v.Record; {
+	case !m.mayWrite():
+	case r != nil && r.Owner != "" && r.Process == m.Process && !v.doubted:
+		m.ask(new(r.released(Result{}, m.now.Wall))) // a claim that the candidate had given up has arrived late
+	case v.doubted && (r == nil || r.Epoch < v.high) && v.high > 0:
+		// A new candidate must not start again at epoch 1. The record names no bucket, so it frees nothing.
+		m.ask(&Record{Name: m.Name, Epoch: v.high, TTL: policy.Duration(v.longest), Since: m.now.Wall})
+	case !m.reached(v.freeAt()):
+		m.explainWait()
+	case m.myTurn(v.freeAt()):
+		m.sendClaim()
+	}
+}
+
+func (m *Machine) explainWait() {
+	v := &m.view
+	switch left := (v.freeAt() - m.now.Boot).Round(100 * time.Millisecond); {
+	case m.request.failingSince != 0:
+	case v.current(m.now.Boot).Active():
+		if v.Record.Command == m.commandHash() || m.reached(m.born+answerMax) { // otherwise a refusal follows
+			m.note("%s runs on %s. This process stands by", m.Name, v.Record.Owner)
+		}
+	case v.explained == v.freeAt():
+	case v.Record != nil && v.Record.Owner != "":
+		v.explained = v.freeAt()
+		m.note("%s: %s does not renew its lease. Waiting %v, until its command is certainly dead", m.Name, v.Record.Owner, left)
+	default:
+		v.explained = v.freeAt()
+		m.note("%s: the records in NATS are new. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
+	}
+}
+
+func (m *Machine) sendClaim() {
+	v := &m.view
+	c := &claim{replaced: v.Record, Record: Record{
+		Owner: m.Self, Epoch: v.nextEpoch(), Since: m.now.Wall, Name: m.Name, Bucket: v.bucket, Claim: policy.Nonce(m.NewID()),
+		Process: m.Process, TTL: policy.Duration(m.Lease.TTL), Command: m.commandHash(), Failures: m.failuresSoFar(),
+	}}
+	if old := v.Record; old != nil {
+		c.Extra, c.From = old.Extra, failedOwner(old)
+	}
+	c.sent, c.deadline = m.now, m.now.Boot+m.Lease.Fence()
+	c.renewed, m.claim = m.now, c
+	m.ask(m.renewal())
+}
+
+// failedOwner returns the candidate that has lost the record, or "" if the last run has ended in order.
+func failedOwner(r *Record) node.Name {
+	if r.Last.Outcome == Killed {
+		return r.Last.Node
+	}
+	return r.Owner
+}

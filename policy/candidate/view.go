@@ -1,0 +1,141 @@
+package candidate
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// view is what a candidate knows about the store.
+type view struct {
+	Stored
+	seenAt time.Duration // when the candidate first saw this revision
+	// doubted means that the record may hide an owner: it is damaged, lost, older than before, or from another bucket.
+	doubted bool
+
+	bucket    policy.Identity // empty before the first Look
+	bucketAt  time.Duration   // no candidate has renewed a lease in an earlier bucket after this time
+	contactAt time.Duration   // the bucket certainly existed at this time
+
+	explained time.Duration // the end of the last wait that the operator was told about
+
+	high    policy.Epoch  // the highest epoch that the candidate has seen
+	floor   policy.Epoch  // see policy.View.Floor
+	longest time.Duration // the longest lease that it has seen
+}
+
+// current returns the view's record, with its age at the given time.
+func (v *view) current(now time.Duration) Stored {
+	s := v.Stored
+	s.Age += now - v.seenAt
+	return s
+}
+
+// freeAt returns the time from which no other candidate can be running the command, unless the record changes.
+func (v *view) freeAt() time.Duration {
+	at := max(v.bucketAt+v.longest, v.seenAt)
+	switch {
+	case v.doubted:
+		return max(at, v.seenAt+v.longest)
+	case v.Record != nil && v.Record.Owner != "":
+		return max(at, v.seenAt+time.Duration(v.Record.TTL))
+	}
+	return at
+}
+
+// nextEpoch returns the epoch of a new claim.
+func (v *view) nextEpoch() policy.Epoch {
+	if v.doubted && v.high > 0 { // a lost record may have had epochs that this candidate has not seen
+		return max(v.high, v.floor) + policy.EpochGap
+	}
+	return max(v.high, v.floor) + 1
+}
+
+// adopt makes s the view's record. lost says that the store has lost a write that the candidate knew.
+func (m *Machine) adopt(s Stored, lost bool) {
+	v := &m.view
+	if s.Record != nil && s.Record.Epoch.Impossible(v.high) {
+		s.Record = nil
+	}
+	v.Stored, v.seenAt = s, m.now.Boot
+	if s.Record == nil {
+		v.doubted = lost || s.Rev > 0 || v.high > 0
+		return
+	}
+	v.doubted = lost || s.Record.Bucket != v.bucket
+	v.high, v.longest = max(v.high, s.Record.Epoch), max(v.longest, time.Duration(s.Record.TTL))
+}
+
+// changed handles an announcement. It does not say which bucket has sent it, so anything unusual needs a Look.
+func (m *Machine) changed(s Stored) {
+	switch v, r := &m.view, &m.request; {
+	case v.bucket == "" || s.Record == nil || s.Record.Bucket != v.bucket || s.Rev < v.Rev:
+		r.lookAt = 0
+	case s.Rev > v.Rev:
+		m.adopt(s, false)
+		if r.lookAt != 0 {
+			r.lookAt = m.now.Boot + 2*max(m.Lease.Renew, time.Duration(s.Record.TTL)/6)
+		}
+	}
+}
+
+func (m *Machine) looked(l Looked) {
+	v, r := &m.view, &m.request
+	switch {
+	case l.Bucket != v.bucket:
+		m.enterBucket(l)
+	case l.Rev < r.known:
+		m.adopt(l.Stored, true)
+	case l.Rev > v.Rev:
+		m.adopt(l.Stored, false)
+	case l.Rev == v.Rev && !sameClaim(l.Record, v.Record):
+		m.adopt(l.Stored, true)
+	}
+	v.contactAt, v.floor = r.sent.Boot, l.Floor
+	switch {
+	case v.Newer:
+		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("the record of %s was written by a newer regent", m.Name), Hint: "upgrade regent on this machine"})
+	case len(l.Configured) > 0 && !m.runs():
+		m.endWith(IsApp(m.Name, status.Join(l.Configured, ", ")))
+	}
+	m.confirmClaim(l.Rev)
+}
+
+// IsApp is the end of a candidate whose name is that of an app on the given nodes.
+func IsApp(name policy.App, nodes string) End {
+	return End{
+		Reason: GaveUp, Text: fmt.Sprintf("%s is an app in the configuration of the cluster, on %s", name, nodes),
+		Hint: fmt.Sprintf("choose another name. To start the app, run: regent start %s", name),
+	}
+}
+
+func sameClaim(a, b *Record) bool {
+	return a == nil || b == nil || a.Claim == b.Claim && a.Owner == b.Owner && a.Bucket == b.Bucket
+}
+
+// TwoClusters is the end of a candidate that has found two stores with the name of its cluster.
+func TwoClusters() End {
+	return End{
+		Reason: GaveUp, Text: "there are two clusters with this name: the NATS servers have different records. Each cluster could run one copy",
+		Hint: "name only the servers of one cluster with --server, and use the same servers for all candidates",
+	}
+}
+
+// enterBucket handles the first bucket that the candidate sees, and each bucket that replaces it.
+func (m *Machine) enterBucket(l Looked) {
+	v := &m.view
+	v.bucketAt = m.now.Boot - max(l.BucketAge, 0)
+	if v.bucket != "" {
+		if v.bucketAt+v.longest < v.contactAt { // both buckets have existed at the same time
+			m.endWith(TwoClusters())
+			m.lose()
+		} else {
+			m.warn("%s: NATS has lost its records, or they were replaced", m.Name)
+		}
+		v.bucketAt = m.now.Boot // this candidate knows that a lease may remain, so it does not rely on the server's clock
+	}
+	v.bucket = l.Bucket
+	m.adopt(l.Stored, false)
+}

@@ -231,7 +231,7 @@ func parseRequest(verb string, body []byte) (Request, error) {
 	case err != nil:
 		return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
-	return r, cmp.Or(verbs[verb].check(r), checkOrder(r))
+	return r, cmp.Or(verbs[verb].check(r), r.CheckOrder())
 }
 
 // Limits of an order. Every status repeats its texts.
@@ -241,7 +241,8 @@ const (
 	durationMax = 366 * 24 * time.Hour
 )
 
-func checkOrder(r Request) error {
+// CheckOrder checks the fields that orders have in common.
+func (r Request) CheckOrder() error {
 	switch {
 	case r.ForMS < 0 || r.ForMS > durationMax.Milliseconds():
 		return errors.New("the time must be between 0 and a year")

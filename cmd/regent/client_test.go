@@ -324,6 +324,13 @@ func TestStopAsksEveryNodeOfAnOlderCluster(t *testing.T) {
 	}
 }
 
+func TestStopWithABadReasonStopsNothing(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	if code, _, errOut := c.regent(t, "stop", "myapp", "--reason", "two\nlines"); code != 2 || !strings.Contains(errOut, "one line") || len(c.told) > 0 {
+		t.Errorf("exit %d, %q; told %q", code, errOut, c.told)
+	}
+}
+
 func TestMisspelledAppGetsASuggestion(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(_ node.Name, _ string, _ policy.App) error {

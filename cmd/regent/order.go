@@ -28,6 +28,9 @@ func (c *client) order(ctx context.Context, doc *status.Document, r service.Requ
 		n = doc.Nodes[i].Name
 	}
 	r.User = userName()
+	if err := r.CheckOrder(); err != nil { // a node's refusal would look like that of an older node
+		return nil, usage(r.Verb, "%w", err)
+	}
 	err := c.ask(ctx, n, r, nil)
 	if e, ok := errors.AsType[*ExitError](err); ok {
 		e.What = r.Verb // the node that took the order does not matter

@@ -483,6 +483,7 @@ func (n *Node) startTasks(ctx context.Context) {
 				return n.agent.Status().Session == "" && !n.opts.Hidden || !n.conn.NATS().IsConnected() || server != nil && len(server.Missing()) > 0
 			})
 		})
+		tasks.Go(func() { n.roster.tellFormerVoters(ctx, n.agent) })
 		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
 		tasks.Go(func() {
 			if exit := probeVoters(ctx, n.roster, n.agent); exit != nil {

@@ -195,16 +195,8 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	results := make(chan result, len(urls))
 	for _, url := range urls {
 		go func() {
-			conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
-			found := result{reached: (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url)}
-			if err == nil {
-				name := node.Name(conn.NATS().ConnectedServerName())
-				if found.answer, err = r.ask(ctx, conn.NATS(), name, question{}); err == nil {
-					found.from = name
-				}
-				conn.Close()
-			}
-			results <- found
+			from, a, err := r.askAt(ctx, url)
+			results <- result{from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a}
 		}()
 	}
 	for range urls {
@@ -249,6 +241,42 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 			r.log.Error(err.Error(), "hint", exitFor(err, false).Hint)
 		}
 	}
+}
+
+// tellFormerVoters sends the roster to former voters that return with an old one, until ctx ends.
+func (r *roster) tellFormerVoters(ctx context.Context, a *agent.Agent) {
+	for bus.SleepToBeat(ctx, searchEvery) {
+		if len(r.get().Former) == 0 || !r.quorum() {
+			continue
+		}
+		var up []node.Name
+		for _, n := range a.Status().Nodes {
+			if n.State.Alive() {
+				up = append(up, n.Name)
+			}
+		}
+		var telling sync.WaitGroup
+		for _, former := range r.get().Unaware(up) {
+			telling.Go(func() { _, _, _ = r.askAt(ctx, "tls://"+r.config.Override(config.Address(former)).Client) })
+		}
+		telling.Wait()
+	}
+}
+
+// askAt asks the server at a URL for its roster. The name is empty if it has not answered. The error is that of the connection.
+func (r *roster) askAt(ctx context.Context, url string) (from node.Name, a answer, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
+	defer cancel()
+	conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
+	if err != nil {
+		return "", a, err
+	}
+	defer conn.Close()
+	from = node.Name(conn.NATS().ConnectedServerName())
+	if a, err = r.ask(ctx, conn.NATS(), from, question{}); err != nil {
+		from = ""
+	}
+	return from, a, nil
 }
 
 const hintOtherCluster = "to join the running cluster, start this node with an empty data directory. To keep both clusters, give one of them another --cluster name"

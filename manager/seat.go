@@ -252,7 +252,7 @@ func (s *seat) answer(msg *nats.Msg) {
 	case s.opts.Hidden:
 		a.Objection = "it is a hidden node"
 	case s.applied.Load() != s.roster.value.Load():
-		a.Objection = "it has not stored the current list of voters yet. Try again. If this lasts, check its disk"
+		a.Objection = "it has not stored the current list of voters yet. Is another change under way? Then wait for it. Otherwise try again, and check its disk"
 	default:
 		seat, err := s.roster.offer(s.opts, q.Taken)
 		err = cmp.Or(err, s.roster.dialVoter(q.Dial))

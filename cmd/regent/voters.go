@@ -325,7 +325,8 @@ func recoveryText(plan voters.Recovery) string {
 		"    A stream loses all its data if only the lost voters had a copy.")
 	add(len(plan.AtRisk) > 0, "  - These may lack their last writes: "+oneLine(strings.Join(plan.AtRisk, ", ")))
 	add(len(plan.Gone) > 0, "  - These lose all their data: "+oneLine(strings.Join(plan.Gone, ", ")))
-	add(true, "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.", "")
+	add(true, "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.",
+		"    The same happens if other machines have become the voters while this one was down.", "")
 	add(len(plan.Lost) > 0, "You promise that these voters are switched off: "+voters.List(plan.Lost)+".",
 		"You also promise to empty their data directories before they start again.")
 	add(len(plan.Empty) > 0, "You promise that these voters never start with their old data again: "+voters.List(plan.Empty)+".",

@@ -61,7 +61,7 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	plan.AtRisk, plan.Gone = few(plan.AtRisk), few(plan.Gone)
 	plan.Voters = left[:min(len(left)-1+len(left)%2, 5)] // two voters are no safer than one
 	lostSeats := among(r.Seated(), plan.Lost)            // unlike a member, a seat always has a node's name
-	r = r.withoutSeats(without(r.Seated(), left)...)
+	r = r.dismiss(without(r.Seated(), left)...)
 	r.Era, r.Recovering, r.Want, r.Replicas = r.Era+1, true, plan.Voters, max(r.Replicas, len(plan.Voters))
 	r.Abandoned, r.GivenUp = removed, slices.Concat(without(r.GivenUp, lostSeats), lostSeats)
 	return r, plan, nil

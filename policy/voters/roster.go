@@ -31,8 +31,9 @@ type Roster struct {
 	Seats    []Seat      `json:"seats"`          // the nodes that run a server now, sorted
 	Replicas int         `json:"replicas"`       // the most copies that the records may have
 
-	Disks map[node.Name]string `json:"disks,omitempty"` // the ID of each voter's data; see LostDisks
-	Alone []Seat               `json:"alone,omitempty"` // the voters that were once the only one; see Displaces
+	Disks  map[node.Name]string `json:"disks,omitempty"`  // the ID of each voter's data; see LostDisks
+	Alone  []Seat               `json:"alone,omitempty"`  // the voters that were once the only one; see Displaces
+	Former []Seat               `json:"former,omitempty"` // the last voters that have lost their seats; see Unaware
 
 	Abandoned  []node.Name `json:"abandoned,omitempty"`  // lost voters whose data the operator has given up
 	GivenUp    []node.Name `json:"given_up,omitempty"`   // former voters that have not heard of the recovery yet, and may still have their data
@@ -65,6 +66,26 @@ func (r Roster) noteAlone() Roster {
 // FormerAlone returns the nodes without a seat that were once the only voter.
 func (r Roster) FormerAlone() []Seat {
 	return slices.DeleteFunc(slices.Clone(r.Alone), func(s Seat) bool { return slices.Contains(r.Seated(), s.Node) })
+}
+
+// formerMax limits Roster.Former.
+const formerMax = 8
+
+// dismiss takes the seats of nodes away, and remembers their addresses.
+func (r Roster) dismiss(names ...node.Name) Roster {
+	named := func(s Seat) bool { return slices.Contains(names, s.Node) }
+	leaving := slices.DeleteFunc(slices.Clone(r.Seats), func(s Seat) bool { return !named(s) })
+	r.Former = append(slices.DeleteFunc(slices.Clone(r.Former), named), leaving...)
+	r.Former = r.Former[max(len(r.Former)-formerMax, 0):]
+	return r.withoutSeats(names...)
+}
+
+// Unaware returns the former voters that may not know of their dismissal, because they are not up. The voters
+// must tell them. Otherwise such a node could return, find none of its old voters, and let an operator recover a second cluster.
+func (r Roster) Unaware(up []node.Name) []Seat {
+	return slices.DeleteFunc(slices.Clone(r.Former), func(s Seat) bool {
+		return slices.Contains(up, s.Node) || slices.ContainsFunc(r.Seats, func(o Seat) bool { return o.Node == s.Node || o.Client == s.Client })
+	})
 }
 
 // Founded reports whether JetStream has formed with the voters of a guess, so that the guess may become the
@@ -180,8 +201,10 @@ func (r Roster) Check() error {
 			}
 		}
 	}
-	if i := slices.IndexFunc(r.Alone, func(s Seat) bool { return !isAddress(s.Client) }); i >= 0 {
-		return errors.New("an address of " + string(r.Alone[i].Node) + " is not HOST:PORT")
+	for _, s := range slices.Concat(r.Alone, r.Former) {
+		if !isAddress(s.Client) {
+			return errors.New("an address of " + string(s.Node) + " is not HOST:PORT")
+		}
 	}
 	for i, s := range r.Seats {
 		if !isAddress(s.Client) || !isAddress(s.Cluster) {

@@ -155,11 +155,11 @@ func (r Roster) After(step Step) Roster {
 	switch step.Action {
 	case Retreat:
 		r.Era, r.Want, r.Abandoned = r.Era+1, []node.Name{step.Node}, without(r.Seated(), []node.Name{step.Node})
-		r = r.withoutSeats(r.Abandoned...)
+		r = r.dismiss(r.Abandoned...)
 	case Fence:
 		r.Recovering = false
 	case Dismiss:
-		r = r.withoutSeats(step.Node)
+		r = r.dismiss(step.Node)
 	case Finish:
 		r.Voters, r.Replicas, r.Want, r.Abandoned = r.Want, len(r.Want), nil, nil
 		r = r.noteAlone()

@@ -480,3 +480,25 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 	rest := slices.DeleteFunc(five, func(n string) bool { return n == dead || n == wiped })
 	v.refuses(1, "only copy of: stream pair", append([]string{"voters"}, atLxw(strings.Join(rest, " "))...)...)
 }
+
+// node1 knows only voters that are gone. Without news from node4, an operator could recover a second cluster there.
+func TestVoterThatWasDismissedWhileDownFindsTheCluster(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1", "node2", "node3", "node4")
+	v.config = strings.ReplaceAll(v.config, ", node4@lxw", "")
+	v.configure(three...)
+	v.boot([]string{"node1", "node2", "node3", "node4"})
+	v.healthy("node1", 3, "node1", "node2", "node3", "node4")
+	v.awaitVoters("node1 node2 node3")
+	v.nodes["node1"].kill()
+	v.must("voters", "node4@lxw", "--timeout", "60s")
+	v.nodes["node2"].kill()
+	v.nodes["node3"].kill()
+	delete(v.addresses, "node4")
+	v.configure(three...)
+	v.boot([]string{"node1"})
+	within(t, 30*time.Second, "node1 has learned the new voter", func() bool {
+		roster, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
+		return strings.Contains(string(roster), "node4")
+	})
+}

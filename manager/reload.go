@@ -27,6 +27,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -234,8 +235,14 @@ func (r *reloader) show(reply *service.ReloadReply) {
 
 // watchFiles keeps the state machine informed about the files on disk, until ctx ends.
 func (r *reloader) watchFiles(ctx context.Context) {
-	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); {
-		begun, used := time.Now(), r.agent.Config()
+	var next time.Time
+	var shown []status.FileProblem
+	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = time.Second {
+		begun, used, problems := time.Now(), r.agent.Config(), r.agent.Status().Files
+		if begun.Before(next) && reflect.DeepEqual(problems, shown) { // a new problem may come from an outdated look at the files
+			continue
+		}
+		shown = problems
 		var files *Config
 		var err error
 		if r.opts.ReadConfig != nil {
@@ -247,7 +254,7 @@ func (r *reloader) watchFiles(ctx context.Context) {
 			r.tell(description)
 		}
 		r.mu.Unlock()
-		pause = min(time.Second+(200*time.Since(begun)).Truncate(time.Second), time.Minute) // large files take long
+		next = begun.Add(min(200*time.Since(begun), time.Minute)) // large files take long
 	}
 }
 

@@ -29,19 +29,31 @@ type Verdict struct {
 func (d *Document) Check() Verdict {
 	var down []string
 	for i := range d.Apps {
-		if a := &d.Apps[i]; d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
+		if a := &d.Apps[i]; d.isDoomed(a) {
+			down = append(down, fmt.Sprintf("%s still runs, but %s. See: regent why %[1]s", a.Name, doomedWords))
+		} else if d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
 			down = append(down, fmt.Sprintf("%s does not run, and there is no quorum. See: regent why %[1]s", a.Name))
 		} else if d.Lacks(a) {
 			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
 		}
 	}
 	v := Verdict{Reasons: append(append([]string{}, down...), d.weaknesses()...)}
+	if cause := slices.Index(v.Reasons, d.Quorum.Problem()); cause > 0 { // with many apps, it would scroll away
+		v.Reasons = slices.Insert(slices.Delete(v.Reasons, cause, cause+1), 0, d.Quorum.Problem())
+	}
 	if len(down) > 0 {
 		v.Level = AppDown
 	} else if len(v.Reasons) > 0 {
 		v.Level = Degraded
 	}
 	return v
+}
+
+const doomedWords = "it is killed when its lease ends, because there is no quorum"
+
+// isDoomed reports whether an app runs only until its lease ends.
+func (d *Document) isDoomed(a *App) bool {
+	return d.Quorum.lost() && a.State == AppRunning && !a.Local()
 }
 
 // Lacks reports whether an app should run and does not.

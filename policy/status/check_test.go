@@ -52,6 +52,7 @@ func TestCheck(t *testing.T) {
 		{"all its nodes are gone", func(_ *Document, a *App) { a.State, a.Cause, a.Node, a.Wanted = AppStopped, CauseUnstarted, "", true }, AppDown, "web should run"},
 		{"stopped by a crash loop", ended(Exit{Status: 3, Cause: ExitCause{Kind: ExitStatus, CrashLoop: true}}), AppDown, "web should run, but it has ended"},
 		{"went to the background", ended(Exit{Cause: ExitCause{Kind: ExitBackground}}), AppDown, "regent why web"},
+		{"the quorum is lost, and the lease still holds", func(d *Document, _ *App) { d.Quorum.OK, d.Quorum.Up = false, d.Quorum.Up[:1] }, AppDown, "web still runs, but it is killed"},
 		{"the quorum is lost", func(d *Document, a *App) {
 			d.Quorum.OK, d.Quorum.Up, a.State, a.Node = false, d.Quorum.Up[:1], AppFailingOver, ""
 			d.Waiting = []string{WaitsForStore + ": STREAM.INFO"}

@@ -67,6 +67,17 @@ func (l Lease) WithCleanup(cleanup time.Duration) Lease {
 	return l
 }
 
+// killEach is the time to kill one more command on a busy machine, and to see that it is gone.
+const killEach = 5 * time.Millisecond
+
+// WithCommands reserves time to kill many commands, as far as the lease has time to spare. Without that time, the
+// warden kills the node while the node is still killing its apps.
+func (l Lease) WithCommands(n int) Lease {
+	spare := l.Fence() - (l.Renew + 2*l.Request + l.KVOutage)
+	l.Kill += max(min(time.Duration(n)*killEach-l.Kill/2, spare/2), 0)
+	return l
+}
+
 // ShortestLease returns the shortest valid lease that is a multiple of 0.1 s. If there is none, the
 // result is above TTLMax.
 func ShortestLease(kvOutage, cleanup time.Duration) time.Duration {

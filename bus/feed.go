@@ -115,7 +115,7 @@ func (f *feed) follow(ctx context.Context) error {
 	}
 	f.unanswered = 0
 	f.unsubscribe() // the digests continue where these subscriptions are, or earlier
-	for silence := time.NewTimer(digestSilence); ; silence.Reset(digestSilence) {
+	for silence := time.NewTimer(digestSilence); ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -131,6 +131,7 @@ func (f *feed) follow(ctx context.Context) error {
 			if last++; d.N != last || !f.unpack(d.Items) {
 				return errDigest
 			}
+			silence.Reset(digestSilence)
 		}
 	}
 }

@@ -26,6 +26,9 @@ func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.
 
 // followOrder makes this node a standby of the app after a start, and stops the app here after a stop.
 func (m *Machine) followOrder(a *app) {
+	if i, found := m.findOrder(policy.Key{Kind: policy.KeyRun, Name: string(a.App)}); found && m.orders[i].isUnknown() && m.carriedOut(a) > 0 && a.isStopped() {
+		m.assumeOrder(m.orders[i], policy.OrderStop)
+	}
 	o := m.runOrder(a)
 	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
 		return

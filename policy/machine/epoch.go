@@ -100,12 +100,19 @@ func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 	return replaced && !m.passed(mb.lastHeardAt.Add(m.quarantine()))
 }
 
-// awaitsHeartbeats reports whether this node has just started, and has not heard a node that holds a
-// lease and may run the app. That node may know that the record is outdated. The wait ends after one
-// lease: by then a node that runs the app has written the record again.
+// awaitsHeartbeats reports whether this node lacks the details of a node that holds a lease. That node may
+// know that the record is outdated. Either this node has just started, or it has missed an edition of a node
+// that may run the app. The wait ends after one lease: by then a node that runs the app has written the record again.
 func (m *Machine) awaitsHeartbeats(a *app) bool {
-	unheard := func(mb *member) bool { return !mb.known && mb.liveSession() != nil && a.listed(mb.name) }
-	return !m.passed(m.bucket.since.Add(m.longest)) && m.anyMember(unheard)
+	return m.anyMember(func(mb *member) bool {
+		switch {
+		case mb.known && mb.behindAt == 0, mb.liveSession() == nil:
+			return false
+		case !mb.known:
+			return !m.passed(m.bucket.since.Add(m.longest))
+		}
+		return mb.isUp() && a.listed(mb.name) && !m.passed(mb.behindAt.Add(m.longest))
+	})
 }
 
 // outdated reports whether this node owns and runs the app, but another node remembers a higher epoch

@@ -97,7 +97,7 @@ func (a *app) countsAsStart() bool {
 // whose processes are gone.
 func (m *Machine) decideLiveness() {
 	for _, mb := range m.members {
-		if mb.isUp() && m.passed(max(mb.lastHeardAt, m.resumed).Add(m.cfg.Lease.Suspicion())) {
+		if mb.isUp() && m.passed(max(mb.lastHeardAt, m.freeze.to).Add(m.cfg.Lease.Suspicion())) {
 			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt).Round(time.Millisecond)))
 		}
 		m.decideSessionEnd(mb)

@@ -27,6 +27,7 @@ type heard struct {
 
 	older    bool    // the node's version needs full heartbeats
 	doubted  bool    // this node wants a full heartbeat, although it has missed no edition
+	behindAt Instant // when this node noticed that it has missed an edition; 0: it has the latest one
 	askAgain Instant // no new request for a full heartbeat before this time
 }
 
@@ -74,6 +75,7 @@ func (in Heard) apply(m *Machine) {
 			m.askForFull(mb)
 		}
 	default:
+		mb.behindAt = cmp.Or(mb.behindAt, m.now)
 		m.askForFull(mb)
 	}
 }
@@ -107,7 +109,7 @@ func (m *Machine) askForFull(mb *member) {
 // learnDetails takes a full heartbeat, or the changes of the next edition.
 func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	old := &mb.heartbeat
-	if !mb.known || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
+	if !mb.known || mb.behindAt != 0 || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
 		m.touchNode(mb)
 	}
 	if b.Full {
@@ -120,7 +122,7 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		}
 	}
 	b.Apps, b.Heard = nil, nil
-	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now
+	mb.heartbeat, mb.known, mb.lastFullAt, mb.behindAt = b, true, m.now, 0
 }
 
 // reports has what the other nodes say about one app, sorted by node. It is replaced and never changed, because a
@@ -234,7 +236,7 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 		mb.former = appendLimited(mb.former, mb.process, formerMax)
 	}
 	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
-	mb.known, mb.heartbeat, mb.askAgain = false, Heartbeat{}, 0
+	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{}, 0, 0
 	m.replaceReports(mb, nil)
 	m.touchNode(mb)
 	if b.Edition == 0 || mb == m.self { // tell the new process about this node soon

@@ -145,8 +145,8 @@ type Machine struct {
 	runSeq          InstanceID
 	callSeq         uint64
 
-	stall         span    // the last slow renewal
-	resumed       Instant // when this process last continued after a freeze; the heartbeats of that time still wait
+	stall         span // the last slow renewal
+	freeze        span // the last freeze of this process; the heartbeats of that time still wait
 	slowFailovers uint64
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
@@ -188,7 +188,7 @@ func New(cfg Config, now Instant) *Machine {
 // may keep the slice.
 func (m *Machine) Step(now Instant, inputs ...Input) []Action {
 	if now.Sub(m.now) > m.cfg.Lease.Suspicion() {
-		m.resumed = now
+		m.freeze = span{m.now, now}
 	}
 	m.now = max(m.now, now)
 	if m.phase == PhaseLeft {

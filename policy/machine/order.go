@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -23,6 +24,8 @@ type orderRecord struct {
 	last *policy.Order // the order with the highest serial; it is kept if the record is lost
 	held []string      // of a pause: the moves that it has held back
 	sent policy.Nonce  // the ID of the last order that this node has sent
+
+	damaged bool // the record can't be read, and no operator has deleted it
 }
 
 // orderCall is the part of a call that writes an order.
@@ -73,6 +76,10 @@ func (m *Machine) learnOrder(c policy.Record) {
 		return
 	}
 	m.markChanged() // the next heartbeat tells the caller's node that this node follows the order
+	r.damaged = c.Damaged != "" && !strings.HasPrefix(c.Damaged, "deleted")
+	if c.Key.Kind == policy.KeyDrain && r.isUnknown() {
+		m.assumeOrder(r, policy.OrderDrain)
+	}
 	o, was := c.Order, r.last
 	if o == nil || was != nil && o.Serial < was.Serial {
 		return
@@ -100,6 +107,20 @@ func (m *Machine) learnOrder(c policy.Record) {
 	if o.Node == m.cfg.Self && o.ID == r.sent && (was == nil || was.ID != o.ID) {
 		m.emitOrder(r, was)
 	}
+}
+
+// isUnknown reports whether the record is damaged, and this node does not remember its order.
+func (r *orderRecord) isUnknown() bool { return r.last == nil && r.damaged }
+
+// assumeOrder takes the careful view of a damaged order. The node then writes that order, so the status shows it.
+// A node that remembers the true order has a higher serial, and replaces it.
+func (m *Machine) assumeOrder(r *orderRecord, verb policy.OrderVerb) {
+	r.last = &policy.Order{
+		Verb: verb, Name: r.key.Name, At: m.cfg.Wall(), Node: m.cfg.Self, ID: policy.Nonce(m.cfg.NewID()), Serial: 1,
+		Reason: "the record of the last such command is damaged",
+	}
+	m.touchAll()
+	m.markDirty()
 }
 
 // commandOrder checks an operator's order, and queues it.

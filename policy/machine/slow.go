@@ -20,7 +20,7 @@ const slack = time.Second
 // is no failover, or was held back on purpose.
 type failoverTimes struct {
 	from                    policy.Session
-	proofLate               time.Duration
+	proofLate, frozen       time.Duration
 	due, claimed, confirmed Instant
 }
 
@@ -43,10 +43,13 @@ func (m *Machine) timeFailover(a *app) {
 			from: a.rec.Owner.Session, proofLate: m.proofDelay(a, owner),
 			due: max(owner.since, silent.Add(a.timeout())), claimed: m.now,
 		}
+		if silent >= m.freeze.to && silent < m.freeze.to.Add(m.cfg.Lease.Suspicion()+slack) { // the owner may have died during the freeze
+			a.failover.frozen = m.freeze.to.Sub(m.freeze.from)
+		}
 	}
 }
 
-// span is a period in which the store has not answered this node.
+// span is a period in which this node was held up.
 type span struct{ from, to Instant }
 
 // proofDelay returns how long a late proof of death has held up the failover. The proof is due after one lease.
@@ -74,6 +77,7 @@ func (m *Machine) reportSlowFailover(a *app, c *claim) {
 		text string
 	}
 	steps := []step{
+		{t.frozen, "this node was frozen for %v, and may have noticed the death that much later"},
 		{t.proofLate, "the proof of the owner's death came %v late"},
 		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
 		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},

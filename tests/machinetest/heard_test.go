@@ -103,3 +103,64 @@ func TestLateHeartbeatDoesNotReviveADeadNode(t *testing.T) {
 	c.run(200 * time.Millisecond)
 	c.wantOn("n2")
 }
+
+// n3 is up and names epoch 2. n2 boots, and hears n3 300 ms late.
+func TestBootingNodeWaitsForUnlistedNodes(t *testing.T) {
+	for _, how := range []string{"listed", "unlisted"} {
+		t.Run(how, func(t *testing.T) {
+			s := specOf("myapp", "n1", "n2")
+			if how == "listed" {
+				s = specOf("myapp", "n1", "n2", "n3")
+			}
+			c := clusterWith(t, startedAtBoot(distributedApp(s)))
+			n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+			n3.denied = true
+			c.bootAll()
+			n2.kill()
+			c.run(10 * time.Second)
+			n1.call(machine.Command{Verb: machine.VerbShutdown})
+			c.run(10 * time.Second)
+			kept, rev := maps.Clone(c.records), c.rev
+			n1.boot() // epoch 2
+			c.run(10 * time.Second)
+			n1.kill()
+			c.run(10 * time.Second)
+			c.records, c.rev = kept, rev
+			n3.snapshot()
+			n2.deafTo = n3
+			n2.boot()
+			c.run(300 * time.Millisecond)
+			n2.deafTo = nil
+			c.run(time.Minute)
+			if strings.Count(c.trace.String(), "epoch=2\n") > 1 {
+				t.Errorf("epoch 2 was used twice\n%s", c.trace.String())
+			}
+		})
+	}
+}
+
+// n2 misses one heartbeat of n1, the one with "run". It knows of the gap. Then the record is damaged and shows the app as free.
+func TestMissedEditionBlocksAClaim(t *testing.T) {
+	withAndWithout(t, "gap", func(t *testing.T, gap bool) {
+		c := clusterWith(t, distributedApp(specOf("myapp", "n1", "n2")))
+		n1, n2 := c.node("n1"), c.node("n2")
+		c.bootAll()
+		n2.call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+		if gap {
+			n1.deafTo = n2
+		}
+		n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+		c.run(100 * time.Millisecond)
+		c.wantOn("n1")
+		n1.deafTo = nil
+		n1.deaf = true // n1 gets nothing; n2 hears n1 again
+		c.run(900 * time.Millisecond)
+		r := c.records[policy.AppKey("myapp")]
+		rec := *r.App
+		rec.Owner.Node, rec.Owner.Session, rec.Owner.SRev = "", "", 0
+		r.App = &rec
+		c.rev++
+		c.put(r)
+		c.run(5 * time.Second)
+	})
+}

@@ -282,3 +282,28 @@ func TestNodeThatBootsWithoutAQuorumCallsNoAppStopped(t *testing.T) {
 		}
 	})
 }
+
+func TestDamagedOrderKeepsTheAppOff(t *testing.T) {
+	for _, command := range []machine.Command{stopInCluster, drain("n1")} {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		c.order("n2", command, "ok")
+		c.powerOff()
+		for key, r := range c.records {
+			if r.Order != nil {
+				c.rev++
+				c.put(policy.Record{Key: key, Damaged: "not an order"})
+			}
+		}
+		c.trace.Reset()
+		c.bootAll()
+		c.run(time.Minute)
+		if strings.Contains(c.trace.String(), "n1 START") {
+			c.failWithTrace("the app runs on n1")
+		}
+		c.order("n2", machine.Command{Verb: machine.VerbUndrain, Node: c.node("n1").name}, "ok")
+		c.order("n2", startInCluster, "ok")
+		c.run(time.Minute)
+		c.wantOn("n1")
+	}
+}

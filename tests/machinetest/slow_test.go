@@ -78,3 +78,18 @@ func TestThawedNodeSuspectsNobody(t *testing.T) {
 		c.failWithTrace("n2 suspects a healthy node")
 	}
 }
+
+func TestFrozenStandbyMakesAFailoverSlow(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+	c.bootAll()
+	c.run(20 * time.Second)
+	c.node("n2").frozen = true
+	c.node("n3").kill()
+	c.node("n1").kill()
+	c.run(6 * time.Second)
+	c.node("n2").frozen = false
+	c.node("n2").step(machine.Tick{})
+	c.run(30 * time.Second)
+	c.wantInTrace("this node was frozen for")
+}

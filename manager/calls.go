@@ -185,6 +185,10 @@ func (n *Node) View() *machine.Status {
 	return &machine.Status{Node: n.Name()}
 }
 
+// Hangs reports whether the node has stopped working, like /healthz. A node that waits for others, or has
+// no quorum, does not hang.
+func (n *Node) Hangs() bool { return len(n.reporter.Unhealthy()) > 0 }
+
 // Note adds an event to the history of the cluster.
 func (n *Node) Note(e audit.Event) {
 	if n.running.Load() {

@@ -220,8 +220,13 @@ func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 		return local, urls, nil
 	}
 	hint := "start a node with: regent node --sname NAME --config FILE; or name a server of the cluster with --server URL"
-	if len(all) > 0 {
+	switch {
+	case len(all) > 0:
 		hint = fmt.Sprintf("%s of cluster %q runs here: add --cluster %[2]s", all[0].Node, all[0].Cluster)
+	case nodefile.ServiceRuns() && os.Getuid() != 0:
+		hint = "systemd runs a node as root. Run the command with sudo, or use a login: --creds DIR"
+	case nodefile.ServiceRuns():
+		hint = "systemd runs a node, but the node is not connected yet. Run: systemctl status regent"
 	}
 	err = cmp.Or(err, fmt.Errorf("no node of cluster %q runs on this machine as this user", cluster))
 	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}

@@ -112,15 +112,18 @@ func domainPrefix(domain string) string {
 }
 
 // cookieSource says where the cookie comes from. The first source that is set wins: Value, File,
-// $REGENT_COOKIE, $REGENT_COOKIE_FILE, ~/.regent.cookie.
+// $REGENT_COOKIE, $REGENT_COOKIE_FILE, serviceCookie, ~/.regent.cookie.
 type cookieSource struct {
 	Value    string // from -setcookie
 	File     string // from --cookie-file
 	Insecure bool   // accept a weak cookie
 }
 
+// serviceCookie is the cookie of packaging/regent.service. Root uses this file if it exists.
+const serviceCookie = "/etc/regent/cookie"
+
 func cookieFileFlag(fs *pflag.FlagSet, file *string) {
-	fs.StringVar(file, "cookie-file", "", "cookie `FILE` (default $REGENT_COOKIE_FILE, else ~/.regent.cookie)")
+	fs.StringVar(file, "cookie-file", "", "cookie `FILE` (default $REGENT_COOKIE_FILE, else for root "+serviceCookie+" if it exists, else ~/.regent.cookie)")
 }
 
 // path returns the path of the cookie file, or "" if the cookie is given as a value.
@@ -134,6 +137,9 @@ func (s cookieSource) path() (string, error) {
 		return "", nil
 	case os.Getenv("REGENT_COOKIE_FILE") != "":
 		return os.Getenv("REGENT_COOKIE_FILE"), nil
+	}
+	if _, err := os.Stat(serviceCookie); err == nil && os.Getuid() == 0 {
+		return serviceCookie, nil
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {

@@ -174,6 +174,11 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	defer stop()
 	announcing.Go(func() { f.announce(ctx, n) })
 	announcing.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
+	announcing.Go(func() {
+		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
+			f.Logger.Warn("can't report to systemd", "err", err)
+		}
+	})
 	if exit := n.Run(ctx); exit.Code != exitOK {
 		if newCookie != "" && (exit.Code == exitRefused || exit.Code == exitBarrier) && !f.NATS.HasLogin() {
 			made := "this node made a new cookie just now, because there was none. If other nodes have a cookie, replace " + newCookie + " with their file"

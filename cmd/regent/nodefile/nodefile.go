@@ -36,14 +36,26 @@ var ErrUnsafe = errors.New("other users can access the directory")
 
 const suffix = ".json"
 
+// serviceDir is the RuntimeDirectory of packaging/regent.service. It exists while the service runs.
+const serviceDir = "/run/regent"
+
+// ServiceRuns reports whether systemd runs a node on this machine. Only root can list that node.
+func ServiceRuns() bool {
+	_, err := os.Stat(serviceDir)
+	return err == nil
+}
+
 // dirs returns the directories that can contain node files. Write uses the first one. List reads
 // all, because a service and a login shell often have different environments.
 func dirs() []string {
-	temp := filepath.Join(os.TempDir(), "regent-"+strconv.Itoa(os.Getuid()))
+	var all []string
 	if run := os.Getenv("XDG_RUNTIME_DIR"); run != "" {
-		return []string{filepath.Join(run, "regent"), temp}
+		all = append(all, filepath.Join(run, "regent"))
 	}
-	return []string{temp}
+	if os.Getuid() == 0 && ServiceRuns() {
+		all = append(all, serviceDir)
+	}
+	return append(all, filepath.Join(os.TempDir(), "regent-"+strconv.Itoa(os.Getuid())))
 }
 
 // Write writes f as the file of this process, and sets PID and StartTime. Readers never see half

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-quick chaos chaos-short examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-quick chaos chaos-short examples soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -14,6 +14,21 @@ export GOFLAGS := -trimpath $(shell go env GOFLAGS)
 
 build: ## the program, bin/regent
 	go build -buildvcs=$(BUILDVCS) -ldflags "-s -w -X main.release=$(VERSION)" -o bin/regent ./cmd/regent
+
+# The packaged program is linked statically. With CGO=1 the build reuses what "make build" has compiled,
+# which saves CI a minute. Such a program needs this machine's libc for names of hosts and users: don't ship it.
+ARCHS ?= amd64 arm64
+CGO   ?= 0
+package: packer ## deb, rpm, tar.gz and a container image, in bin/packages
+	rm -rf bin/packages && mkdir bin/packages
+	for arch in $(ARCHS); do \
+		CGO_ENABLED=$(CGO) GOOS=linux GOARCH=$$arch go build -buildvcs=$(BUILDVCS) -o bin/$$arch/regent \
+			-ldflags "-s -w -X main.release=$(VERSION) $(if $(filter 1,$(CGO)),-linkmode external -extldflags -static)" ./cmd/regent && \
+		bin/packer -binary bin/$$arch/regent -arch $$arch -version '$(VERSION)' -out bin/packages || exit 1; \
+	done
+
+packer:
+	go -C packaging build -buildvcs=false -o ../bin/packer .
 
 demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 	bin/regent demo
@@ -112,6 +127,10 @@ chaos-short: ## the part of chaos that CI runs
 examples: ## redis and a floating address on three hosts, with faults
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 2 -timeout 10m -examples $(TESTFLAGS)
 
+# Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox and python3.
+installation: package ## installs the packages on machines with systemd, and runs the examples for "regent run"
+	go test ./tests/install -count=1 -timeout 10m -install $(TESTFLAGS)
+
 # Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine
 	go test ./tests/vm -v -count=1 -timeout 20m -vm $(TESTFLAGS)
@@ -122,7 +141,7 @@ soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos examples soak vm fuzz bench-quick demo
+NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos examples installation soak vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

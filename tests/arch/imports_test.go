@@ -29,6 +29,7 @@ var folders = []folder{
 	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/..."}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic"}},
+	{"packaging", "makes the packages", nil},
 }
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
@@ -48,6 +49,9 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/sys/unix":                    {"manager/run/...", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
+
+	"github.com/google/go-containerregistry/...": {"packaging"},
+	"github.com/goreleaser/nfpm/v2/...":          {"packaging"},
 }
 
 // matches reports whether a path fits a pattern.

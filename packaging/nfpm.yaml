@@ -1,0 +1,17 @@
+# The contents of the deb and the rpm. main.go sets the variables.
+name: regent
+arch: ${ARCH}
+version: ${VERSION}
+section: admin
+maintainer: Regent maintainers <maintainers@users.noreply.regent.example>
+description: Runs one copy of a program on one of several machines
+homepage: https://github.com/regent/regent
+license: Apache-2.0
+contents:
+  - {src: "${BINARY}", dst: /usr/bin/regent, expand: true, file_info: {mode: 0755}}
+  - {src: packaging/regent.service, dst: /usr/lib/systemd/system/regent.service, file_info: {mode: 0644}}
+  - {src: packaging/cluster.yaml, dst: /etc/regent/cluster.yaml, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: LICENSE, dst: /usr/share/doc/regent/copyright, file_info: {mode: 0644}}
+scripts:
+  postinstall: packaging/postinstall.sh
+  preremove: packaging/preremove.sh

@@ -1,0 +1,9 @@
+#!/bin/sh
+# This script also runs before an upgrade. For a removal, dpkg passes "remove" and rpm passes 0.
+set -e
+[ "$1" = remove ] || [ "$1" = 0 ] || exit 0
+if [ -d /run/systemd/system ]; then
+	systemctl disable --now regent
+else
+	rm -f /etc/systemd/system/multi-user.target.wants/regent.service
+fi

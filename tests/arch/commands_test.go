@@ -20,6 +20,7 @@ var ranBy = map[string]string{
 	"docs/upgrading.md":           "TestUpgrade in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/deploy.md":              "TestDeploy… in tests/external",
+	"docs/install.md":             "TestInstall in tests/install",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"docs/apps.md":                "TestLogsFollowTheApp in tests/integration",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",

@@ -46,7 +46,7 @@ func (o *onCall) lists(names ...string) {
 	o.configure("node1", "node2", "node3") // only the first boot reads the voters from the file
 }
 
-// boots starts nodes as the unit in docs/deploy.md does: without --start.
+// boots starts nodes as packaging/regent.service does: without --start.
 func (o *onCall) boots(names ...string) {
 	for _, name := range names {
 		flags := []string{"--log-level", "info"}

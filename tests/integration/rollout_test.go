@@ -75,7 +75,7 @@ func newRollout(t *testing.T, pulse, old, new string) *rollout {
 
 func (v *voter) install(program string) {
 	v.t.Helper()
-	v.does("install -m 755 regent-new /usr/local/bin/regent", program)
+	v.does("install -m 755 regent-new /usr/bin/regent", program)
 }
 
 func (v *voter) boot() {
@@ -104,7 +104,7 @@ func (v *voter) does(line, program string) {
 	case strings.HasPrefix(line, "regent "):
 		v.prints(strings.Fields(line)[1:]...)
 	default:
-		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/local/bin/regent", v.path).Replace(line))
+		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/bin/regent", v.path).Replace(line))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			v.t.Fatalf("%s: %v\n%s", line, err, out)
 		}

@@ -212,7 +212,7 @@ func TestNodeDoesNotTakeOverAfterExitingOnAFailedStart(t *testing.T) {
 }
 
 // A permanent app can't start on n1, so n1 exits. Its supervisor restarts n1 within the failover
-// timeout, as the systemd unit in docs/deploy.md does. The next node must still get its turn (A-22,
+// timeout, as packaging/regent.service does. The next node must still get its turn (A-22,
 // B-7).
 func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
 	withAndWithout(t, "a supervisor", func(t *testing.T, supervised bool) {

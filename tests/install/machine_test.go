@@ -1,0 +1,188 @@
+//go:build linux
+
+package install
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var (
+	enabled = flag.Bool("install", false, "test the packages in bin/packages; needs root")
+	root    = flag.String("root", "/", "the files of each machine, such as a directory that debootstrap has made")
+)
+
+const patience = time.Minute
+
+// machine runs systemd. It sees the repository at /src.
+type machine struct {
+	name, pid string
+	cgroup    string
+}
+
+// boot starts a machine, and copies the packages for this processor into the home of its user.
+func boot(t *testing.T, name string) *machine {
+	t.Helper()
+	if !*enabled {
+		t.Skip("SKIPPED: needs root and the packages: make installation")
+	}
+	cgroups := "/sys/fs/cgroup/unified"
+	if _, err := os.Stat(cgroups); err != nil {
+		cgroups = filepath.Dir(cgroups)
+	}
+	cgroup, err := os.MkdirTemp(cgroups, "install-")
+	must(t, err)
+	t.Cleanup(func() { removeCgroup(t, cgroup) })
+	must(t, os.Chmod(cgroup, 0o755))
+	source, err := filepath.Abs("../..")
+	must(t, err)
+	cmd := exec.Command("unshare", "--cgroup", "--mount", "sh", "testdata/boot.sh", name, t.TempDir(), *root, source)
+	cmd.Stderr = t.Output()
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
+		Pdeathsig:  syscall.SIGKILL,
+	}
+	must(t, startIn(cgroup, cmd))
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // returns when all processes of the machine are gone
+	})
+	// Until systemd runs, a command would still see the files of the real machine.
+	until(t, "systemd runs on "+name, func() (string, bool) {
+		_, err := os.Stat(filepath.Join(cgroup, "system.slice"))
+		return fmt.Sprint(err), err == nil
+	})
+	m := &machine{name, strconv.Itoa(cmd.Process.Pid), cgroup}
+	t.Cleanup(func() {
+		if t.Failed() {
+			log, _ := m.try("sudo journalctl -n 300 | grep -v sudo | tail -n 40")
+			t.Logf("the journal of %s:\n%s", name, log)
+		}
+	})
+	m.awaits(t, "sudo systemctl is-system-running", "running")
+	m.run(t, "sudo sh -c 'install -m 644 /src/bin/packages/*_"+runtime.GOARCH+".* .'")
+	return m
+}
+
+func startIn(cgroup string, cmd *exec.Cmd) error {
+	dir, err := os.Open(cgroup)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	cmd.SysProcAttr.UseCgroupFD, cmd.SysProcAttr.CgroupFD = true, int(dir.Fd())
+	return cmd.Start()
+}
+
+func removeCgroup(t *testing.T, cgroup string) {
+	var dirs []string
+	must(t, filepath.WalkDir(cgroup, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() {
+			dirs = append(dirs, path)
+		}
+		return err
+	}))
+	for _, dir := range slices.Backward(dirs) {
+		must(t, os.Remove(dir))
+	}
+}
+
+// connect gives the machines the addresses 10.0.0.1, 10.0.0.2 and so on. The hub gets 10.0.0.99.
+func connect(t *testing.T, hub *machine, machines ...*machine) {
+	t.Helper()
+	hub.run(t, "sudo ip link add br0 up type bridge; sudo ip address add 10.0.0.99/24 dev br0")
+	for i, m := range machines {
+		out, err := exec.Command("ip", "link", "add", "eth0", "netns", m.pid, "type", "veth", "peer", "name", "to-"+m.name, "netns", hub.pid).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		hub.run(t, "sudo ip link set to-"+m.name+" master br0 up")
+		m.run(t, fmt.Sprintf("sudo ip address add 10.0.0.%d/24 dev eth0; sudo ip link set eth0 up", i+1))
+	}
+}
+
+// try runs a shell script as an ordinary user who may use sudo.
+func (m *machine) try(script string, input ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", m.pid,
+		"setpriv", "--reuid=tester", "--regid=tester", "--init-groups", "--reset-env", "sh", "-ec", "cd\n"+script)
+	var out strings.Builder
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Join(input, "")), &out, &out
+	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, time.Second
+	err := startIn(filepath.Join(m.cgroup, "init.scope"), cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
+	return strings.TrimSpace(out.String()), err
+}
+
+func (m *machine) run(t *testing.T, script string, input ...string) string {
+	t.Helper()
+	out, err := m.try(script, input...)
+	if err != nil {
+		t.Fatalf("%s$ %s\n%s\n%v", m.name, script, out, err)
+	}
+	return out
+}
+
+// fails runs a script that must fail, and must print a text.
+func (m *machine) fails(t *testing.T, script, text string) {
+	t.Helper()
+	if out, err := m.try(script); err == nil || !strings.Contains(out, text) {
+		t.Fatalf("%s$ %s\n%s\nended with %v, want a failure with %q", m.name, script, out, err, text)
+	}
+}
+
+// awaits repeats a script until it succeeds and prints a text.
+func (m *machine) awaits(t *testing.T, script, text string) {
+	t.Helper()
+	until(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
+		out, err := m.try(script)
+		return out, err == nil && strings.Contains(out, text)
+	})
+}
+
+func until(t *testing.T, what string, look func() (seen string, ok bool)) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		if seen, ok := look(); ok {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatalf("not within %v: %s\n%s", patience, what, seen)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal(t *testing.T, what, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("%s: got %q, want %q", what, got, want)
+	}
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../..", name))
+	must(t, err)
+	return string(text)
+}

@@ -129,7 +129,7 @@ examples: ## redis and a floating address on three hosts, with faults
 
 # Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox and python3.
 installation: package ## installs the packages on machines with systemd, and runs the examples for "regent run"
-	go test ./tests/install -count=1 -timeout 10m -install $(TESTFLAGS)
+	go test ./tests/install -count=1 -parallel 4 -timeout 10m -install $(TESTFLAGS)
 
 # Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine

@@ -29,6 +29,7 @@ var ranBy = map[string]string{
 	"docs/embed/messaging.md":     "TestTalk, TestNet and TestRemsh in tests/integration",
 	"docs/dev/scenarios.md":       "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
 	"docs/dev/testing.md":         "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
+	"examples/run/README.md":      "TestInstall in tests/install",
 	"examples/redis/README.md":    "TestExampleRedis in tests/chaos",
 	"examples/address/README.md":  "TestExampleAddress in tests/chaos",
 	"examples/embedded/README.md": "the example's own test builds and runs it",

@@ -63,7 +63,7 @@ func TestExampleConfigsLoadWithoutWarnings(t *testing.T) {
 	loaded := 0
 	for _, suffix := range []string{".config", ".yaml"} {
 		if err := walk(suffix, func(name string, src []byte) error {
-			if strings.HasPrefix(name, "examples/") {
+			if strings.HasPrefix(name, "examples/") && name != "examples/run/deployment.yaml" { // that file is for Kubernetes
 				loads(t, name, string(src))
 				loaded++
 			}

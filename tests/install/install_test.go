@@ -84,6 +84,8 @@ func TestInstall(t *testing.T) {
 	}
 	stranger.fails(t, "bash -c ': </dev/tcp/10.0.0.1/4223'", "refused") // other ports answer
 
+	t.Run("examples", func(t *testing.T) { testExamples(t, p.machines) })
+
 	t.Log("an upgrade of the package leaves the node and the app alone")
 	state := property("MainPID") + ";" + appProcess + "; sudo cat /etc/regent/cluster.yaml"
 	before := a.run(t, state)

@@ -18,6 +18,8 @@ type claim struct {
 	deadline time.Duration // once this time has passed, nothing moves it
 	result   Result        // in the state releasing
 	giveUpAt time.Duration // in the state releasing
+
+	unrecorded bool // a job has ended; another candidate repeats it unless the store gets the result
 }
 
 type claimState int
@@ -73,7 +75,9 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 // acknowledged handles the store's acknowledgement of a write.
 func (m *Machine) acknowledged(written Record, sent Time) {
 	switch c := m.claim; {
-	case c == nil || written.Claim != c.Claim || written.Owner == "":
+	case c == nil || written.Claim != c.Claim:
+	case written.Owner == "":
+		c.unrecorded = false
 	case c.state == unconfirmed:
 		m.request.lookAt = 0
 	case m.now.Boot < c.deadline:
@@ -143,23 +147,29 @@ func (m *Machine) commandEnded(e Ended) {
 func (m *Machine) release(result Result) {
 	c := m.claim
 	c.state, c.result, c.giveUpAt = releasing, result, m.now.Boot+2*m.Lease.Request
-	if m.Job.Once && result.Outcome != "" && result.Outcome != Killed { // otherwise another candidate repeats the job
+	if c.unrecorded = m.Job.Once && result.Outcome != "" && result.Outcome != Killed; c.unrecorded {
 		c.giveUpAt = m.now.Boot + 2*m.Lease.TTL
 	}
 }
 
 func (m *Machine) sendRelease() {
-	c := m.claim
+	c, v := m.claim, &m.view
 	switch {
 	case m.ending != nil && m.reached(c.giveUpAt):
-		if m.claim = nil; m.Job.Once && c.result.Outcome != "" && c.result.Outcome != Killed {
-			m.warn("%s: the command %s, but NATS has not confirmed that. Another candidate may run the job again", m.Name, c.result.Text)
-		}
+		m.dropClaim()
 	case !m.mayWrite():
-	case !m.owns() || m.view.doubted: // a doubtful record may hide a later owner
-		m.claim = nil
+	case c.unrecorded && v.wentBack: // perhaps only the read was old, and the next Look shows the claim again
+	case !m.owns() || v.doubted: // a doubtful record may hide a later owner
+		m.dropClaim()
 	default:
 		m.ask(new(m.renewal().released(c.result, m.now.Wall)))
+	}
+}
+
+func (m *Machine) dropClaim() {
+	c, r := m.claim, m.view.Record
+	if m.claim = nil; c.unrecorded && (r == nil || r.Last != c.result) {
+		m.warn("%s: the command %s, but NATS has not confirmed that. Another candidate may run the job again", m.Name, c.result.Text)
 	}
 }
 

@@ -13,7 +13,8 @@ type view struct {
 	Stored
 	seenAt time.Duration // when the candidate first saw this revision
 	// doubted means that the record may hide an owner: it is damaged, lost, older than before, or from another bucket.
-	doubted bool
+	doubted  bool
+	wentBack bool // the last read was old, or the store has lost a write
 
 	bucket    policy.Identity // empty before the first Look
 	bucketAt  time.Duration   // no candidate has renewed a lease in an earlier bucket after this time
@@ -59,7 +60,7 @@ func (m *Machine) adopt(s Stored, lost bool) {
 	if s.Record != nil && s.Record.Epoch.Impossible(v.high) {
 		s.Record = nil
 	}
-	v.Stored, v.seenAt = s, m.now.Boot
+	v.Stored, v.seenAt, v.wentBack = s, m.now.Boot, lost
 	if s.Record == nil {
 		v.doubted = lost || s.Rev > 0 || v.high > 0
 		return

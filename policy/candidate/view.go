@@ -138,5 +138,8 @@ func (m *Machine) enterBucket(l Looked) {
 		v.bucketAt = m.now.Boot // this candidate knows that a lease may remain, so it does not rely on the server's clock
 	}
 	v.bucket = l.Bucket
-	m.adopt(l.Stored, false)
+	if m.adopt(l.Stored, false); v.doubted && v.Rev > 0 {
+		// The record was read before the identity. So its revision may be from an earlier bucket.
+		v.Stored, m.request.lookAt = Stored{}, 0
+	}
 }

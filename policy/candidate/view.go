@@ -79,6 +79,9 @@ func (m *Machine) changed(s Stored) {
 		if r.lookAt != 0 {
 			r.lookAt = m.now.Boot + 2*max(m.Lease.Renew, time.Duration(s.Record.TTL)/6)
 		}
+		if m.runs() { // renewals can succeed in a new bucket, and only a Look shows that
+			r.lookAt = min(r.lookAt, v.contactAt+m.Lease.TTL)
+		}
 	}
 }
 

@@ -64,7 +64,7 @@ func (m *Machine) heard(h Hello) {
 	case i >= 0 && h.Leaving:
 		all.known, all.changed = slices.Delete(all.known, i, i+1), true
 	case i >= 0:
-		all.known[i].Hello, all.known[i].heardAt = h, m.now.Boot
+		all.known[i] = r // a late Hello makes its sender seem younger, so the next one must correct that
 	case !h.Leaving && len(all.known) < rivalsMax:
 		all.known, all.changed = append(all.known, r), true
 		m.answerSoon()

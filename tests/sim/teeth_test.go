@@ -30,6 +30,8 @@ type tooth struct {
 	edits []edit
 	also  string // like by, for side effects of the bug. They don't count: the search continues with the next seed
 	pkg   string // path relative to the module's root; empty means tests/sim
+
+	singleton bool // the simulation is that of tests/sim/singleton
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -41,6 +43,8 @@ type edit struct{ file, old, new string }
 const (
 	toothSeeds = 120
 	toothHours = 3
+
+	singletonSeeds = 3000 // more than make test runs, because some bugs need a rare series of faults
 )
 
 // caught matches the report of a violation, not of a crash.
@@ -52,7 +56,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, packageTeeth) {
+	for _, tt := range slices.Concat(teeth, packageTeeth, singletonTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -71,7 +75,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, packageTeeth) {
+	for _, tt := range slices.Concat(teeth, packageTeeth, singletonTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -107,6 +111,9 @@ func bite(t *testing.T, tt *tooth) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "sim.test")
 	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-overlay", tt.overlay(t), "-o", bin, ".")
+	if tt.singleton {
+		build.Dir = "singleton"
+	}
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
@@ -116,8 +123,11 @@ func bite(t *testing.T, tt *tooth) {
 // search runs the broken simulation from the given seed, until it reports a violation that counts.
 func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
-	run := exec.CommandContext(t.Context(), bin, "-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m",
-		fmt.Sprint("-from=", from), fmt.Sprint("-seeds=", toothSeeds+1-from), fmt.Sprint("-hours=", toothHours))
+	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m", fmt.Sprint("-from=", from)}
+	if !tt.singleton {
+		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours))
+	}
+	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1")
 	out, err := run.CombinedOutput()
 	m := caught.FindSubmatch(out)
@@ -126,12 +136,12 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	}
 	switch {
 	case err == nil:
-		t.Errorf("not noticed in %d simulations of %d hours\n%s", toothSeeds, toothHours, out)
+		t.Errorf("not noticed in %d simulations\n%s", seeds, out)
 	case m == nil:
 		t.Errorf("no violation was reported: %v\n%.3000s", err, out)
 	case breaks(tt.also):
 		seed, _ := strconv.Atoi(string(m[1]))
-		if seed >= toothSeeds {
+		if seed >= seeds {
 			t.Fatalf("only side effects were noticed: %s", m[0])
 		}
 		tt.search(t, bin, seed+1)

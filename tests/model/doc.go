@@ -18,6 +18,8 @@
 //   - Package evidence has two nodes, and a record that loses its owner.
 //   - Package cleanup has a node, its warden, and a group whose cleanups must end within the lease.
 //
+// Package singleton models another protocol, that of docs/dev/singleton.md. Its own comment says what it leaves out.
+//
 // The explorer visits each state and checks two things:
 //
 //   - No rule is broken. The first rule is that at most one instance of the app runs.

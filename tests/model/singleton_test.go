@@ -1,0 +1,21 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/regent/regent/tests/model"
+	"github.com/regent/regent/tests/model/singleton"
+)
+
+func TestOneCopyOfASingletonRuns(t *testing.T) {
+	holds(t, &singleton.Model{})
+	flaws := []singleton.Flaw{singleton.NoCompare, singleton.ClaimsOwned, singleton.ClaimsYoung, singleton.StartsUnread, singleton.CountsFromAck, singleton.FreesEarly}
+	if *everything {
+		flaws = append(flaws, singleton.NoBucketName, singleton.ClaimsDoubtful, singleton.ReplacesLate, singleton.FreesDoubtful)
+	}
+	for _, flaw := range flaws {
+		if v := model.Explore(&singleton.Model{Flaw: flaw}); v.Broken == "" {
+			t.Errorf("%s: expected two copies: %v", flaw, v)
+		}
+	}
+}

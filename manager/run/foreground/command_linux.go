@@ -43,6 +43,7 @@ type wardenProcess struct {
 func New(o Options) (*Command, error) {
 	c := &Command{Options: o}
 	samehost.AdoptOrphans()
+	onCtrlZ(c.suspendBoth)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c, c.startWarden()
@@ -118,11 +119,17 @@ func (c *Command) follow(w *wardenProcess) {
 
 // suspend stops this process as the terminal has stopped the command, so that the shell shows its prompt.
 func (c *Command) suspend(signal syscall.Signal) {
-	_ = unix.Kill(0, signal)
-	time.Sleep(100 * time.Millisecond) // the signal needs a moment; without a shell, the kernel drops it
+	stop(0, signal)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.send(message{Resume: true})
+}
+
+// suspendBoth stops the command and this process. The terminal has stopped neither: in a pipeline it signals only this process.
+func (c *Command) suspendBoth() {
+	c.Signal(unix.SIGSTOP)
+	stop(os.Getpid(), unix.SIGTSTP)
+	c.Signal(unix.SIGCONT)
 }
 
 // send needs the lock. It ignores errors: follow notices a warden that is gone.

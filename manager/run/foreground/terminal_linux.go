@@ -3,7 +3,10 @@ package foreground
 import (
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -55,4 +58,38 @@ func (t *terminal) takeBack(command int) {
 		signal.Ignore(unix.SIGTTOU) // the warden is in the background
 		_ = unix.IoctlSetPointerInt(t.fd, unix.TIOCSPGRP, t.candidate)
 	}
+}
+
+// onCtrlZ calls handle for each SIGTSTP, if this process has a terminal.
+func onCtrlZ(handle func()) {
+	t := openTerminal()
+	if t == nil {
+		return
+	}
+	_ = unix.Close(t.fd)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, unix.SIGTSTP)
+	go func() {
+		for range signals {
+			handle()
+		}
+	}()
+}
+
+var stopping sync.Mutex
+
+// stop sends a stop signal to this process, or to its group if pid is 0. It returns when this process continues.
+func stop(pid int, s syscall.Signal) {
+	stopping.Lock()
+	defer stopping.Unlock()
+	// Package signal can't restore the default action of SIGTSTP. A struct sigaction of zeros does that.
+	var byDefault, old [8]uint64
+	setAction := func(action, old *[8]uint64) {
+		const sigsetSize = 8
+		_, _, _ = unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(s), uintptr(unsafe.Pointer(action)), uintptr(unsafe.Pointer(old)), sigsetSize, 0, 0)
+	}
+	setAction(&byDefault, &old)
+	_ = unix.Kill(pid, s)
+	time.Sleep(100 * time.Millisecond) // the signal needs a moment; without a shell, the kernel drops it
+	setAction(&old, nil)
 }

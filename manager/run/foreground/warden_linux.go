@@ -234,7 +234,7 @@ func (w *warden) apply(m message) {
 	}
 }
 
-// signal sends a signal that ends processes to the whole group. Other signals, such as the request to reload, are
+// signal sends a signal that ends, stops or continues processes to the whole group. Other signals, such as the request to reload, are
 // only for the first process.
 func (w *warden) signal(s syscall.Signal) {
 	switch {
@@ -243,6 +243,8 @@ func (w *warden) signal(s syscall.Signal) {
 		w.gotTerm = w.gotTerm || s == unix.SIGTERM
 		_ = unix.Kill(-w.pid, s)
 		_ = unix.Kill(-w.pid, unix.SIGCONT) // a stopped process handles no signal
+	case s == unix.SIGSTOP || s == unix.SIGCONT:
+		_ = unix.Kill(-w.pid, s)
 	default:
 		_ = unix.Kill(w.pid, s)
 	}

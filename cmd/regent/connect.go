@@ -122,6 +122,7 @@ type client struct {
 
 	missingHistory atomic.Pointer[audit.Missing] // what the last result of historyByTime may lack; nil: nothing
 	onRefused      atomic.Pointer[context.CancelCauseFunc]
+	onEachRefusal  atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace
 }
 
 // cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login.
@@ -132,6 +133,9 @@ func (c *client) cancelOnLoginRefusal(ctx context.Context) (context.Context, con
 }
 
 func (c *client) refused(err error, since time.Time) {
+	if f := c.onEachRefusal.Load(); f != nil {
+		(*f)(since)
+	}
 	if cancel := c.onRefused.Load(); cancel != nil && time.Since(since) >= refusalGrace {
 		(*cancel)(err)
 	}

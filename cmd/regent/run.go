@@ -162,7 +162,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	defer command.Close()
 	stoppedBy := f.passSignals(command, stop)
 
-	store, err := f.connectForRun(ctx, stop)
+	store, err := f.connectForRun(ctx, stop, command.LoginChanged)
 	if err != nil {
 		return cmp.Or(stoppedBy(), failureOf(ctx), err)
 	}
@@ -297,8 +297,8 @@ func runEnvironment(o *campaign.Options, s candidate.Start) []string {
 }
 
 // connectWarden runs in the warden of "regent run".
-func connectWarden(watched json.RawMessage) func(candidate.Ended) error {
+func connectWarden(ctx context.Context, watched json.RawMessage) func(candidate.Ended) error {
 	var w campaign.Watched
 	_ = json.Unmarshal(watched, &w) // the same program has encoded it
-	return w.Connect()
+	return w.Connect(ctx)
 }

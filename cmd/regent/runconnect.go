@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
@@ -24,17 +23,17 @@ const (
 	quickCheck   = 100 * time.Millisecond // a check that takes longer must not delay the first start
 	compareEvery = 500 * time.Millisecond
 	compareMax   = time.Minute
+	cookieTurn   = 500 * time.Millisecond // enough for a few attempts to connect
 )
 
 // runStore is the connection of a candidate.
 type runStore struct {
 	*client
 	close func()
-	tried []string // fingerprints of the cookies that the servers have refused
 }
 
 // connectForRun connects as other commands do. A later failure that no retry can fix ends ctx.
-func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFunc) (*runStore, error) {
+func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFunc, loginChanged func()) (*runStore, error) {
 	stopVoter := func() {}
 	var err error
 	switch {
@@ -62,7 +61,14 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		printError(f.command.ErrOrStderr(), "warning: "+addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
 	s := &runStore{client: c, close: func() { c.close(); stopVoter() }}
-	c.onRefused.Store(new(context.CancelCauseFunc(func(err error) { s.loginRefused(err, fail) })))
+	c.onEachRefusal.Store(new(func(since time.Time) {
+		if s.tryOtherCookie(since) {
+			loginChanged()
+		}
+	}))
+	c.onRefused.Store(new(context.CancelCauseFunc(func(err error) {
+		fail(campaign.Failure{Reason: candidate.GaveUp, Text: err.Error(), Hint: "check the login or the cookie, and start regent run again"})
+	})))
 	if len(f.peers) == 0 { // peers check one another
 		s.lookForSecondCluster(ctx, fail)
 	}
@@ -113,20 +119,26 @@ func (s *runStore) wardenLogin() []byte {
 	return login.Export()
 }
 
-// loginRefused reads the cookie files again, because the cluster may have a new cookie. If they offer nothing
-// new, the candidate ends.
-func (s *runStore) loginRefused(refusal error, fail context.CancelCauseFunc) {
-	if current := s.conn.Access().Cookie(); current != nil {
-		cookie, next, _ := s.cookie.authorities(s.cluster)
-		for _, a := range []*cred.Authority{next, cookie} {
-			if a != nil && !slices.Contains(s.tried, a.Fingerprint()) && a.Fingerprint() != current.Get().Fingerprint() {
-				s.tried = append(s.tried, current.Get().Fingerprint())
-				current.Set(a)
-				return
-			}
-		}
+// tryOtherCookie reads the cookie files again after a refusal, because the cluster may have a new cookie. If there
+// are two files, the candidate tries them in turn. It reports whether the login has changed.
+func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
+	current := s.conn.Access().Cookie()
+	if current == nil {
+		return false
 	}
-	fail(campaign.Failure{Reason: candidate.GaveUp, Text: refusal.Error(), Hint: "check the login or the cookie, and start regent run again"})
+	cookie, next, err := s.cookie.authorities(s.cluster)
+	switch {
+	case err != nil:
+		return false
+	case next == nil:
+	case time.Since(refusedSince)/cookieTurn%2 == 0:
+		cookie = next.Accepting(cookie)
+	default:
+		cookie = cookie.Accepting(next)
+	}
+	changed := !slices.Equal(cookie.Fingerprints(), current.Get().Fingerprints())
+	current.Set(cookie)
+	return changed
 }
 
 // refuseLocalApp refuses the name of an app that only the files of the nodes have. The candidate itself finds

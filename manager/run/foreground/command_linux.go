@@ -170,6 +170,15 @@ func (c *Command) SetDeadline(deadline time.Duration) {
 	}
 }
 
+// LoginChanged gives the warden a new result of Options.Watched.
+func (c *Command) LoginChanged() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tell != nil {
+		c.send(message{Watched: c.Watched()})
+	}
+}
+
 // Signal passes a signal on to the command, and reports whether the command runs. If it does not, a signal that
 // ends processes keeps it from starting. Signal 0 only asks.
 func (c *Command) Signal(signal syscall.Signal) (running bool) {

@@ -14,6 +14,7 @@
 package foreground
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -39,8 +40,8 @@ type Options struct {
 }
 
 // Connect runs in the warden, when the command has started. It must not block. The warden calls the result if the
-// candidate has died, when the command is gone.
-type Connect func(watched json.RawMessage) (certify func(candidate.Ended) error)
+// candidate has died, when the command is gone. If the login changes, ctx ends, and the warden calls Connect again.
+type Connect func(ctx context.Context, watched json.RawMessage) (certify func(candidate.Ended) error)
 
 // Exit codes, as in a shell.
 const (
@@ -69,6 +70,7 @@ type message struct {
 	Deadline time.Duration  `json:",omitempty"`
 	Signal   syscall.Signal `json:",omitempty"`
 	Resume   bool           `json:",omitempty"` // the answer to report.Suspended
+	Watched  any            `json:",omitempty"` // replaces start.Watched
 }
 
 // start has bytes instead of strings, because JSON would replace bytes that are not UTF-8.

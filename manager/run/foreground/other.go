@@ -28,4 +28,5 @@ func New(Options) (*Command, error) {
 func (*Command) Start(candidate.Start, time.Duration, func(candidate.Input)) {}
 func (*Command) SetDeadline(time.Duration)                                   {}
 func (*Command) Signal(syscall.Signal) (running bool)                        { return false }
+func (*Command) LoginChanged()                                               {}
 func (*Command) Close() Result                                               { return Result{} }

@@ -1,6 +1,7 @@
 package foreground
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,8 +40,8 @@ func Main(connect Connect) {
 	fd, _ := strconv.Atoi(os.Getenv(socketVariable))
 	unix.CloseOnExec(fd)
 	_ = errors.Join(os.Unsetenv(socketVariable), os.Unsetenv(samehost.ParentVariable))
-	w := &warden{socket: os.NewFile(uintptr(fd), "candidate"), messages: make(chan message), events: make(chan os.Signal, 16)}
-	if err := w.run(connect); err != nil {
+	w := &warden{socket: os.NewFile(uintptr(fd), "candidate"), messages: make(chan message), events: make(chan os.Signal, 16), connect: connect}
+	if err := w.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "regent: warden:", err)
 		os.Exit(1)
 	}
@@ -54,6 +55,10 @@ type warden struct {
 	wake, kill *samehost.KillTimer
 	terminal   *terminal
 
+	connect    Connect
+	disconnect context.CancelFunc
+	certify    func(candidate.Ended) error // nil if the command has not started
+
 	start
 	deadline time.Duration
 	warned   bool             // the command has got OnLost, so the deadline can't move later
@@ -64,7 +69,7 @@ type warden struct {
 	tripwire []int
 }
 
-func (w *warden) run(connect Connect) error {
+func (w *warden) run() error {
 	var noWake, noKill error
 	w.wake, noWake = samehost.NewWakeTimer()
 	w.kill, noKill = samehost.NewKillTimer()
@@ -88,22 +93,30 @@ func (w *warden) run(connect Connect) error {
 	w.start = *first.Start
 	w.setDeadline(first.Deadline)
 	result, started := w.startCommand()
-	certify := func(candidate.Ended) error { return nil }
 	if started {
 		signal.Ignore(unix.SIGTTOU, unix.SIGPIPE)
 		_ = json.NewEncoder(w.socket).Encode(report{StartedAt: samehost.Boottime()})
-		watched, _ := json.Marshal(w.Watched)
-		certify = connect(watched)
+		w.watch(w.Watched)
 		result, alive = w.supervise()
 	}
-	if alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil {
+	if alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil || !started {
 		return nil
 	}
 	_ = w.kill.Arm(samehost.Boottime() + 11*time.Minute) // above the longest lease, in case something hangs
-	if err := certify(result.Ended); err != nil {
+	if err := w.certify(result.Ended); err != nil {
 		return fmt.Errorf("the command is gone, but the standbys must wait for the end of the lease: %w", err)
 	}
 	return nil
+}
+
+// watch replaces the warden's connection.
+func (w *warden) watch(watched any) {
+	if w.disconnect != nil {
+		w.disconnect()
+	}
+	text, _ := json.Marshal(watched)
+	ctx, cancel := context.WithCancel(context.Background())
+	w.certify, w.disconnect = w.connect(ctx, text), cancel
 }
 
 func (w *warden) read() {
@@ -226,6 +239,8 @@ func (w *warden) apply(m message) {
 	switch {
 	case m.Deadline != 0:
 		w.setDeadline(m.Deadline)
+	case m.Watched != nil:
+		w.watch(m.Watched)
 	case m.Signal != 0:
 		w.signal(m.Signal)
 	case m.Resume && w.status == nil && samehost.Boottime() < w.deadline:

@@ -33,12 +33,12 @@ const (
 
 // Connect connects in the background, so that the connection is ready when the candidate dies. Call the
 // result only when the candidate and its work are gone. It frees the record, so that a standby need not wait
-// for the end of the lease.
-func (w Watched) Connect() (certify func(candidate.Ended) error) {
+// for the end of the lease. The connection ends with ctx.
+func (w Watched) Connect(ctx context.Context) (certify func(candidate.Ended) error) {
 	connected := make(chan *kv.Store, 1)
 	go func() {
-		for {
-			if s, err := w.dial(); err == nil {
+		for ctx.Err() == nil {
+			if s, err := w.dial(ctx); err == nil {
 				connected <- s
 				return
 			}
@@ -61,20 +61,22 @@ func (w Watched) Connect() (certify func(candidate.Ended) error) {
 	}
 }
 
-func (w Watched) dial() (*kv.Store, error) {
+func (w Watched) dial(ctx context.Context) (*kv.Store, error) {
 	access, err := cred.Import(w.Login, w.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := bus.Dial(context.Background(), access, bus.Options{Name: string(w.Self) + " warden"})
+	conn, err := bus.Dial(ctx, access, bus.Options{Name: string(w.Self) + " warden"})
 	if err != nil {
 		return nil, err
 	}
-	s, err := kv.Bind(context.Background(), conn.NATS(), kv.Options{Cluster: w.Cluster, APIPrefix: access.JetStream})
+	s, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: w.Cluster, APIPrefix: access.JetStream})
 	if err != nil {
 		conn.Close()
+		return nil, err
 	}
-	return s, err
+	context.AfterFunc(ctx, conn.Close)
+	return s, nil
 }
 
 func (w Watched) certify(ctx context.Context, s *kv.Store, e candidate.Ended) error {

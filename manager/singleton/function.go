@@ -87,13 +87,14 @@ func (f *function) arm(deadline time.Duration) {
 		f.warn.Stop()
 		f.exit.Stop()
 	}
+	var killAt time.Duration
 	if f.at = deadline; deadline != 0 {
 		left := deadline - samehost.Boottime()
 		f.warn = time.AfterFunc(left-f.config.Warning(), func() { f.lose(deadline) })
 		f.exit = time.AfterFunc(left+2*run.KillGrace, func() { os.Exit(1) }) // writing a message could block
-		deadline += run.KillGrace
+		killAt = deadline + run.KillGrace
 	}
-	if errors.Join(f.kill.Arm(deadline), f.wake.Arm(deadline)) != nil {
+	if errors.Join(f.kill.Arm(killAt), f.wake.Arm(killAt)) != nil {
 		panic("singleton: can't set the timer that kills this process") // the arguments are valid, so the kernel has no reason
 	}
 }

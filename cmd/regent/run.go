@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/run/foreground"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -159,7 +160,6 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer command.Close()
 	stoppedBy := f.passSignals(command, stop)
 
 	store, err := f.connectForRun(ctx, stop, command.LoginChanged)
@@ -173,9 +173,17 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
-	defer time.AfterFunc(time.Second, func() { debug.FreeOSMemory(); samehost.ReleaseProgramPages() }).Stop()
+	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
-	return f.exitFor(end, command.Close(), stoppedBy())
+	return f.exitFor(end, command.Last(), stoppedBy())
+}
+
+// keepMemorySmall returns the memory that only the start, a reconnect or a garbage collection has needed.
+func keepMemorySmall(ctx context.Context) {
+	for pause := time.Second; bus.Sleep(ctx, pause); pause = time.Minute {
+		debug.FreeOSMemory()
+		samehost.ReleaseProgramPages()
+	}
 }
 
 // exitFor turns the end of a candidate into its exit code and message. signalled is nil unless a signal has ended it.

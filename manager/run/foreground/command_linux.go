@@ -26,7 +26,7 @@ type Command struct {
 	Options
 
 	mu       sync.Mutex
-	warden   *wardenProcess        // nil: none waits
+	warden   *wardenProcess        // nil while the command does not run
 	tell     func(candidate.Input) // nil while the command does not run
 	deadline time.Duration
 	stopping bool // a signal has ended the standby, so nothing may start
@@ -36,17 +36,14 @@ type Command struct {
 type wardenProcess struct {
 	process *os.Process
 	socket  *os.File
-	gone    chan struct{}
 }
 
-// New starts a warden, so that a failover need not wait for one.
+// New starts no process. An idle warden would save 10 ms in a failover, but cost each standby 10 MB.
 func New(o Options) (*Command, error) {
 	c := &Command{Options: o}
 	samehost.AdoptOrphans()
 	onCtrlZ(c.suspendBoth)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c, c.startWarden()
+	return c, nil
 }
 
 func (c *Command) startWarden() error {
@@ -58,7 +55,7 @@ func (c *Command) startWarden() error {
 	// The socket keeps its number, because each lower number may be a file that the command must inherit.
 	_, _ = unix.FcntlInt(uintptr(fds[1]), unix.F_SETFD, 0)
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE") })
-	w := &wardenProcess{socket: os.NewFile(uintptr(fds[0]), wardenName), gone: make(chan struct{})}
+	w := &wardenProcess{socket: os.NewFile(uintptr(fds[0]), wardenName)}
 	pid, err := syscall.ForkExec("/proc/self/exe", []string{wardenName}, &syscall.ProcAttr{
 		Env:   append(env, samehost.ParentVariable+"="+strconv.Itoa(os.Getpid()), socketVariable+"="+strconv.Itoa(fds[1])),
 		Files: []uintptr{0, 1, 2},
@@ -76,7 +73,6 @@ func (c *Command) startWarden() error {
 
 // follow waits until a warden and its command are gone, and reports the end. Each warden starts one command.
 func (c *Command) follow(w *wardenProcess) {
-	defer close(w.gone)
 	var result *Result
 	for in := json.NewDecoder(w.socket); result == nil; {
 		var r report
@@ -100,9 +96,6 @@ func (c *Command) follow(w *wardenProcess) {
 	c.warden = nil
 	tell, deadline := c.tell, c.deadline
 	c.mu.Unlock()
-	if tell == nil {
-		return
-	}
 	if result == nil {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
@@ -110,9 +103,7 @@ func (c *Command) follow(w *wardenProcess) {
 		killDescendants(nil)
 	}
 	c.mu.Lock()
-	if c.tell, c.last = nil, *result; result.Outcome == candidate.Killed && !c.stopping {
-		_ = c.startWarden() // Start tries again
-	}
+	c.tell, c.last = nil, *result
 	c.mu.Unlock()
 	tell(result.Ended)
 }
@@ -146,7 +137,7 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var err error
-	if c.warden == nil && !c.stopping {
+	if !c.stopping {
 		err = c.startWarden()
 	}
 	if c.stopping || err != nil {
@@ -192,16 +183,11 @@ func (c *Command) Signal(signal syscall.Signal) (running bool) {
 	return c.tell != nil
 }
 
-// Close ends the warden, and returns how the last command has ended. No command may run.
-func (c *Command) Close() Result {
+// Last returns how the last command has ended.
+func (c *Command) Last() Result {
 	c.mu.Lock()
-	w, last := c.warden, c.last
-	c.mu.Unlock()
-	if w != nil {
-		_ = w.process.Kill()
-		<-w.gone
-	}
-	return last
+	defer c.mu.Unlock()
+	return c.last
 }
 
 // killDescendants kills all children of this process until none is left. It calls reaped() for each, unless that is nil.

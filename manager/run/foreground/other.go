@@ -29,4 +29,4 @@ func (*Command) Start(candidate.Start, time.Duration, func(candidate.Input)) {}
 func (*Command) SetDeadline(time.Duration)                                   {}
 func (*Command) Signal(syscall.Signal) (running bool)                        { return false }
 func (*Command) LoginChanged()                                               {}
-func (*Command) Close() Result                                               { return Result{} }
+func (*Command) Last() Result                                                { return Result{} }

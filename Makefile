@@ -54,13 +54,14 @@ upgrade: ## upgrades from the last version with another format, and to a future 
 	go test ./tests/integration -count=1 -run 'TestUpgrade$$' -long -timeout 5m $(TESTFLAGS)
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
-long: ## wrong dates, attacks with messages, and every change of the voters
+long: ## wrong dates, attacks with messages, every change of the voters, and long waits of regent run
 	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
 	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
+	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone' -long $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
-RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
+RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/run$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
 race: ## the tests with the race detector, in a shorter form
 	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)')
 

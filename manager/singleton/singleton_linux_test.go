@@ -1,0 +1,220 @@
+package singleton_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/manager/singleton"
+	"github.com/regent/regent/tests/port"
+)
+
+const (
+	lease    = 4 * time.Second
+	patience = 40 * time.Second
+)
+
+var options = singleton.Options{Lease: lease}
+
+func TestMain(m *testing.M) {
+	if url := os.Getenv("SINGLETON_TEST_URL"); url != "" {
+		log.Fatal(runChild(url, os.Args[1] == "hangs"))
+	}
+	flag.Parse()
+	_ = flag.Set("test.parallel", "10") // the tests mostly wait
+	m.Run()
+}
+
+// runChild is the program whose process the tests put at risk.
+func runChild(url string, hangs bool) error {
+	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	return options.Run(context.Background(), nc, "solo", func(ctx context.Context, epoch uint64) error {
+		fmt.Println("epoch", epoch)
+		<-ctx.Done()
+		fmt.Println(context.Cause(ctx))
+		if hangs {
+			select {}
+		}
+		return ctx.Err()
+	})
+}
+
+func startNATS(t *testing.T, o server.Options) *server.Server {
+	o.Host, o.NoSigs = "127.0.0.1", true
+	s, err := server.NewServer(&o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Shutdown)
+	if s.Start(); !s.ReadyForConnections(patience) {
+		t.Fatal("NATS does not start")
+	}
+	return s
+}
+
+func withJetStream(t *testing.T) server.Options {
+	return server.Options{Port: port.Free(t, 1)[0], JetStream: true, StoreDir: t.TempDir()}
+}
+
+func connect(t *testing.T, s *server.Server) *nats.Conn {
+	nc, err := nats.Connect(s.ClientURL(), nats.Timeout(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	return nc
+}
+
+func limited(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+type child struct {
+	*exec.Cmd
+	t   *testing.T
+	out *bufio.Reader
+}
+
+// startChild returns when the child's function runs.
+func startChild(t *testing.T, s *server.Server, mode string, cloneFlags uintptr) *child {
+	cmd := exec.CommandContext(limited(t), os.Args[0], mode)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "SINGLETON_TEST_URL="+s.ClientURL()), t.Output()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: cloneFlags}
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil && cloneFlags != 0 {
+		t.Skip("SKIPPED: can't make a PID namespace: ", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	c := &child{cmd, t, bufio.NewReader(out)}
+	c.prints("epoch 1")
+	return c
+}
+
+func (c *child) prints(want string) {
+	c.t.Helper()
+	if line, err := c.out.ReadString('\n'); line != want+"\n" {
+		c.t.Fatalf("the child has printed %q (%v), want %q", line, err, want)
+	}
+}
+
+// ended reports whether the child has ended. Until Wait, it is then a zombie.
+func (c *child) ended() bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.Process.Pid))
+	return strings.Contains(string(stat), ") Z ")
+}
+
+func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		cloneFlags uintptr
+		frozen     bool // otherwise the child is cut off from NATS
+		end        string
+	}{
+		"hanging":       {0, false, "signal: killed"},
+		"frozen":        {0, true, "signal: killed"},
+		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 1"},
+		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := withJetStream(t)
+			s := startNATS(t, o)
+			owner := startChild(t, s, "hangs", c.cloneFlags)
+			if c.frozen {
+				_ = owner.Process.Signal(syscall.SIGSTOP)
+			} else {
+				s.Shutdown()
+				o.Port = port.Free(t, 1)[0]
+				s = startNATS(t, o)
+			}
+			err := options.Run(limited(t), connect(t, s), "solo", func(_ context.Context, epoch uint64) error {
+				if !owner.ended() || epoch != 2 {
+					return fmt.Errorf("epoch %d starts, and the old process has ended: %v", epoch, owner.ended())
+				}
+				return nil
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !c.frozen {
+				owner.prints(singleton.ErrLost.Error())
+			}
+			if end := fmt.Sprint(owner.Wait()); end != c.end {
+				t.Errorf("the child has ended with %q, want %q", end, c.end)
+			}
+		})
+	}
+}
+
+func TestStandsByAgainAfterALoss(t *testing.T) {
+	t.Parallel()
+	o := withJetStream(t)
+	s := startNATS(t, o)
+	owner := startChild(t, s, "returns", 0)
+	s.Shutdown()
+	owner.prints(singleton.ErrLost.Error())
+	time.Sleep(lease / 2) // the old deadline must pass without a kill
+	startNATS(t, o)
+	owner.prints("epoch 2")
+}
+
+func TestRunReturns(t *testing.T) {
+	t.Parallel()
+	nc := connect(t, startNATS(t, withJetStream(t)))
+	never := func(context.Context, uint64) error { return errors.New("the function of a standby was called") }
+
+	ctx, cancel := context.WithCancel(limited(t))
+	err := options.Run(ctx, nc, "solo", func(ctx context.Context, _ uint64) error {
+		// The owner keeps its lease after the end of its context, until the function has returned.
+		cancel()
+		<-ctx.Done()
+		standby, stop := context.WithTimeoutCause(t.Context(), lease+lease/4, io.ErrNoProgress)
+		defer stop()
+		if err := options.Run(standby, nc, "solo", never); err != io.ErrNoProgress {
+			t.Errorf("the standby has returned %v, want the cause of its context", err)
+		}
+		return io.EOF
+	})
+	if err != io.EOF {
+		t.Errorf("Run has returned %v, want the result of the function", err)
+	}
+
+	nc.Close()
+	for want, err := range map[string]error{
+		"connection closed": options.Run(limited(t), nc, "solo", never),
+		"lease must be":     singleton.Options{Lease: time.Millisecond}.Run(limited(t), nc, "solo", never),
+		"name":              singleton.Run(limited(t), nc, "", never),
+	} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("Run has returned %v, want an error with %q", err, want)
+		}
+	}
+}
+
+func TestDoesNotLinkTheNATSServer(t *testing.T) {
+	t.Parallel()
+	out, err := exec.Command("go", "list", "-deps", ".").CombinedOutput()
+	if deps := string(out); err != nil || !strings.Contains(deps, "nats-io/nats.go") || strings.Contains(deps, "nats-server") {
+		t.Errorf("go list -deps: %v\n%s", err, out)
+	}
+}

@@ -1,0 +1,178 @@
+package run
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/port"
+)
+
+// withCookie makes the world use a cookie and the default lease, instead of the shared NATS.
+func (w *world) withCookie() {
+	w.env, w.run = append(w.env, "NATS_URL=", "NAME=solo"), "regent run solo "
+	w.must("regent cookie init")
+}
+
+// startNode starts a cluster of one node, with a distributed app and a local app.
+func (w *world) startNode() {
+	w.withCookie()
+	addrs := port.Addrs(w, 2)
+	w.write("cluster.yaml", fmt.Sprintf(`servers: [n1@here]
+hosts: {here: 127.0.0.1}
+addresses: {n1@here: {client: %q, cluster: %q}}
+distributed: [{app: web, nodes: [n1@here]}]
+apps: {web: {command: [sleep, "1000"]}, local: {command: [sleep, "1000"]}}
+`, addrs[0], addrs[1]))
+	w.start("regent node --sname n1@here --config cluster.yaml --new-cluster").says("node_up")
+	w.shows("regent status", "quorum ok")
+}
+
+// peers returns a value for --peers. Nobody uses the ports below those of package port.
+func (w *world) peers() string {
+	var peers []string
+	for len(peers) < 3 {
+		if p := port.Free(w, 1)[0]; p < 14000 {
+			peers = append(peers, fmt.Sprint("127.0.0.1:", p-2000))
+		}
+	}
+	return strings.Join(peers, ",")
+}
+
+// checkViews kills the owner, and checks what the commands show with each of the logins.
+func (w *world) checkViews(logins ...string) {
+	w.Helper()
+	owner, standby, _ := w.pair("-- ./app")
+	for _, login := range logins {
+		w.shows("regent status"+login, "solo +running +"+owner.name()+".*regent run, 1 standby")
+		w.shows("regent why solo"+login, owner.name()+`\S+ +runs it\s+`+standby.name()+`\S+ +stands by`)
+	}
+	owner.signal(syscall.SIGKILL)
+	w.started(2)
+	for _, login := range logins {
+		w.shows("regent why solo"+login, "(?s)solo runs on "+standby.name()+".*failover from "+owner.name()+".*proved by its warden")
+		w.shows("regent events --app solo"+login, "(?s)app_started +solo +"+owner.name()+".*failover +solo +"+standby.name())
+	}
+	standby.signal(syscall.SIGTERM)
+	for _, login := range logins {
+		w.shows("regent why solo"+login, "(?s)solo does not run.*was ended by SIGTERM")
+	}
+	w.shows("regent verify", "(?s)no violation.*2 claims, 2 instances.*1 judged exactly")
+}
+
+func TestViewsWithoutNodes(t *testing.T) {
+	w := newWorld(t)
+	w.ownNATS(server.Options{JetStream: true})
+	w.env = append(w.env, "NAME=solo")
+	w.checkViews("")
+}
+
+func TestViewsWithANode(t *testing.T) {
+	w := newWorld(t)
+	w.startNode()
+	w.shows("regent cookie creds --role viewer --name viewer", "")
+	w.checkViews("", " --creds viewer")
+	w.start(w.run+"--creds viewer -- ./app").exits(125, "needs the cookie")
+}
+
+func TestAppsAndSingletonsKeepTheirNamesApart(t *testing.T) {
+	w := newWorld(t)
+	w.startNode()
+	for _, name := range []string{"web", "local"} {
+		w.start("regent run "+name+" -- ./app").exits(125, name+" is an app in the configuration of the cluster, on n1@here")
+	}
+	owner := w.start(w.run + "-- ./app")
+	w.started(1)
+	config := w.read("cluster.yaml")
+	w.write("cluster.yaml", strings.ReplaceAll(config, "web", "solo"))
+	w.start("regent config apply cluster.yaml").exits(1, "solo already runs under regent run, on "+owner.name())
+	w.write("cluster.yaml", strings.ReplaceAll(config, "local", "solo"))
+	w.must("regent reload --yes")
+	w.start("regent start solo").exits(1, "solo already runs under regent run, on "+owner.name())
+}
+
+func TestCookieRotation(t *testing.T) {
+	w := newWorld(t)
+	w.startNode()
+	owner, _, _ := w.pair("-- ./app")
+	w.must("regent cookie init --cookie-file .regent.cookie.next")
+	w.must("regent cookie rotate")
+	w.must("mv -f .regent.cookie.next .regent.cookie")
+	w.keepsRunning(1)
+	owner.signal(syscall.SIGKILL)
+	w.started(2)
+	w.shows("regent events", "proved by its warden")
+}
+
+func TestPeers(t *testing.T) {
+	w := newWorld(t)
+	w.withCookie()
+	line := w.run + "--peers " + w.peers() + " -- ./app"
+	for range 3 {
+		w.start(line)
+	}
+	w.started(1)
+	w.shows("regent status", `(?s)3 servers.*regent run, 2 standbys`)
+	w.ownerOf(w.started(1)).signal(syscall.SIGKILL)
+	second := w.started(2)
+
+	// One voter of three is no majority. The next candidate takes a free seat, and finds the data of that voter.
+	owner := w.ownerOf(second)
+	owner.signal(syscall.SIGKILL)
+	w.awaitEnd(second.pid)
+	w.start(line)
+	w.started(3)
+	w.shows("regent verify", "no violation")
+}
+
+// TestDocumentedLines starts each "regent run" of the pages three times, and then runs the other commands.
+func TestDocumentedLines(t *testing.T) {
+	t.Parallel()
+	find := func(page, pattern string) []string {
+		text, err := os.ReadFile("../../" + page)
+		check(err)
+		lines := regexp.MustCompile("(?m)^"+pattern+".*").FindAllString(string(text), -1)
+		if len(lines) == 0 {
+			t.Fatalf("%s has no line that begins with %q", page, pattern)
+		}
+		return lines
+	}
+	runs := slices.Compact(slices.Sorted(slices.Values(append(find("docs/run.md", "regent run "), find("README.md", "regent run ")...))))
+	views := find("docs/run.md", "regent (status|why|events|verify)")
+	for _, line := range runs {
+		name := strings.Fields(line)[2]
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			if strings.Contains(line, "--peers") {
+				w.withCookie()
+				line = strings.Replace(line, "host1,host2,host3", w.peers(), 1)
+			} else {
+				w.startNode()
+			}
+			_, command, _ := strings.Cut(line, " -- ")
+			if strings.Contains(line, "--once") || strings.Contains(line, "--or-skip") {
+				w.write(strings.Fields(command)[0], "#!/bin/sh\nexec ./app '' exit\n")
+				w.together(line, 0, 75, 75)
+			} else {
+				w.write(strings.Fields(command)[0], "#!/bin/sh\nexec ./app\n")
+				for range 3 {
+					w.start(line)
+				}
+				w.started(1)
+				w.shows("regent status", name+" +running .* 2 standbys")
+			}
+			for _, view := range views {
+				if !strings.HasPrefix(view, "regent why") || strings.HasSuffix(view, " "+name) {
+					w.shows(view, name)
+				}
+			}
+			w.started(1)
+		})
+	}
+}

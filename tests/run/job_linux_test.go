@@ -1,0 +1,72 @@
+package run
+
+import (
+	"slices"
+	"syscall"
+	"testing"
+)
+
+// together starts candidates at the same time, and checks their exit codes in any order.
+func (w *world) together(line string, codes ...int) {
+	w.Helper()
+	var all []*process
+	for range codes {
+		all = append(all, w.start(line))
+	}
+	var got []int
+	for _, p := range all {
+		got = append(got, p.wait())
+	}
+	if slices.Sort(got); !slices.Equal(got, codes) {
+		w.Fatalf("%s\nexit codes %v, want %v", line, got, codes)
+	}
+}
+
+func TestOnce(t *testing.T) {
+	w := newWorld(t)
+	const job = " -- ./app '' 'exit 0'"
+	w.together(w.run+"--once"+job, 0, 75, 75, 75)
+	w.start(w.run+"--once"+job).exits(75, "(?s)has run on pid.*--window 0")
+	w.start(w.run+"--once --quiet"+job).exits(75, "^$")
+	w.started(1)
+	w.must(w.run + "--once --window 0" + job)
+	w.started(2)
+}
+
+func TestFailedJobIsRepeatedOnlyWithRetry(t *testing.T) {
+	w := newWorld(t)
+	const job = " -- ./app '' 'exit 3'"
+	w.together(w.run+"--once"+job, 3, 75, 75)
+	w.start(w.run+"--once"+job).exits(75, "(?s)has failed on pid.*exit code 3.*--retry")
+	w.started(1)
+	w.together(w.run+"--once --retry 2"+job, 3, 3, 75, 75)
+	w.started(3)
+}
+
+func TestKilledJobIsRepeated(t *testing.T) {
+	w := newWorld(t)
+	owner, standby, _ := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)
+	owner.signal(syscall.SIGKILL)
+	standby.exits(0, "runs here now, with epoch 2")
+}
+
+func TestOrSkip(t *testing.T) {
+	w := newWorld(t)
+	const job = " -- ./app '' '[ ! -e slow ] || exec sleep 1000'"
+	w.together(w.run+"--or-skip"+job, 0, 75, 75, 75, 75)
+	w.start(w.run+"--or-skip"+job).exits(75, "skipped: .* started on pid") // a machine whose clock is late
+	w.started(1)
+
+	w.write("slow", "")
+	next := w.start(w.run + "--or-skip --window 0" + job) // the next tick
+	second := w.started(2)
+	w.start(w.run+"--or-skip --window 0"+job).exits(75, "skipped: .* runs on "+next.name())
+
+	// A job that has lost its lease does not run again in the same tick.
+	w.freeze(next.pid)
+	w.awaitEnd(second.pid)
+	next.signal(syscall.SIGCONT)
+	next.exits(125, "the lease has ended")
+	w.start(w.run+"--or-skip"+job).exits(75, "skipped")
+	w.started(2)
+}

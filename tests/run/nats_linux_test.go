@@ -1,0 +1,125 @@
+package run
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/port"
+)
+
+func TestOtherCommandIsRefused(t *testing.T) {
+	w := newWorld(t)
+	owner := w.start(w.run + "-- ./app old=1")
+	w.started(1)
+	other := w.start(w.run + "-- ./app new=1")
+	other.exits(125, "another command on "+owner.name()+`.*: \./app old=1\. The command here is: \./app new=1`)
+	owner.says("refused " + other.name() + `.*: \./app new=1`)
+	w.started(1)
+}
+
+func TestTwoClustersAreRefused(t *testing.T) {
+	w := newWorld(t)
+	w.must(w.run + "-- true")
+	second, _ := w.ownNATS(server.Options{JetStream: true})
+	w.must(w.run + "-- true")
+	w.start(w.run+"--server "+sharedURL+","+second.ClientURL()+" -- sleep 1000").exits(125, "two clusters with this name")
+}
+
+func TestUselessNATS(t *testing.T) {
+	t.Parallel()
+	deny := func(subject string) server.Options {
+		may := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{subject}}}
+		return server.Options{JetStream: true, NoAuthUser: "u", Users: []*server.User{{Username: "u", Password: "p", Permissions: may}}}
+	}
+	for name, c := range map[string]struct {
+		server.Options
+		says string
+	}{
+		"no JetStream":           {server.Options{}, "JetStream is not available"},
+		"no login":               {server.Options{JetStream: true, Username: "u", Password: "p"}, "refused by the NATS server"},
+		"no right for JetStream": {deny("$JS.API.>"), "permission denied"},
+		"no right to write":      {deny("$KV.regent_default.singleton.>"), "permission denied"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.ownNATS(c.Options)
+			w.start(w.run+"-- ./app").exits(125, c.says+".*\nhint: ")
+			if len(w.starts()) > 0 {
+				t.Error("the command has started")
+			}
+		})
+	}
+}
+
+func TestNoNATS(t *testing.T) {
+	w := newWorld(t)
+	w.env = append(w.env, "NATS_URL=")
+	w.start(w.run+"-- ./app").exits(125, "hint: name a NATS with --server URL, or three machines with --peers")
+	w.start(w.run+"--peers a,b,c -- ./app").exits(125, "regent cookie init")
+	address := port.Addrs(t, 1)[0]
+	patient, stopped := w.start(w.run+"--server "+address+" -- ./app"), w.start(w.run+"--server "+address+" -- ./app")
+	stopped.says("waiting up to 10s").signal(syscall.SIGINT)
+	stopped.exits(128+2, "")
+	patient.exits(125, address)
+}
+
+// The warden needs the login of the context too.
+func TestContext(t *testing.T) {
+	w := newWorld(t)
+	s, _ := w.ownNATS(server.Options{JetStream: true, Username: "u", Password: "p"})
+	w.env = append(w.env, "NATS_URL=")
+	w.write(".config/nats/context/work.json", fmt.Sprintf(`{"url": %q, "user": "u", "password": "p"}`, s.ClientURL()))
+	owner, _, _ := w.pair("--context work -- ./app")
+	owner.signal(syscall.SIGKILL)
+	w.started(2)
+	w.shows("regent events --context work", "proved by its warden")
+}
+
+func TestNATSIsGone(t *testing.T) {
+	w := newWorld(t)
+	s, options := w.ownNATS(server.Options{JetStream: true})
+	owner, standby, first := w.pair("-- ./app")
+	owner.says(`the records in NATS are new\. Waiting [\d.]+s`)
+	s.Shutdown()
+	w.awaitEnd(first.pid)
+	owner.says("the lease has ended. This process stands by again")
+	standby.says("can't reach the records")
+	if *long {
+		time.Sleep(time.Minute)
+	}
+	w.started(1)
+	w.ownNATS(options)
+	w.started(2)
+	standby.says("NATS answers again")
+	w.shows("regent verify", "no violation")
+}
+
+func TestNATSRestartsWithoutItsData(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"the owner notices", "the owner is frozen"} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			s, options := w.ownNATS(server.Options{JetStream: true})
+			owner, standby, _ := w.pair("-- ./app")
+			frozen := name == "the owner is frozen"
+			if frozen {
+				w.freeze(owner.pid)
+			}
+			s.Shutdown()
+			options.StoreDir = ""
+			w.ownNATS(options)
+			w.start(w.run + "-- ./app") // knows nothing of the old records
+			standby.says("NATS has lost its records")
+			if !frozen {
+				w.keepsRunning(1)
+				owner.signal(syscall.SIGKILL)
+			}
+			w.started(2)
+			w.shows("regent events", "app_started")
+		})
+	}
+}

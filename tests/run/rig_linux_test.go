@@ -1,0 +1,327 @@
+package run
+
+import (
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/leftover"
+	"github.com/regent/regent/tests/port"
+)
+
+const (
+	lease    = 4 * time.Second  // a busy machine can still renew it
+	patience = 40 * time.Second // for something that must happen, if speed does not matter
+)
+
+var (
+	long = flag.Bool("long", false, "run the long forms of the tests, which take minutes")
+
+	binDir    string // has the program regent
+	sharedURL string // the NATS of all tests that don't need their own
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	check(flag.Set("test.parallel", "24")) // the tests mostly wait
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(s) { // children would inherit that
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
+	var err error
+	binDir, err = os.MkdirTemp("", "regent-run-")
+	check(err)
+	defer func() { _ = os.RemoveAll(binDir) }()
+	build := exec.Command("go", "build", "-buildvcs=false", "-o", binDir, "github.com/regent/regent/cmd/regent")
+	build.Stderr = os.Stderr
+	check(build.Run())
+	shared := startNATS(server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: binDir})
+	defer shared.Shutdown()
+	sharedURL = shared.ClientURL()
+	m.Run()
+}
+
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
+}
+
+func startNATS(o server.Options) *server.Server {
+	o.Host, o.NoSigs = "127.0.0.1", true
+	s, err := server.NewServer(&o)
+	check(err)
+	if s.Start(); !s.ReadyForConnections(patience) {
+		log.Panic("NATS does not start")
+	}
+	return s
+}
+
+// world is the directory and the environment of one test. $NAME is the name of its singleton.
+type world struct {
+	*testing.T
+	dir       string
+	env       []string
+	run       string // the beginning of a candidate's command line
+	processes []*process
+}
+
+// app records its start, and runs its arguments as shell code. All its processes hold one lock. So the kernel
+// tells the next copy whether a process of an earlier copy is left.
+const app = `#!/bin/sh
+exec 9>>lock
+flock -n 9 || echo "epoch $REGENT_EPOCH on $REGENT_NODE" >>overlaps
+eval "$1"
+echo "$REGENT_EPOCH $$ $PPID $REGENT_NODE $REGENT_START_TYPE" >>starts
+eval "${2:-exec sleep 1000}"
+`
+
+// newWorld makes the test parallel. The end of the test kills all its processes, and fails if two copies have run at once.
+func newWorld(t *testing.T) *world {
+	t.Parallel()
+	w := &world{T: t, dir: t.TempDir(), run: fmt.Sprintf("regent run $NAME --lease %v ", lease)}
+	w.env = []string{"HOME=" + w.dir, "TMPDIR=" + w.dir, "PATH=" + binDir + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
+	w.write("app", app)
+	leftover.RemoveAfter(t)
+	t.Cleanup(func() {
+		if overlaps := w.read("overlaps"); overlaps != "" {
+			t.Errorf("another copy was still running at these starts:\n%s", overlaps)
+		}
+		if t.Failed() {
+			for _, p := range slices.CompactFunc(w.processes, func(a, b *process) bool { return a.line == b.line && a.stdout()+a.stderr() == b.stdout()+b.stderr() }) {
+				t.Logf("pid %d: %s\n%.2000s%s", p.pid, p.line, p.stdout(), p.stderr())
+			}
+			t.Logf("starts:\n%s", w.read("starts"))
+		}
+		w.await("all processes are gone", func() bool {
+			pids := w.living()
+			for _, pid := range pids {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return len(pids) == 0
+		})
+	})
+	return w
+}
+
+// living returns all processes of this world.
+func (w *world) living() (pids []int) {
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			if dir, _ := os.Readlink("/proc/" + e.Name() + "/cwd"); dir == w.dir {
+				pids = append(pids, pid)
+			}
+		}
+	}
+	return pids
+}
+
+// ownNATS gives the world a new server. It also returns the options for a restart.
+func (w *world) ownNATS(o server.Options) (*server.Server, server.Options) {
+	if o.Port == 0 {
+		o.Port = port.Free(w, 1)[0]
+	}
+	if o.StoreDir == "" {
+		o.StoreDir = w.TempDir()
+	}
+	s := startNATS(o)
+	w.Cleanup(s.Shutdown)
+	w.env = append(w.env, "NATS_URL="+s.ClientURL())
+	return s, o
+}
+
+func (w *world) write(name, text string) {
+	syscall.ForkLock.RLock() // a child that inherits the open file would make it "busy" for exec
+	defer syscall.ForkLock.RUnlock()
+	check(os.MkdirAll(filepath.Dir(filepath.Join(w.dir, name)), 0o700))
+	check(os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o700))
+}
+
+func (w *world) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(w.dir, name))
+	return string(text)
+}
+
+func (w *world) await(what string, ok func() bool) { w.Helper(); w.poll(what, 50*time.Millisecond, ok) }
+
+func (w *world) poll(what string, pauseMax time.Duration, ok func() bool) {
+	w.Helper()
+	for deadline, pause := time.Now().Add(patience), pauseMax/16; !ok(); pause = min(2*pause, pauseMax) {
+		if time.Now().After(deadline) {
+			w.Fatalf("not within %v: %s", patience, what)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func (w *world) awaitText(text func() string, pattern string) {
+	w.Helper()
+	re := regexp.MustCompile(pattern)
+	w.await("the output has "+pattern, func() bool { return re.MatchString(text()) })
+}
+
+// shows repeats a command until it succeeds and its output matches. Candidates write their events in the background.
+func (w *world) shows(line, pattern string) {
+	w.Helper()
+	re := regexp.MustCompile(pattern)
+	w.poll(line+" shows "+pattern, time.Second, func() bool {
+		p := w.start(line)
+		return p.wait() == 0 && re.MatchString(p.stdout())
+	})
+}
+
+// must runs a command that must succeed.
+func (w *world) must(line string) *process {
+	w.Helper()
+	p := w.start(line)
+	p.exits(0, "")
+	return p
+}
+
+// process is a shell that has replaced itself by the first command of a line.
+type process struct {
+	w    *world
+	line string
+	file string
+	pid  int
+	code int
+	done chan struct{}
+}
+
+func (w *world) start(line string) *process {
+	p := &process{w: w, line: line, file: fmt.Sprint("process", len(w.processes)), done: make(chan struct{})}
+	cmd := exec.Command("sh", "-c", fmt.Sprintf("exec >%s.out 2>%[1]s.err; exec %s", p.file, line))
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = w.dir, w.env, &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	check(cmd.Start())
+	p.pid, w.processes = cmd.Process.Pid, append(w.processes, p)
+	go func() {
+		_ = cmd.Wait()
+		p.code = cmd.ProcessState.ExitCode()
+		close(p.done)
+	}()
+	return p
+}
+
+func (p *process) stdout() string { return p.w.read(p.file + ".out") }
+func (p *process) stderr() string { return p.w.read(p.file + ".err") }
+
+// name returns the beginning of a candidate's name.
+func (p *process) name() string { return fmt.Sprintf("pid%d@", p.pid) }
+
+func (p *process) signal(s syscall.Signal) { p.w.Helper(); p.w.signal(s, p.pid) }
+
+func (w *world) signal(s syscall.Signal, pids ...int) {
+	w.Helper()
+	for _, pid := range pids {
+		if err := syscall.Kill(pid, s); err != nil {
+			w.Fatalf("%v to %d: %v", s, pid, err)
+		}
+	}
+}
+
+func (p *process) says(pattern string) *process {
+	p.w.Helper()
+	p.w.awaitText(p.stderr, pattern)
+	return p
+}
+
+func (p *process) wait() int {
+	p.w.Helper()
+	select {
+	case <-p.done:
+	case <-time.After(patience):
+		p.w.Fatalf("does not end: %s", p.line)
+	}
+	return p.code
+}
+
+// exits checks the exit code and the standard error.
+func (p *process) exits(code int, pattern string) {
+	p.w.Helper()
+	if p.wait() != code || !regexp.MustCompile(pattern).MatchString(p.stderr()) {
+		p.w.Fatalf("%s\nhas ended with %d, want %d and %q:\n%s", p.line, p.code, code, pattern, p.stderr())
+	}
+}
+
+// instance is one start of app.
+type instance struct {
+	epoch, pid, warden int
+	node, startType    string
+}
+
+func (w *world) starts() (all []instance) {
+	for line := range strings.Lines(w.read("starts")) {
+		var i instance
+		if _, err := fmt.Sscan(line, &i.epoch, &i.pid, &i.warden, &i.node, &i.startType); err == nil {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// started waits for the nth start of app, and returns it. There must be no later start, and epochs must rise.
+func (w *world) started(n int) instance {
+	w.Helper()
+	w.await(fmt.Sprint("start number ", n), func() bool { return len(w.starts()) >= n })
+	all := w.starts()
+	if len(all) > n || n > 1 && all[n-1].epoch <= all[n-2].epoch {
+		w.Fatalf("want %d starts with rising epochs: %v", n, all)
+	}
+	return all[n-1]
+}
+
+// keepsRunning checks that the nth start is still the last one, and runs, after more than a lease.
+func (w *world) keepsRunning(n int) {
+	w.Helper()
+	time.Sleep(lease + lease/4)
+	if i := w.started(n); state(i.pid) == "" {
+		w.Fatalf("the command has ended: %v", i)
+	}
+}
+
+// ownerOf returns the candidate that has started an instance.
+func (w *world) ownerOf(i instance) *process {
+	return w.processes[slices.IndexFunc(w.processes, func(p *process) bool { return strings.HasPrefix(i.node, p.name()) })]
+}
+
+// pair starts an owner and a standby with the same arguments.
+func (w *world) pair(args string) (owner, standby *process, first instance) {
+	w.Helper()
+	owner = w.start(w.run + args)
+	first = w.started(1)
+	return owner, w.start(w.run + args).says("runs on " + owner.name() + ".* stands by"), first
+}
+
+// stat returns the fields of /proc/PID/stat that follow the name.
+func stat(pid int) []string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
+}
+
+// state returns the state of a process as ps shows it, or "" if the process has ended.
+func state(pid int) string {
+	if fields := stat(pid); len(fields) > 0 && fields[0] != "Z" {
+		return fields[0]
+	}
+	return ""
+}
+
+func (w *world) awaitEnd(pid int) {
+	w.Helper()
+	w.await(fmt.Sprint("the end of process ", pid), func() bool { return state(pid) == "" })
+}

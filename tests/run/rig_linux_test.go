@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ func TestMain(m *testing.M) {
 	binDir, err = os.MkdirTemp("", "regent-run-")
 	check(err)
 	defer func() { _ = os.RemoveAll(binDir) }()
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", binDir, "github.com/regent/regent/cmd/regent")
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", binDir, "github.com/regent/regent/cmd/regent")
 	build.Stderr = os.Stderr
 	check(build.Run())
 	shared := startNATS(server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: binDir})
@@ -54,6 +55,15 @@ func TestMain(m *testing.M) {
 	sharedURL = shared.ClientURL()
 	m.Run()
 }
+
+// dependOnSources keeps "go test" from using a cached result after a change of the program. It notices only the files
+// that a test reads.
+var dependOnSources = sync.OnceFunc(func() {
+	for _, dir := range []string{"bus", "cmd/regent", "kv", "manager/run/foreground", "manager/singleton/campaign", "policy/candidate"} {
+		_, err := os.ReadDir("../../" + dir)
+		check(err)
+	}
+})
 
 func check(err error) {
 	if err != nil {
@@ -93,6 +103,7 @@ eval "${2:-exec sleep 1000}"
 // newWorld makes the test parallel. The end of the test kills all its processes, and fails if two copies have run at once.
 func newWorld(t *testing.T) *world {
 	t.Parallel()
+	dependOnSources()
 	w := &world{T: t, dir: t.TempDir(), run: fmt.Sprintf("regent run $NAME --lease %v ", lease)}
 	w.env = []string{"HOME=" + w.dir, "TMPDIR=" + w.dir, "PATH=" + binDir + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
 	w.write("app", app)

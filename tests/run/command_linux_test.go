@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -65,12 +66,12 @@ func TestOutputAndExitCode(t *testing.T) {
 func TestSignalsReachTheCommand(t *testing.T) {
 	w := newWorld(t)
 	owner, standby, _ := w.pair(`-- ./app 'for s in 1 2 3 10 12 14 15 28; do trap "echo $s" $s; done; mkfifo fifo' 'until read code <>fifo; do :; done; exit $code'`)
-	var want string
+	var want strings.Builder
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH, syscall.SIGTERM} {
 		w.await("the command waits", func() bool { return state(w.started(1).pid) == "S" })
 		owner.signal(s)
-		want += fmt.Sprintln(int(s))
-		w.awaitText(owner.stdout, "^"+want+"$")
+		fmt.Fprintln(&want, int(s))
+		w.awaitText(owner.stdout, "^"+want.String()+"$")
 	}
 	// The command has survived SIGTERM, so it keeps the lease.
 	owner.says(fmt.Sprint("waiting for the command to end .* kill -9 ", owner.pid))

@@ -123,3 +123,15 @@ func TestNATSRestartsWithoutItsData(t *testing.T) {
 		})
 	}
 }
+
+func TestLoginIsTakenAway(t *testing.T) {
+	w := newWorld(t)
+	s, options := w.ownNATS(server.Options{JetStream: true})
+	owner := w.start(w.run + "-- ./app")
+	w.started(1)
+	s.Shutdown()
+	options.Username, options.Password = "u", "p"
+	w.ownNATS(options)
+	owner.exits(125, "refused by the NATS server.*\nhint: check the login")
+	w.must("flock -n lock true")
+}

@@ -66,7 +66,7 @@ $REGENT_EPOCH is higher at each start. When the command ends, "regent run" ends 
 standby starts the command again. For a job that must not repeat, add --once or --or-skip.
 
 The exit code is that of the command, or:
-  75     another candidate has run the job, or runs it
+  75     another candidate has run the job, or runs it; the job may have failed
   125    regent has failed
   126    the command can't be executed
   127    the command was not found
@@ -86,7 +86,7 @@ The exit code is that of the command, or:
 	fs.BoolVar(&f.job.Once, "once", false, "when the command has ended, all candidates end")
 	fs.IntVar(&f.job.Retry, "retry", 0, "with --once: if the command fails, up to `N` other candidates try it")
 	fs.BoolVar(&f.job.Skip, "or-skip", false, "for cron: don't stand by, and skip if another candidate runs the command or has just run it")
-	fs.DurationVar(&f.job.Window, "window", windowDefault, "a run counts for `DUR` after its end (--once) or its start (--or-skip)")
+	fs.DurationVar(&f.job.Window, "window", windowDefault, "don't repeat the job within `DUR` after its end (--once) or its start (--or-skip)")
 	fs.BoolVarP(&f.silent, "quiet", "q", false, "print only warnings and errors")
 	f.bindLogin(cmd)
 	return cmd

@@ -196,12 +196,19 @@ func (m *Machine) answered(failure string) bool {
 	r.lookAt, r.alt, r.retryAt = 0, !r.alt, m.now.Boot+retryPause
 	if m.now.Boot-r.failingSince >= outageNotice && !r.reported {
 		r.reported = true
-		m.warn("%s: can't reach the records: %s. No candidate can start the command until NATS answers", m.Name, failure)
+		m.warn("%s: can't reach the records: %s. %s", m.Name, failure, m.outageEffect())
 	}
 	if r.reported && !m.runs() {
 		r.retryAt = m.now.Boot + standbyPause
 	}
 	return false
+}
+
+func (m *Machine) outageEffect() string {
+	if m.runs() {
+		return "If that lasts until the lease ends, the command is killed"
+	}
+	return "This process can't take over until NATS answers"
 }
 
 func (m *Machine) wrote(w Wrote) {

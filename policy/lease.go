@@ -52,7 +52,7 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 		TTL:       ttl,
 		Renew:     ttl / 6,
 		Request:   ttl * 2 / 15,
-		Kill:      200 * time.Millisecond,
+		Kill:      killMin,
 		Late:      100 * time.Millisecond,
 		Heartbeat: min(ttl/12, 250*time.Millisecond),
 		KVOutage:  kvOutage,
@@ -67,8 +67,10 @@ func (l Lease) WithCleanup(cleanup time.Duration) Lease {
 	return l
 }
 
-// killEach is the time to kill one more command on a busy machine, and to see that it is gone.
-const killEach = 5 * time.Millisecond
+const (
+	killMin  = 200 * time.Millisecond
+	killEach = 5 * time.Millisecond // to kill one more command on a busy machine, and to see that it is gone
+)
 
 // WithCommands reserves time to kill many commands, as far as the lease has time to spare. Without that time, the
 // warden kills the node while the node is still killing its apps.
@@ -114,6 +116,9 @@ const DriftMax = driftPerMille / 1000.0
 func (l Lease) Fence() time.Duration {
 	return (l.TTL-l.Reset)*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
 }
+
+// LongestFence is the Fence of a node with the same lease, but without cleanups and with few commands.
+func (l Lease) LongestFence() time.Duration { return l.Fence() + l.Cleanup + max(l.Kill-killMin, 0) }
 
 // Suspicion is how long a node may be silent before others suspect it: three heartbeats.
 func (l Lease) Suspicion() time.Duration { return 3 * l.Heartbeat }

@@ -351,6 +351,9 @@ func (m *Machine) requestDone(id RequestID) {
 	if q.full() {
 		m.markDirty()
 	}
+	if m.now.Sub(sent) < m.cfg.Lease.Request/8 { // the store is fast, so the slow renewal was an election or a lost message
+		q.slow, q.skip = false, 0
+	}
 	if m.now.Sub(sent) > m.cfg.Lease.Renew/2 {
 		q.room = max(q.room/2, 1)
 	} else {

@@ -190,7 +190,7 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 // quarantine returns how long to wait after a bucket or record is lost. After that time, every instance
 // that ran under the lost data has ended.
 func (m *Machine) quarantine() time.Duration {
-	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // a node without cleanups runs its apps longer, by Cleanup
+	return m.longest + m.cfg.Lease.LongestFence()
 }
 
 // quarantineOver reports whether all instances that the old bucket allowed have ended.

@@ -307,3 +307,20 @@ func TestDamagedOrderKeepsTheAppOff(t *testing.T) {
 		c.wantOn("n1")
 	}
 }
+
+func TestNewGroupEndsNoStop(t *testing.T) {
+	c := clusterWith(t, distributedApp(specOf("base", "n3")), distributedApp(myappSpec))
+	c.bootAll()
+	c.order("n1", stopInCluster, "ok")
+	c.run(time.Second)
+	c.order("n1", machine.Command{Verb: machine.VerbStart, App: "base", Cluster: true, By: "alice"}, "ok")
+	c.node("n3").kill()
+	c.run(time.Minute)
+	base, myapp := baseSpec, myappSpec
+	base.Together = []policy.App{"base", "myapp"}
+	myapp.Together = base.Together
+	c.applyAt("n1", base, myapp)
+	c.run(10 * time.Second)
+	c.wantOn("")
+	c.wantInTrace("regent stop base")
+}

@@ -93,3 +93,25 @@ func TestFrozenStandbyMakesAFailoverSlow(t *testing.T) {
 	c.run(30 * time.Second)
 	c.wantInTrace("this node was frozen for")
 }
+
+// An election makes one renewal slow. The claims of a failover must not wait for the next renewal.
+func TestOneSlowRenewalDelaysNoFailover(t *testing.T) {
+	var apps []machine.AppConfig
+	for _, name := range []policy.App{"a", "b", "c"} {
+		apps = append(apps, startedAtBoot(distributedApp(specOf(name, "n1", "n2"))))
+	}
+	c := clusterWith(t, apps...)
+	n1, n2 := c.node("n1"), c.node("n2")
+	n1.host = n2.host
+	c.bootAll()
+	slow := c.lease.Request + 50*time.Millisecond
+	for n2.late = slow; n2.late > 0; {
+		c.run(10 * time.Millisecond)
+	}
+	c.run(slow + 10*time.Millisecond)
+	n1.kill()
+	n2.step(machine.Disconnected{Node: n1.name})
+	if c.run(100 * time.Millisecond); len(n2.runIDs()) != len(apps) {
+		c.failWithTrace("some apps still wait")
+	}
+}

@@ -104,7 +104,7 @@ func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout tim
 
 // appStatus returns the status of the cluster, and the entry of one app in it.
 func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Document, *status.App, error) {
-	doc, err := c.status(ctx)
+	doc, err := c.statusEvenWithoutNodes(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -120,7 +120,17 @@ func requireApp(doc *status.Document, app policy.App) (*status.App, error) {
 		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
 		return nil, failure("", "%s is a name of regent run, so the nodes don't control it", app).withHint(hint + string(app))
 	}
+	if doc.Node == "" {
+		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run", doc.Cluster, app)
+		return nil, &ExitError{Code: exitNoCluster, Err: err, Hint: "start the nodes. Or, on a new NATS, wait: the first candidate starts after one lease"}
+	}
 	return nil, &ExitError{Code: exitFailed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
+}
+
+// onVoters reports whether the client's server is inside a regent node.
+func (c *client) onVoters() bool {
+	_, err := node.Parse(c.nc.ConnectedServerName())
+	return err == nil
 }
 
 // nearNodes returns the nodes on this machine, and the node whose server the client uses.

@@ -305,7 +305,7 @@ func runEnvironment(o *campaign.Options, s candidate.Start) []string {
 }
 
 // connectWarden runs in the warden of "regent run".
-func connectWarden(ctx context.Context, watched json.RawMessage) func(candidate.Ended) error {
+func connectWarden(ctx context.Context, watched json.RawMessage) func(candidate.Ended, bool) error {
 	var w campaign.Watched
 	_ = json.Unmarshal(watched, &w) // the same program has encoded it
 	return w.Connect(ctx)

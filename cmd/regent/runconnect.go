@@ -13,7 +13,6 @@ import (
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -87,12 +86,6 @@ func (f *runFlags) expandContext() error {
 		f.server = login.Server
 	}
 	return nil
-}
-
-// onVoters reports whether the server is inside a regent node.
-func (s *runStore) onVoters() bool {
-	_, err := node.Parse(s.nc.ConnectedServerName())
-	return err == nil
 }
 
 func (s *runStore) defaultLease() time.Duration {

@@ -136,16 +136,16 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 			}
 		}
 		defer func() { _ = lock.Close() }()
-		if exit := voter.runAsPeer(ctx, own); exit.Code != exitOK {
+		if exit := voter.runAsPeer(ctx, own, f.print); exit.Code != exitOK {
 			fail(campaign.Failure{Reason: candidate.GaveUp, Text: "--peers: " + exit.Reason, Hint: exit.Hint})
 		}
 	})
 	return func() { cancel(); running.Wait() }, nil
 }
 
-func (f *nodeFlags) runAsPeer(ctx context.Context, own peer) manager.Exit {
+func (f *nodeFlags) runAsPeer(ctx context.Context, own peer, note func(candidate.Note)) manager.Exit {
 	f.Name = string(own.node())
-	if net.ParseIP(own.host) == nil { // on Debian, the machine's own name means 127.0.1.1
+	if net.ParseIP(own.host) == nil && own.host != "localhost" { // on Debian, the machine's own name means 127.0.1.1
 		f.Listen, f.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
 	}
 	n, err := manager.New(f.Options)
@@ -157,5 +157,14 @@ func (f *nodeFlags) runAsPeer(ctx context.Context, own peer) manager.Exit {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	announcing.Go(func() { f.announce(ctx, n) })
+	announcing.Go(func() {
+		for last := ""; bus.SleepToBeat(ctx, 3*time.Second); {
+			if doc, err := n.Status(ctx); err == nil && ctx.Err() == nil && doc.Quorum.Problem() != last {
+				if last = doc.Quorum.Problem(); last != "" {
+					note(candidate.Note{Text: "--peers: " + last, Warning: true})
+				}
+			}
+		}
+	})
 	return n.Run(ctx)
 }

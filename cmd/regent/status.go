@@ -191,7 +191,11 @@ func (c *client) checkStatus(ctx context.Context) error {
 func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
 	if d.Node == "" { // see statusFromStore
-		return fmt.Sprintf("cluster %s, no node answers, %s\n\n%s", d.Cluster, quorumText(&d.Quorum), appTable(d, colours))
+		apps := "nothing has run yet. On a new NATS, the first candidate of regent run starts after one lease\n"
+		if len(d.Apps) > 0 {
+			apps = appTable(d, colours)
+		}
+		return fmt.Sprintf("cluster %s, without nodes, %s\n\n%s", d.Cluster, quorumText(&d.Quorum), apps)
 	}
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	for _, line := range d.OrderLines() {

@@ -120,6 +120,28 @@ func TestRevisionOfALostBucketIsNotUsed(t *testing.T) {
 	}
 }
 
+// A full store answers each Look, and refuses each write.
+func TestRefusedWritesAreReported(t *testing.T) {
+	m, _ := play(Job{})
+	var notes []string
+	for now, end := m.now, m.now.Boot+time.Minute; now.Boot < end; now.Boot, now.Wall = now.Boot+retryPause, now.Wall.Add(retryPause) {
+		var answers []Input
+		if r := m.request; r.open && r.write != nil {
+			answers = append(answers, Wrote{Error: "no room"})
+		} else if r.open {
+			answers = append(answers, looked(Stored{}))
+		}
+		for _, a := range m.Step(now, answers...) {
+			if n, ok := a.(Note); ok {
+				notes = append(notes, n.Text)
+			}
+		}
+	}
+	if len(notes) != 1 || !strings.Contains(notes[0], "no room") {
+		t.Errorf("the operator reads %q", notes)
+	}
+}
+
 func TestDescribe(t *testing.T) {
 	withStandby := owned(0)
 	withStandby.Record.Standbys = []Standby{{Node: "c@x"}}

@@ -1,7 +1,6 @@
 package candidate
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -46,8 +45,14 @@ func describe(s Stored) status.App {
 		for _, standby := range r.Standbys {
 			add(standby.Node, status.StandingWaits)
 		}
-	case r.Last.Outcome != "" && r.Last.Outcome != Succeeded:
-		a.Error = fmt.Sprintf("on %s, the command %s", cmp.Or(r.Last.Node, "a candidate"), r.Last.Text)
+	case r.Last.Outcome != "":
+		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: "the command " + r.Last.Text}
+		if r.Last.Outcome != Succeeded {
+			a.LastExit.Status = -1 // the record has the exit code only in the text
+		}
+		if r.Last.Outcome == Failed || r.Last.Outcome == Killed {
+			a.Error = fmt.Sprintf("on %s, the command %s", r.Last.Node, r.Last.Text)
+		}
 	}
 	return a
 }

@@ -71,6 +71,19 @@ type Ended struct {
 	Outcome Outcome // empty: the command could not start
 	Text    string  // continues the words "the command"
 	At      time.Duration
+
+	Terminated bool // the candidate has passed SIGTERM on to the command
+}
+
+// Result returns what the record says about the run. A job that a reboot has cut short has not failed: a standby repeats it.
+func (e Ended) Result(self node.Name) Result {
+	switch {
+	case e.Outcome == "":
+		return Result{}
+	case e.Outcome == Failed && e.Terminated:
+		return Result{self, Interrupted, e.Text}
+	}
+	return Result{self, e.Outcome, e.Text}
 }
 
 // Stop tells the candidate to end as soon as nothing runs. It does not stop the command.

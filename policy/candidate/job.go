@@ -17,6 +17,15 @@ type Job struct {
 // skipPatience is how long a candidate with Job.Skip waits, beyond a lease. The next tick of cron brings another one.
 const skipPatience = 30 * time.Second
 
+// recordMax is how long a candidate tries to record the result of its job.
+const recordMax = 5 * time.Minute
+
+// awaitsResult reports whether the owner may have finished the job during an outage that has just ended.
+func (m *Machine) awaitsResult() bool {
+	r := m.view.Record
+	return m.Job.Once && r != nil && r.Owner != "" && m.request.backAt != 0 && !m.reached(m.request.backAt+m.Lease.TTL/2)
+}
+
 // counts reports whether something that happened a while ago belongs to this candidate's job.
 func (m *Machine) counts(ago time.Duration) bool { return m.now.Boot-ago >= m.born-m.Job.Window }
 
@@ -41,6 +50,8 @@ func (m *Machine) jobOver() (End, bool) {
 	case m.Job.Skip && (r.Owner != "" || r.Last.Outcome != "") && m.counts(started):
 		return over(again, "skipped: %s started on %s %v ago", m.Name, cmp.Or(r.Owner, r.Last.Node), started.Round(time.Second))
 	case !m.Job.Once || !m.counts(s.Age):
+	case r.Last.Outcome == Succeeded && r.Command != m.commandHash():
+		return End{Reason: GaveUp, Text: fmt.Sprintf("%s has just run on %s, but with another command", m.Name, r.Last.Node), Hint: again}, true
 	case r.Last.Outcome == Succeeded:
 		return over(again, "%s has run on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
 	case r.Last.Outcome == Failed && r.Failures > m.Job.Retry:

@@ -12,6 +12,7 @@ const (
 	retryPause   = 50 * time.Millisecond  // after a request without an answer
 	standbyPause = 250 * time.Millisecond // the same for a standby that waits for a long outage to end
 	outageNotice = 2 * time.Second        // the candidate reports an outage of the store after this time
+	startsApart  = time.Second            // a command that is killed again and again must not start in a tight loop
 	pauseCheck   = 100 * time.Millisecond // how often an owner checks whether its machine was paused
 )
 
@@ -23,10 +24,11 @@ type Machine struct {
 	wake    time.Duration
 	actions []Action
 
-	view    view
-	request request
-	claim   *claim // nil: a standby
-	rivals  rivals
+	view      view
+	request   request
+	claim     *claim        // nil: a standby
+	startedAt time.Duration // of the last run
+	rivals    rivals
 
 	stopping bool
 	ending   *End // set when the candidate has decided to end; it may still have to release its claim
@@ -47,6 +49,8 @@ type request struct {
 	alt          bool
 	failingSince time.Duration // 0: the last request got an answer
 	reported     bool          // the operator knows of the outage
+	writesFail   bool          // the last write has failed, and the record has not changed since; a full store still answers a Look
+	backAt       time.Duration // when the last outage ended
 }
 
 // New returns a candidate that knows nothing yet. Call Step at once.
@@ -86,12 +90,14 @@ func (m *Machine) apply(in Input) {
 			m.looked(in)
 		}
 	case Wrote:
+		m.request.writesFail = in.Error != ""
 		m.answered(in.Error)
 		m.wrote(in)
 	case Changed:
 		m.changed(in.Stored)
 	case Reconnected:
 		m.request.lookAt, m.request.retryAt, m.rivals.helloAt = 0, 0, 0
+		m.request.backAt = m.now.Boot
 	case Hello:
 		m.heard(in)
 	case Started:
@@ -99,6 +105,9 @@ func (m *Machine) apply(in Input) {
 	case Ended:
 		m.commandEnded(in)
 	case Stop:
+		if c := m.claim; c != nil && c.state == releasing {
+			c.giveUpAt = min(c.giveUpAt, m.now.Boot+2*m.Lease.Request)
+		}
 		if m.stopping = true; in.Failure.Reason != "" {
 			m.endWith(in.Failure)
 			m.lose()
@@ -184,10 +193,9 @@ func (m *Machine) answered(failure string) bool {
 	r := &m.request
 	r.open = false
 	if failure == "" {
-		if r.reported {
-			m.note("%s: NATS answers again", m.Name)
+		if !r.writesFail {
+			m.storeWorks()
 		}
-		r.failingSince, r.reported = 0, false
 		return true
 	}
 	if r.failingSince == 0 {
@@ -196,7 +204,7 @@ func (m *Machine) answered(failure string) bool {
 	r.lookAt, r.alt, r.retryAt = 0, !r.alt, m.now.Boot+retryPause
 	if m.now.Boot-r.failingSince >= outageNotice && !r.reported {
 		r.reported = true
-		m.warn("%s: can't reach the records: %s. %s", m.Name, failure, m.outageEffect())
+		m.warn("%s: can't use the records: %s. %s", m.Name, failure, m.outageEffect())
 	}
 	if r.reported && !m.runs() {
 		r.retryAt = m.now.Boot + standbyPause
@@ -204,9 +212,23 @@ func (m *Machine) answered(failure string) bool {
 	return false
 }
 
+func (m *Machine) storeWorks() {
+	r := &m.request
+	if r.reported {
+		m.note("%s: NATS answers again", m.Name)
+	}
+	if r.failingSince != 0 {
+		r.backAt = m.now.Boot
+	}
+	r.failingSince, r.reported, r.writesFail = 0, false, false
+}
+
 func (m *Machine) outageEffect() string {
-	if m.runs() {
+	switch {
+	case m.runs():
 		return "If that lasts until the lease ends, the command is killed"
+	case m.claim != nil && m.claim.unrecorded:
+		return fmt.Sprintf("This process tries for up to %v to record that the job has ended", recordMax)
 	}
 	return "This process can't take over until NATS answers"
 }

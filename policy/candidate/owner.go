@@ -64,7 +64,7 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 		m.release(Result{})
 		return
 	}
-	c.state = running
+	c.state, m.startedAt = running, m.now.Boot
 	m.reportClaim()
 	if m.lastNote != "" {
 		m.note("%s runs here now, with epoch %d", m.Name, c.Epoch)
@@ -120,7 +120,7 @@ func (m *Machine) renew() {
 
 func (m *Machine) renewal() *Record {
 	r := m.claim.Record
-	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.claim.sent.Boot), m.listStandbys()
+	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.born), m.listStandbys()
 	return &r
 }
 
@@ -136,19 +136,15 @@ func (m *Machine) commandEnded(e Ended) {
 		m.warn("%s: the command %s. This process stands by again", m.Name, e.Text)
 		m.rivals.helloAt = 0
 	}
-	if e.Outcome == "" {
-		m.release(Result{})
-	} else {
-		m.release(Result{Node: m.Self, Outcome: e.Outcome, Text: e.Text})
-	}
+	m.release(e.Result(m.Self))
 }
 
 // release gives up the claim. Nothing of it may run.
 func (m *Machine) release(result Result) {
 	c := m.claim
 	c.state, c.result, c.giveUpAt = releasing, result, m.now.Boot+2*m.Lease.Request
-	if c.unrecorded = m.Job.Once && result.Outcome != "" && result.Outcome != Killed; c.unrecorded {
-		c.giveUpAt = m.now.Boot + 2*m.Lease.TTL
+	if c.unrecorded = m.Job.Once && result.Outcome.finishesJob(); c.unrecorded && !m.stopping {
+		c.giveUpAt = m.now.Boot + recordMax
 	}
 }
 

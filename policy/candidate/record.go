@@ -27,7 +27,7 @@ type Record struct {
 	Process policy.Nonce    `json:"process"` // the candidate that made the last claim
 	TTL     policy.Duration `json:"ttl"`     // that candidate's lease
 	Command string          `json:"command"` // a hash of its command
-	Ran     policy.Duration `json:"ran"`     // the time from the claim until this write
+	Ran     policy.Duration `json:"ran"`     // the time from the start of that candidate until this write
 
 	Last     Result `json:"last,omitzero"`      // how the last claim ended; unset if it has started nothing
 	Failures int    `json:"failures,omitempty"` // failed runs of a job in a row
@@ -61,7 +61,11 @@ const (
 	Succeeded Outcome = "succeeded"
 	Failed    Outcome = "failed"
 	Killed    Outcome = "killed" // the candidate has died or lost its lease, so the work is not finished
+
+	Interrupted Outcome = "interrupted" // SIGTERM has ended the command, so the work is not finished
 )
+
+func (o Outcome) finishesJob() bool { return o == Succeeded || o == Failed }
 
 // Stored is the key of a singleton at one revision.
 type Stored struct {
@@ -90,14 +94,16 @@ func (r Record) released(result Result, now policy.Time) Record {
 	return r
 }
 
-// Certify returns the record that a warden writes when its candidate and the command are gone. It returns
-// false if the stored record belongs to somebody else by now, or is free.
+// Certify returns the record that a warden writes when the command is gone, and its candidate is dead or frozen.
+// For a frozen candidate, death has no Proof. Certify returns false if the record is free, or belongs to somebody else by now.
 func Certify(s Stored, result Result, death policy.Death) (Record, bool) {
 	if s.Record == nil || s.Record.Owner == "" || s.Record.Process != death.Process {
 		return Record{}, false
 	}
 	death.Session = policy.Session(s.Record.Claim)
 	r := s.Record.released(result, death.At)
-	r.Death = death
+	if death.Proof != "" {
+		r.Death = death
+	}
 	return r, true
 }

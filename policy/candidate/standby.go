@@ -27,6 +27,7 @@ func (m *Machine) standBy() {
 		m.ask(&Record{Name: m.Name, Epoch: v.high, TTL: policy.Duration(v.longest), Since: m.now.Wall})
 	case !m.reached(v.freeAt()):
 		m.explainWait()
+	case m.awaitsResult(), m.startedAt != 0 && !m.reached(m.startedAt+startsApart):
 	case m.myTurn(v.freeAt()):
 		m.sendClaim()
 	}
@@ -44,6 +45,9 @@ func (m *Machine) explainWait() {
 	case v.Record != nil && v.Record.Owner != "":
 		v.explained = v.freeAt()
 		m.note("%s: %s does not renew its lease. Waiting %v, until its command is certainly dead", m.Name, v.Record.Owner, left)
+	case v.doubted && v.bucketAt+v.longest < m.now.Boot:
+		v.explained = v.freeAt()
+		m.note("%s: its record was deleted or damaged. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
 	default:
 		v.explained = v.freeAt()
 		m.note("%s: the records in NATS are new. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)

@@ -60,6 +60,9 @@ func (m *Machine) adopt(s Stored, lost bool) {
 	if s.Record != nil && s.Record.Epoch.Impossible(v.high) {
 		s.Record = nil
 	}
+	if m.request.writesFail && s.Rev > v.Rev { // somebody has written
+		m.storeWorks()
+	}
 	v.Stored, v.seenAt, v.wentBack = s, m.now.Boot, lost
 	if s.Record == nil {
 		v.doubted = lost || s.Rev > 0 || v.high > 0

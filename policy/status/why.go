@@ -68,7 +68,7 @@ func (d *Document) Explain(a *App) Why {
 	if a.NextAttempt != 0 {
 		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
-	if w.Condition = a.ConditionLines(); a.Singleton && a.Error != "" {
+	if w.Condition = a.ConditionLines(); a.Singleton && a.State == AppFailed {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	for _, c := range a.Candidates {
@@ -246,7 +246,7 @@ var causeWords = map[Cause]string{
 	CauseCleanup:        "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
 	CauseNobody:         "no node of the list can run {app} now",
 	CauseFirstCandidate: "{app} runs under regent run, and {owner} was the first candidate to claim it. To move it, stop that process. To see its history, run: regent events --app {app}",
-	CauseNoCandidate:    "{app} is a name of regent run, and no candidate runs it now. To start it, run: regent run {app} -- COMMAND",
+	CauseNoCandidate:    "{app} is a name of regent run, and no candidate runs it now. To see its history, run: regent events --app {app}",
 	CauseClaiming:       "the best node that can run {app} is about to start it",
 }
 

@@ -34,7 +34,7 @@ func TestFailover(t *testing.T) {
 		{"candidate killed", daemon, "", "c", "proved by its warden"},
 		{"candidate killed, warden frozen", daemon, "w", "c", "proved by its warden"},
 		{"warden killed", daemon, "", "w", ""},
-		{"warden killed, candidate frozen", child, "c", "w", byLease},
+		{"warden killed, candidate frozen", daemon, "c", "w", ""},
 		{"both killed", child, "cw", "wc", byLease},
 		{"candidate frozen", daemon, "c", "", byLease},
 		{"all frozen", daemon, "cwa", "", byLease},

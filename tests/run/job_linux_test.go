@@ -28,6 +28,7 @@ func TestOnce(t *testing.T) {
 	w.together(w.run+"--once"+job, 0, 75, 75, 75)
 	w.start(w.run+"--once"+job).exits(75, "(?s)has run on pid.*--window 0")
 	w.start(w.run+"--once --quiet"+job).exits(75, "^$")
+	w.start(w.run+"--once -- ./app '' 'exit 1'").exits(125, "with another command")
 	w.started(1)
 	w.must(w.run + "--once --window 0" + job)
 	w.started(2)
@@ -43,11 +44,29 @@ func TestFailedJobIsRepeatedOnlyWithRetry(t *testing.T) {
 	w.started(3)
 }
 
-func TestKilledJobIsRepeated(t *testing.T) {
+func TestUnfinishedJobIsRepeated(t *testing.T) {
+	t.Parallel()
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		t.Run(signal.String(), func(t *testing.T) {
+			w := newWorld(t)
+			owner, standby, _ := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)
+			owner.signal(signal)
+			standby.exits(0, "runs here now, with epoch 2")
+		})
+	}
+}
+
+// endsOnRequest is a job that succeeds when it gets SIGUSR1.
+const endsOnRequest = `--once -- ./app 'trap "exit 0" USR1; sleep 1000 &' wait`
+
+func TestWardenRecordsTheResultForAFrozenCandidate(t *testing.T) {
 	w := newWorld(t)
-	owner, standby, _ := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)
-	owner.signal(syscall.SIGKILL)
-	standby.exits(0, "runs here now, with epoch 2")
+	owner, standby, first := w.pair(endsOnRequest)
+	w.freeze(owner.pid)
+	w.signal(syscall.SIGUSR1, first.pid)
+	standby.exits(75, "has run on "+owner.name())
+	owner.signal(syscall.SIGCONT)
+	owner.exits(0, "^$")
 }
 
 func TestOrSkip(t *testing.T) {

@@ -87,7 +87,7 @@ func TestNATSIsGone(t *testing.T) {
 	s.Shutdown()
 	w.awaitEnd(first.pid)
 	owner.says("the lease has ended. This process stands by again")
-	standby.says("can't reach the records")
+	standby.says("can't use the records")
 	if *long {
 		time.Sleep(time.Minute)
 	}
@@ -96,6 +96,26 @@ func TestNATSIsGone(t *testing.T) {
 	w.started(2)
 	standby.says("NATS answers again")
 	w.shows("regent verify", "no violation")
+}
+
+func TestStatusAnswersBeforeTheFirstStart(t *testing.T) {
+	w := newWorld(t)
+	w.ownNATS(server.Options{JetStream: true})
+	w.start(w.run + "--lease 10m -- ./app").says("are new")
+	w.shows("regent status", "without nodes.*\n\nnothing has run yet")
+}
+
+func TestOutageRepeatsNoJob(t *testing.T) {
+	w := newWorld(t)
+	s, options := w.ownNATS(server.Options{JetStream: true})
+	owner, standby, first := w.pair(endsOnRequest)
+	s.Shutdown()
+	w.signal(syscall.SIGUSR1, first.pid)
+	owner.says("to record that the job has ended")
+	time.Sleep(lease) // the standby may claim after that
+	w.ownNATS(options)
+	owner.exits(0, "")
+	standby.exits(75, "has run on")
 }
 
 func TestNATSRestartsWithoutItsData(t *testing.T) {

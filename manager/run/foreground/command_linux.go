@@ -74,6 +74,7 @@ func (c *Command) startWarden() error {
 // follow waits until a warden and its command are gone, and reports the end. Each warden starts one command.
 func (c *Command) follow(w *wardenProcess) {
 	var result *Result
+	started := false
 	for in := json.NewDecoder(w.socket); result == nil; {
 		var r report
 		if in.Decode(&r) != nil {
@@ -83,6 +84,7 @@ func (c *Command) follow(w *wardenProcess) {
 			c.suspend(r.Suspended)
 		}
 		if r.StartedAt != 0 {
+			started = true
 			c.mu.Lock()
 			tell := c.tell
 			c.mu.Unlock()
@@ -100,6 +102,9 @@ func (c *Command) follow(w *wardenProcess) {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
 		result.At = min(samehost.Boottime(), deadline+wardenLate)
+		if !started { // another attempt would probably fail too
+			result.Outcome, result.Text = "", "has not started, because its warden has ended"
+		}
 		killDescendants(nil)
 	}
 	c.mu.Lock()

@@ -6,7 +6,7 @@
 //   - At the deadline, the warden does. It needs no help from the candidate, which may be frozen.
 //   - If the candidate dies, the warden does so at once, and then writes a proof of death.
 //   - If the warden is frozen, a kernel timer wakes it at the deadline. If that does not help, a second timer kills it.
-//   - If the warden dies, the kernel kills the command's process group, and the candidate kills the rest.
+//   - If the warden dies, the kernel kills the command's process group. It also wakes the candidate, which kills the rest.
 //
 // Both processes adopt orphans. So they also find daemons that have left the process group, without a cgroup.
 //
@@ -40,8 +40,8 @@ type Options struct {
 }
 
 // Connect runs in the warden, when the command has started. It must not block. The warden calls the result if the
-// candidate has died, when the command is gone. If the login changes, ctx ends, and the warden calls Connect again.
-type Connect func(ctx context.Context, watched json.RawMessage) (certify func(candidate.Ended) error)
+// candidate has died or is frozen, when the command is gone. If the login changes, ctx ends, and the warden calls Connect again.
+type Connect func(ctx context.Context, watched json.RawMessage) (certify func(e candidate.Ended, died bool) error)
 
 // Exit codes, as in a shell.
 const (

@@ -27,6 +27,7 @@ const (
 
 	wardenLate  = 200 * time.Millisecond // the kernel kills a warden that has not acted this long after the deadline
 	updateGrace = 5 * time.Millisecond   // on a busy host, a later deadline may wait in the socket
+	frozenAfter = 250 * time.Millisecond // a candidate that needs longer to take a result may be frozen
 	restMax     = 10 * time.Second       // after SIGTERM, the rest of the group may outlive the first one this long
 )
 
@@ -57,7 +58,7 @@ type warden struct {
 
 	connect    Connect
 	disconnect context.CancelFunc
-	certify    func(candidate.Ended) error // nil if the command has not started
+	certify    func(e candidate.Ended, died bool) error // nil if the command has not started
 
 	start
 	deadline time.Duration
@@ -66,7 +67,8 @@ type warden struct {
 	pid      int              // of the command's first process, and of its group
 	status   *unix.WaitStatus // set when that process has ended
 	restEnds <-chan time.Time
-	tripwire []int
+
+	killsGroup, wakesCandidate tripwire
 }
 
 func (w *warden) run() error {
@@ -99,11 +101,20 @@ func (w *warden) run() error {
 		w.watch(w.Watched)
 		result, alive = w.supervise()
 	}
-	if alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil || !started {
+	alive = alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil
+	if !started || alive && result.Outcome == candidate.Killed {
 		return nil
 	}
+	// A working candidate kills this process as soon as it has the result. Otherwise a finished job could run again.
+	for frozen := time.After(frozenAfter); alive && frozen != nil; {
+		select {
+		case _, alive = <-w.messages:
+		case <-frozen:
+			frozen = nil
+		}
+	}
 	_ = w.kill.Arm(samehost.Boottime() + 11*time.Minute) // above the longest lease, in case something hangs
-	if err := w.certify(result.Ended); err != nil {
+	if err := w.certify(result.Ended, !alive); err != nil {
 		return fmt.Errorf("the command is gone, but the standbys must wait for the end of the lease: %w", err)
 	}
 	return nil
@@ -158,7 +169,8 @@ func (w *warden) startCommand() (_ Result, started bool) {
 	}
 	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
 	w.terminal.giveAtStart(attr.Sys)
-	err := w.layTripwire()
+	err := errors.Join(w.killsGroup.lay(unix.SIGKILL), w.wakesCandidate.lay(unix.SIGCONT))
+	w.wakesCandidate.aim(os.Getppid())
 	if err == nil {
 		w.pid, err = syscall.ForkExec(string(w.Path), convert[string](w.Args), attr)
 	}
@@ -172,26 +184,28 @@ func (w *warden) startCommand() (_ Result, started bool) {
 		w.terminal.takeBack(0)
 		return Result{Ended: candidate.Ended{Text: text, At: samehost.Boottime()}, Code: ExitCode(err)}, false
 	}
-	for _, fd := range w.tripwire {
-		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETOWN, -w.pid)
-	}
+	w.killsGroup.aim(-w.pid)
 	return Result{}, true
 }
 
-// layTripwire makes a pipe that only this process has. When one end closes, the kernel sends SIGKILL to the
-// process group that owns the other end. So that group dies with this process, even if the candidate dies too.
-func (w *warden) layTripwire() error {
-	w.tripwire = make([]int, 2)
-	err := unix.Pipe2(w.tripwire, unix.O_CLOEXEC)
-	for _, fd := range w.tripwire {
-		if err == nil {
-			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETSIG, int(unix.SIGKILL))
-		}
-		if err == nil {
-			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_ASYNC)
-		}
+// tripwire is a pipe that only this process has. When one end closes, the kernel sends a signal to the owner of the
+// other end. So the signal goes out when this process dies, even from SIGKILL.
+type tripwire [2]int
+
+func (t *tripwire) lay(s syscall.Signal) error {
+	if err := unix.Pipe2(t[:], unix.O_CLOEXEC); err != nil {
+		return err
 	}
-	return err
+	return errors.Join(t.set(unix.F_SETSIG, int(s)), t.set(unix.F_SETFL, unix.O_ASYNC))
+}
+
+// aim names the process that gets the signal, or a process group if the number is negative. 0 means nobody.
+func (t *tripwire) aim(pid int) { _ = t.set(unix.F_SETOWN, pid) }
+
+func (t *tripwire) set(command, value int) error {
+	_, first := unix.FcntlInt(uintptr(t[0]), command, value)
+	_, second := unix.FcntlInt(uintptr(t[1]), command, value)
+	return errors.Join(first, second)
 }
 
 // supervise returns when all processes of the command are gone. alive is false if the candidate has died.
@@ -283,14 +297,13 @@ func (w *warden) childChanged(pid int, status unix.WaitStatus) {
 func (w *warden) finish(why string) Result {
 	samehost.ReapChildren(0, w.childChanged)
 	byItself := w.status != nil && !w.warned
-	for _, fd := range w.tripwire {
-		_ = unix.Close(fd)
-	}
+	_ = unix.Close(w.killsGroup[1])
 	samehost.KillChildren()
 	_ = w.kill.Arm(0) // now only this process can find the rest
 	killDescendants(w.childChanged)
+	w.wakesCandidate.aim(0)
 	w.terminal.takeBack(w.pid)
-	r := Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: samehost.Boottime()}, Code: w.status.ExitStatus()}
+	r := Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: samehost.Boottime(), Terminated: w.gotTerm}, Code: w.status.ExitStatus()}
 	switch r.Text = fmt.Sprintf("has ended with exit code %d", r.Code); {
 	case !byItself && why != "":
 		r.Outcome, r.Text = candidate.Killed, why

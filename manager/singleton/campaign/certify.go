@@ -32,9 +32,9 @@ const (
 )
 
 // Connect connects in the background, so that the connection is ready when the candidate dies. Call the
-// result only when the candidate and its work are gone. It frees the record, so that a standby need not wait
+// result only when the work is gone. It frees the record, so that a standby need not wait
 // for the end of the lease. The connection ends with ctx.
-func (w Watched) Connect(ctx context.Context) (certify func(candidate.Ended) error) {
+func (w Watched) Connect(ctx context.Context) (certify func(e candidate.Ended, died bool) error) {
 	connected := make(chan *kv.Store, 1)
 	go func() {
 		for ctx.Err() == nil {
@@ -45,7 +45,7 @@ func (w Watched) Connect(ctx context.Context) (certify func(candidate.Ended) err
 			time.Sleep(appendPause)
 		}
 	}()
-	return func(e candidate.Ended) error {
+	return func(e candidate.Ended, died bool) error {
 		ctx, cancel := context.WithTimeout(context.Background(), w.TTL) // later, the proof saves no time
 		defer cancel()
 		select {
@@ -53,7 +53,7 @@ func (w Watched) Connect(ctx context.Context) (certify func(candidate.Ended) err
 			return errors.New("no connection to NATS")
 		case s := <-connected:
 			for {
-				if err := w.certify(ctx, s, e); err == nil || !bus.Sleep(ctx, certifyPause) {
+				if err := w.certify(ctx, s, e, died); err == nil || !bus.Sleep(ctx, certifyPause) {
 					return err
 				}
 			}
@@ -79,19 +79,24 @@ func (w Watched) dial(ctx context.Context) (*kv.Store, error) {
 	return s, nil
 }
 
-func (w Watched) certify(ctx context.Context, s *kv.Store, e candidate.Ended) error {
+func (w Watched) certify(ctx context.Context, s *kv.Store, e candidate.Ended, died bool) error {
 	ctx, cancel := context.WithTimeout(ctx, max(certifyMax, w.TTL/8))
 	defer cancel()
 	stored, err := s.ReadSingleton(ctx, w.Name)
 	t := now()
-	death := policy.Death{Process: w.Process, Proof: policy.ProofWarden, By: w.Self, At: t.Wall, Clock: w.Clock, Mono: t.Boot}
-	record, owned := candidate.Certify(stored, candidate.Result{Node: w.Self, Outcome: e.Outcome, Text: e.Text}, death)
+	death := policy.Death{Process: w.Process, By: w.Self, At: t.Wall, Clock: w.Clock, Mono: t.Boot}
+	if died {
+		death.Proof = policy.ProofWarden
+	}
+	record, owned := candidate.Certify(stored, e.Result(w.Self), death)
 	if err != nil || !owned {
 		return err
 	}
 	if _, outcome, err := s.WriteSingleton(ctx, candidate.Write{Record: record, Expect: stored.Rev}); outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}
-	_ = kv.BindHistory(s).AppendAll(ctx, audit.ReportDeath(w.Self, record.Death)...) // the next owner reports the death too
+	if died {
+		_ = kv.BindHistory(s).AppendAll(ctx, audit.ReportDeath(w.Self, record.Death)...) // the next owner reports the death too
+	}
 	return nil
 }

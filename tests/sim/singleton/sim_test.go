@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -34,7 +35,7 @@ func TestSim(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed uint64) {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 0))}
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), claims: map[policy.Nonce]bool{}}
 	defer func() {
 		if r := recover(); r != nil {
 			t.Errorf("seed %d at %v: %v\nReplay: go test ./tests/sim/singleton -from=%d -seeds=1 -log", seed, w.now, r, seed)

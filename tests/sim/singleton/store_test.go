@@ -151,7 +151,9 @@ func (w *world) write(p *process, write candidate.Write, result func(candidate.W
 func (w *world) noteWrite(r *candidate.Record, seen policy.Epoch) {
 	old := w.last().Record
 	lost := old == nil || old.Bucket != w.bucket
-	if lost && r.Owner != "" && r.Epoch <= w.highest && r.Ran == 0 && (seen == 0 || seen+policy.EpochGap <= w.highest) {
+	isClaim := !w.claims[r.Claim]
+	w.claims[r.Claim] = true
+	if lost && r.Owner != "" && r.Epoch <= w.highest && isClaim && (seen == 0 || seen+policy.EpochGap <= w.highest) {
 		w.highest, w.restarted = 0, true
 	}
 	switch r.Last.Outcome {

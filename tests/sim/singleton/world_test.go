@@ -32,9 +32,10 @@ type world struct {
 	quietAt     time.Duration // no fault has an effect after this time
 
 	running   *run
-	idleSince time.Duration // when the last run or candidate has ended
-	highest   policy.Epoch  // of all runs
-	restarted bool          // the epochs were lost in a documented way
+	idleSince time.Duration         // when the last run or candidate has ended
+	highest   policy.Epoch          // of all runs
+	claims    map[policy.Nonce]bool // that were written
+	restarted bool                  // the epochs were lost in a documented way
 	events    []audit.Event
 	round
 }

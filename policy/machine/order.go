@@ -57,14 +57,16 @@ func orderAbout[N ~string](m *Machine, kind policy.KeyKind, name N) *policy.Orde
 	return nil
 }
 
-// groupOrder returns the latest order of a kind about any member of the app's group, or nil.
-func (m *Machine) groupOrder(a *app, kind policy.KeyKind) (latest *policy.Order) {
+// groupOrder returns the order of a kind that holds for the app's group, or nil. That is the latest order about any
+// member. But a stop of one member comes first: the member may have joined the group later, and nobody has started it.
+func (m *Machine) groupOrder(a *app, kind policy.KeyKind) (holds *policy.Order) {
 	for _, b := range m.groupOrSelf(a) {
-		if o := orderAbout(m, kind, b.App); o != nil && (latest == nil || o.Serial > latest.Serial) {
-			latest = o
+		o, stops := orderAbout(m, kind, b.App), holds.Is(policy.OrderStop)
+		if o != nil && (holds == nil || o.Is(policy.OrderStop) && !stops || o.Is(policy.OrderStop) == stops && o.Serial > holds.Serial) {
+			holds = o
 		}
 	}
-	return latest
+	return holds
 }
 
 func (m *Machine) learnOrder(c policy.Record) {
@@ -258,8 +260,10 @@ func (m *Machine) nextSerial(a *app, kind policy.KeyKind) int64 {
 	if a == nil {
 		return serial
 	}
-	if last := m.groupOrder(a, kind); last != nil {
-		serial = max(serial, last.Serial+1)
+	for _, b := range m.groupOrSelf(a) {
+		if last := orderAbout(m, kind, b.App); last != nil {
+			serial = max(serial, last.Serial+1)
+		}
 	}
 	return max(serial, m.carriedOut(a)+1)
 }

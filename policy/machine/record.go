@@ -351,10 +351,14 @@ func (m *Machine) requestDone(id RequestID) {
 	if q.full() {
 		m.markDirty()
 	}
-	if m.now.Sub(sent) < m.cfg.Lease.Request/8 { // the store is fast, so the slow renewal was an election or a lost message
+	if m.now.Sub(sent) < m.cfg.Lease.Request/4 { // the store is fast, so the slow renewal was an election or a lost message
 		q.slow, q.skip = false, 0
 	}
-	if m.now.Sub(sent) > m.cfg.Lease.Renew/2 {
+	limit := m.cfg.Lease.Renew / 2
+	if !q.slow && q.took < m.cfg.Lease.Request/2 { // far from the store, a write also waits for the batch before it
+		limit = max(limit, 5*q.took/2)
+	}
+	if m.now.Sub(sent) > limit {
 		q.room = max(q.room/2, 1)
 	} else {
 		q.room = min(q.room+1, roomMax)

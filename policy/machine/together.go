@@ -241,22 +241,11 @@ func (a *app) blame(reason string) string {
 	return strings.TrimSuffix(string(a.App)+": "+reason, ": ")
 }
 
-// refuseRegroup refuses a specification that changes the group of an app in use, that would end a stop, or that has
-// a group which an older node would ignore.
+// refuseRegroup refuses a specification that changes the group of an app in use, or that has a group
+// which an older node would ignore.
 func (m *Machine) refuseRegroup(s *policy.Spec) *Refusal {
 	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && m.inUse(a) {
 		return m.refuseInUse(a, "can't change its group (with)")
-	}
-	if a := m.appOf[s.App]; a != nil && m.isOrderedToStop(a) { // a group follows the latest order of any member
-		latest := m.runOrder(a)
-		for _, member := range s.Together {
-			if o := orderAbout(m, policy.KeyRun, member); o != nil && o.Serial > latest.Serial {
-				latest = o
-			}
-		}
-		if !latest.Is(policy.OrderStop) {
-			return refuse(RefuseInUse, "%s is stopped, but it would start together with %s; stop that app first: regent stop %[2]s", s.App, latest.Name)
-		}
 	}
 	for _, mb := range m.members {
 		if len(s.Together) > 0 && mb.canOwn() && mb.known && !mb.heartbeat.Together {

@@ -64,6 +64,7 @@ type testNode struct {
 
 	cut            bool // cut off from everything, the store included
 	steps          int
+	far            far
 	deaf           bool          // gets no heartbeats and no changes of the bucket
 	unknown        int           // the next n writes are applied, but not answered
 	lose           int           // the next n writes are lost, not counting writes of session records
@@ -262,7 +263,7 @@ func (n *testNode) perform(a machine.Action) {
 	c := n.c
 	switch a := a.(type) {
 	case machine.Write:
-		n.write(a)
+		n.farWrite(a)
 	case machine.Read:
 		if n.cut || c.lost || n.serverIsolated && (!a.Alt || n.readsNothing) {
 			n.at(c.lease.Request+timeoutLate, machine.ReadDone{Req: a.Req})

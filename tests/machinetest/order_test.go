@@ -322,5 +322,6 @@ func TestNewGroupEndsNoStop(t *testing.T) {
 	c.applyAt("n1", base, myapp)
 	c.run(10 * time.Second)
 	c.wantOn("")
-	c.wantInTrace("regent stop base")
+	c.order("n1", startInCluster, "ok")
+	c.wantOn("n1")
 }

@@ -72,6 +72,17 @@ func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) 
 	if l.BucketAge = info.TimeStamp.Sub(identity.Time); record.Seq > 0 {
 		l.Age = max(info.TimeStamp.Sub(record.Time), 0)
 	}
+	if l.Record == nil && l.Rev > 0 { // the earlier revisions of a deleted or damaged record still have its epoch
+		err := via.scan(ctx, record.Subject, 0, 1, func(m message) error {
+			if old := s.singleton(m).Record; old != nil && !old.Epoch.Impossible(0) {
+				l.Floor = max(l.Floor, old.Epoch)
+			}
+			return nil
+		})
+		if err != nil {
+			return l, err
+		}
+	}
 	if spec := config.record(policy.ConfigKey()).Config; spec != nil && spec.Spec(name) != nil {
 		l.Configured = slices.Concat(spec.Spec(name).Groups...)
 	}

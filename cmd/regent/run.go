@@ -75,7 +75,8 @@ The exit code is that of the command, or:
   regent run migrate --once --server nats://nats.example:4222 -- ./migrate.sh
   regent run backup-job --or-skip -- ./backup.sh --all
   regent run bot --peers host1,host2,host3 -- ./bot`,
-		RunE: func(cmd *cobra.Command, args []string) error { return asRunFailure(f.execute(cmd, args)) },
+		DisableFlagsInUseLine: true,
+		RunE:                  func(cmd *cobra.Command, args []string) error { return asRunFailure(f.execute(cmd, args)) },
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return asRunFailure(flagError(cmd, err)) })
 	fs := cmd.Flags()
@@ -130,6 +131,8 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 		return wrong("--retry and --window can't be negative")
 	case len(f.peers) > 0 && f.loginFlags != loginFlags{}:
 		return wrong("--peers makes its own cluster, so it can't be combined with the flags for a NATS server")
+	case len(f.peers) > 0 && f.job.Retry > len(f.peers)/2:
+		return wrong("with %d peers, --retry can be at most %d: each candidate that fails takes its voter away", len(f.peers), len(f.peers)/2)
 	case len(f.peers) > 0 && f.job.Skip:
 		return wrong("--or-skip can't use --peers: the candidates that skip would take the cluster's majority away. Use a NATS or regent nodes")
 	}
@@ -150,7 +153,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	defer stop(nil)
 	var o campaign.Options
 	var login func() []byte
-	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost}
+	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost, IsJob: f.job.Once}
 	options.Env = func(s candidate.Start) []string { return runEnvironment(&o, s) }
 	options.Warning = func() time.Duration { return o.Warning() }
 	options.Watched = func() any {
@@ -167,9 +170,8 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 		return cmp.Or(stoppedBy(), failureOf(ctx), err)
 	}
 	defer store.close()
-	if err := store.refuseLocalApp(ctx, policy.App(args[0])); err != nil {
-		return err
-	}
+	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
+	f.job.WindowIsDefault = !cmd.Flags().Changed("window")
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print

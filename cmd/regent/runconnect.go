@@ -53,6 +53,8 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		stopVoter()
 		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {
 			e.Hint = "name a NATS with --server URL, or three machines with --peers HOST1,HOST2,HOST3. Or " + e.Hint
+		} else if ok && e.Code == exitNoCluster {
+			e.Hint = "check the address, and that a NATS server runs there"
 		}
 		return nil, err
 	}
@@ -136,12 +138,25 @@ func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
 
 // refuseLocalApp refuses the name of an app that only the files of the nodes have. The candidate itself finds
 // distributed apps in the store.
-func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App) error {
-	doc, _ := s.firstStatus(ctx, s.nearNodes(), quickCheck)
-	if a := findApp(doc, name); a != nil && a.Local() {
-		return endError(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", ")))
+func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App, fail context.CancelCauseFunc) {
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		doc, _ := s.firstStatus(ctx, s.nearNodes(), compareMax)
+		if a := findApp(doc, name); a != nil && a.Local() {
+			fail(campaign.Failure(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", "))))
+		}
+	})
+	awaitBriefly(&asking)
+}
+
+// awaitBriefly waits for checks that continue in the background if they are slow.
+func awaitBriefly(checks *sync.WaitGroup) {
+	done := make(chan struct{})
+	go func() { checks.Wait(); close(done) }()
+	select {
+	case <-done:
+	case <-time.After(quickCheck):
 	}
-	return nil
 }
 
 // lookForSecondCluster ends the candidate if its servers have different stores. It returns after a moment, and
@@ -154,12 +169,7 @@ func (s *runStore) lookForSecondCluster(ctx context.Context, fail context.Cancel
 			go s.compareWith(ctx, url, sync.OnceFunc(firstRound.Done), fail)
 		}
 	}
-	done := make(chan struct{})
-	go func() { firstRound.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(quickCheck):
-	}
+	awaitBriefly(&firstRound)
 }
 
 func (s *runStore) compareWith(ctx context.Context, url string, compared func(), fail context.CancelCauseFunc) {

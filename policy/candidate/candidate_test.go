@@ -120,6 +120,16 @@ func TestRevisionOfALostBucketIsNotUsed(t *testing.T) {
 	}
 }
 
+func TestLongerWindowOfTheLastRunApplies(t *testing.T) {
+	yesterday := ended(20*time.Hour, Succeeded)
+	yesterday.Record.Window = policy.Duration(24 * time.Hour)
+	for _, isDefault := range []bool{true, false} {
+		if _, says := play(Job{Once: true, Window: time.Minute, WindowIsDefault: isDefault}, looked(yesterday)); strings.Contains(says, "has run on") != isDefault {
+			t.Errorf("default window: %v: %q", isDefault, says)
+		}
+	}
+}
+
 // A full store answers each Look, and refuses each write.
 func TestRefusedWritesAreReported(t *testing.T) {
 	m, _ := play(Job{})

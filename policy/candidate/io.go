@@ -46,7 +46,7 @@ type Looked struct {
 	Stored
 	Bucket     policy.Identity // read after the record
 	BucketAge  time.Duration   // the time since the identity was written, by the clock of the NATS server
-	Floor      policy.Epoch    // see policy.View.Floor
+	Floor      policy.Epoch    // the next epoch must be higher; see policy.View.Floor
 	Configured []node.Name     // if the cluster has an app with this name: the nodes of that app
 }
 
@@ -72,7 +72,7 @@ type Ended struct {
 	Text    string  // continues the words "the command"
 	At      time.Duration
 
-	Terminated bool // the candidate has passed SIGTERM on to the command
+	Terminated bool // the candidate or its warden has got SIGTERM
 }
 
 // Result returns what the record says about the run. A job that a reboot has cut short has not failed: a standby repeats it.

@@ -12,6 +12,8 @@ type Job struct {
 	Retry  int           // with Once: how often other candidates repeat a failed run
 	Skip   bool          // end if another candidate runs the command, or has started it
 	Window time.Duration // how long before this candidate's start an earlier run still counts
+
+	WindowIsDefault bool // if the earlier run had a longer window, that one applies
 }
 
 // skipPatience is how long a candidate with Job.Skip waits, beyond a lease. The next tick of cron brings another one.
@@ -27,7 +29,13 @@ func (m *Machine) awaitsResult() bool {
 }
 
 // counts reports whether something that happened a while ago belongs to this candidate's job.
-func (m *Machine) counts(ago time.Duration) bool { return m.now.Boot-ago >= m.born-m.Job.Window }
+func (m *Machine) counts(ago time.Duration) bool {
+	window := m.Job.Window
+	if m.Job.WindowIsDefault {
+		window = max(window, time.Duration(m.view.Record.Window))
+	}
+	return m.now.Boot-ago >= m.born-window
+}
 
 // jobOver reports whether other candidates have made this one unnecessary.
 func (m *Machine) jobOver() (End, bool) {

@@ -29,8 +29,9 @@ type Record struct {
 	Command string          `json:"command"` // a hash of its command
 	Ran     policy.Duration `json:"ran"`     // the time from the start of that candidate until this write
 
-	Last     Result `json:"last,omitzero"`      // how the last claim ended; unset if it has started nothing
-	Failures int    `json:"failures,omitempty"` // failed runs of a job in a row
+	Last     Result          `json:"last,omitzero"`      // how the last claim ended; unset if it has started nothing
+	Window   policy.Duration `json:"window,omitempty"`   // Job.Window of the last claim
+	Failures int             `json:"failures,omitempty"` // failed runs of a job in a row
 
 	// The remaining fields are for display only.
 	From     node.Name    `json:"from,omitempty"` // the owner before a failover

@@ -60,6 +60,9 @@ func (m *Machine) sendClaim() {
 		Owner: m.Self, Epoch: v.nextEpoch(), Since: m.now.Wall, Name: m.Name, Bucket: v.bucket, Claim: policy.Nonce(m.NewID()),
 		Process: m.Process, TTL: policy.Duration(m.Lease.TTL), Command: m.commandHash(), Failures: m.failuresSoFar(),
 	}}
+	if m.Job.Once || m.Job.Skip {
+		c.Window = policy.Duration(m.Job.Window)
+	}
 	if old := v.Record; old != nil {
 		c.Extra, c.From = old.Extra, failedOwner(old)
 	}

@@ -56,6 +56,16 @@ func TestUnfinishedJobIsRepeated(t *testing.T) {
 	}
 }
 
+func TestShutdownIsNoFailureOfAJob(t *testing.T) {
+	w := newWorld(t)
+	owner, standby, first := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)
+	w.freeze(first.warden) // so that it can't end before it has its signal
+	w.signal(syscall.SIGTERM, first.warden, first.pid)
+	w.awaitEnd(first.pid)
+	owner.exits(128+15, "")
+	standby.exits(0, "runs here now, with epoch 2")
+}
+
 // endsOnRequest is a job that succeeds when it gets SIGUSR1.
 const endsOnRequest = `--once -- ./app 'trap "exit 0" USR1; sleep 1000 &' wait`
 

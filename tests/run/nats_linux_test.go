@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/tests/port"
 )
@@ -103,6 +104,21 @@ func TestStatusAnswersBeforeTheFirstStart(t *testing.T) {
 	w.ownNATS(server.Options{JetStream: true})
 	w.start(w.run + "--lease 10m -- ./app").says("are new")
 	w.shows("regent status", "without nodes.*\n\nnothing has run yet")
+}
+
+func TestDeletedRecordKeepsItsEpoch(t *testing.T) {
+	w := newWorld(t)
+	s, _ := w.ownNATS(server.Options{JetStream: true})
+	const line = "regent run job --lease 2s -- sh -c 'echo $REGENT_EPOCH'"
+	w.must(line)
+	nc, err := nats.Connect(s.ClientURL())
+	check(err)
+	defer nc.Close()
+	_, err = nc.RequestMsg(&nats.Msg{Subject: "$KV.regent_default.singleton.job", Header: nats.Header{"KV-Operation": {"DEL"}}}, time.Minute)
+	check(err)
+	if next := w.must(line).says("deleted or damaged"); next.stdout() != "2\n" {
+		t.Errorf("the next epoch is %q", next.stdout())
+	}
 }
 
 func TestOutageRepeatsNoJob(t *testing.T) {

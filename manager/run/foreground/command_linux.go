@@ -152,7 +152,7 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 	}
 	c.tell, c.deadline = tell, deadline
 	c.send(message{Deadline: deadline, Start: &start{
-		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
+		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), IsJob: c.IsJob, OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
 	}})
 }
 

@@ -29,6 +29,8 @@ type Options struct {
 	Path string   // the program
 	Args []string // beginning with the name of the program
 
+	IsJob bool // it matters whether the command has failed, or a shutdown has ended it
+
 	// Env returns the variables of one start. They are added to those of this process.
 	Env func(candidate.Start) []string
 
@@ -79,6 +81,7 @@ type start struct {
 	Args, Env [][]byte
 	OnLost    syscall.Signal
 	Warning   time.Duration
+	IsJob     bool
 	Watched   any
 }
 

@@ -25,10 +25,11 @@ const (
 	wardenName     = "regent-run-warden"
 	socketVariable = "REGENT_WARDEN_SOCKET"
 
-	wardenLate  = 200 * time.Millisecond // the kernel kills a warden that has not acted this long after the deadline
-	updateGrace = 5 * time.Millisecond   // on a busy host, a later deadline may wait in the socket
-	frozenAfter = 250 * time.Millisecond // a candidate that needs longer to take a result may be frozen
-	restMax     = 10 * time.Second       // after SIGTERM, the rest of the group may outlive the first one this long
+	wardenLate    = 200 * time.Millisecond // the kernel kills a warden that has not acted this long after the deadline
+	updateGrace   = 5 * time.Millisecond   // on a busy host, a later deadline may wait in the socket
+	frozenAfter   = 250 * time.Millisecond // a candidate that needs longer to take a result may be frozen
+	shutdownGrace = 200 * time.Millisecond
+	restMax       = 10 * time.Second // after SIGTERM, the rest of the group may outlive the first one this long
 )
 
 // Main must be the first call in main. In a warden it never returns.
@@ -85,6 +86,10 @@ func (w *warden) run() error {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
+	terms := make(chan os.Signal, 1)
+	if !signal.Ignored(unix.SIGTERM) {
+		signal.Notify(terms, unix.SIGTERM)
+	}
 	w.terminal = openTerminal()
 	go w.read()
 	time.AfterFunc(500*time.Millisecond, samehost.ReleaseProgramPages)
@@ -100,6 +105,13 @@ func (w *warden) run() error {
 		_ = json.NewEncoder(w.socket).Encode(report{StartedAt: samehost.Boottime()})
 		w.watch(w.Watched)
 		result, alive = w.supervise()
+		if w.IsJob && result.Outcome == candidate.Failed && !result.Terminated {
+			select { // at a shutdown all processes get SIGTERM, and the command may be the first
+			case <-terms:
+				result.Terminated = true
+			case <-time.After(shutdownGrace):
+			}
+		}
 	}
 	alive = alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil
 	if !started || alive && result.Outcome == candidate.Killed {

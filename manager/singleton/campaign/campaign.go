@@ -64,6 +64,9 @@ func (f Failure) Error() string { return f.Text }
 // Run runs a candidate until it ends. When ctx ends, a standby ends at once. An owner keeps its lease until
 // the work has ended, so the caller must stop the work.
 func Run(ctx context.Context, o Options, work Work) candidate.End {
+	if failure, ok := errors.AsType[Failure](context.Cause(ctx)); ok {
+		return candidate.End(failure)
+	}
 	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), machine: candidate.New(o.Config, now())}
 	stopped := ctx.Done()
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))

@@ -82,6 +82,7 @@ func (s *store) tryLook(look candidate.Look) (candidate.Looked, error) {
 		ctx, cancel := context.WithTimeout(s.ctx, startingMax)
 		defer cancel()
 		if err = b.Ensure(ctx); err == nil {
+			s.workers.Go(func() { s.openHistory(b) })
 			return b.Look(ctx, s.Name, look)
 		}
 	}
@@ -124,9 +125,13 @@ func (s *store) append(e audit.Event) {
 			return
 		}
 		if errors.Is(err, kv.ErrNoQuorum) && s.Store.Recreate { // perhaps the history was lost
-			ctx, cancel := context.WithTimeout(s.ctx, startingMax)
-			_, _ = kv.OpenHistory(ctx, b)
-			cancel()
+			s.openHistory(b)
 		}
 	}
+}
+
+func (s *store) openHistory(b *kv.Store) {
+	ctx, cancel := context.WithTimeout(s.ctx, startingMax)
+	defer cancel()
+	_, _ = kv.OpenHistory(ctx, b) // append tries again
 }

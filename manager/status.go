@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
@@ -73,11 +74,14 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if r.plan.external {
 		quorum.Mode = status.External
 	}
-	s := r.sources.Load()
+	s, begun := r.sources.Load(), clock{}.Now()
 	if s == nil {
 		return status.Document{Quorum: quorum}
 	}
-	q, _ := s.store.quorum(ctx) // after an error, q.OK is false
+	q, err := s.store.quorum(ctx)                               // after an error, q.OK is false
+	if errors.Is(err, kv.ErrNoAnswer) && r.renewsSince(begun) { // on a busy machine, one question may time out
+		q, _ = s.store.quorum(ctx)
+	}
 	quorum.OK, quorum.Leader = q.OK, q.Leader
 	if q.OK || r.plan.external { // without a quorum, the store's count may be from before a change of the voters
 		quorum.Servers = cmp.Or(q.Servers, quorum.Servers)
@@ -91,7 +95,8 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		if lost, answered := r.roster.lostDisks(); len(lost) > 0 && !quorum.OK {
 			quorum.LostDisks, quorum.Up = lost, answered
 		}
-		if quorum.Leader == string(st.Node) && len(quorum.Up) < quorum.Needed() {
+		renewalsFail := r.agent.Fence() > 0 && !r.canWrite()
+		if (quorum.Leader == string(st.Node) || renewalsFail) && len(quorum.Up) < quorum.Needed() {
 			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone
 		}
 	}
@@ -187,6 +192,12 @@ func (r *reporter) Unready() (why []string) {
 func (r *reporter) canWrite() bool {
 	fence, lease := r.agent.Fence(), r.plan.lease
 	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
+}
+
+// renewsSince reports whether the store has acknowledged a renewal that was due at most one interval before the given time.
+func (r *reporter) renewsSince(t machine.Instant) bool {
+	fence, lease := r.agent.Fence(), r.plan.lease
+	return fence > 0 && fence.Sub(t) > lease.Fence()-lease.Renew
 }
 
 // watchStatus logs what the node waits for, and shows its session in the metadata of the service.

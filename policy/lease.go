@@ -72,11 +72,13 @@ const (
 	killEach = 5 * time.Millisecond // to kill one more command on a busy machine, and to see that it is gone
 )
 
-// WithCommands reserves time to kill many commands, as far as the lease has time to spare. Without that time, the
-// warden kills the node while the node is still killing its apps.
+// WithCommands reserves time to kill commands, as far as the lease has time to spare. Without that time, the warden
+// kills the node while the node is still killing its apps. A long lease suggests a busy machine, so it reserves more.
 func (l Lease) WithCommands(n int) Lease {
 	spare := l.Fence() - (l.Renew + 2*l.Request + l.KVOutage)
-	l.Kill += max(min(time.Duration(n)*killEach-l.Kill/2, spare/2), 0)
+	if wanted := max(time.Duration(n)*killEach-l.Kill/2, min((l.TTL-EmbeddedTTL)/10, time.Second)); n > 0 {
+		l.Kill += max(min(wanted, spare/2), 0)
+	}
 	return l
 }
 

@@ -263,6 +263,9 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 		return !m.neverRecorded(a) && a.missing != 0 && m.passed(a.missing.Add(m.quarantine())) && !m.inUse(a)
 	}
 	owned := func(b *app) bool { return b.run != nil || b.rec != nil && m.live(b.rec.Owner) }
+	if copyOn := m.memberOf[m.localCopy(a)]; copyOn.isUp() { // the app has just become distributed
+		return false
+	}
 	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
 }
 

@@ -226,7 +226,7 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	s.WaitingFor = a.firstStart.node
 	if s.State != status.AppRunning && m.localCopy(a) != "" {
-		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly dead"
+		s.Error = status.WaitsForLocalCopy(m.localCopy(a))
 	}
 	switch s.State {
 	case status.AppRunning, status.AppStarting, status.AppStopping:

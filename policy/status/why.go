@@ -278,6 +278,14 @@ var causeCommands = map[Cause]string{
 	CauseClaiming:  toWatch,
 }
 
+const localCopyWords = "waits until its local copy on "
+
+// WaitsForLocalCopy is the error of an app that has become distributed while it ran on a node. A local app needs no
+// lease, so this wait has no limit.
+func WaitsForLocalCopy(n node.Name) string {
+	return fmt.Sprintf(localCopyWords+"%s is certainly dead. If that machine is gone for good, run: regent forget %[1]s", n)
+}
+
 // rule says why the app runs on its node or does not run, and which command changes that.
 func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause], "unknown")
@@ -294,6 +302,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
+	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords):
+		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):

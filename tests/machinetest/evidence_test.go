@@ -257,6 +257,9 @@ func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 		if a.Name == "myapp" && (a.Cause != status.CauseProof || !strings.Contains(a.Error, "local copy on n3")) {
 			c.failWithTrace("why does not tell of the local copy: " + whyLine(a))
 		}
+		if rule := new(status.Document).Explain(&a).Rule; a.Name == "myapp" && !strings.Contains(rule, "regent forget n3@h") {
+			t.Errorf("why names no command that helps: %s", rule)
+		}
 	}
 }
 

@@ -306,6 +306,7 @@ type throttle struct {
 	open map[RequestID]Instant // when each pending request was sent
 	room int                   // how many requests may be pending
 	took time.Duration         // average time of the latest lease renewals
+	link time.Duration         // time of the last renewal that waited behind no other request of this node
 	slow bool                  // the last renewal was slow
 	skip int                   // how many slow renewals must come before the next request
 }
@@ -321,6 +322,9 @@ func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
 // noteRenewal notes how long a renewal took. It was slow if it took longer than limit.
 func (q *throttle) noteRenewal(took, limit time.Duration) {
 	q.took = (3*cmp.Or(q.took, took) + took) / 4
+	if len(q.open) == 0 {
+		q.link = took
+	}
 	if q.slow = took > limit; q.slow {
 		q.skip = max(q.skip-1, 0)
 	} else {
@@ -356,7 +360,7 @@ func (m *Machine) requestDone(id RequestID) {
 	}
 	limit := m.cfg.Lease.Renew / 2
 	if !q.slow && q.took < m.cfg.Lease.Request/2 { // far from the store, a write also waits for the batch before it
-		limit = max(limit, 5*q.took/2)
+		limit = max(limit, 5*min(q.link, q.took)/2)
 	}
 	if m.now.Sub(sent) > limit {
 		q.room = max(q.room/2, 1)

@@ -76,7 +76,7 @@ func TestWardenRecordsTheResultForAFrozenCandidate(t *testing.T) {
 	w.signal(syscall.SIGUSR1, first.pid)
 	standby.exits(75, "has run on "+owner.name())
 	owner.signal(syscall.SIGCONT)
-	owner.exits(0, "^$")
+	owner.exits(0, "")
 }
 
 func TestOrSkip(t *testing.T) {

@@ -48,24 +48,30 @@ func pidsOf(nodes []*node) (pids [][]int) {
 	return pids
 }
 
-// withWardens returns the process IDs of each node and its warden.
-func (c *cluster) withWardens() [][]int {
-	c.t.Helper()
-	nodes := pidsOf(c.nodes)
-	for i := range nodes {
-		until(c.t, "a warden", func() bool {
-			files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-			for _, f := range files {
-				line, _ := os.ReadFile(f)
-				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(f)))
-				if strings.HasPrefix(string(line), "regent-warden\x00") && statusField(pid, "PPid:") == nodes[i][0] {
-					nodes[i] = append(nodes[i], pid)
-				}
-			}
-			return len(nodes[i]) > 1
+// withWardens returns the process IDs of each node or candidate, and of its warden.
+func withWardens(t *testing.T, nodes []*node) [][]int {
+	t.Helper()
+	pids := pidsOf(nodes)
+	for i := range pids {
+		until(t, "a warden", func() bool {
+			pids[i] = append(pids[i], wardensOf(pids[i][0])...)
+			return len(pids[i]) > 1
 		})
 	}
-	return nodes
+	return pids
+}
+
+func wardensOf(parent int) (pids []int) {
+	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, f := range files {
+		line, _ := os.ReadFile(f)
+		name, _, _ := strings.Cut(string(line), "\x00")
+		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(f)))
+		if (name == "regent-warden" || name == "regent-run-warden") && statusField(pid, "PPid:") == parent {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }
 
 // statusField returns a number from /proc/PID/status, or 0.

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-quick chaos chaos-short examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -109,10 +109,14 @@ fuzz: ## runs every fuzz target for FUZZTIME
 		go test "$$dir" -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x || exit 1; \
 	done
 
-# These two need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client.
+# These need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client. The first two also
+# need kube-apiserver, for example from conda-forge's kubernetes-server.
 RUNS ?= 20
-bench: ## measures regent, Erlang and etcd, and writes the tables of docs/benchmarks.md and docs/scale.md
+bench: ## measures regent, Erlang and etcd, and writes the tables of docs/benchmarks.md, docs/scale.md and docs/run.md
 	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
+
+bench-run: ## only the tables about regent run; takes three minutes
+	$(MAKE) bench BENCHFLAGS='-run ^TestRun'
 
 bench-quick: ## fails if regent has become much slower than these tables say
 	go test ./tests/bench -v -count=1 -timeout 10m -runs=5 -quick -run 'TestRatios|TestManyCommands'
@@ -143,8 +147,12 @@ SEED ?= 0
 soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
+# make chaos-run DURATION=20m SEED=17
+chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
+	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
+
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos examples installation soak vm fuzz bench-quick demo
+NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -42,6 +42,8 @@ var notRun = map[string]string{
 	"make sim-large": "takes many minutes; make test runs a smaller cluster",
 	"make bench":     "needs a quiet machine; CI runs its short form: make bench-quick",
 	"make chaos":     "CI runs its short form: make chaos-short",
+	"make chaos-run": "make night calls it: it needs many rounds",
+	"make bench-run": "a part of make bench",
 	"make soak":      "of any length, by hand",
 	"make long":      "make night calls it: it needs the machine for itself",
 	"make fuzz":      "make night calls it; make test tries again what it has found",

@@ -16,6 +16,7 @@
 //	make chaos          all rows, some minutes; needs root, ip and nft
 //	make chaos-short    the rows that CI runs
 //	make soak           random faults, DURATION=, SEED=
+//	make chaos-run      random faults for ten candidates of regent run, DURATION=, SEED=
 //	make examples       examples/redis and examples/address on such hosts
 //
 // Without these commands, or without root, the tests are skipped and say so. Only make examples

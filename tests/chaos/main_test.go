@@ -27,7 +27,9 @@ var (
 	keep     = flag.Bool("keep", false, "leave the directory with logs and data")
 	tell     = flag.Bool("story", false, "tell what happened although nothing is wrong")
 	soakFor  = flag.Duration("soak", 0, "break things at random for so long")
-	soakSeed = flag.Uint64("seed", 0, "of the soak; 0: drawn")
+	soakSeed = flag.Uint64("seed", 0, "of the random faults; 0: drawn")
+
+	candidatesFor = flag.Duration("candidates", 0, "break candidates of regent run at random for so long")
 )
 
 // built holds the directory with the compiled programs.

@@ -67,7 +67,7 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 		})
 	}
 	if time.Sleep(settle); measureIdle {
-		cost := idleCosts(b.t, withWardens(b.t, c.nodes))[0]
+		cost := idleCosts(b.t, c.withWardens())[0]
 		b.note(fmt.Sprintf("idle node with %d apps, CPU", count), "% of a core", cost.cpu)
 		b.note(fmt.Sprintf("idle node with %d apps and its warden, resident memory", count), "MB", cost.resident)
 	}

@@ -167,7 +167,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		erl := b.erlang(processApp, 1)
 		theirs[0] = append(theirs[0], millis(erl.stamps.after(0).at.Sub(begin)))
 		if i == 0 {
-			costs := idleCosts(b.t, withWardens(b.t, c.nodes), pidsOf(e.nodes), pidsOf(erl.nodes))
+			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
 			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
 			b.note("idle node with its warden, resident memory if the program file counts once", "MB", costs[0].shared)
 			b.note("idle node with its warden, memory without the pages of files", "MB", costs[0].private)

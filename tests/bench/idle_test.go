@@ -48,12 +48,12 @@ func pidsOf(nodes []*node) (pids [][]int) {
 	return pids
 }
 
-// withWardens returns the process IDs of each node or candidate, and of its warden.
-func withWardens(t *testing.T, nodes []*node) [][]int {
-	t.Helper()
-	pids := pidsOf(nodes)
+// withWardens returns the process IDs of each node and its warden.
+func (c *cluster) withWardens() [][]int {
+	c.t.Helper()
+	pids := pidsOf(c.nodes)
 	for i := range pids {
-		until(t, "a warden", func() bool {
+		until(c.t, "a warden", func() bool {
 			pids[i] = append(pids[i], wardensOf(pids[i][0])...)
 			return len(pids[i]) > 1
 		})

@@ -33,8 +33,7 @@ func TestRunCosts(t *testing.T) {
 	row("start of `regent run`, until its command starts", "ms", nodes.starts, nats.starts, "150")
 	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers, "as between nodes")
 	tab.add(t, "the same between nodes, in the same run", "ms", between.String(), "", "")
-	row("standby, resident memory of both processes", "MB", nodes.resident, nats.resident, "25")
-	row("standby, resident memory if the program file counts once", "MB", nodes.shared, nats.shared, "")
+	row("standby, resident memory", "MB", nodes.resident, nats.resident, "25")
 	row("standby, memory without the pages of files", "MB", nodes.private, nats.private, "")
 	row("standby, CPU", "% of a core", nodes.cpu, nats.cpu, "0")
 	tab.write(t)
@@ -72,7 +71,11 @@ func (b *lab) runCosts(env []string) (r runCost) {
 		all[owner] = start()
 	}
 	standbys := slices.DeleteFunc(append(slices.Clone(all), start()), func(n *node) bool { return n.name == stamps.last().node })
-	r.cost = idleCosts(b.t, withWardens(b.t, standbys))[0]
+	pids := pidsOf(standbys)
+	r.cost = idleCosts(b.t, pids)[0]
+	if wardens := wardensOf(pids[0][0]); len(wardens) > 0 {
+		b.t.Errorf("the figures leave out the warden of a standby: %v", wardens)
+	}
 	for _, n := range append(standbys, all...) {
 		n.kill()
 	}

@@ -47,6 +47,9 @@ func (f *function) close() {
 	f.wake.Close()
 }
 
+// Prepare implements campaign.Work. A function needs no preparation.
+func (*function) Prepare(bool) {}
+
 // Start implements campaign.Work.
 func (f *function) Start(s candidate.Start, deadline time.Duration, report func(candidate.Input)) {
 	ctx, cancel := context.WithCancelCause(f.ctx)

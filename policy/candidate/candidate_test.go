@@ -168,10 +168,11 @@ func TestDescribe(t *testing.T) {
 		{ended(time.Minute, Failed), fmt.Sprint(status.AppStopped, "  [] on b@x, the command has failed"), false},
 		{ended(shownFor, Failed), "", false},
 	} {
-		got := ""
+		var lines []string
 		for _, a := range Describe([]Stored{tt.stored}, today) {
-			got += fmt.Sprintf("%s %s %v %s", a.State, a.Node, a.Nodes, a.Error)
+			lines = append(lines, fmt.Sprintf("%s %s %v %s", a.State, a.Node, a.Nodes, a.Error))
 		}
+		got := strings.Join(lines, "\n")
 		if conflict := tt.stored.Conflict(); got != tt.want || conflict != "" != tt.conflict {
 			t.Errorf("got %q and the conflict %q, want %q", got, conflict, tt.want)
 		}

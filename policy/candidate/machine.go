@@ -83,6 +83,11 @@ func (m *Machine) Deadline() time.Duration {
 	return m.claim.deadline
 }
 
+// MayStartSoon reports whether a claim is on its way to a store that works.
+func (m *Machine) MayStartSoon() bool {
+	return m.claim != nil && m.claim.state == unconfirmed && m.request.failingSince == 0
+}
+
 func (m *Machine) apply(in Input) {
 	switch in := in.(type) {
 	case Looked:

@@ -27,6 +27,7 @@ type Command struct {
 
 	mu       sync.Mutex
 	warden   *wardenProcess        // nil while the command does not run
+	prepared *wardenProcess        // waits for the next Start
 	tell     func(candidate.Input) // nil while the command does not run
 	deadline time.Duration
 	stopping bool // a signal has ended the standby, so nothing may start
@@ -38,7 +39,13 @@ type wardenProcess struct {
 	socket  *os.File
 }
 
-// New starts no process. An idle warden would save 10 ms in a failover, but cost each standby 10 MB.
+func (w *wardenProcess) kill() {
+	_ = w.process.Kill()
+	_, _ = w.process.Wait()
+	_ = w.socket.Close()
+}
+
+// New starts no process. An idle warden would cost each standby 10 MB.
 func New(o Options) (*Command, error) {
 	c := &Command{Options: o}
 	samehost.AdoptOrphans()
@@ -46,7 +53,22 @@ func New(o Options) (*Command, error) {
 	return c, nil
 }
 
-func (c *Command) startWarden() error {
+// Prepare implements campaign.Work. The warden needs 10 ms to start, so it starts during the claim.
+func (c *Command) Prepare(soon bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if soon {
+		_ = c.prepare() // Start tries again, and reports the error
+	} else if c.prepared != nil {
+		c.prepared.kill()
+		c.prepared = nil
+	}
+}
+
+func (c *Command) prepare() error {
+	if c.prepared != nil {
+		return nil
+	}
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("start the warden: %w", err)
@@ -66,8 +88,7 @@ func (c *Command) startWarden() error {
 		return fmt.Errorf("start the warden: %w", err)
 	}
 	w.process, _ = os.FindProcess(pid) // never fails on Linux
-	c.warden = w
-	go c.follow(w)
+	c.prepared = w
 	return nil
 }
 
@@ -91,9 +112,7 @@ func (c *Command) follow(w *wardenProcess) {
 			tell(candidate.Started{At: r.StartedAt})
 		}
 	}
-	_ = w.process.Kill()
-	_, _ = w.process.Wait()
-	_ = w.socket.Close()
+	w.kill()
 	c.mu.Lock()
 	c.warden = nil
 	tell, deadline := c.tell, c.deadline
@@ -143,14 +162,15 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 	defer c.mu.Unlock()
 	var err error
 	if !c.stopping {
-		err = c.startWarden()
+		err = c.prepare()
 	}
 	if c.stopping || err != nil {
 		c.last = Result{Ended: candidate.Ended{Text: "has not started: " + fmt.Sprint(cmp.Or[any](err, "regent run was told to stop")), At: samehost.Boottime()}}
 		go tell(c.last.Ended)
 		return
 	}
-	c.tell, c.deadline = tell, deadline
+	c.warden, c.prepared, c.tell, c.deadline = c.prepared, nil, tell, deadline
+	go c.follow(c.warden)
 	c.send(message{Deadline: deadline, Start: &start{
 		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), IsJob: c.IsJob, OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
 	}})

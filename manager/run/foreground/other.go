@@ -25,6 +25,7 @@ func New(Options) (*Command, error) {
 	return nil, errors.New("this command needs Linux: only there can regent kill the command of a frozen process")
 }
 
+func (*Command) Prepare(bool)                                                {}
 func (*Command) Start(candidate.Start, time.Duration, func(candidate.Input)) {}
 func (*Command) SetDeadline(time.Duration)                                   {}
 func (*Command) Signal(syscall.Signal) (running bool)                        { return false }

@@ -24,6 +24,8 @@ import (
 
 // Work is what a candidate runs. Deadlines are times of samehost.Boottime. The methods must not block.
 type Work interface {
+	// Prepare says whether Start may follow soon. Nothing of the work may run yet.
+	Prepare(soon bool)
 	// Start starts the work. From another goroutine it reports Started, and then Ended when nothing of the work is left.
 	Start(s candidate.Start, deadline time.Duration, report func(candidate.Input))
 	// SetDeadline moves the time at which the work must be killed, even if this process is frozen.
@@ -149,10 +151,12 @@ func (c *campaign) step(inputs []candidate.Input) (_ candidate.End, ended bool) 
 			return a, true
 		}
 	}
+	c.work.Prepare(c.machine.MayStartSoon())
 	return candidate.End{}, false
 }
 
 func (c *campaign) close() {
+	c.work.Prepare(false)
 	limit, cancel := context.WithTimeout(c.ctx, flushMax)
 	defer cancel()
 	for _, q := range []*queue{c.hellos, c.notes, c.history} {

@@ -306,7 +306,7 @@ type throttle struct {
 	open map[RequestID]Instant // when each pending request was sent
 	room int                   // how many requests may be pending
 	took time.Duration         // average time of the latest lease renewals
-	link time.Duration         // time of the last renewal that waited behind no other request of this node
+	link time.Duration         // time of the last renewal that was not slow, and waited behind no other request of this node
 	slow bool                  // the last renewal was slow
 	skip int                   // how many slow renewals must come before the next request
 }
@@ -322,7 +322,7 @@ func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
 // noteRenewal notes how long a renewal took. It was slow if it took longer than limit.
 func (q *throttle) noteRenewal(took, limit time.Duration) {
 	q.took = (3*cmp.Or(q.took, took) + took) / 4
-	if len(q.open) == 0 {
+	if len(q.open) == 0 && took <= limit {
 		q.link = took
 	}
 	if q.slow = took > limit; q.slow {
@@ -355,14 +355,14 @@ func (m *Machine) requestDone(id RequestID) {
 	if q.full() {
 		m.markDirty()
 	}
-	if m.now.Sub(sent) < m.cfg.Lease.Request/4 { // the store is fast, so the slow renewal was an election or a lost message
+	usual := time.Duration(0)
+	if q.link < m.cfg.Lease.Request/2 {
+		usual = 5 * min(q.link, q.took) / 2 // far from the store, a write also waits for the batch before it
+	}
+	if m.now.Sub(sent) < max(m.cfg.Lease.Request/4, usual) { // the store is fast, so the slow renewal was an election or a lost message
 		q.slow, q.skip = false, 0
 	}
-	limit := m.cfg.Lease.Renew / 2
-	if !q.slow && q.took < m.cfg.Lease.Request/2 { // far from the store, a write also waits for the batch before it
-		limit = max(limit, 5*min(q.link, q.took)/2)
-	}
-	if m.now.Sub(sent) > limit {
+	if m.now.Sub(sent) > max(m.cfg.Lease.Renew/2, usual) {
 		q.room = max(q.room/2, 1)
 	} else {
 		q.room = min(q.room+1, roomMax)

@@ -126,7 +126,8 @@ func (m *Machine) extendLease(r *request) {
 	if took > slack {
 		m.stall = span{r.sent, m.now}
 	}
-	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); m.throttle.slow {
+	wasSlow := m.throttle.slow // one slow renewal may be an election, and the lease must then survive the next election
+	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); wasSlow && m.throttle.slow {
 		s.renewAt = r.sent.Add(min(3*took, fence/2)) // renew less often, so that a slow store can answer all nodes in time
 	}
 	m.past.deadline = s.deadline

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,21 +10,49 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// The time that a write waits for the batch before it does not show an overloaded store.
+func (c *cluster) outage(d time.Duration) { c.lost = true; c.run(d); c.lost = false }
+
+// The time that a write waits for the batch before it does not show an overloaded store. Neither does an election.
 func TestManyAppsFailOverOnASlowLink(t *testing.T) {
-	const count, link = 30, 500 * time.Millisecond
-	var apps []machine.AppConfig
-	for i := range count {
-		apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), "n1", "n2"))))
-	}
-	c := clusterWith(t, apps...)
-	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
-	c.bootAll()
-	c.node("n2").far.rtt = link
-	c.run(20 * time.Second)
-	c.node("n1").kill()
-	c.run(c.lease.TTL + 8*link)
-	if running := len(c.node("n2").runIDs()); running < count {
-		t.Errorf("only %d of %d apps run", running, count)
+	withAndWithout(t, "an election", func(t *testing.T, election bool) {
+		const count, link = 30, 500 * time.Millisecond
+		var apps []machine.AppConfig
+		for i := range count {
+			apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), "n1", "n2"))))
+		}
+		c := clusterWith(t, apps...)
+		c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+		n1, n2 := c.node("n1"), c.node("n2")
+		n1.host = n2.host // so n2 can prove the death
+		c.bootAll()
+		n2.far.rtt = link
+		c.run(20 * time.Second)
+		n1.kill()
+		n2.step(machine.Disconnected{Node: n1.name})
+		if election {
+			c.outage(1200 * time.Millisecond)
+		}
+		c.run(12 * link)
+		if running := len(n2.runIDs()); running < count {
+			t.Errorf("only %d of %d apps run", running, count)
+		}
+	})
+}
+
+// The first outage makes one renewal slow. That must not use up the time that the lease keeps for the second.
+func TestLeaseSurvivesTwoOutages(t *testing.T) {
+	lease := policy.NewLease(20*time.Second, policy.ExternalKVOutage)
+	for phase := range time.Duration(10) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.lease = lease
+		c.bootAll()
+		c.run(lease.TTL + lease.Renew*phase/10)
+		c.outage(4 * time.Second)
+		c.run(6 * time.Second)
+		c.outage(9 * time.Second)
+		c.run(lease.TTL)
+		if strings.Contains(c.trace.String(), "n1 kill") {
+			c.failWithTrace("the app was killed")
+		}
 	}
 }

@@ -233,3 +233,19 @@ func TestAppMovesBackOnlySoOftenInAnHour(t *testing.T) {
 		c.failWithTrace("a command did not move the app back")
 	}
 }
+
+// db waits on n2 for its return to n3. n2 and n3 must still agree which of them gets web.
+func TestHeldFailbackDelaysNoFailover(t *testing.T) {
+	db, web := specOf("db", "n3", "n2"), specOf("web", "n1", "n2")
+	web.Groups[1] = append(web.Groups[1], "n3@h")
+	db.Failback.Delay = policy.Duration(time.Hour)
+	c := clusterWith(t, startedAtBoot(distributedApp(db)), startedAtBoot(distributedApp(web)))
+	c.bootAll()
+	c.node("n3").reboot()
+	c.run(time.Minute)
+	c.node("n1").kill()
+	c.run(c.lease.TTL + time.Second)
+	if len(c.hosts("web")) != 1 {
+		c.failWithTrace("web does not run")
+	}
+}

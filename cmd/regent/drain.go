@@ -154,7 +154,7 @@ earlier in the app's list, as it does when a node returns.`,
 				if n := findNode(doc, r.Node); n.Name != "" && !n.Drained {
 					return printf(cmd, "%s was not drained: no change\n", r.Node)
 				}
-				return printf(cmd, "%s may run apps again. Apps that prefer this node move back. To watch them, run: regent status --watch\n", r.Node)
+				return printf(cmd, "%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", r.Node)
 			})
 		},
 	}

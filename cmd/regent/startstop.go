@@ -57,10 +57,10 @@ func newStop() *cobra.Command {
 		Long: `Stops an app in the cluster, and waits until its processes are gone. The app stays stopped until
 you run "regent start". A node that boots with --start does not start it.
 
-With --on, the command acts on one node only, like application:stop in Erlang. That lasts until
-the node restarts.
-  - If the node runs the app, the app stops. No other node takes over.
-  - If the node is a standby, the app keeps running. This node no longer takes over.`,
+With --on, the command acts on one node only, like application:stop in Erlang.
+  - If the node runs the app, the app stops. No other node takes over. But the next start on any
+    node ends this stop, even --start at a boot.
+  - If the node is a standby, the app keeps running. This node does not take over until it restarts.`,
 		Example: `  regent stop myapp --reason "restoring its data"
   regent stop myapp --on node2@lxw`,
 		Args:    arguments("APP"),

@@ -156,6 +156,7 @@ const (
 	RefuseNowhere        RefusalKind = "no node can run the app"
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
+	RefuseShorter        RefusalKind = "another command lasts longer"
 	RefuseOlder          RefusalKind = "older node" // a node would ignore the command
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone

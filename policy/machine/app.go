@@ -177,6 +177,9 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 		rec.Order = a.last.Order // the order must not be carried out again
 	}
 	old := rec
+	if m.follows(a) { // the member must not carry the order out again when it leaves the group
+		rec.Order = max(m.carriedOut(a), m.carriedOut(m.head(a)))
+	}
 	change(&rec)
 	r := m.put(&a.record, op, policy.Record{App: &rec}, a.rev)
 	r.old = old

@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -26,18 +27,59 @@ func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.
 
 // followOrder makes this node a standby of the app after a start, and stops the app here after a stop.
 func (m *Machine) followOrder(a *app) {
-	if i, found := m.findOrder(policy.Key{Kind: policy.KeyRun, Name: string(a.App)}); found && m.orders[i].isUnknown() && m.carriedOut(a) > 0 && a.isStopped() {
+	if i, found := m.findOrder(runKey(a)); found && m.orders[i].isUnknown() && m.mayHaveBeenStopped(a) {
 		m.assumeOrder(m.orders[i], policy.OrderStop)
 	}
 	o := m.runOrder(a)
+	m.completeGroupStop(a, o)
 	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
 		return
 	}
 	switch {
 	case o.Is(policy.OrderStop) && (a.started || a.order.starts()):
 		m.followStop(a, o)
-	case o.Is(policy.OrderStart) && a.followed != o.Serial && m.mayBeOrderedToStart(a):
+	case o.Is(policy.OrderStart) && !m.hasFollowed(a, o) && m.mayBeOrderedToStart(a):
 		m.followStart(a, o)
+	}
+}
+
+func runKey(a *app) policy.Key { return policy.Key{Kind: policy.KeyRun, Name: string(a.App)} }
+
+// mayHaveBeenStopped reports whether the app's damaged order may be a stop. A local app has no record that tells.
+func (m *Machine) mayHaveBeenStopped(a *app) bool {
+	return a.Spec == nil && m.spec.settled() || m.carriedOut(a) > 0 && a.isStopped()
+}
+
+// groupWriteMax is how long the node of a command gets to write a stop for all members of a group.
+const groupWriteMax = 2 * time.Second
+
+// completeGroupStop gives a member the stop of its group, if the node of the command has not done so. That node
+// may have died. The member must stay stopped when it leaves the group.
+func (m *Machine) completeGroupStop(a *app, o *policy.Order) {
+	if own := orderAbout(m, policy.KeyRun, a.App); !o.Is(policy.OrderStop) || own != nil && own.Serial >= o.Serial {
+		return
+	}
+	if m.passed(m.orderRecord(o.Key()).since.Add(groupWriteMax)) {
+		stop := *o
+		stop.Name = string(a.App)
+		m.orderRecord(stop.Key()).last = &stop // decideOrders writes it
+		m.markDirty()
+	}
+}
+
+// hasFollowed reports whether this node has followed the order. The app's group may have changed since then.
+func (m *Machine) hasFollowed(a *app, o *policy.Order) bool {
+	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.followed == o.Serial })
+}
+
+// followMissedStop stops a local app if this node was cut off during a stop, and a start on another node has
+// already replaced that stop in the store.
+func (m *Machine) followMissedStop(a *app, was, o *policy.Order) {
+	sinceBoot := was != nil || m.cfg.Wall().Sub(o.At) < m.now.Sub(m.born)
+	missed := o.Is(policy.OrderUnstop) && !was.Is(policy.OrderStop) && (was == nil || was.ID != o.ID)
+	if missed && sinceBoot && a.Spec == nil && a.started && m.spec.settled() && o.Node != m.cfg.Self {
+		a.intent = nil
+		m.stopHere(a, &Refusal{RefuseStopped, string(a.App)})
 	}
 }
 
@@ -52,7 +94,9 @@ func (m *Machine) isNews(a *app) bool {
 
 func (m *Machine) followStart(a *app, o *policy.Order) {
 	news := m.isNews(a)
-	a.followed = o.Serial
+	for _, b := range m.groupOrSelf(a) {
+		b.followed = o.Serial
+	}
 	if news && a.order == orderStop {
 		a.order = orderNone
 	}
@@ -100,6 +144,13 @@ func (m *Machine) startDespiteStop(a *app, c *call) *Refusal {
 	}
 	m.queueOrder(c, policy.Order{Verb: policy.OrderUnstop, Name: string(a.App), By: c.By})
 	return nil
+}
+
+func (m *Machine) refuseUnstopWhileDrained(a *app) *Refusal {
+	if !m.isDrained(m.cfg.Self) {
+		return nil
+	}
+	return refuse(RefuseNowhere, "%s is drained, so %s stays stopped. To start it on another node, run: regent start %[2]s", m.cfg.Self, a.App)
 }
 
 // continueStart begins the start on this node when the stop has ended.
@@ -154,13 +205,19 @@ func (m *Machine) carryOutOrder(a *app) {
 	m.write(a, OpFollow, func(rec *policy.AppRecord) {
 		rec.Order = o.Serial
 		switch {
-		case o.Is(policy.OrderStop):
+		case o.Is(policy.OrderStop), m.isUsedUp(a, o):
 			m.stopInto(a, rec)
 		case a.rec == nil || a.isStopped():
 			startAfresh(rec, policy.FirstWait)
 			rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
 		}
 	})
+}
+
+// isUsedUp reports whether a member has carried out the start before it joined the group, and has stopped since.
+func (m *Machine) isUsedUp(a *app, start *policy.Order) bool {
+	stopped := func(b *app) bool { return m.carriedOut(b) >= start.Serial && b.isStopped() }
+	return (a.rec == nil || a.isStopped()) && slices.ContainsFunc(m.later(a), stopped)
 }
 
 // refuseClusterStart refuses a start if no node that is up has a command for the app, or if the app needs

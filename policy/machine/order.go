@@ -88,6 +88,7 @@ func (m *Machine) learnOrder(c policy.Record) {
 	}
 	r.last = o
 	if a := m.appOf[policy.App(c.Key.Name)]; a != nil && c.Key.Kind == policy.KeyRun {
+		m.followMissedStop(a, was, o)
 		m.touch(a)
 	} else {
 		m.touchAll()
@@ -170,17 +171,28 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	case policy.OrderStart:
 		return cmp.Or(m.refuseOlderNodes(), m.refuseClusterStart(c.app))
 	case policy.OrderUnstop: // a start that is refused must not end the stop
-		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app))
-	case policy.OrderStop, policy.OrderPause:
+		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app), m.refuseUnstopWhileDrained(c.app))
+	case policy.OrderStop:
 		return m.refuseOlderNodes()
+	case policy.OrderPause:
+		return cmp.Or(m.refuseOlderNodes(), m.refuseEarlierEnd(c))
 	case policy.OrderDrain:
-		return cmp.Or(m.refuseUnknownNode(n), m.refuseOlderNodes(), m.refuseDrain(n, o.Force))
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseOlderNodes(), m.refuseEarlierEnd(c), m.refuseDrain(n, o.Force))
 	case policy.OrderUndrain:
 		return m.refuseUnknownNode(n)
 	case policy.OrderForget:
 		return cmp.Or(m.refuseUnknownNode(n), m.refuseForget(n, c.Voters))
 	}
 	return nil
+}
+
+// refuseEarlierEnd refuses a drain or a pause that would end before the one that another operator has given.
+func (m *Machine) refuseEarlierEnd(c *call) *Refusal {
+	o := orderAbout(m, c.order.Key().Kind, c.order.Name)
+	if !o.Is(c.order.Verb) || o.By == c.By || c.For == 0 || o.Until != 0 && o.Until <= m.cfg.Wall().Add(c.For) {
+		return nil
+	}
+	return refuse(RefuseShorter, "%s. That still holds. This command would end it earlier, so nothing has changed", o.Sentence(nil))
 }
 
 func (m *Machine) refuseOlderNodes() *Refusal {
@@ -242,6 +254,10 @@ func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
 	}
 	if c.writtenRev == 0 { // the later members of a group get the serial of the first
 		o.Serial = m.nextSerial(c.app, r.key.Kind)
+	} else if r.last != nil && r.last.Serial >= o.Serial { // a later command has reached this member first
+		c.unwritten = c.unwritten[1:]
+		m.markDirty()
+		return
 	}
 	if c.For > 0 {
 		o.Until = m.cfg.Wall().Add(c.For)

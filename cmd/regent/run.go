@@ -84,7 +84,7 @@ The exit code is that of the command, or:
 	fs.IntVar(&f.priority, "priority", 0, "the standby with the highest `N` takes over; among equals, the oldest")
 	fs.DurationVar(&f.lease, "lease", 0, "take over from a lost machine after `DUR` (default 3s; 20s on an external NATS)")
 	fs.StringVar(&f.onLost, "on-lost", "", "send `SIGNAL` to the command shortly before the lease ends; SIGKILL follows at the end")
-	fs.BoolVar(&f.job.Once, "once", false, "when the command has ended, all candidates end")
+	fs.BoolVar(&f.job.Once, "once", false, "when the command has ended, all candidates end; one that starts after --window runs it again")
 	fs.IntVar(&f.job.Retry, "retry", 0, "with --once: if the command fails, up to `N` other candidates try it")
 	fs.BoolVar(&f.job.Skip, "or-skip", false, "for cron: don't stand by, and skip if another candidate runs the command or has just run it")
 	fs.DurationVar(&f.job.Window, "window", windowDefault, "don't repeat the job within `DUR` after its end (--once) or its start (--or-skip)")
@@ -171,13 +171,18 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	}
 	defer store.close()
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
-	f.job.WindowIsDefault = !cmd.Flags().Changed("window")
+	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), inputIsFileOrPipe()
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
 	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
 	return f.exitFor(end, command.Last(), stoppedBy())
+}
+
+func inputIsFileOrPipe() bool {
+	info, err := os.Stdin.Stat()
+	return err == nil && info.Mode()&fs.ModeCharDevice == 0 // a terminal and /dev/null are devices
 }
 
 // keepMemorySmall returns the memory that only the start, a reconnect or a garbage collection has needed.

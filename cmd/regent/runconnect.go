@@ -61,6 +61,9 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 	if addr := bus.ClearText(c.nc); addr != "" && !f.silent {
 		printError(f.command.ErrOrStderr(), "warning: "+addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
+	if server := c.nc.ConnectedServerName(); f.namedServer() == "" && peerNode.MatchString(server) { // cron has no $NATS_URL, for example
+		f.print(candidate.Note{Warning: true, Text: "this candidate uses the cluster of another \"regent run --peers\" (" + server + "). If its other candidates don't, add --server"})
+	}
 	s := &runStore{client: c, close: func() { c.close(); stopVoter() }}
 	c.onEachRefusal.Store(new(func(since time.Time) {
 		if s.tryOtherCookie(since) {

@@ -47,6 +47,23 @@ func (p peer) address(offset int) string {
 	return net.JoinHostPort(p.host, strconv.Itoa(p.port+offset))
 }
 
+// isThisMachine reports whether the peer's address is on an interface. With ip_nonlocal_bind, a process can listen on any address.
+func (p peer) isThisMachine() bool {
+	probe, err := net.Listen("tcp", net.JoinHostPort(p.host, "0"))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = probe.Close() }()
+	ip := probe.Addr().(*net.TCPAddr).IP
+	own, err := net.InterfaceAddrs()
+	return err != nil || ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+}
+
+var peerNode = regexp.MustCompile(`^peer\d+@`)
+
 func parsePeers(list []string) (peers []peer, _ error) {
 	for _, text := range list {
 		p := peer{strings.Trim(text, "[] "), peerPort}
@@ -88,11 +105,9 @@ func takeSeat(peers []peer) (own peer, lock net.Listener) {
 	}
 	// One machine may be several peers. Then a restarted candidate must find its old data.
 	for _, p := range append(slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !hasData(p) }), peers...) {
-		probe, err := net.Listen("tcp", net.JoinHostPort(p.host, "0"))
-		if err != nil {
+		if !p.isThisMachine() {
 			continue
 		}
-		_ = probe.Close()
 		if lock, err := net.Listen("unix", "@regent/peer/"+p.address(0)); err == nil {
 			return p, lock
 		}

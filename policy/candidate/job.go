@@ -13,6 +13,7 @@ type Job struct {
 	Skip   bool          // end if another candidate runs the command, or has started it
 	Window time.Duration // how long before this candidate's start an earlier run still counts
 
+	ReadsInput      bool // the first run uses up the input, so this candidate must not run the job again
 	WindowIsDefault bool // if the earlier run had a longer window, that one applies
 }
 

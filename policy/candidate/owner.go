@@ -132,6 +132,11 @@ func (m *Machine) commandEnded(e Ended) {
 	case m.ending != nil:
 	case m.Job.Skip || m.stopping:
 		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s: the command %s", m.Name, e.Text)})
+	case m.Job.Once && m.Job.ReadsInput:
+		m.endWith(End{
+			Reason: GaveUp, Text: fmt.Sprintf("%s: the command %s. It may have read its input, so this process can't run it again", m.Name, e.Text),
+			Hint: "another candidate runs the job. If there is none, run this line again",
+		})
 	default:
 		m.warn("%s: the command %s. This process stands by again", m.Name, e.Text)
 		m.rivals.helloAt = 0

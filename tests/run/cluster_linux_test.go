@@ -119,6 +119,7 @@ func TestPeers(t *testing.T) {
 	}
 	w.started(1)
 	w.shows("regent status", `(?s)3 servers.*regent run, 2 standbys`)
+	w.start(w.run+"--once -- true").exits(125, "uses the cluster of another")
 	w.ownerOf(w.started(1)).signal(syscall.SIGKILL)
 	second := w.started(2)
 

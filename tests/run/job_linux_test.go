@@ -56,6 +56,16 @@ func TestUnfinishedJobIsRepeated(t *testing.T) {
 	}
 }
 
+// A second run would read no input, and report a success.
+func TestJobThatHasReadItsInputIsNotRepeatedByItsCandidate(t *testing.T) {
+	w := newWorld(t)
+	w.write("input", "one line\n")
+	owner := w.start(w.run + "--once -- ./app 'read line' <input")
+	w.signal(syscall.SIGKILL, w.started(1).warden)
+	owner.exits(125, "may have read its input")
+	w.started(1)
+}
+
 func TestShutdownIsNoFailureOfAJob(t *testing.T) {
 	w := newWorld(t)
 	owner, standby, first := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)

@@ -246,7 +246,7 @@ func (o *onCall) majorityLost() {
 	}
 	o.nodes["node2"].kill()
 	o.nodes["node3"].kill()
-	o.sees("regent status --check", "no quorum: 1 of 3 voters is up", "node2@lxw does not answer", "node3@lxw does not answer", "[exit 2]")
+	o.sees("regent status --check", "no quorum: 1 of 3 voters is up", "myapp should run", "node2@lxw does not answer", "node3@lxw does not answer", "[exit 2]")
 	o.types("regent recover", "nothing has changed", "[exit 1]") // nobody answers the question
 	o.types("regent recover --yes", "Recovered")
 	o.sees("regent status --check", "!no quorum", "!does not answer", "[exit 1]")

@@ -31,7 +31,11 @@ func (m *Machine) followOrder(a *app) {
 		m.assumeOrder(m.orders[i], policy.OrderStop)
 	}
 	o := m.runOrder(a)
-	m.completeGroupStop(a, o)
+	if m.spec.inForce() {
+		m.completeGroupStop(a, o)
+	} else if !m.spec.settled() { // the cluster may not have the group that this node's file has
+		o = orderAbout(m, policy.KeyRun, a.App)
+	}
 	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
 		return
 	}
@@ -146,11 +150,14 @@ func (m *Machine) startDespiteStop(a *app, c *call) *Refusal {
 	return nil
 }
 
-func (m *Machine) refuseUnstopWhileDrained(a *app) *Refusal {
-	if !m.isDrained(m.cfg.Self) {
+func (m *Machine) refuseStartOnBarredNode(a *app) *Refusal {
+	why := "is drained"
+	if !a.permitted {
+		why = "has no permission"
+	} else if !m.isDrained(m.cfg.Self) {
 		return nil
 	}
-	return refuse(RefuseNowhere, "%s is drained, so %s stays stopped. To start it on another node, run: regent start %[2]s", m.cfg.Self, a.App)
+	return refuse(RefuseNowhere, "%s %s, so %s stays stopped. To start it on another node, run: regent start %[3]s", m.cfg.Self, why, a.App)
 }
 
 // continueStart begins the start on this node when the stop has ended.

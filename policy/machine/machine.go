@@ -150,6 +150,7 @@ type Machine struct {
 	slowFailovers uint64
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
+	takeoverLoads weights  // the same for takeovers; only this node knows them, and all nodes must agree about loads
 	dirty         bool     // something that decisions depend on has changed
 	decided       uint64   // how often decide was called
 	wakeAt        Instant  // when a decision may change without any input
@@ -239,7 +240,7 @@ func (m *Machine) decide() {
 	for range decideRoundsMax {
 		m.dirty = false
 		m.wakeAt = never
-		m.loads = nil
+		m.loads, m.takeoverLoads = nil, nil
 		for _, step := range steps {
 			if step(); m.phase == PhaseLeft {
 				return

@@ -171,7 +171,7 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	case policy.OrderStart:
 		return cmp.Or(m.refuseOlderNodes(), m.refuseClusterStart(c.app))
 	case policy.OrderUnstop: // a start that is refused must not end the stop
-		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app), m.refuseUnstopWhileDrained(c.app))
+		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app), m.refuseStartOnBarredNode(c.app))
 	case policy.OrderStop:
 		return m.refuseOlderNodes()
 	case policy.OrderPause:
@@ -345,6 +345,8 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	switch behind := m.nodeBehind(c.writtenRev); {
 	case o.Verb != c.order.Verb:
 		return true, refuse(RefuseOvertaken, "this command no longer holds: %s", o.Sentence(nil))
+	case c.app != nil && c.app.dropped:
+		return true, refuse(RefuseRemoved, "%s was taken out of distributed", c.App)
 	case m.bucket.lost != "":
 		return m.passed(m.bucket.lostAt.Add(commandTimeout)), &Refusal{RefuseGivenUp, "the command is stored, but there is no quorum now. The cluster continues when the quorum is back"}
 	case m.bucket.seq < c.writtenRev: // first read all records that were written before the order

@@ -28,9 +28,11 @@ func (m *Machine) countWeights() weights {
 }
 
 // placeAndCount returns the node that should get the app, and adds the app to that node's load.
-func (m *Machine) placeAndCount(a *app) node.Name {
-	if m.loads == nil { // most rounds never need the count
-		m.loads = m.countWeights()
+func (m *Machine) placeAndCount(a *app) node.Name { return m.place(a, &m.loads) }
+
+func (m *Machine) place(a *app, loads *weights) node.Name {
+	if *loads == nil { // most rounds never need the count
+		*loads = m.countWeights()
 	}
 	var candidates []node.Name
 	for _, equals := range a.Spec.Groups {
@@ -43,8 +45,8 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 			break
 		}
 	}
-	n := a.Spec.Choose(m.skipFailed(a, candidates), m.loads, "") // no owner: the app is free, or leaves its owner
-	m.loads[n]++
+	n := a.Spec.Choose(m.skipFailed(a, candidates), *loads, "") // no owner: the app is free, or leaves its owner
+	(*loads)[n]++
 	return n
 }
 

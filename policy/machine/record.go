@@ -356,8 +356,8 @@ func (m *Machine) requestDone(id RequestID) {
 		m.markDirty()
 	}
 	usual := time.Duration(0)
-	if q.link < m.cfg.Lease.Request/2 {
-		usual = 5 * min(q.link, q.took) / 2 // far from the store, a write also waits for the batch before it
+	if link := min(q.link, q.took); link < m.cfg.Lease.Request/2 { // above that, slow disks are more likely than distance
+		usual = 5 * link / 2 // far from the store, a write also waits for the batch before it
 	}
 	if m.now.Sub(sent) < max(m.cfg.Lease.Request/4, usual) { // the store is fast, so the slow renewal was an election or a lost message
 		q.slow, q.skip = false, 0

@@ -249,7 +249,7 @@ func (m *Machine) adopt(rec *policy.SpecRecord) {
 	for i := range specs {
 		m.specify(&specs[i])
 	}
-	m.loads = nil // relist has added planned placements to the loads
+	m.takeoverLoads = nil // relist has added planned placements to the loads
 	m.markChanged()
 }
 

@@ -162,11 +162,7 @@ func (m *Machine) wantsTakeover(a *app) bool {
 	case a.respecified() && !m.hasReturned(a) || rec.Pinned && a.take != takeOnStart:
 		return false
 	}
-	best := m.placeAndCount(a)
-	if m.returnIsHeld(a) { // the other nodes don't count the app here, and all nodes must agree about failovers
-		m.loads[best]--
-	}
-	return best == m.cfg.Self
+	return m.place(a, &m.takeoverLoads) == m.cfg.Self
 }
 
 func (m *Machine) takesOverNow(a *app) bool { return m.wantsTakeover(a) && !m.returnIsHeld(a) }

@@ -12,27 +12,37 @@ import (
 
 func (c *cluster) outage(d time.Duration) { c.lost = true; c.run(d); c.lost = false }
 
+const slowLink = 500 * time.Millisecond
+
+// farStandby returns a cluster whose apps run on n1. Their standby n2 has a slow link. On the same host, n2 can prove n1's death.
+func farStandby(t *testing.T, count int, sameHost bool) *cluster {
+	var apps []machine.AppConfig
+	for i := range count {
+		apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), "n1", "n2"))))
+	}
+	c := clusterWith(t, apps...)
+	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+	if sameHost {
+		c.node("n1").host = c.node("n2").host
+	}
+	c.bootAll()
+	c.node("n2").far.rtt = slowLink
+	c.run(20 * time.Second)
+	return c
+}
+
 // The time that a write waits for the batch before it does not show an overloaded store. Neither does an election.
 func TestManyAppsFailOverOnASlowLink(t *testing.T) {
 	withAndWithout(t, "an election", func(t *testing.T, election bool) {
-		const count, link = 30, 500 * time.Millisecond
-		var apps []machine.AppConfig
-		for i := range count {
-			apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), "n1", "n2"))))
-		}
-		c := clusterWith(t, apps...)
-		c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+		const count = 30
+		c := farStandby(t, count, true)
 		n1, n2 := c.node("n1"), c.node("n2")
-		n1.host = n2.host // so n2 can prove the death
-		c.bootAll()
-		n2.far.rtt = link
-		c.run(20 * time.Second)
 		n1.kill()
 		n2.step(machine.Disconnected{Node: n1.name})
 		if election {
 			c.outage(1200 * time.Millisecond)
 		}
-		c.run(12 * link)
+		c.run(12 * slowLink)
 		if running := len(n2.runIDs()); running < count {
 			t.Errorf("only %d of %d apps run", running, count)
 		}
@@ -54,5 +64,16 @@ func TestLeaseSurvivesTwoOutages(t *testing.T) {
 		if strings.Contains(c.trace.String(), "n1 kill") {
 			c.failWithTrace("the app was killed")
 		}
+	}
+}
+
+func TestOneLateRenewalDoesNotSlowDownAFailover(t *testing.T) {
+	c := farStandby(t, 60, false)
+	c.node("n1").kill()
+	c.run(7200 * time.Millisecond)
+	c.node("n2").late = 200 * time.Millisecond // the last renewal before the claims
+	c.run(20 * slowLink)
+	if running := len(c.node("n2").runIDs()); running < 60 {
+		t.Errorf("only %d apps run", running)
 	}
 }

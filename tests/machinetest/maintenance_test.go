@@ -249,3 +249,23 @@ func TestHeldFailbackDelaysNoFailover(t *testing.T) {
 		c.failWithTrace("web does not run")
 	}
 }
+
+// n3 has asked for db, which stops slowly. n2 wants db too. Both must still agree which of them gets web.
+func TestSlowTakeoverDelaysNoFailover(t *testing.T) {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h", "n4@h")
+	c.apps = []machine.AppConfig{startedAtBoot(distributedApp(specOf("db", "n2+n3", "n1"))), startedAtBoot(distributedApp(specOf("web", "n4", "n2+n3")))}
+	c.bootAll()
+	c.node("n2").kill()
+	c.node("n3").kill()
+	c.run(20 * time.Second)
+	c.node("n1").slowStop = 30 * time.Second
+	c.node("n3").boot()
+	c.run(4 * time.Second)
+	c.node("n2").boot()
+	c.run(2 * time.Second)
+	c.node("n4").kill()
+	c.run(c.lease.TTL + time.Second)
+	if len(c.hosts("web")) != 1 {
+		c.failWithTrace("web does not run")
+	}
+}

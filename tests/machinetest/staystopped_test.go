@@ -165,3 +165,40 @@ func TestDamagedStopKeepsTheAppOffAfterAPowerFailure(t *testing.T) {
 		}
 	})
 }
+
+// The file has a group that nobody has applied. A node that boots with it must not stop base together with myapp.
+func TestUnappliedGroupSharesNoStop(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(baseSpec)), startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.order("n1", stopInCluster, "ok")
+	b, m := groupedSpecs()
+	c.node("n3").files = []policy.Spec{b, m}
+	c.powerOff()
+	c.node("n3").boot()
+	c.run(time.Minute)
+	if len(c.hosts("base")) != 1 {
+		c.failWithTrace("base does not run")
+	}
+}
+
+func TestStartOnAForbiddenNodeKeepsTheStop(t *testing.T) {
+	c := running(t, nil)
+	c.order("n3", machine.Command{Verb: machine.VerbPermit, App: "myapp"}, "ok")
+	c.order("n2", stopInCluster, "ok")
+	c.order("n3", machine.Command{Verb: machine.VerbStart, App: "myapp", By: "carol"}, "no node can run the app")
+	c.node("n1").reboot()
+	c.wantOn("")
+}
+
+func TestStartOfAnAppThatIsBeingRemovedGetsAnAnswer(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
+	c.bootAll()
+	c.order("n1", startInCluster, "ok")
+	c.order("n1", stopInCluster, "ok")
+	c.node("n1").step(machine.Command{ID: 9, Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{baseSpec})})
+	c.trace.Reset()
+	c.node("n2").call(startInCluster)
+	c.run(time.Minute)
+	c.wantTraced("n2 reply 1")
+}

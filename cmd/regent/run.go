@@ -171,18 +171,13 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	}
 	defer store.close()
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
-	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), inputIsFileOrPipe()
+	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), foreground.InheritsInput()
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
 	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
 	return f.exitFor(end, command.Last(), stoppedBy())
-}
-
-func inputIsFileOrPipe() bool {
-	info, err := os.Stdin.Stat()
-	return err == nil && info.Mode()&fs.ModeCharDevice == 0 // a terminal and /dev/null are devices
 }
 
 // keepMemorySmall returns the memory that only the start, a reconnect or a garbage collection has needed.

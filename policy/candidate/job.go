@@ -50,6 +50,12 @@ func (m *Machine) jobOver() (End, bool) {
 		return End{Reason: Elsewhere, Text: fmt.Sprintf(format, args...), Hint: hint}, true
 	}
 	started := s.Age + time.Duration(r.Ran)
+	ended := func(hint, format string, args ...any) (End, bool) {
+		if r.Command != m.commandHash() {
+			return End{Reason: GaveUp, Text: fmt.Sprintf("%s has just run on %s, but with another command", m.Name, cmp.Or(r.Owner, r.Last.Node)), Hint: again}, true
+		}
+		return over(hint, format, args...)
+	}
 	switch {
 	case m.Job.Skip && s.Active():
 		if r.Command != m.commandHash() && !m.reached(m.born+answerMax) { // a refusal is more helpful
@@ -57,14 +63,12 @@ func (m *Machine) jobOver() (End, bool) {
 		}
 		return over("", "skipped: %s runs on %s", m.Name, r.Owner)
 	case m.Job.Skip && (r.Owner != "" || r.Last.Outcome != "") && m.counts(started):
-		return over(again, "skipped: %s started on %s %v ago", m.Name, cmp.Or(r.Owner, r.Last.Node), started.Round(time.Second))
+		return ended(again, "skipped: %s started on %s %v ago", m.Name, cmp.Or(r.Owner, r.Last.Node), started.Round(time.Second))
 	case !m.Job.Once || !m.counts(s.Age):
-	case r.Last.Outcome == Succeeded && r.Command != m.commandHash():
-		return End{Reason: GaveUp, Text: fmt.Sprintf("%s has just run on %s, but with another command", m.Name, r.Last.Node), Hint: again}, true
 	case r.Last.Outcome == Succeeded:
-		return over(again, "%s has run on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
+		return ended(again, "%s has run on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
 	case r.Last.Outcome == Failed && r.Failures > m.Job.Retry:
-		return over(again+". To repeat failed runs, use --retry N", "%s has failed on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
+		return ended(again+". To repeat failed runs, use --retry N", "%s has failed on %s: the command %s", m.Name, r.Last.Node, r.Last.Text)
 	}
 	return End{}, false
 }

@@ -58,12 +58,17 @@ func TestUnfinishedJobIsRepeated(t *testing.T) {
 
 // A second run would read no input, and report a success.
 func TestJobThatHasReadItsInputIsNotRepeatedByItsCandidate(t *testing.T) {
-	w := newWorld(t)
-	w.write("input", "one line\n")
-	owner := w.start(w.run + "--once -- ./app 'read line' <input")
-	w.signal(syscall.SIGKILL, w.started(1).warden)
-	owner.exits(125, "may have read its input")
-	w.started(1)
+	t.Parallel()
+	for _, fd := range []string{"0", "3"} {
+		t.Run(fd, func(t *testing.T) {
+			w := newWorld(t)
+			w.write("input", "one line\n")
+			owner := w.start(w.run + "--once -- ./app 'read line <&" + fd + "' " + fd + "<input")
+			w.signal(syscall.SIGKILL, w.started(1).warden)
+			owner.exits(125, "may have read its input")
+			w.started(1)
+		})
+	}
 }
 
 func TestShutdownIsNoFailureOfAJob(t *testing.T) {
@@ -94,6 +99,7 @@ func TestOrSkip(t *testing.T) {
 	const job = " -- ./app '' '[ ! -e slow ] || exec sleep 1000'"
 	w.together(w.run+"--or-skip"+job, 0, 75, 75, 75, 75)
 	w.start(w.run+"--or-skip"+job).exits(75, "skipped: .* started on pid") // a machine whose clock is late
+	w.start(w.run+"--or-skip --quiet -- true").exits(125, "with another command")
 	w.started(1)
 
 	w.write("slow", "")

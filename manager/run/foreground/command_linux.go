@@ -21,6 +21,21 @@ import (
 // Signals are the signals that a candidate passes on to its command.
 var Signals = []os.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGWINCH}
 
+// InheritsInput reports whether the command inherits a file or a pipe that it can read, and so use up.
+func InheritsInput() bool {
+	open, _ := os.ReadDir("/proc/self/fd")
+	return slices.ContainsFunc(open, func(e os.DirEntry) bool {
+		fd, _ := strconv.Atoi(e.Name())
+		var file unix.Stat_t
+		if fd == 1 || fd == 2 || unix.Fstat(fd, &file) != nil || file.Mode&unix.S_IFMT == unix.S_IFCHR { // a terminal and /dev/null are devices
+			return false
+		}
+		flags, _ := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+		access, _ := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+		return flags&unix.FD_CLOEXEC == 0 && access&unix.O_ACCMODE != unix.O_WRONLY
+	})
+}
+
 // Command runs in the candidate. It implements campaign.Work. The process must have no other children.
 type Command struct {
 	Options

@@ -17,6 +17,9 @@ var Signals []os.Signal
 // Main does nothing on this system.
 func Main(Connect) {}
 
+// InheritsInput is always false on this system.
+func InheritsInput() bool { return false }
+
 // Command does not exist on this system.
 type Command struct{}
 

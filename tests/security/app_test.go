@@ -23,8 +23,9 @@ type attacker struct {
 	nc *nats.Conn
 }
 
-// tooEarly matches the errors of a leader that does not know all servers or the account yet.
-var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039`)
+// tooEarly matches the errors of a leader that does not know all servers or the account yet. A server that
+// is just enabling the account removes its empty directory, and so may fail to create the first stream.
+var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039|error creating store for stream`)
 
 // ask sends a request to JetStream, which must succeed.
 func (a attacker) ask(subject string, body any) *nats.Msg {

@@ -96,6 +96,16 @@ func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
 	return nil
 }
 
+// refuseNeverStartedDependency refuses a start in the whole cluster if nobody has ever started a dependency.
+func (m *Machine) refuseNeverStartedDependency(a *app) *Refusal {
+	for _, b := range m.needs(a) {
+		if head := m.head(b); b.Spec != nil && head.rec == nil && len(m.startedOn(head)) == 0 && !m.runOrder(b).Is(policy.OrderStart) {
+			return needsStart(a, b)
+		}
+	}
+	return nil
+}
+
 // localAppIsStopped reports whether the app is local, has a command on this node, and is started on no node.
 func (m *Machine) localAppIsStopped(a *app) bool {
 	return a.Spec == nil && a.Defined && !a.started && len(m.startedOn(a)) == 0

@@ -42,7 +42,7 @@ func (m *Machine) followOrder(a *app) {
 	switch {
 	case o.Is(policy.OrderStop) && (a.started || a.order.starts()):
 		m.followStop(a, o)
-	case o.Is(policy.OrderStart) && !m.hasFollowed(a, o) && m.mayBeOrderedToStart(a):
+	case o.Is(policy.OrderStart) && !m.hasFollowed(a, o) && m.mayBeOrderedToStart(a) && !m.wasForOneCopy(a, o):
 		m.followStart(a, o)
 	}
 }
@@ -85,6 +85,12 @@ func (m *Machine) followMissedStop(a *app, was, o *policy.Order) {
 		a.intent = nil
 		m.stopHere(a, &Refusal{RefuseStopped, string(a.App)})
 	}
+}
+
+// wasForOneCopy reports whether a local app was still distributed when it got this start.
+func (m *Machine) wasForOneCopy(a *app, start *policy.Order) bool {
+	old := m.undistributedRecords[a.App].App
+	return a.Spec == nil && old != nil && old.Order == start.Serial
 }
 
 func (m *Machine) mayBeOrderedToStart(a *app) bool {
@@ -240,7 +246,7 @@ func (m *Machine) refuseClusterStart(a *app) *Refusal {
 			without = append(without, n)
 		case status.StandingAbsent:
 		default:
-			return m.refuseEarlyStart(a)
+			return cmp.Or(m.refuseEarlyStart(a), m.refuseNeverStartedDependency(a))
 		}
 	}
 	if len(without) == 0 {

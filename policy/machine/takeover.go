@@ -127,6 +127,7 @@ func (m *Machine) decideTakeover(a *app) {
 	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
 		a.take = takeNone // the start or permit here moved nothing, and must not override later commands
 	case !wants, m.returnIsHeld(a), a.take != takeCommand && m.awaitsBetter(a):
+	case m.awaitsHeartbeats(a): // the owner would stop the app, and this node could not claim it yet
 	case m.reserveEpoch(a):
 		m.ask(a)
 	}

@@ -77,3 +77,17 @@ func TestOneLateRenewalDoesNotSlowDownAFailover(t *testing.T) {
 		t.Errorf("only %d apps run", running)
 	}
 }
+
+func TestOneQuickRenewalDoesNotSlowDownAFailover(t *testing.T) {
+	c := farStandby(t, 60, false)
+	n2 := c.node("n2")
+	c.node("n1").kill()
+	c.run(6200 * time.Millisecond)
+	n2.far.rtt = 380 * time.Millisecond // the last renewal before the claims
+	c.run(c.lease.Renew)
+	n2.far.rtt = slowLink
+	c.run(20 * slowLink)
+	if running := len(n2.runIDs()); running < 60 {
+		t.Errorf("only %d apps run", running)
+	}
+}

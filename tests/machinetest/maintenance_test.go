@@ -269,3 +269,21 @@ func TestSlowTakeoverDelaysNoFailover(t *testing.T) {
 		c.failWithTrace("web does not run")
 	}
 }
+
+// n1 has just booted, and claims nothing until it has heard n3 or n3's lease has ended. The app must keep running in that time.
+func TestFailbackWaitsUntilTheNodeMayClaim(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
+	c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
+	c.bootAll()
+	c.run(time.Minute)
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(time.Minute)
+	c.node("n3").kill()
+	c.node("n1").boot()
+	for range 40 {
+		if c.run(time.Second); len(c.alive()) == 0 {
+			c.failWithTrace("the app is down")
+		}
+	}
+	c.wantOn("n1")
+}

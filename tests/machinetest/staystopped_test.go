@@ -202,3 +202,27 @@ func TestStartOfAnAppThatIsBeingRemovedGetsAnAnswer(t *testing.T) {
 	c.run(time.Minute)
 	c.wantTraced("n2 reply 1")
 }
+
+func TestOldStartOfADistributedAppStartsNoLocalCopies(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), distributedApp(specOf("myapp", "n1")))
+	c.bootAll()
+	c.order("n1", startInCluster, "ok")
+	c.order("n1", machine.Command{Verb: machine.VerbStop, App: "myapp", By: "bob"}, "ok")
+	c.run(10 * time.Second)
+	c.applyAt("n1", baseSpec)
+	c.apps = []machine.AppConfig{distributedApp(baseSpec), localApp}
+	for _, n := range c.nodes {
+		n.reboot()
+	}
+	c.wantOn("")
+	c.order("n1", startInCluster, "ok")
+	c.wantOn("n1 n2 n3")
+}
+
+func TestStartIsRefusedIfADependencyOnOtherNodesWasNeverStarted(t *testing.T) {
+	app := distributedApp(specOf("myapp", "n1", "n2"))
+	app.After = []policy.App{"db"}
+	c := clusterWith(t, distributedApp(specOf("db", "n3")), app)
+	c.bootAll()
+	c.order("n1", startInCluster, "needed app not started")
+}

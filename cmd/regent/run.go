@@ -140,7 +140,8 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 	return onLost, err
 }
 
-func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
+func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
+	began := time.Now()
 	onLost, err := f.check(cmd, args)
 	if err != nil {
 		return err
@@ -164,6 +165,11 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	stoppedBy := f.passSignals(command, stop)
+	defer func() {
+		if errors.Is(err, commandExit(foreground.ExitSignal+syscall.SIGINT)) {
+			foreground.EndAsCtrlC(command.Last())
+		}
+	}()
 
 	store, err := f.connectForRun(ctx, stop, command.LoginChanged)
 	if err != nil {
@@ -172,6 +178,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) error {
 	defer store.close()
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
 	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), foreground.InheritsInput()
+	f.job.Waited = time.Since(began)
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print

@@ -12,6 +12,7 @@ type Job struct {
 	Retry  int           // with Once: how often other candidates repeat a failed run
 	Skip   bool          // end if another candidate runs the command, or has started it
 	Window time.Duration // how long before this candidate's start an earlier run still counts
+	Waited time.Duration // how long the process needed to connect; the window counts from before that
 
 	ReadsInput      bool // the first run uses up the input, so this candidate must not run the job again
 	WindowIsDefault bool // if the earlier run had a longer window, that one applies
@@ -35,7 +36,7 @@ func (m *Machine) counts(ago time.Duration) bool {
 	if m.Job.WindowIsDefault {
 		window = max(window, time.Duration(m.view.Record.Window))
 	}
-	return m.now.Boot-ago >= m.born-window
+	return m.now.Boot-ago >= m.born-m.Job.Waited-window
 }
 
 // jobOver reports whether other candidates have made this one unnecessary.

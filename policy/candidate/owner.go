@@ -120,7 +120,7 @@ func (m *Machine) renew() {
 
 func (m *Machine) renewal() *Record {
 	r := m.claim.Record
-	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.born), m.listStandbys()
+	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.born+m.Job.Waited), m.listStandbys()
 	return &r
 }
 

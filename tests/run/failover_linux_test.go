@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -187,4 +188,16 @@ func TestStandbyIsLight(t *testing.T) {
 	if t.Logf("%d processes, %d bytes, %v of CPU in %v", len(pids), memory(), used, period); len(pids) == 0 || memory() > memoryMax || used > period/100 {
 		t.Errorf("want at most %v bytes and 1%% of a core", memoryMax)
 	}
+}
+
+func TestDeathOfTheWardenSparesInheritedChildren(t *testing.T) {
+	w := newWorld(t)
+	w.start("sh -c 'sleep 1000 & echo $! >other; exec " + w.run + "-- ./app'")
+	w.signal(syscall.SIGKILL, w.started(1).warden)
+	w.started(2)
+	other, _ := strconv.Atoi(strings.TrimSpace(w.read("other")))
+	if state(other) != "S" {
+		t.Error("the other child is gone")
+	}
+	w.signal(syscall.SIGKILL, other)
 }

@@ -36,9 +36,10 @@ func InheritsInput() bool {
 	})
 }
 
-// Command runs in the candidate. It implements campaign.Work. The process must have no other children.
+// Command runs in the candidate. It implements campaign.Work. The process must start no other children.
 type Command struct {
 	Options
+	inherited []int // children from before the exec of this program, such as the logger of a shell
 
 	mu       sync.Mutex
 	warden   *wardenProcess        // nil while the command does not run
@@ -62,7 +63,7 @@ func (w *wardenProcess) kill() {
 
 // New starts no process. An idle warden would cost each standby 10 MB.
 func New(o Options) (*Command, error) {
-	c := &Command{Options: o}
+	c := &Command{Options: o, inherited: samehost.Children(os.Getpid())}
 	samehost.AdoptOrphans()
 	onCtrlZ(c.suspendBoth)
 	return c, nil
@@ -139,7 +140,11 @@ func (c *Command) follow(w *wardenProcess) {
 		if !started { // another attempt would probably fail too
 			result.Outcome, result.Text = "", "has not started, because its warden has ended"
 		}
-		killDescendants(nil)
+		killDescendants(c.inherited, func(pid int, _ unix.WaitStatus) {
+			if i := slices.Index(c.inherited, pid); i >= 0 {
+				c.inherited[i] = 0 // the kernel may reuse the number
+			}
+		})
 	}
 	c.mu.Lock()
 	c.tell, c.last = nil, *result
@@ -230,13 +235,17 @@ func (c *Command) Last() Result {
 	return c.last
 }
 
-// killDescendants kills all children of this process until none is left. It calls reaped() for each, unless that is nil.
-func killDescendants(reaped func(pid int, status unix.WaitStatus)) {
+// killDescendants kills the children of this process until only the spared ones are left. It calls reaped() for each child that ends.
+func killDescendants(spared []int, reaped func(pid int, status unix.WaitStatus)) {
 	defer time.AfterFunc(time.Second, func() {
 		fmt.Fprintln(os.Stderr, "regent: a process of the command survives SIGKILL. Does it run as another user? Then kill it by hand")
 	}).Stop()
 	for pause := 100 * time.Microsecond; !samehost.ReapChildren(0, reaped); pause = min(2*pause, 10*time.Millisecond) {
-		samehost.KillChildren()
+		doomed := slices.DeleteFunc(samehost.Children(os.Getpid()), func(pid int) bool { return slices.Contains(spared, pid) })
+		if len(doomed) == 0 && slices.ContainsFunc(spared, func(pid int) bool { return pid != 0 }) {
+			return
+		}
+		samehost.KillTrees(doomed)
 		samehost.Pause(pause)
 	}
 }

@@ -64,6 +64,8 @@ func ExitCode(err error) int {
 type Result struct {
 	candidate.Ended
 	Code int // its exit code; 0 if it has not started because of a signal or the warden
+
+	TookCtrlC bool // it had the terminal and died of SIGINT, so a script around the candidate has not seen that signal
 }
 
 // message goes from the candidate to the warden. One field is set, except that Start comes with Deadline.

@@ -20,6 +20,9 @@ func Main(Connect) {}
 // InheritsInput is always false on this system.
 func InheritsInput() bool { return false }
 
+// EndAsCtrlC does nothing on this system.
+func EndAsCtrlC(Result) {}
+
 // Command does not exist on this system.
 type Command struct{}
 

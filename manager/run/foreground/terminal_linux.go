@@ -76,9 +76,22 @@ func onCtrlZ(handle func()) {
 	}()
 }
 
+// EndAsCtrlC ends this process with SIGINT, if a shell has started it in a terminal. An exit code is not enough: a
+// shell would continue with the next line of its script.
+func EndAsCtrlC(r Result) {
+	t := openTerminal()
+	if session, _ := unix.Getsid(0); t == nil || session == os.Getpid() || t.foreground() != unix.Getpgrp() || signal.Ignored(unix.SIGINT) {
+		return
+	}
+	if r.TookCtrlC {
+		stop(0, unix.SIGINT)
+	}
+	stop(os.Getpid(), unix.SIGINT)
+}
+
 var stopping sync.Mutex
 
-// stop sends a stop signal to this process, or to its group if pid is 0. It returns when this process continues.
+// stop sends a signal with its default action to this process, or to its group if pid is 0. It returns when this process continues.
 func stop(pid int, s syscall.Signal) {
 	stopping.Lock()
 	defer stopping.Unlock()

@@ -309,10 +309,10 @@ func (w *warden) childChanged(pid int, status unix.WaitStatus) {
 func (w *warden) finish(why string) Result {
 	samehost.ReapChildren(0, w.childChanged)
 	byItself := w.status != nil && !w.warned
+	hadTerminal := w.terminal != nil && w.terminal.foreground() == w.pid
 	_ = unix.Close(w.killsGroup[1])
-	samehost.KillChildren()
 	_ = w.kill.Arm(0) // now only this process can find the rest
-	killDescendants(w.childChanged)
+	killDescendants(nil, w.childChanged)
 	w.wakesCandidate.aim(0)
 	w.terminal.takeBack(w.pid)
 	r := Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: samehost.Boottime(), Terminated: w.gotTerm}, Code: w.status.ExitStatus()}
@@ -323,6 +323,7 @@ func (w *warden) finish(why string) Result {
 		r.Outcome, r.Text = candidate.Killed, "was stopped, because the lease was about to end"
 	case w.status.Signaled():
 		r.Code, r.Text = ExitSignal+int(w.status.Signal()), "was ended by "+unix.SignalName(w.status.Signal())
+		r.TookCtrlC = hadTerminal && w.status.Signal() == unix.SIGINT
 	case r.Code == 0:
 		r.Outcome = candidate.Succeeded
 	}

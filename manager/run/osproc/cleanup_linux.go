@@ -214,7 +214,7 @@ func (j *cleanupJob) run() error {
 	}()
 	<-ctx.Done()
 	for deadline, _ := ctx.Deadline(); ; time.Sleep(100 * time.Microsecond) {
-		samehost.KillChildren()
+		samehost.KillTrees(samehost.Children(os.Getpid()))
 		if len(result) > 0 && samehost.ReapChildren(0, nil) { // once() must reap the command itself
 			return <-result
 		}

@@ -17,18 +17,30 @@ import (
 // AdoptOrphans makes this process the new parent of its orphaned descendants.
 func AdoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// KillChildren kills all children of this process, and the groups that they lead. It doesn't search the
-// process table, because a process that keeps forking would outrun that search.
-func KillChildren() {
-	lists, _ := filepath.Glob("/proc/self/task/*/children")
+// Children returns the children of a process. It doesn't search the process table, because a process that keeps
+// forking would outrun that search.
+func Children(parent int) (pids []int) {
+	lists, _ := filepath.Glob("/proc/" + strconv.Itoa(parent) + "/task/*/children")
 	for _, list := range lists {
 		text, _ := os.ReadFile(list)
 		for word := range strings.FieldsSeq(string(text)) {
 			if pid, _ := strconv.Atoi(word); pid > 1 {
-				_ = unix.Kill(pid, unix.SIGKILL)
-				_ = unix.Kill(-pid, unix.SIGKILL)
+				pids = append(pids, pid)
 			}
 		}
+	}
+	return pids
+}
+
+// KillTrees kills these processes, their descendants, and the groups that they lead. It may miss a process that
+// starts meanwhile. That one becomes a child of this process.
+func KillTrees(pids []int) {
+	for _, pid := range pids {
+		_ = unix.Kill(-pid, unix.SIGSTOP) // a stopped process keeps its children, so their numbers stay valid
+		_ = unix.Kill(pid, unix.SIGSTOP)
+		KillTrees(Children(pid))
+		_ = unix.Kill(pid, unix.SIGKILL)
+		_ = unix.Kill(-pid, unix.SIGKILL)
 	}
 }
 

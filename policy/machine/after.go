@@ -106,6 +106,19 @@ func (m *Machine) refuseNeverStartedDependency(a *app) *Refusal {
 	return nil
 }
 
+// refuseWaitForDependency ends the wait of a start in the whole cluster if a dependency is stopped or can't run now.
+func (m *Machine) refuseWaitForDependency(a *app) *Refusal {
+	refusal := m.refuseStoppedDependency(a)
+	b := m.awaitedApp(a)
+	if refusal != nil || b == nil || b.Spec == nil {
+		return refusal
+	}
+	if b = m.head(b); b.rec != nil && !m.live(b.rec.Owner) && (!m.anyMayRun(b) || m.awaitsReturn(b)) {
+		return refuse(RefuseNowhere, "%s is started, and runs as soon as %s runs. See: regent why %[2]s", a.App, b.App)
+	}
+	return nil
+}
+
 // localAppIsStopped reports whether the app is local, has a command on this node, and is started on no node.
 func (m *Machine) localAppIsStopped(a *app) bool {
 	return a.Spec == nil && a.Defined && !a.started && len(m.startedOn(a)) == 0

@@ -237,7 +237,7 @@ func (m *Machine) isUsedUp(a *app, start *policy.Order) bool {
 // one that is not started.
 func (m *Machine) refuseClusterStart(a *app) *Refusal {
 	if a.Spec == nil {
-		return cmp.Or(m.undefined(a), m.refuseEarlyStart(a))
+		return cmp.Or(m.undefined(a), m.refuseEarlyStart(a), m.refuseNeverStartedDependency(a))
 	}
 	var without []node.Name
 	for _, n := range a.Spec.Nodes() {
@@ -276,8 +276,8 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 		return true, &Refusal{RefuseFailed, rec.Error}
 	case m.liveOwner(a) != "":
 		return false, nil
-	case m.refuseStoppedDependency(a) != nil:
-		return true, m.refuseStoppedDependency(a)
+	case m.refuseWaitForDependency(a) != nil:
+		return true, m.refuseWaitForDependency(a)
 	case !m.anyMayRun(a), m.awaitsReturn(a):
 		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as a node can run it. See: regent why %[1]s", a.App)
 	}
@@ -314,8 +314,8 @@ func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
 			failure = refuse(RefuseFailed, "%s: %s", n, text)
 		case why == status.StandingUnstarted && r.Crashes.Down && r.Crashes.Last.Status != 0:
 			failure = refuse(RefuseFailed, "%s: %s", n, r.Crashes.Last.Reason)
-		case why == "" && m.refuseStoppedDependency(a) != nil:
-			return true, m.refuseStoppedDependency(a)
+		case why == "" && m.refuseWaitForDependency(a) != nil:
+			return true, m.refuseWaitForDependency(a)
 		case why == "":
 			return false, nil
 		}

@@ -306,7 +306,7 @@ type throttle struct {
 	open map[RequestID]Instant // when each pending request was sent
 	room int                   // how many requests may be pending
 	took time.Duration         // average time of the latest lease renewals
-	link time.Duration         // the same for renewals that were not slow, and waited behind no other request of this node
+	link time.Duration         // the same for renewals that were not slow, and waited behind few other requests of this node
 	slow bool                  // the last renewal was slow
 	skip int                   // how many slow renewals must come before the next request
 }
@@ -322,7 +322,7 @@ func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
 // noteRenewal notes how long a renewal took. It was slow if it took longer than limit.
 func (q *throttle) noteRenewal(took, limit time.Duration) {
 	q.took = (3*cmp.Or(q.took, took) + took) / 4
-	if len(q.open) == 0 && took <= limit {
+	if len(q.open) <= roomMin && took <= limit {
 		q.link = (3*cmp.Or(q.link, took) + took) / 4
 	}
 	if q.slow = took > limit; q.slow {

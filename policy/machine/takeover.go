@@ -163,7 +163,11 @@ func (m *Machine) wantsTakeover(a *app) bool {
 	case a.respecified() && !m.hasReturned(a) || rec.Pinned && a.take != takeOnStart:
 		return false
 	}
-	return m.place(a, &m.takeoverLoads) == m.cfg.Self
+	best := m.place(a, &m.takeoverLoads)
+	if m.returnIsHeld(a) { // an equal node does not count the app here, and both must agree about other takeovers
+		m.takeoverLoads[best]--
+	}
+	return best == m.cfg.Self
 }
 
 func (m *Machine) takesOverNow(a *app) bool { return m.wantsTakeover(a) && !m.returnIsHeld(a) }

@@ -91,3 +91,16 @@ func TestOneQuickRenewalDoesNotSlowDownAFailover(t *testing.T) {
 		t.Errorf("only %d apps run", running)
 	}
 }
+
+func TestLinkBecomesSlowWhenTheFailoverBegins(t *testing.T) {
+	c := farStandby(t, 100, false)
+	n2 := c.node("n2")
+	n2.far.rtt = 0
+	c.run(30 * time.Second)
+	n2.far.rtt = slowLink
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(50 * slowLink) // the node needs some renewals to learn the new time
+	if running := len(n2.runIDs()); running < 100 {
+		t.Errorf("only %d apps run", running)
+	}
+}

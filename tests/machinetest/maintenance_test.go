@@ -287,3 +287,20 @@ func TestFailbackWaitsUntilTheNodeMayClaim(t *testing.T) {
 	}
 	c.wantOn("n1")
 }
+
+// The equal nodes n1 and n2 must agree which of them takes myapp, although only n1 waits for db.
+func TestHeldFailbackDelaysNoOtherFailback(t *testing.T) {
+	db := specOf("db", "n1", "n3")
+	db.Failback.Delay = policy.Duration(time.Hour)
+	c := clusterWith(t, startedAtBoot(distributedApp(db)), startedAtBoot(distributedApp(specOf("myapp", "n1+n2", "n3"))))
+	c.bootAll()
+	c.node("n1").kill()
+	c.node("n2").kill()
+	c.run(20 * time.Second)
+	c.node("n1").boot()
+	c.node("n2").boot()
+	c.run(20 * time.Second)
+	if len(c.node("n3").runIDs()) != 1 {
+		c.failWithTrace("myapp has not moved back")
+	}
+}

@@ -219,10 +219,16 @@ func TestOldStartOfADistributedAppStartsNoLocalCopies(t *testing.T) {
 	c.wantOn("n1 n2 n3")
 }
 
-func TestStartIsRefusedIfADependencyOnOtherNodesWasNeverStarted(t *testing.T) {
-	app := distributedApp(specOf("myapp", "n1", "n2"))
-	app.After = []policy.App{"db"}
-	c := clusterWith(t, distributedApp(specOf("db", "n3")), app)
-	c.bootAll()
-	c.order("n1", startInCluster, "needed app not started")
+func TestStartDoesNotWaitForADependencyThatCanNotRun(t *testing.T) {
+	forBothKinds(t, func(t *testing.T, app machine.AppConfig, _ string) {
+		app.After = []policy.App{"db"}
+		c := clusterWith(t, distributedApp(specOf("db", "n3")), app)
+		c.bootAll()
+		c.order("n1", startInCluster, "needed app not started")
+		c.order("n1", machine.Command{Verb: machine.VerbStart, App: "db", Cluster: true, By: "bob"}, "ok")
+		forced := drain("n3")
+		forced.Force = true
+		c.order("n1", forced, "ok")
+		c.order("n1", startInCluster, "no node can run the app")
+	})
 }

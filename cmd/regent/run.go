@@ -166,8 +166,8 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	}
 	stoppedBy := f.passSignals(command, stop)
 	defer func() {
-		if errors.Is(err, commandExit(foreground.ExitSignal+syscall.SIGINT)) {
-			foreground.EndAsCtrlC(command.Last())
+		if last := command.Last(); errors.Is(err, commandExit(foreground.ExitSignal+syscall.SIGINT)) && (last.Interrupted || stoppedBy() != nil) {
+			foreground.EndAsCtrlC(last)
 		}
 	}()
 

@@ -186,6 +186,10 @@ func TestTerminal(t *testing.T) {
 		press(ctrlC, "prompt130:")
 	}
 
+	// A signal that is only for regent run does not reach the script, and an exit code is no signal.
+	press("sh -c '"+w.run+`-- sh -c "pid=\${REGENT_NODE%@*}; kill -INT \${pid#pid}; exec sleep 1000"; true'`+"\n", "prompt0:")
+	press(w.run+"-- sh -c 'exit 130'; true\n", "prompt0:")
+
 	// Ctrl-Z also stops a command that does not have the terminal.
 	press(w.run+"-- ./app '' 'echo ready; exec sleep 1000' | cat\n", "ready\r")
 	press(ctrlZ, "(?s)Stopped.*prompt148:")

@@ -65,7 +65,8 @@ type Result struct {
 	candidate.Ended
 	Code int // its exit code; 0 if it has not started because of a signal or the warden
 
-	TookCtrlC bool // it had the terminal and died of SIGINT, so a script around the candidate has not seen that signal
+	Interrupted bool // it died of SIGINT
+	TookCtrlC   bool // that signal came from its terminal, so a script around the candidate has not seen it
 }
 
 // message goes from the candidate to the warden. One field is set, except that Start comes with Deadline.

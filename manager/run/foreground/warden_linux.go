@@ -64,6 +64,7 @@ type warden struct {
 	start
 	deadline time.Duration
 	warned   bool             // the command has got OnLost, so the deadline can't move later
+	gotInt   bool             // the candidate has passed SIGINT on
 	gotTerm  bool             // the command has got SIGTERM
 	pid      int              // of the command's first process, and of its group
 	status   *unix.WaitStatus // set when that process has ended
@@ -281,7 +282,7 @@ func (w *warden) signal(s syscall.Signal) {
 	switch {
 	case w.status != nil: // the kernel may have reused the number
 	case s == unix.SIGTERM || s == unix.SIGINT || s == unix.SIGQUIT:
-		w.gotTerm = w.gotTerm || s == unix.SIGTERM
+		w.gotTerm, w.gotInt = w.gotTerm || s == unix.SIGTERM, w.gotInt || s == unix.SIGINT
 		_ = unix.Kill(-w.pid, s)
 		_ = unix.Kill(-w.pid, unix.SIGCONT) // a stopped process handles no signal
 	case s == unix.SIGSTOP || s == unix.SIGCONT:
@@ -323,7 +324,8 @@ func (w *warden) finish(why string) Result {
 		r.Outcome, r.Text = candidate.Killed, "was stopped, because the lease was about to end"
 	case w.status.Signaled():
 		r.Code, r.Text = ExitSignal+int(w.status.Signal()), "was ended by "+unix.SignalName(w.status.Signal())
-		r.TookCtrlC = hadTerminal && w.status.Signal() == unix.SIGINT
+		r.Interrupted = w.status.Signal() == unix.SIGINT
+		r.TookCtrlC = r.Interrupted && hadTerminal && !w.gotInt
 	case r.Code == 0:
 		r.Outcome = candidate.Succeeded
 	}

@@ -14,9 +14,6 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// silent matches no message, or those of a candidate that waits for NATS on a busy machine.
-const silent = `^(regent: .*(waiting for JetStream|waiting up to|runs here now).*\n)*$`
-
 func TestOutputAndExitCode(t *testing.T) {
 	w := newWorld(t)
 	noise := make([]byte, 1<<20)
@@ -32,17 +29,17 @@ func TestOutputAndExitCode(t *testing.T) {
 		stderr       string
 	}{
 		{`-- cat <noise`, string(noise), 0, ""},
-		{`-- sh -c 'echo $REGENT_EPOCH $REGENT_START_TYPE $REGENT_CLUSTER; [ $REGENT_APP = $NAME ]'`, "2 normal default\n", 0, silent},
+		{`-- sh -c 'echo $REGENT_EPOCH $REGENT_START_TYPE $REGENT_CLUSTER; [ $REGENT_APP = $NAME ]'`, "2 normal default\n", 0, "^$"},
 		{`-- sh -c 'env | grep ^REGENT_ | cut -d= -f1 | sort | xargs'`,
-			"REGENT_APP REGENT_CLUSTER REGENT_EPOCH REGENT_NODE REGENT_SESSION REGENT_START_FROM REGENT_START_TYPE\n", 0, silent},
-		{"-- printf %s, '\xff\xc3' '' 'a b' --once \"$BYTES\"", "\xff\xc3,,a b,--once,\xfe\xff,", 0, silent},
-		{`-- printenv BYTES`, "\xfe\xff\n", 0, silent},
-		{`-- sh -c 'echo three >&3; echo seven >&7' 3>&1 7>&1`, "three\nseven\n", 0, silent},
-		{`-- ls /proc/self/fd`, w.must("ls /proc/self/fd").stdout(), 0, silent},
+			"REGENT_APP REGENT_CLUSTER REGENT_EPOCH REGENT_NODE REGENT_SESSION REGENT_START_FROM REGENT_START_TYPE\n", 0, "^$"},
+		{"-- printf %s, '\xff\xc3' '' 'a b' --once \"$BYTES\"", "\xff\xc3,,a b,--once,\xfe\xff,", 0, "^$"},
+		{`-- printenv BYTES`, "\xfe\xff\n", 0, "^$"},
+		{`-- sh -c 'echo three >&3; echo seven >&7' 3>&1 7>&1`, "three\nseven\n", 0, "^$"},
+		{`-- ls /proc/self/fd`, w.must("ls /proc/self/fd").stdout(), 0, "^$"},
 		{`-- sh -c 'printf oops >&2; exit 3'`, "", 3, "^oops$"},
-		{`-- sh -c 'exit 255'`, "", 255, silent},
-		{`-- sh -c 'kill -9 $$'`, "", 128 + 9, silent},
-		{`-- yes | head -1`, "y\n", 0, silent},
+		{`-- sh -c 'exit 255'`, "", 255, "^$"},
+		{`-- sh -c 'kill -9 $$'`, "", 128 + 9, "^$"},
+		{`-- yes | head -1`, "y\n", 0, "^$"},
 		{`-- no-such-command`, "", 127, "no-such-command: command not found"},
 		{`-- 'echo hello'`, "", 127, "there is no shell"},
 		{`-- ./no-interpreter`, "", 127, "Is its interpreter missing"},

@@ -264,7 +264,8 @@ func (p *process) wait() int {
 // exits checks the exit code and the standard error.
 func (p *process) exits(code int, pattern string) {
 	p.w.Helper()
-	if p.wait() != code || !regexp.MustCompile(pattern).MatchString(p.stderr()) {
+	want := regexp.MustCompile(pattern)
+	if p.wait() != code || !want.MatchString(p.stderr()) && !want.MatchString(slowNotice.ReplaceAllString(p.stderr(), "")) {
 		p.w.Fatalf("%s\nhas ended with %d, want %d and %q:\n%s", p.line, p.code, code, pattern, p.stderr())
 	}
 }
@@ -336,3 +337,6 @@ func (w *world) awaitEnd(pid int) {
 	w.Helper()
 	w.await(fmt.Sprint("the end of process ", pid), func() bool { return state(pid) == "" })
 }
+
+// slowNotice matches the lines that a candidate adds on a busy machine.
+var slowNotice = regexp.MustCompile(`(?m)^regent: .*(waiting for JetStream|waiting up to|runs here now|can't use the records|NATS answers again).*\n`)

@@ -80,7 +80,7 @@ func (in Heard) apply(m *Machine) {
 	}
 }
 
-// certifiedDead reports whether the store has a proof of this session's death. A last heartbeat may arrive after that proof.
+// certifiedDead reports whether the store has a proof of death for s. A last heartbeat may arrive after that proof.
 func (mb *member) certifiedDead(s policy.Session) bool {
 	rec := mb.value.Node
 	return rec != nil && rec.Session == s && rec.State == policy.SessionDead

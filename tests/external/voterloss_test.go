@@ -272,11 +272,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 		})
 		for _, command := range [][]string{{"status"}, {"why", app}, {"doctor"}} {
 			out, errOut, _ := v.run(append(command, "--server", v.tls(name))...)
-			untrueWords := regexp.MustCompile(`stopped|is down|: +down|versions|does not answer`)
-			if untrueWords.MatchString(out + errOut) { // on a busy machine, a voter may be too late for one question
-				out, errOut, _ = v.run(append(command, "--server", v.tls(name))...)
-			}
-			if untrue := untrueWords.FindString(out + errOut); untrue != "" {
+			if untrue := regexp.MustCompile(`stopped|is down|: +down|versions|does not answer`).FindString(out + errOut); untrue != "" {
 				t.Errorf("%v on %s says %q:\n%s%s", command, name, untrue, out, errOut)
 			}
 		}

@@ -60,10 +60,10 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone' -long $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
-# only one goroutine. WITHOUT=PATTERN leaves out more packages.
+# only one goroutine.
 RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/run$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
 race: ## the tests with the race detector, in a shorter form
-	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)$(if $(WITHOUT),|$(WITHOUT))')
+	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)')
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 

@@ -339,4 +339,4 @@ func (w *world) awaitEnd(pid int) {
 }
 
 // slowNotice matches the lines that a candidate adds on a busy machine.
-var slowNotice = regexp.MustCompile(`(?m)^regent: .*(waiting for JetStream|waiting up to|runs here now|can't use the records|NATS answers again).*\n`)
+var slowNotice = regexp.MustCompile(`(?m)^regent: .*(waiting for JetStream|runs here now).*\n`)

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -300,72 +299,18 @@ func (m *Machine) mayWriteShared(s *record) bool {
 	return s.req == nil && !s.newer && !m.throttle.full() && m.mayWrite() && m.phase != PhaseLeft && m.passed(s.notBefore)
 }
 
-// throttle limits the pending requests of this node, except those about sessions. The store answers one
-// request after the other. Without a limit, lease renewals would wait behind the claims of all nodes.
-type throttle struct {
-	open map[RequestID]Instant // when each pending request was sent
-	room int                   // how many requests may be pending
-	took time.Duration         // average time of the latest lease renewals
-	link time.Duration         // the same for renewals that were not slow, and waited behind few other requests of this node
-	slow bool                  // the last renewal was slow
-	skip int                   // how many slow renewals must come before the next request
-}
-
-const (
-	roomMin, roomMax = 2, 512
-	skipMax          = 6
-)
-
-// full reports whether the next request has to wait.
-func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
-
-// noteRenewal notes how long a renewal took. It was slow if it took longer than limit.
-func (q *throttle) noteRenewal(took, limit time.Duration) {
-	q.took = (3*cmp.Or(q.took, took) + took) / 4
-	if len(q.open) <= roomMin && took <= limit {
-		q.link = (3*cmp.Or(q.link, took) + took) / 4
-	}
-	if q.slow = took > limit; q.slow {
-		q.skip = max(q.skip-1, 0)
-	} else {
-		q.skip = 0
-	}
-}
-
 func (m *Machine) nextRequest(r *request) RequestID {
 	m.requestSeq++
 	m.requests[m.requestSeq] = r
 	if !r.ofSession() {
-		m.throttle.open[m.requestSeq] = m.now
-		if m.throttle.slow {
-			m.throttle.skip = skipMax
-		}
+		m.throttle.noteRequest(m.requestSeq, m.now)
 	}
 	return m.requestSeq
 }
 
-// requestDone adapts the limit on pending requests to the store's speed. A quick answer raises the limit
-// by one, and a slow answer halves it.
 func (m *Machine) requestDone(id RequestID) {
-	q := &m.throttle
-	sent, open := q.open[id]
-	if !open {
-		return
+	if _, counted := m.throttle.open[id]; counted && m.throttle.full() {
+		m.markDirty() // other requests may wait for the room
 	}
-	if q.full() {
-		m.markDirty()
-	}
-	usual := time.Duration(0)
-	if link := min(q.link, q.took); link < m.cfg.Lease.Request/2 { // above that, slow disks are more likely than distance
-		usual = 5 * link / 2 // far from the store, a write also waits for the batch before it
-	}
-	if m.now.Sub(sent) < max(m.cfg.Lease.Request/4, usual) { // the store is fast, so the slow renewal was an election or a lost message
-		q.slow, q.skip = false, 0
-	}
-	if m.now.Sub(sent) > max(m.cfg.Lease.Renew/2, usual) {
-		q.room = max(q.room/2, 1)
-	} else {
-		q.room = min(q.room+1, roomMax)
-	}
-	delete(q.open, id)
+	m.throttle.noteAnswer(id, m.now, m.cfg.Lease)
 }

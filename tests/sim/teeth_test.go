@@ -565,7 +565,7 @@ var packageTeeth = []tooth{
 		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
 	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
-		{inMachine + "record.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
+		{inMachine + "throttle.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
 		{inMachine + "statuscache.go", "cloneEach(m.members)", "m.members"},

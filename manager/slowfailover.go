@@ -25,24 +25,29 @@ const (
 // slower than forecast (policy/machine/slow.go).
 func traceSlowFailovers(ctx context.Context, a *agent.Agent, dir string, log *slog.Logger) {
 	var recorder *trace.FlightRecorder
-	var reported uint64
+	var saved uint64 // Status.SlowFailovers at the last trace
+	var savedOnce bool
 	for range a.Statuses(ctx) {
 		if recorder == nil && failsOver(a.Status()) && agent.Sleep(ctx, traceAfter) && failsOver(a.Status()) {
 			recorder = trace.NewFlightRecorder(trace.FlightRecorderConfig{MinAge: 15 * time.Second, MaxBytes: 8 << 20})
 			_ = recorder.Start() // fails if the program has a recorder of its own
 		}
 		st := a.Status()
-		if path := filepath.Join(dir, traceFile); st.SlowFailovers > reported && recorder != nil && recorder.Enabled() {
+		ended := !failsOver(st)
+		// Save at the first slow app, because the failover may never end. Save again at its end, for the later apps.
+		if path := filepath.Join(dir, traceFile); st.SlowFailovers > saved && recorder != nil && recorder.Enabled() && (ended || !savedOnce) {
 			if err := saveTrace(recorder, path); err != nil {
 				log.Warn("can't save the trace of a slow failover", "err", err)
-			} else {
+			} else if !savedOnce {
 				log.Warn("this node has saved a trace of the slow failover", "hint", "to read it, run: go tool trace "+path)
 			}
-			recorder.Stop() // one trace is enough for all apps of a failover
+			saved, savedOnce = st.SlowFailovers, true
 		}
-		if reported = st.SlowFailovers; recorder != nil && !failsOver(st) {
-			recorder.Stop()
-			recorder = nil
+		if ended {
+			if recorder != nil {
+				recorder.Stop()
+			}
+			recorder, saved, savedOnce = nil, st.SlowFailovers, false
 		}
 	}
 	if recorder != nil {
@@ -52,7 +57,7 @@ func traceSlowFailovers(ctx context.Context, a *agent.Agent, dir string, log *sl
 
 // failsOver reports whether this node may be about to start an app in place of another node.
 func failsOver(st *machine.Status) bool {
-	return slices.ContainsFunc(st.Apps, func(a status.App) bool {
+	return st.Launching || slices.ContainsFunc(st.Apps, func(a status.App) bool {
 		_, starts := slices.BinarySearch(st.Instances, a.Name)
 		listed := slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == st.Node })
 		return a.State == status.AppFailingOver && a.TimeoutMS != nil && listed || a.State == status.AppStarting && a.Node == st.Node && !starts

@@ -338,11 +338,20 @@ func (l *loop) reportStuck(a machine.StartApp, i *run.Instance) {
 
 // follow reports an instance's progress and health to the state machine until the instance ends.
 func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
-	started, conditions := i.Started(), i.Conditions()
+	executed, started, conditions := i.Executed(), i.Started(), i.Conditions()
 	var pause <-chan time.Time
+	reportExecuted := func() {
+		if executed != nil && i.PID() != 0 {
+			l.Post(machine.Executed{Run: id})
+		}
+		executed = nil
+	}
 	for {
 		select {
+		case <-executed:
+			reportExecuted()
 		case <-started:
+			reportExecuted()
 			select {
 			case c := <-i.Conditions(): // report this first, or the started app would still show "not ready"
 				l.Post(machine.Checked{Run: id, Condition: c})

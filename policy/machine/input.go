@@ -71,6 +71,9 @@ type (
 		OK  bool
 	}
 
+	// Executed says that the command of a StartApp has begun to run. It comes before Started. An app in Go has no such input.
+	Executed struct{ Run InstanceID }
+
 	// Started answers a StartApp: the start is complete.
 	Started struct {
 		Run InstanceID

@@ -145,7 +145,7 @@ func (m *Machine) startOwned(a *app) {
 			a.crashes.paused += m.now.Sub(max(c.restart, c.ended)) // otherwise members that stop slowly would hide a crash loop
 		}
 		if c.progress == startNotBegun {
-			m.reportSlowFailover(a, c)
+			m.timeStart(a, c)
 		}
 		c.state, c.end, c.progress = claimActive, nil, max(c.progress, startBegun)
 		m.start(a, c, a.Spec.StartPhases)
@@ -238,6 +238,7 @@ func (in Started) apply(m *Machine) {
 		return
 	}
 	a.run.up, a.run.pid = true, in.PID
+	a.endFailover()
 	if a.StartLimit > 0 {
 		a.crashes.paused += m.now.Sub(a.run.began) // otherwise slow starts would hide a crash loop
 	}
@@ -291,6 +292,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		e.markStopped()
 	}
 	a.run = nil
+	a.endFailover()
 	m.markChanged()
 	if e.duringStart() {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit

@@ -16,19 +16,20 @@ import (
 // slack is how much later than forecast an app may start.
 const slack = time.Second
 
-// failoverTimes has the steps of a failover to this node, from its first claim until the start. It is empty if the claim
+// failoverTimes has the steps of a failover to this node, from its first claim until the app's program runs. It is empty if the claim
 // is no failover, or was held back on purpose.
 type failoverTimes struct {
 	from                    policy.Session
 	proofLate, frozen       time.Duration
 	due, claimed, confirmed Instant
+	ordered                 Instant // when this node ordered the start; 0: not yet
+	reported                bool
 }
 
 // noteHeldFailover notes that this node has a good reason to claim later than forecast.
 func (m *Machine) noteHeldFailover(a *app) {
-	if !a.silence.held && a.listed(m.cfg.Self) {
-		a.silence.held = !a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil || m.awaitedApp(a) != nil
-	}
+	a.silence.held = a.silence.held || !a.listed(m.cfg.Self) || a.Spec.Timeout == policy.Infinite ||
+		!a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil || m.awaitedApp(a) != nil
 }
 
 // timeFailover is called for each claim. A claim without an answer is sent again, even if it has arrived.
@@ -66,12 +67,37 @@ func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
 	return proved.Sub(max(due, timedOut))
 }
 
-// reportSlowFailover is called at the first start under a claim.
-func (m *Machine) reportSlowFailover(a *app, c *claim) {
-	t := a.failover
-	if a.failover = (failoverTimes{}); t.from == "" {
+// timeStart is called at the first start under a claim.
+func (m *Machine) timeStart(a *app, c *claim) {
+	if a.failover.from != "" {
+		a.failover.ordered = m.now
+		m.reportSlowFailover(a, c.epoch)
+	}
+}
+
+// A command may wait behind many others. That time is the node's, not the app's.
+func (in Executed) apply(m *Machine) {
+	a := m.runs[in.Run]
+	if a == nil || a.failover.ordered == 0 {
 		return
 	}
+	if !a.failover.reported || m.now.Sub(a.failover.ordered) > slack {
+		m.reportSlowFailover(a, a.run.epoch)
+	}
+	m.touch(a)
+	a.endFailover()
+}
+
+// endFailover is called when the app's program runs, or has failed to start.
+func (a *app) endFailover() {
+	if a.failover.ordered != 0 {
+		a.failover = failoverTimes{}
+	}
+}
+
+// reportSlowFailover writes an event if the steps so far have taken too long.
+func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
+	t := &a.failover
 	type step struct {
 		took time.Duration
 		text string
@@ -81,9 +107,10 @@ func (m *Machine) reportSlowFailover(a *app, c *claim) {
 		{t.proofLate, "the proof of the owner's death came %v late"},
 		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
 		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},
+		{m.now.Sub(t.ordered), "this node needed %v to execute the command: it is busy, or starts many apps at once"},
 	}
 	if m.group(a) == nil {
-		steps = append(steps, step{m.now.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"})
+		steps = append(steps, step{t.ordered.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"})
 	}
 	var late time.Duration
 	for _, s := range steps {
@@ -92,7 +119,8 @@ func (m *Machine) reportSlowFailover(a *app, c *claim) {
 	if late > slack {
 		slowest := slices.MaxFunc(steps, func(a, b step) int { return cmp.Compare(a.took, b.took) })
 		detail := fmt.Sprintf("%v later than forecast: "+slowest.text, late.Round(time.Millisecond), slowest.took.Round(time.Millisecond))
+		t.reported = true
 		m.slowFailovers++
-		m.emit(audit.Event{Type: audit.SlowFailover, App: a.App, Node: m.cfg.Self, Epoch: c.epoch, Warning: true, Detail: detail})
+		m.emit(audit.Event{Type: audit.SlowFailover, App: a.App, Node: m.cfg.Self, Epoch: epoch, Warning: true, Detail: detail})
 	}
 }

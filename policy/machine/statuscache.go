@@ -75,6 +75,7 @@ type statusCache struct {
 
 	apps      []status.App
 	instances []policy.App
+	launching bool
 	running   map[node.Name][]policy.App
 }
 
@@ -95,6 +96,7 @@ func (c *statusCache) update(m *Machine) {
 		}
 		if a.run != nil {
 			next.instances = append(next.instances, a.App)
+			next.launching = next.launching || a.failover.ordered != 0
 		}
 		if next.described[i] != nil {
 			next.apps = append(next.apps, *next.described[i])

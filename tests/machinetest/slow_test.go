@@ -21,6 +21,15 @@ func TestSlowFailoverNamesItsSlowStep(t *testing.T) {
 		{"many claims are lost", func(c *cluster) { c.node("n2").lose = 4 }, "the store needed"},
 		{"many answers are lost", func(c *cluster) { c.node("n2").unknown = 4 }, "the store needed"},
 		{"slow disk", func(c *cluster) { c.node("n2").diskSlow = delay }, "to write the epoch to its disk"},
+		{"the command waits behind others", func(c *cluster) {
+			n2 := c.node("n2")
+			for n2.slowStart = 2 * delay; len(n2.runs) == 0; {
+				c.run(100 * time.Millisecond)
+			}
+			c.run(delay)
+			n2.step(machine.Executed{Run: n2.runIDs()[0]})
+		}, "to execute the command"},
+		{"the app itself starts slowly", func(c *cluster) { c.node("n2").slowStart = 2 * delay }, ""},
 		{"the better node dies too", func(c *cluster) {
 			c.run(4900 * time.Millisecond)
 			c.node("n2").lose = 1000
@@ -113,5 +122,21 @@ func TestOneSlowRenewalDelaysNoFailover(t *testing.T) {
 	n2.step(machine.Disconnected{Node: n1.name})
 	if c.run(100 * time.Millisecond); len(n2.runIDs()) != len(apps) {
 		c.failWithTrace("some apps still wait")
+	}
+}
+
+func TestFailoverAfterANewSpecificationIsNotSlow(t *testing.T) {
+	infinite := specOf("myapp", "n1", "n2")
+	infinite.Timeout = policy.Infinite
+	for _, before := range []policy.Spec{infinite, specOf("myapp", "n1")} {
+		c := clusterWith(t, startedAtBoot(distributedApp(before)))
+		c.bootAll()
+		c.node("n1").kill()
+		c.run(time.Minute)
+		c.applyAt("n2", specOf("myapp", "n1", "n2"))
+		c.run(10 * time.Second)
+		if c.wantCopies(1); strings.Contains(c.trace.String(), "slow_failover") {
+			c.failWithTrace("the failover counts as slow")
+		}
 	}
 }

@@ -29,6 +29,11 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 		first, _, _ := strings.Cut(text, ". ")
 		text = fmt.Sprintf("%s (%s)%s", first, e.Kind, text[len(first):])
 	case machine.RefuseNowhere, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
+	case machine.RefuseStopped:
+		if text != string(app) {
+			return err
+		}
+		text = fmt.Sprintf("another command has stopped %s meanwhile. See: regent why %[1]s", app)
 	case machine.RefuseNoNode:
 		text = fmt.Sprintf("there is no node %q. To list the nodes, run: regent nodes", text)
 	case machine.RefuseNotLoaded:

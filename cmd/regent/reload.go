@@ -123,6 +123,10 @@ func refuseFailedSettings(doc *status.Document, plans []nodePlan) error {
 		for _, n := range doc.FailsWithOtherSettings(&a) {
 			hasThem := slices.ContainsFunc(plans, func(p nodePlan) bool { return p.node == n && !p.changes(a.Name) })
 			if hasThem && slices.ContainsFunc(plans, func(p nodePlan) bool { return p.changes(a.Name) }) {
+				if a.State == status.AppStarting && a.Node == n {
+					return failure("reload", "nothing was changed: %s is still starting on %s", a.Name, n).
+						withHint("wait until it runs, then run the command again. To watch it, run: regent status --watch")
+				}
 				return failure("reload", "nothing was changed: %s does not work on %s, which has reloaded its files already. See: regent why %[1]s", a.Name, n).
 					withHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
 			}

@@ -142,7 +142,7 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	empty := m.hasSettled(n)
 	for _, a := range m.apps {
 		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.head(a).rec.Owner) || m.awaitedApp(m.head(a)) == nil) {
-			return true, refuse(RefuseNowhere, "%s stays on %s, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
+			return true, refuse(RefuseNowhere, "%s stays on %s, or starts there again, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
 		}
 		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
 		r := m.reportOf(a, n)

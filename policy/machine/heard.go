@@ -123,6 +123,7 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	}
 	b.Apps, b.Heard = nil, nil
 	mb.heartbeat, mb.known, mb.lastFullAt, mb.behindAt = b, true, m.now, 0
+	m.learnHeldMoves(mb)
 }
 
 // reports has what the other nodes say about one app, sorted by node. It is replaced and never changed, because a

@@ -54,6 +54,7 @@ type Heartbeat struct {
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
 	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
+	Held     []HeldMove      `json:"held,omitempty"`     // only for display
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 }
@@ -229,7 +230,7 @@ func (m *Machine) details() Heartbeat {
 		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
-		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(),
+		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(),
 	}
 	if m.spec.files != m.spec.current.Digest {
 		b.Files = m.spec.files

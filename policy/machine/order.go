@@ -96,6 +96,11 @@ func (m *Machine) learnOrder(c policy.Record) {
 	if !was.Is(policy.OrderPause) {
 		r.held = nil
 	}
+	if o.Is(policy.OrderPause) { // after a boot, heartbeats come before the records
+		for _, mb := range m.members {
+			m.learnHeldMoves(mb)
+		}
+	}
 	if o.Is(policy.OrderUndrain) && was.Is(policy.OrderDrain) && node.Name(o.Name) == m.cfg.Self {
 		for _, a := range m.apps {
 			a.allowReturn()
@@ -368,7 +373,11 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 // without this event a reader would think that the command was carried out.
 func (m *Machine) noteRefusal(c *call, refusal *Refusal) *Refusal {
 	if refusal != nil && c.Node != "" {
-		m.emit(audit.Event{Type: audit.Command, Node: m.cfg.Self, Detail: string(c.Verb) + " " + string(c.Node) + " refused: " + refusal.Reason})
+		why := refusal.Reason
+		if refusal.Kind == RefuseNoNode { // its Reason is only the name
+			why = "there is no such node"
+		}
+		m.emit(audit.Event{Type: audit.Command, Node: m.cfg.Self, Detail: string(c.Verb) + " " + string(c.Node) + " refused: " + why})
 	}
 	return refusal
 }

@@ -58,6 +58,40 @@ func (m *Machine) noteOrigin(a *app, rec *policy.AppRecord) {
 // heldMax limits the moves that a node remembers for one pause.
 const heldMax = 50
 
+// HeldMove is a move that a pause has held back. Nodes tell one another, because a node may have been down at that time.
+type HeldMove struct {
+	Pause int64  `json:"pause"`         // the serial of the order
+	App   string `json:"app,omitempty"` // empty: the whole cluster is paused
+	Text  string `json:"text"`
+}
+
+func (m *Machine) heldMoves() (all []HeldMove) {
+	for _, r := range m.orders {
+		if r.last.Is(policy.OrderPause) {
+			for _, text := range r.held[:min(len(r.held), heldMax-len(all))] {
+				all = append(all, HeldMove{r.last.Serial, r.key.Name, text})
+			}
+		}
+	}
+	return all
+}
+
+// learnHeldMoves adds what another node has seen.
+func (m *Machine) learnHeldMoves(mb *member) {
+	for _, h := range mb.heartbeat.Held {
+		i, found := m.findOrder(policy.Key{Kind: policy.KeyPause, Name: h.App})
+		if found && m.orders[i].last.Is(policy.OrderPause) && m.orders[i].last.Serial == h.Pause {
+			m.orders[i].noteHeld(h.Text)
+		}
+	}
+}
+
+func (r *orderRecord) noteHeld(move string) {
+	if len(r.held) < heldMax && !slices.Contains(r.held, move) {
+		r.held = append(slices.Clip(r.held), move) // a status may share the list
+	}
+}
+
 // noteHeldMoves remembers what would have moved without a pause.
 func (m *Machine) noteHeldMoves() {
 	var load weights
@@ -78,10 +112,7 @@ func (m *Machine) noteHeldMoves() {
 				continue
 			}
 		}
-		text := fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to)
-		if r := m.pauseOf(a); len(r.held) < heldMax && !slices.Contains(r.held, text) {
-			r.held = append(slices.Clip(r.held), text) // a status may share the list
-		}
+		m.pauseOf(a).noteHeld(fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to))
 	}
 }
 

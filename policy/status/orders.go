@@ -13,7 +13,7 @@ import (
 // Pause is a pause that is in force. Order.Name is the app, or empty for the whole cluster.
 type Pause struct {
 	Order    *policy.Order `json:"order"`
-	HeldBack []string      `json:"held_back,omitempty"` // the moves that the answering node has seen the pause prevent
+	HeldBack []string      `json:"held_back,omitempty"` // the moves that the pause has prevented
 }
 
 // HeldBack says which moves a pause has prevented.

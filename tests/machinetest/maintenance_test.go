@@ -142,6 +142,19 @@ func TestPauseHoldsAFailover(t *testing.T) {
 	c.wantTraced("The pause has held back the failover of myapp from n1@h to n2@h")
 }
 
+func TestRebootedNodeKnowsWhatThePauseHasHeldBack(t *testing.T) {
+	c := running(t, nil)
+	c.order("n2", pause, "ok")
+	for _, name := range []string{"n1", "n2", "n3"} {
+		c.node(name).kill()
+		c.run(time.Minute)
+		c.node(name).boot()
+		c.run(10 * time.Second)
+	}
+	c.order("n1", resume, "ok")
+	c.wantTraced("The pause has held back the failover of myapp from n1@h to n2@h")
+}
+
 func TestPauseHoldsAReturnUntilItsTimeIsOver(t *testing.T) {
 	c := running(t, nil)
 	c.node("n1").kill()

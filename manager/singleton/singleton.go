@@ -44,7 +44,8 @@ var ErrLost = errors.New("the lease of the singleton is lost")
 //   - If ctx ends, Run keeps the lease until fn has returned. A standby returns the cause of ctx.
 //
 // When fn returns, nothing that it has started may still work. Run also returns if NATS has no JetStream,
-// refuses a permission, or if nc is closed. So connect with nats.MaxReconnects(-1).
+// refuses a permission, or if nc is closed. So connect with nats.MaxReconnects(-1). If the server stops
+// answering, Run makes nc reconnect.
 func Run(ctx context.Context, nc *nats.Conn, name string, fn func(ctx context.Context, epoch uint64) error) error {
 	return Options{}.Run(ctx, nc, name, fn)
 }
@@ -83,6 +84,9 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
 	defer f.close()
+	done := make(chan struct{})
+	defer close(done)
+	go leaveSilentServers(nc, max(config.Lease.TTL/10, time.Second), done)
 	switch end := campaign.Run(ctx, c, f); {
 	case end.Reason == candidate.Finished:
 		return f.result
@@ -92,5 +96,24 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 		return fmt.Errorf("singleton %s: %s (%s)", name, end.Text, end.Hint)
 	default:
 		return fmt.Errorf("singleton %s: %s", name, end.Text)
+	}
+}
+
+// leaveSilentServers makes nc reconnect if its server misses two pings. With its default settings, nats.go
+// would wait for four to six minutes.
+func leaveSilentServers(nc *nats.Conn, every time.Duration, done <-chan struct{}) {
+	unanswered := func() bool { return nc.IsConnected() && errors.Is(nc.FlushTimeout(every), nats.ErrTimeout) }
+	for misses := 0; ; {
+		select {
+		case <-done:
+			return
+		case <-time.After(every):
+		}
+		if misses++; !unanswered() {
+			misses = 0
+		} else if misses >= 2 && nc.IsConnected() { // one ping may time out because this process was frozen
+			misses = 0
+			_ = nc.ForceReconnect() // fails only if nc is closed
+		}
 	}
 }

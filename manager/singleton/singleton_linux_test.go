@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -216,5 +217,32 @@ func TestDoesNotLinkTheNATSServer(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").CombinedOutput()
 	if deps := string(out); err != nil || !strings.Contains(deps, "nats-io/nats.go") || strings.Contains(deps, "nats-server") {
 		t.Errorf("go list -deps: %v\n%s", err, out)
+	}
+}
+
+func TestRunLeavesASilentServer(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	go func() { // the server greets, answers the first ping, and then freezes
+		if conn, err := silent.Accept(); err == nil {
+			defer conn.Close()
+			_, _ = io.WriteString(conn, `INFO {"version":"2.15.0","headers":true,"max_payload":1048576,"proto":1}`+"\r\n")
+			_, _ = conn.Read(make([]byte, 4096))
+			_, _ = io.WriteString(conn, "PONG\r\n")
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}()
+	s := startNATS(t, withJetStream(t))
+	nc, err := nats.Connect(silent.Addr().String()+","+s.ClientURL(), nats.DontRandomize(), nats.Timeout(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	if err := options.Run(limited(t), nc, "solo", func(context.Context, uint64) error { return nil }); err != nil || nc.Stats().Reconnects == 0 {
+		t.Errorf("Run has returned %v after %d reconnects", err, nc.Stats().Reconnects)
 	}
 }

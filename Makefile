@@ -57,7 +57,7 @@ upgrade: ## upgrades from the last version with another format, and to a future 
 long: ## wrong dates, attacks with messages, every change of the voters, and long waits of regent run
 	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
 	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
-	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone' -long $(TESTFLAGS)
+	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone|AreGone' -long $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.

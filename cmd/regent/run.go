@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/foreground"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -46,6 +47,7 @@ type runFlags struct {
 	onLost   string
 	job      candidate.Job
 	silent   bool
+	voter    atomic.Pointer[manager.Node] // set while this process is one of the peers
 }
 
 func newRun() *cobra.Command {
@@ -184,6 +186,9 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
 	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
+	if stoppedBy() != nil && end.Reason != candidate.Finished {
+		f.keepVoting(o.Name, o.Self)
+	}
 	return f.exitFor(end, command.Last(), stoppedBy())
 }
 

@@ -8,16 +8,19 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -28,6 +31,8 @@ import (
 const (
 	peerPort       = 4222
 	peerPortOffset = 2000 // from a peer's port for clients to its port for the other voters
+
+	peersMax = 30 * time.Second // how long a peer waits for the others, at its start and at its end
 )
 
 // peer is one entry of --peers.
@@ -151,35 +156,73 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 			}
 		}
 		defer func() { _ = lock.Close() }()
-		if exit := voter.runAsPeer(ctx, own, f.print); exit.Code != exitOK {
+		if exit := f.runAsPeer(ctx, &voter, own, fail); exit.Code != exitOK {
 			fail(campaign.Failure{Reason: candidate.GaveUp, Text: "--peers: " + exit.Reason, Hint: exit.Hint})
 		}
 	})
 	return func() { cancel(); running.Wait() }, nil
 }
 
-func (f *nodeFlags) runAsPeer(ctx context.Context, own peer, note func(candidate.Note)) manager.Exit {
-	f.Name = string(own.node())
+func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fail context.CancelCauseFunc) manager.Exit {
+	voter.Name = string(own.node())
 	if net.ParseIP(own.host) == nil && own.host != "localhost" { // on Debian, the machine's own name means 127.0.1.1
-		f.Listen, f.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
+		voter.Listen, voter.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
 	}
-	n, err := manager.New(f.Options)
+	n, err := manager.New(voter.Options)
 	if err != nil {
 		return manager.Exit{Code: exitUsage, Reason: err.Error()}
 	}
+	f.voter.Store(n)
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	announcing.Go(func() { f.announce(ctx, n) })
-	announcing.Go(func() {
-		for last := ""; bus.SleepToBeat(ctx, 3*time.Second); {
-			if doc, err := n.Status(ctx); err == nil && ctx.Err() == nil && doc.Quorum.Problem() != last {
-				if last = doc.Quorum.Problem(); last != "" {
-					note(candidate.Note{Text: "--peers: " + last, Warning: true})
-				}
+	announcing.Go(func() { voter.announce(ctx, n) })
+	announcing.Go(func() { f.watchQuorum(ctx, n, fail) })
+	return n.Run(ctx)
+}
+
+// watchQuorum warns of a lost quorum. It ends a job that has never seen a quorum when its window is over: the other
+// peers may have finished the job, and then never come back.
+func (f *runFlags) watchQuorum(ctx context.Context, n *manager.Node, fail context.CancelCauseFunc) {
+	began, patience, hadQuorum := time.Now(), max(f.job.Window, peersMax), false
+	for last := ""; bus.SleepToBeat(ctx, 3*time.Second); {
+		doc, err := n.Status(ctx)
+		if err != nil || ctx.Err() != nil {
+			continue
+		}
+		if problem := doc.Quorum.Problem(); problem != last {
+			if last = problem; problem != "" {
+				f.print(candidate.Note{Text: "--peers: " + problem, Warning: true})
 			}
 		}
-	})
-	return n.Run(ctx)
+		if hadQuorum = hadQuorum || doc.Quorum.OK; f.job.Once && !hadQuorum && time.Since(began) > patience {
+			const hint = "the other peers may have finished the job and ended. If not, start all peers within that time, or raise --window"
+			fail(campaign.Failure{Reason: candidate.GaveUp, Text: fmt.Sprintf("--peers: no quorum for %v, so the job has not run here", patience), Hint: hint})
+			return
+		}
+	}
+}
+
+// keepVoting delays the end of a standby while the command on another peer needs this voter. Otherwise, when an operator
+// stops all peers, the command would be killed before it has cleaned up.
+func (f *runFlags) keepVoting(name policy.App, self node.Name) {
+	n := f.voter.Load()
+	if n == nil {
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, peersMax)
+	defer cancel()
+	for told := false; bus.Sleep(ctx, time.Second); { // in a second, the owner's record shows which standbys have left
+		doc, err := n.Status(ctx)
+		if err != nil || !candidate.NeedsVoter(&doc, name, self) {
+			return
+		}
+		if !told {
+			told = true
+			f.print(candidate.Note{Text: fmt.Sprintf("waiting up to %v for the command to end on another peer, which needs this voter. To end now, send the signal again", peersMax)})
+		}
+	}
 }

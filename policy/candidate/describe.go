@@ -2,6 +2,7 @@ package candidate
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -63,4 +64,15 @@ func (s Stored) Conflict() string {
 		return ""
 	}
 	return fmt.Sprintf("%s already runs under regent run, on %s. End all its candidates first, or give the app another name", s.Record.Name, s.Record.Owner)
+}
+
+// NeedsVoter reports whether a singleton that runs on another peer would lose its quorum without the voter that has
+// made the status. With "regent run --peers", each candidate is a voter, and the voters of other candidates may be about to end too.
+func NeedsVoter(d *status.Document, name policy.App, leaving node.Name) bool {
+	i := slices.IndexFunc(d.Singletons, func(a status.App) bool { return a.Name == name && a.State == status.AppRunning })
+	if i < 0 || !d.Quorum.OK {
+		return false
+	}
+	staying := slices.DeleteFunc(slices.Clone(d.Singletons[i].StartedOn), func(n node.Name) bool { return n == leaving })
+	return len(staying) < d.Quorum.Needed() || d.QuorumLoss(d.Node) != ""
 }

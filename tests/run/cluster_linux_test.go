@@ -132,6 +132,35 @@ func TestPeers(t *testing.T) {
 	w.shows("regent verify", "no violation")
 }
 
+func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {
+	w := newWorld(t)
+	w.withCookie()
+	w.write("slow", "#!/bin/sh\ntrap 'sleep 5; echo cleaned >done; exit 0' TERM\necho $$ >pid\nwhile :; do sleep 0.1; done\n")
+	line := w.run + "--peers " + w.peers() + " -- ./slow"
+	peers := []*process{w.start(line), w.start(line), w.start(line)}
+	w.shows("regent status", "regent run, 2 standbys")
+	w.await("the command runs", func() bool { return w.read("pid") != "" })
+	for _, p := range peers {
+		p.signal(syscall.SIGTERM)
+	}
+	var codes []int
+	for _, p := range peers {
+		codes = append(codes, p.wait())
+	}
+	if slices.Sort(codes); !slices.Equal(codes, []int{0, 143, 143}) || w.read("done") == "" {
+		t.Errorf("the peers have ended with %v, and the command has written %q", codes, w.read("done"))
+	}
+}
+
+func TestJobEndsIfItsPeersAreGone(t *testing.T) {
+	if !*long {
+		t.Skip("SKIPPED: waits half a minute: make long")
+	}
+	w := newWorld(t)
+	w.withCookie()
+	w.start(w.run+"--once --window 1s --peers "+w.peers()+" -- ./app").exits(125, "the job has not run here")
+}
+
 // TestDocumentedLines starts each "regent run" of the pages three times, and then runs the other commands.
 func TestDocumentedLines(t *testing.T) {
 	t.Parallel()

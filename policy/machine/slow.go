@@ -17,9 +17,9 @@ import (
 const slack = time.Second
 
 // failoverTimes has the steps of a failover to this node, from its first claim until the app's program runs. It is empty if the claim
-// is no failover, or was held back on purpose.
+// is no failover.
 type failoverTimes struct {
-	from                    policy.Session
+	after                   policy.Epoch // of the instance that has ended
 	proofLate, frozen       time.Duration
 	due, claimed, confirmed Instant
 	ordered                 Instant // when this node ordered the start; 0: not yet
@@ -35,15 +35,17 @@ func (m *Machine) noteHeldFailover(a *app) {
 // timeFailover is called for each claim. A claim without an answer is sent again, even if it has arrived.
 func (m *Machine) timeFailover(a *app) {
 	owner, silent := m.memberOf[a.rec.Owner.Node], a.silence.since
+	ownerDied := owner != nil && m.ended(a.rec.Owner)
+	passedOn := a.rec.Owner.Empty() && a.rec.StartType == policy.StartFailover // for example, by a node that stops
 	switch {
 	case m.owns(a):
-	case owner == nil || !m.ended(a.rec.Owner) || a.silence.held || a.Spec.Timeout == policy.Infinite || m.follows(a):
+	case !ownerDied && !passedOn || m.follows(a):
 		a.failover = failoverTimes{}
-	case a.failover.from != a.rec.Owner.Session:
-		a.failover = failoverTimes{
-			from: a.rec.Owner.Session, proofLate: m.proofDelay(a, owner),
-			due: max(owner.since, silent.Add(a.timeout())), claimed: m.now,
-		}
+	case a.failover.claimed != 0 && a.failover.after == a.rec.High:
+	case passedOn || a.silence.held: // the wait until now was on purpose
+		a.failover = failoverTimes{after: a.rec.High, due: m.now, claimed: m.now}
+	default:
+		a.failover = failoverTimes{after: a.rec.High, proofLate: m.proofDelay(a, owner), due: max(owner.since, silent.Add(a.timeout())), claimed: m.now}
 		if silent >= m.freeze.to && silent < m.freeze.to.Add(m.cfg.Lease.Suspicion()+slack) { // the owner may have died during the freeze
 			a.failover.frozen = m.freeze.to.Sub(m.freeze.from)
 		}
@@ -69,7 +71,7 @@ func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
 
 // timeStart is called at the first start under a claim.
 func (m *Machine) timeStart(a *app, c *claim) {
-	if a.failover.from != "" {
+	if a.failover.claimed != 0 {
 		a.failover.ordered = m.now
 		m.reportSlowFailover(a, c.epoch)
 	}
@@ -107,10 +109,8 @@ func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
 		{t.proofLate, "the proof of the owner's death came %v late"},
 		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
 		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},
+		{t.ordered.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"},
 		{m.now.Sub(t.ordered), "this node needed %v to execute the command: it is busy, or starts many apps at once"},
-	}
-	if m.group(a) == nil {
-		steps = append(steps, step{t.ordered.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"})
 	}
 	var late time.Duration
 	for _, s := range steps {
@@ -118,6 +118,9 @@ func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
 	}
 	if late > slack {
 		slowest := slices.MaxFunc(steps, func(a, b step) int { return cmp.Compare(a.took, b.took) })
+		if frozen := m.freeze.to.Sub(m.freeze.from); m.freeze.to > t.claimed && frozen > slowest.took/2 { // the step is not to blame
+			slowest = step{frozen, "this node was frozen for %v"}
+		}
 		detail := fmt.Sprintf("%v later than forecast: "+slowest.text, late.Round(time.Millisecond), slowest.took.Round(time.Millisecond))
 		t.reported = true
 		m.slowFailovers++

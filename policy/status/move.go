@@ -14,6 +14,9 @@ import (
 
 // AddLastMove adds the steps of the app's last move. events must be sorted by time.
 func (w *Why) AddLastMove(events []audit.Event) {
+	if e := earlierSlowFailover(events, w.App); e != nil {
+		w.Condition = append(w.Condition, fmt.Sprintf("before the last move, at %s, %s", timeText(policy.TimeOf(e.Time), w.zone, TimeFormat), eventText(*e)))
+	}
 	var before time.Time
 	for i, e := range lastMoveEvents(events, w.App) {
 		if i == 0 || e.Time.Before(before) { // the clocks of two machines may differ
@@ -37,7 +40,7 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	if i < 0 {
 		return nil
 	}
-	move := slices.Concat(slowFailoverBefore(events[:i], events[i]), eventsBefore(events[:i], events[i]), events[i:i+1])
+	move := slices.Concat(eventsBefore(events[:i], events[i]), events[i:i+1])
 	for _, e := range events[i+1:] {
 		if e.App != app || e.Epoch != events[i].Epoch {
 			continue
@@ -52,14 +55,12 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	return move
 }
 
-// slowFailoverBefore returns a slow failover that came shortly before the claim. After a slow failover, an app often moves again at once.
-func slowFailoverBefore(events []audit.Event, claim audit.Event) []audit.Event {
-	for _, e := range slices.Backward(events) {
-		if claim.Time.Sub(e.Time) > moveMax {
-			break
-		}
-		if e.Type == audit.SlowFailover && e.App == claim.App {
-			return []audit.Event{e}
+// earlierSlowFailover returns a slow failover that came shortly before the last move, or nil. After a slow failover, an app often moves again at once.
+func earlierSlowFailover(events []audit.Event, app policy.App) *audit.Event {
+	last := lastClaim(events, app)
+	for i := last - 1; i >= 0 && events[last].Time.Sub(events[i].Time) <= moveMax; i-- {
+		if events[i].Type == audit.SlowFailover && events[i].App == app {
+			return &events[i]
 		}
 	}
 	return nil

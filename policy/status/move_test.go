@@ -36,11 +36,14 @@ func TestLastMove(t *testing.T) {
 		got = append(got, eventText(e))
 	}
 	want := []string{
-		"the failover to n1@h was slow (2s later)",
 		"n1@h is suspect (connection closed)", "n1@h is certified dead", "n2@h claimed a, epoch 2", "a starting on n2@h", "a started on n2@h",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the last move is\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	w := Why{App: "a"}
+	if w.AddLastMove(events); len(w.Condition) != 1 || !strings.HasSuffix(w.Condition[0], "the failover to n1@h was slow (2s later)") {
+		t.Errorf("the earlier slow failover is shown as %q", w.Condition)
 	}
 	if got := lastMoveEvents(events, "c"); got != nil {
 		t.Errorf("an app without a claim has the move %v", got)

@@ -57,6 +57,32 @@ func TestSlowFailoverNamesItsSlowStep(t *testing.T) {
 	}
 }
 
+func TestSlowDiskIsReportedForEveryKindOfFailover(t *testing.T) {
+	for _, kind := range []string{"the node stops", "after", "with"} {
+		db, web := startedAtBoot(distributedApp(specOf("db", "n1", "n2"))), startedAtBoot(distributedApp(specOf("web", "n1", "n2")))
+		db.Spec.FullStart, web.Spec.FullStart = true, true
+		want := []string{"db", "web"}
+		switch kind {
+		case "after":
+			web.After = []policy.App{"db"}
+		case "with":
+			db.Spec.Together, web.Spec.Together, want = []policy.App{"db", "web"}, []policy.App{"db", "web"}, want[:1]
+		}
+		c := clusterWith(t, db, web)
+		c.node("n1").slowStops = map[policy.App]time.Duration{"web": 500 * time.Millisecond}
+		c.bootAll()
+		if c.node("n2").diskSlow = 2 * time.Second; kind == "the node stops" {
+			c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+		} else {
+			c.node("n1").kill()
+		}
+		c.run(30 * time.Second)
+		for _, app := range want {
+			c.wantInTrace("slow_failover " + app)
+		}
+	}
+}
+
 // The store can't take the proof of death. A short loss of the quorum costs no lease, and a long one costs all leases.
 func TestLostQuorumMakesAFailoverSlow(t *testing.T) {
 	for _, outage := range []time.Duration{6 * time.Second, 30 * time.Second} {

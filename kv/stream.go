@@ -42,12 +42,19 @@ func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, errNoSubsc
 	case errors.Is(err, nats.ErrMaxPayload):
 		class = ErrTooLarge
 	case !isAny(err, context.DeadlineExceeded, context.Canceled, nats.ErrTimeout):
-	case errors.Is(last, nats.ErrPermissionViolation) && strings.Contains(last.Error(), `"`+msg.Subject+`"`):
+	case errors.Is(last, nats.ErrPermissionViolation) && s.forbids(last, msg.Subject):
 		class, err = ErrNoRights, last // a forbidden request gets no answer
 	case s.nc.IsConnected():
 		class = ErrNoAnswer
 	}
 	return fmt.Errorf("%w (%w)", class, err)
+}
+
+// forbids reports whether a permission violation is about the subject of a request, or about the subscription for all replies.
+func (s stream) forbids(violation error, subject string) bool {
+	inbox, text := s.nc.NewRespInbox(), violation.Error()
+	replies := inbox[:strings.LastIndexByte(inbox, '.')] + ".*"
+	return strings.Contains(text, `"`+subject+`"`) || strings.Contains(text, `"`+replies+`"`)
 }
 
 func decodeReply(data []byte, resp any) error {

@@ -127,6 +127,8 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 		return wrong("--on-lost: %q is not a signal such as TERM or USR1", f.onLost)
 	case changed("retry") && !f.job.Once:
 		return wrong("--retry needs --once")
+	case f.job.Retry > 0 && f.job.Skip:
+		return wrong("--retry can't use --or-skip: no candidate would stand by for the next attempt")
 	case changed("window") && !f.job.Once && !f.job.Skip:
 		return wrong("--window needs --once or --or-skip")
 	case f.job.Retry < 0 || f.job.Window < 0:

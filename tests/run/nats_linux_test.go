@@ -36,14 +36,17 @@ func TestUselessNATS(t *testing.T) {
 		may := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{subject}}}
 		return server.Options{JetStream: true, NoAuthUser: "u", Users: []*server.User{{Username: "u", Password: "p", Permissions: may}}}
 	}
+	deaf := deny("nothing")
+	deaf.Users[0].Permissions.Subscribe = &server.SubjectPermission{Deny: []string{"_INBOX.>"}}
 	for name, c := range map[string]struct {
 		server.Options
 		says string
 	}{
-		"no JetStream":           {server.Options{}, "JetStream is not available"},
-		"no login":               {server.Options{JetStream: true, Username: "u", Password: "p"}, "refused by the NATS server"},
-		"no right for JetStream": {deny("$JS.API.>"), "permission denied"},
-		"no right to write":      {deny("$KV.regent_default.singleton.>"), "permission denied"},
+		"no JetStream":            {server.Options{}, "JetStream is not available"},
+		"no login":                {server.Options{JetStream: true, Username: "u", Password: "p"}, "refused by the NATS server"},
+		"no right for JetStream":  {deny("$JS.API.>"), "permission denied"},
+		"no right to get replies": {deaf, "permission denied"},
+		"no right to write":       {deny("$KV.regent_default.singleton.>"), "permission denied"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

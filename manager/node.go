@@ -491,7 +491,8 @@ func (n *Node) startTasks(ctx context.Context) {
 			}
 		})
 	}
-	go n.reloader.watchFiles(ctx) // nobody waits for it, because a file may be on a mount that hangs
+	go n.reloader.watchPrograms(ctx)
+	go n.reloader.watchFiles(ctx) // nobody waits for these two, because a file may be on a mount that hangs
 	if !n.opts.Shared {
 		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.path, n.log) })
 	}

@@ -258,6 +258,34 @@ func (r *reloader) watchFiles(ctx context.Context) {
 	}
 }
 
+// programsEvery is how often a standby checks that its programs are still there. With many apps it checks less often.
+const programsEvery = 10 * time.Second
+
+// watchPrograms tells the state machine which commands of its standby apps could not start, until ctx ends.
+func (r *reloader) watchPrograms(ctx context.Context) {
+	self := node.Name(r.opts.Name)
+	for pause, brokenBefore := programsEvery, false; bus.SleepToBeat(ctx, pause); {
+		begun, used, broken := time.Now(), r.agent.Config(), map[policy.App]string{}
+		for _, a := range r.agent.Status().Apps {
+			if a.Node == "" || a.Node == self || !slices.Contains(a.StartedOn, self) || r.opts.Apps[string(a.Name)] != nil {
+				continue
+			}
+			if app, ok := used.App(a.Name); ok && len(app.Command) > 0 {
+				if err := commandOf(*app).Check(); err != nil {
+					broken[a.Name] = err.Error()
+				}
+			}
+		}
+		r.mu.Lock()
+		if used == r.agent.Config() && (brokenBefore || len(broken) > 0) { // after a reload, the result is outdated
+			brokenBefore = len(broken) > 0
+			r.agent.Post(machine.ProgramsChecked{Broken: broken})
+		}
+		r.mu.Unlock()
+		pause = max(programsEvery, min(1000*time.Since(begun), 2*time.Minute))
+	}
+}
+
 // describe compares the node with its files, which are nil if the node has none or can't read them.
 func (r *reloader) describe(files *Config, err error) machine.FilesRead {
 	used, a := r.agent.Config(), r.authority.Get()

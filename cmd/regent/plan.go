@@ -93,7 +93,10 @@ func planText(p *status.Plan, colours palette) string {
 		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", toneNormal
 		switch f.Fate {
 		case status.FateMoves:
-			down, t = f.Downtime(), toneWarning
+			if down, t = f.Downtime(), toneWarning; f.Reason != "" {
+				down, t = "maybe until repaired", toneAlarm
+				notes.WriteString(oneLine(f.Sentence()) + "\n")
+			}
 		case status.FateHomeless:
 			then, down, t = "no home", "until repaired", toneAlarm
 			if p.QuorumOK { // otherwise the first line gives the reason

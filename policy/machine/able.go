@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -222,7 +223,7 @@ func (m *Machine) decideFailure(a *app) {
 	}
 }
 
-// noteBroken records a failed start if the app's command was unusable at boot and another node now owns
+// noteBroken records a failed start if the app's command is unusable and another node now owns
 // the app. Otherwise this node would take the app over, and then fail to start it.
 func (m *Machine) noteBroken(a *app) {
 	switch {
@@ -232,6 +233,30 @@ func (m *Machine) noteBroken(a *app) {
 		m.failedHere(a, a.Broken)
 		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: a.Broken})
 		a.Broken = ""
+	}
+}
+
+// ProgramsChecked names the apps for which this node stands by, but whose commands could not start now. The values say why.
+type ProgramsChecked struct{ Broken map[policy.App]string }
+
+// A program may vanish long after the boot. The node then counts as failed for that app until the program is back, so that
+// the status shows the problem, and no drain relies on this node.
+func (in ProgramsChecked) apply(m *Machine) {
+	for _, a := range m.apps {
+		head := m.head(a)
+		switch why := in.Broken[a.App]; {
+		case why != "" && head.failed == "" && a.run == nil && a.claim == nil:
+			a.Broken, a.vanished = why, why
+		case why == "" && a.vanished != "":
+			if strings.HasSuffix(head.failed, a.vanished) {
+				head.failure, m.heartbeat.changed = failure{recalled: true}, true
+			}
+			a.Broken, a.vanished = "", ""
+		default:
+			continue
+		}
+		m.touch(a)
+		m.touch(head)
 	}
 }
 

@@ -41,9 +41,10 @@ type app struct {
 	told    AppHeartbeat // the app's part of the present edition
 
 	onAgenda        bool
-	waits           bool // its last decision has waited for a time
-	throttled       bool // its last decision could not write
-	untold, unshown bool // it was decided since the last heartbeat; since the last status
+	waits           bool   // its last decision has waited for a time
+	vanished        string // see ProgramsChecked
+	throttled       bool   // its last decision could not write
+	untold, unshown bool   // it was decided since the last heartbeat; since the last status
 }
 
 // clone returns a copy that shares nothing that the machine changes in place.

@@ -87,7 +87,7 @@ type AppConfig struct {
 	Restart policy.Restart
 	After   []policy.App // these apps must run before this app starts
 	Start   bool         // started as soon as the node is up
-	Broken  string       // why the command could not have started when the node booted; empty: no reason is known
+	Broken  string       // why the command could not have started when the node last checked it; empty: no reason is known
 
 	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven bool             // this node's files set on_crash_loop

@@ -32,7 +32,7 @@ type Forecast struct {
 	Now     node.Name   `json:"now"`                // where it runs now; empty: nowhere, or a local app
 	Then    node.Name   `json:"then"`               // where it would run; empty: nowhere, or a local app
 	LocalOn []node.Name `json:"local_on,omitempty"` // where a local app would still run
-	Reason  string      `json:"reason,omitempty"`   // why the app would have no home
+	Reason  string      `json:"reason,omitempty"`   // why the app would have no home, or why its move may fail
 
 	// An app that moves is down for at least MinMS, if its node's death is proved at once. It is down
 	// for at most MaxMS, if the whole machine is lost. The time that the app needs to start is extra.
@@ -144,6 +144,9 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	}
 	lease := policy.Lease{TTL: max(d.lease(a.Node), d.lease(next), time.Duration(a.timeoutMS())*time.Millisecond)}
 	f := Forecast{App: a.Name, Fate: FateMoves, Now: a.Node, Then: next, MinMS: a.timeoutMS(), MaxMS: lease.FailoverMax().Milliseconds()}
+	if i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == next }); !a.Candidates[i].isReady() {
+		f.Reason = OneLine(a.Candidates[i].words())
+	}
 	for _, i := range d.needs(a) {
 		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle {
 			return homeless("it starts only after %s, which would not run", all[i].App)

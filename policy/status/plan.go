@@ -43,6 +43,8 @@ const DowntimeHelp = "The first time holds if only regent dies, the second if th
 // Sentence says what would happen to the app.
 func (f *Forecast) Sentence() string {
 	switch {
+	case f.Fate == FateMoves && f.Reason != "":
+		return fmt.Sprintf("%s may stay down: %s would try to start it, but %s", f.App, f.Then, f.Reason)
 	case f.Fate == FateMoves:
 		return fmt.Sprintf("%s would move to %s, and be down for %s", f.App, f.Then, f.Downtime())
 	case f.Fate == FateHomeless:

@@ -317,3 +317,18 @@ func TestHeldFailbackDelaysNoOtherFailback(t *testing.T) {
 		c.failWithTrace("myapp has not moved back")
 	}
 }
+
+func TestStandbyWithoutItsProgramIsNoTarget(t *testing.T) {
+	c := running(t, nil)
+	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n3@h"}, "ok")
+	c.node("n2").step(machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "no such file"}})
+	c.run(time.Minute)
+	c.wantWhy("n1", "the app failed there: no such file")
+	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n1@h"}, "no other node can run myapp")
+	c.wantOn("n1")
+	c.node("n2").step(machine.ProgramsChecked{})
+	c.run(time.Second)
+	c.wantOn("n1")
+	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n1@h"}, "ok")
+	c.wantOn("n2")
+}

@@ -20,7 +20,7 @@ const slack = time.Second
 // is no failover.
 type failoverTimes struct {
 	after                   policy.Epoch // of the instance that has ended
-	proofLate, frozen       time.Duration
+	proofLate, frozen, deaf time.Duration
 	due, claimed, confirmed Instant
 	ordered                 Instant // when this node ordered the start; 0: not yet
 	reported                bool
@@ -29,7 +29,8 @@ type failoverTimes struct {
 // noteHeldFailover notes that this node has a good reason to claim later than forecast.
 func (m *Machine) noteHeldFailover(a *app) {
 	a.silence.held = a.silence.held || !a.listed(m.cfg.Self) || a.Spec.Timeout == policy.Infinite ||
-		!a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil || m.awaitedApp(a) != nil
+		!a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil
+	a.silence.awaited = a.silence.awaited || m.awaitedApp(a) != nil
 }
 
 // timeFailover is called for each claim. A claim without an answer is sent again, even if it has arrived.
@@ -42,12 +43,18 @@ func (m *Machine) timeFailover(a *app) {
 	case !ownerDied && !passedOn || m.follows(a):
 		a.failover = failoverTimes{}
 	case a.failover.claimed != 0 && a.failover.after == a.rec.High:
-	case passedOn || a.silence.held: // the wait until now was on purpose
+	case passedOn, a.silence.held && m.now.Sub(owner.since) > slack: // the wait until now was on purpose
 		a.failover = failoverTimes{after: a.rec.High, due: m.now, claimed: m.now}
 	default:
 		a.failover = failoverTimes{after: a.rec.High, proofLate: m.proofDelay(a, owner), due: max(owner.since, silent.Add(a.timeout())), claimed: m.now}
-		if silent >= m.freeze.to && silent < m.freeze.to.Add(m.cfg.Lease.Suspicion()+slack) { // the owner may have died during the freeze
+		switch stall := m.lastStall(); { // the owner may have died while this node could not notice it
+		case silent >= m.freeze.to && silent < m.freeze.to.Add(m.cfg.Lease.Suspicion()+slack):
 			a.failover.frozen = m.freeze.to.Sub(m.freeze.from)
+		case a.failover.proofLate <= 0 && silent.Sub(stall.to).Abs() < slack && a.timeout() < stall.to.Sub(stall.from):
+			a.failover.deaf = stall.to.Sub(stall.from)
+		}
+		if a.silence.held || a.silence.awaited {
+			a.failover.due = m.now
 		}
 	}
 }
@@ -55,13 +62,18 @@ func (m *Machine) timeFailover(a *app) {
 // span is a period in which this node was held up.
 type span struct{ from, to Instant }
 
+// lastStall returns the last period in which the store did not answer this node.
+func (m *Machine) lastStall() span {
+	if r := m.self.req; r != nil && m.now.Sub(r.sent) > slack {
+		return span{r.sent, m.now}
+	}
+	return m.stall
+}
+
 // proofDelay returns how long a late proof of death has held up the failover. The proof is due after one lease.
 // If somebody saw that the owner's processes were gone, it was due as soon as the store would take it.
 func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
-	proved, timedOut, stall := owner.since, a.silence.since.Add(a.timeout()), m.stall
-	if r := m.self.req; r != nil && m.now.Sub(r.sent) > slack {
-		stall = span{r.sent, m.now}
-	}
+	proved, timedOut, stall := owner.since, a.silence.since.Add(a.timeout()), m.lastStall()
 	due := a.silence.since.Add(m.longest)
 	if rec := owner.value.Node; rec != nil && rec.Death.Proof != policy.ProofLease && proved < stall.to.Add(slack) {
 		due = min(due, stall.from)
@@ -106,6 +118,7 @@ func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
 	}
 	steps := []step{
 		{t.frozen, "this node was frozen for %v, and may have noticed the death that much later"},
+		{t.deaf, "the store did not answer this node for %v, so the node may have noticed the death that much later"},
 		{t.proofLate, "the proof of the owner's death came %v late"},
 		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
 		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},

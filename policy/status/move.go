@@ -55,11 +55,11 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	return move
 }
 
-// earlierSlowFailover returns a slow failover that came shortly before the last move, or nil. After a slow failover, an app often moves again at once.
+// earlierSlowFailover returns the move before the last one if that was a recent slow failover, or nil. After a slow failover, an app often moves again at once.
 func earlierSlowFailover(events []audit.Event, app policy.App) *audit.Event {
 	last := lastClaim(events, app)
 	for i := last - 1; i >= 0 && events[last].Time.Sub(events[i].Time) <= moveMax; i-- {
-		if events[i].Type == audit.SlowFailover && events[i].App == app {
+		if events[i].Type == audit.SlowFailover && events[i].App == app && events[i].Epoch == events[last].Epoch-1 {
 			return &events[i]
 		}
 	}

@@ -166,3 +166,19 @@ func TestFailoverAfterANewSpecificationIsNotSlow(t *testing.T) {
 		}
 	}
 }
+
+func TestLostQuorumIsReportedForAnAppThatWaitsForAnother(t *testing.T) {
+	db, web := startedAtBoot(distributedApp(specOf("db", "n1", "n2"))), startedAtBoot(distributedApp(specOf("web", "n1", "n2")))
+	web.After = []policy.App{"db"}
+	c := clusterWith(t, db, web)
+	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
+	c.node("n1").host, c.node("n2").host = c.node("n3").host, c.node("n3").host
+	c.bootAll()
+	c.run(20 * time.Second)
+	c.lost = true
+	c.node("n1").kill()
+	c.run(6 * time.Second)
+	c.lost = false
+	c.run(30 * time.Second)
+	c.wantInTrace("slow_failover web")
+}

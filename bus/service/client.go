@@ -122,7 +122,7 @@ func (c Client) ping(ctx context.Context, n node.Name, text string, timeout time
 
 // Do is like Call, but repeats the request after a lost answer or a short outage. The node carries
 // out the request only once. When Do gives up, the node drops the request, unless it is in the store already.
-// The errors are *Error, ErrNoNode, ErrNoQuorum and the cause of ctx.
+// The errors are *Error, ErrNoNode, ErrUnanswered, ErrNoQuorum and the cause of ctx.
 func (c Client) Do(ctx context.Context, n node.Name, r Request, reply any) error {
 	c.id = rand.Text()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -162,9 +162,13 @@ func (c Client) repeat(ctx context.Context, n node.Name, r Request, reply any) e
 		case err == nil, maybeDone && r.AlreadyDone(err):
 			return nil
 		case errors.Is(err, ErrNoNode):
-			if absentSince = cmp.Or(absentSince, time.Now()); time.Since(absentSince) > absentMax {
-				return err
+			if absentSince = cmp.Or(absentSince, time.Now()); time.Since(absentSince) <= absentMax {
+				continue
 			}
+			if maybeDone {
+				return fmt.Errorf("%w: %s went down after it got the command", ErrUnanswered, n)
+			}
+			return err
 		case errors.Is(err, ErrUnanswered):
 			maybeDone, absentSince = true, time.Time{}
 		case Code(err) != CodeUnavailable:

@@ -669,3 +669,15 @@ func TestFieldsOfOtherVerbsAreNotDecoded(t *testing.T) {
 		t.Errorf("decoded %v, error %v", r.Apps, err)
 	}
 }
+
+func TestResultIsUnknownIfTheNodeDiesWithTheCommand(t *testing.T) {
+	s := startServer(t)
+	dying := dial(t, s)
+	if _, err := dying.NATS().Subscribe(testCluster.API("a@h", VerbStop), func(*nats.Msg) { dying.NATS().Close() }); err != nil || dying.NATS().Flush() != nil {
+		t.Fatal(err)
+	}
+	c := Client{Conn: dial(t, s).NATS(), Cluster: testCluster}
+	if err := c.Do(patient(t), "a@h", Request{Verb: VerbStop, App: "web"}, nil); !errors.Is(err, ErrUnanswered) || errors.Is(err, ErrNoNode) {
+		t.Errorf("the error is: %v", err)
+	}
+}

@@ -104,7 +104,7 @@ func requestError(n node.Name, verb string, err error) error {
 		e.Hint = hintNotLoaded
 	case errors.Is(err, service.ErrNoNode):
 		e.Hint = "to list the nodes, run: regent nodes"
-	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
+	case errors.Is(err, service.ErrUnanswered), errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
 		e.Hint = "the cluster may keep working on this command. To check, run: regent status"
 	}
 	return e

@@ -108,6 +108,18 @@ func (r *reloader) checkStart(app config.App) error {
 	return commandOf(app).Check()
 }
 
+// checkRestart returns why an app that runs here could not start again.
+func (r *reloader) checkRestart(name policy.App) error {
+	if !slices.Contains(r.agent.Status().Instances, name) {
+		return nil
+	}
+	app, configured := r.agent.Config().App(name)
+	if !configured {
+		return nil
+	}
+	return samehost.AwaitDisk(time.Second, func() error { return r.checkStart(*app) })
+}
+
 // reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
 func (r *reloader) reload(ctx context.Context, c, from *Config) ([]Change, error) {
 	changes, await, err := r.apply(c, from)

@@ -103,6 +103,13 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:
 		return h.node.serveReload(ctx, r.Plan)
+	case service.VerbRestart:
+		if !h.node.running.Load() {
+			return nil, ErrNotRunning
+		}
+		if err := h.node.reloader.checkRestart(r.App); err != nil {
+			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
+		}
 	case service.VerbLoad:
 		if len(r.Nodes) > 0 {
 			s, _ := r.Spec() // the service has checked the request

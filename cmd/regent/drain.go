@@ -88,6 +88,7 @@ func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
 	if text.Len() == 0 {
 		fmt.Fprintf(&text, "no app runs on %s\n", r.Node)
 	}
+	text.WriteString(quorumWarning(doc, r.Node))
 	if err := printf(c.command, "%sthis was a dry run: nothing has changed\n", &text); err != nil {
 		return err
 	}
@@ -121,10 +122,15 @@ func drainedText(before, after *status.Document, n node.Name) string {
 	if drain := findNode(after, n).Drain; drain != nil && drain.Until != 0 {
 		fmt.Fprintf(&text, "the drain ends by itself at %s\n", before.TimeText(drain.Until))
 	}
-	if problem := after.QuorumLoss(n); problem != "" {
-		fmt.Fprintf(&text, "WARNING: don't stop %s now, because %s\n", n, problem)
+	return text.String() + quorumWarning(after, n)
+}
+
+// quorumWarning returns a line if the quorum needs node n, and else "".
+func quorumWarning(doc *status.Document, n node.Name) string {
+	if problem := doc.QuorumLoss(n); problem != "" {
+		return fmt.Sprintf("WARNING: don't stop %s now, because %s\n", n, problem)
 	}
-	return text.String()
+	return ""
 }
 
 func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {

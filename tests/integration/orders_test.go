@@ -4,6 +4,8 @@ package integration
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -84,4 +86,29 @@ apps:
 	until("node2 is down", func(_ status.App, n status.Node) bool { return n.State == status.NodeDown })
 	says("forgotten", "forget", "node2@lxw")
 	m.until("the status lists one node", at, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 1 })
+}
+
+func TestVanishedProgramIsNoticed(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	program := filepath.Join(t.TempDir(), "web")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	at := m.configure("c.yaml", longLease+`servers: [node1@lxw]
+distributed: [{app: web, nodes: [node1@lxw, node2@lxw]}]
+apps: {web: {command: [`+program+`]}}
+`, "node1@lxw", "node2@lxw")["node1@lxw"]
+	for _, n := range []string{"node1@lxw", "node2@lxw"} {
+		m.begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster", "--start", "web")
+	}
+	m.until("web runs", at, runsOn("web", "node1@lxw"))
+
+	_ = os.Remove(program)
+	if r := m.run("restart", "web", "--server", "tls://"+at); !strings.Contains(fmt.Sprint(r), "web keeps running, because it could not start again") {
+		t.Errorf("restart without the program: %v", r)
+	}
+	m.until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
+		return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: the app failed there")
+	})
 }

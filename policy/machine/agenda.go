@@ -15,6 +15,9 @@ import (
 // An app comes onto the agenda if something about it changes: its record, its instance, an order, a
 // heartbeat, or its owner. All apps come onto the agenda if the node's own state changes (see basis).
 // An app stays there until it is at rest. The simulation checks with CheckRest that no change is missed.
+//
+// A pause or the setting "failback" may hold an app for hours. Its move also depends on other apps and nodes. So a held
+// app leaves the agenda, but comes back when anything at all changes.
 
 type agenda struct {
 	apps    []*app
@@ -23,8 +26,17 @@ type agenda struct {
 	basis   basis
 	claims  int  // unanswered claims at the start of the round
 	nodes   bool // some member has changed set
-	waits   int  // counts how often a decision has waited for a time
+
+	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
+
+	held      []*app
+	stirred   bool    // an app or a node has changed since the held apps were decided
+	due       Instant // the earliest time for which an app has waited since then; 0: none
+	troubleAt Instant // as it was then; it delays a failback
 }
+
+// earlier returns the earlier of two times. 0 counts as never.
+func earlier(a, b Instant) Instant { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // basis is the part of the node's state on which the decisions about every app depend.
 type basis struct {
@@ -38,6 +50,7 @@ type basis struct {
 // touch puts the app and its group on the agenda.
 func (m *Machine) touch(a *app) {
 	m.markDirty()
+	m.agenda.stirred = true
 	m.enlist(a)
 	for _, b := range m.group(a) {
 		m.enlist(b)
@@ -52,7 +65,7 @@ func (m *Machine) enlist(a *app) {
 
 func (m *Machine) touchAll() {
 	m.markDirty()
-	m.agenda.apps, m.agenda.sorted = append(m.agenda.apps[:0:0], m.apps...), true
+	m.agenda.apps, m.agenda.sorted, m.agenda.held = append(m.agenda.apps[:0:0], m.apps...), true, nil
 	for _, a := range m.apps {
 		a.onAgenda = true
 	}
@@ -76,6 +89,12 @@ func (m *Machine) decideAgenda() {
 		m.heartbeat.changed = m.heartbeat.changed || now.setBack
 		g.basis, m.heartbeat.witness = now, now.setBack || m.isWitness()
 		m.touchAll()
+	}
+	if g.stirred || g.nodes || g.troubleAt != m.past.troubleAt || len(g.held) == 0 || g.due != 0 && m.basisPassed(g.due) {
+		for _, a := range g.held {
+			m.enlist(a)
+		}
+		g.held, g.stirred, g.due, g.troubleAt = nil, false, 0, m.past.troubleAt
 	}
 	if g.nodes {
 		for _, a := range m.apps {
@@ -112,9 +131,13 @@ func (m *Machine) hasChanged(s policy.Slot) bool { return !s.Empty() && m.member
 func (m *Machine) closeAgenda() {
 	m.agenda.decided = append(m.agenda.decided, m.agenda.apps...)
 	busy := func(a *app) bool { return !m.atRest(a) }
+	notHeld := func(a *app) bool { return busy(a) && !m.isHeld(a) }
 	m.agenda.apps = slices.DeleteFunc(m.agenda.apps, func(a *app) bool {
 		m.noteDecided(a)
 		a.onAgenda = m.dirty || busy(a) || slices.ContainsFunc(m.group(a), busy)
+		if a.onAgenda && !m.dirty && !slices.ContainsFunc(m.groupOrSelf(a), notHeld) {
+			a.onAgenda, m.agenda.held = false, append(m.agenda.held, a)
+		}
 		return !a.onAgenda
 	})
 }
@@ -130,8 +153,15 @@ func (m *Machine) noteDecided(a *app) {
 }
 
 // atRest reports whether nothing is left to decide about the app. In doubt, it says no.
-func (m *Machine) atRest(a *app) bool {
-	if a.waits || a.throttled || a.req != nil || len(a.callers) > 0 || a.intent != nil || a.order != orderNone || a.take == takeCommand ||
+func (m *Machine) atRest(a *app) bool { return !a.waits && m.isSettled(a, false) }
+
+// isHeld reports whether only a pause or the setting "failback" keeps the app from rest.
+func (m *Machine) isHeld(a *app) bool {
+	return a.Spec != nil && (m.pauseOf(a) != nil || a.failback.At != 0) && m.isSettled(a, true)
+}
+
+func (m *Machine) isSettled(a *app, held bool) bool {
+	if a.throttled || a.req != nil || len(a.callers) > 0 || a.intent != nil || a.order != orderNone || a.take == takeCommand ||
 		a.pending != nil || m.storesPermit(a) || m.announces(a) != (a.announced > 0) {
 		return false
 	}
@@ -141,17 +171,17 @@ func (m *Machine) atRest(a *app) bool {
 		return a.run == nil && !a.started || a.run.works()
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)
-	case m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()):
+	case !held && m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()):
 		return false
 	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, runsToo):
 		return false
 	case a.run != nil || a.claim != nil || m.owns(a):
 		return a.run.works() && m.ownsByClaim(a) && m.isRunning(a)
 	case !m.live(rec.Owner):
-		return a.isStopped() || !a.listed(m.cfg.Self)
+		return a.isStopped() || !a.listed(m.cfg.Self) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
 	staysThere := !a.started || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
-	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && staysThere
+	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)
 }
 
 // runsOnFirstChoice reports whether the owner is up, and no node is better. A pause then holds nothing back.
@@ -165,7 +195,7 @@ func (m *Machine) CheckRest() error {
 	if m.dirty || m.phase == PhaseLeft {
 		return nil
 	}
-	defer func(at Instant) { m.wakeAt = at }(m.wakeAt)
+	defer func(at, due Instant) { m.wakeAt, m.agenda.due = at, due }(m.wakeAt, m.agenda.due)
 	for _, a := range m.apps {
 		if a.onAgenda {
 			continue
@@ -173,7 +203,7 @@ func (m *Machine) CheckRest() error {
 		before := a.clone()
 		m.decidePermit(a)
 		m.decideAbout(a)
-		if a.waits, a.throttled = false, false; len(m.actions) > 0 || m.dirty || !reflect.DeepEqual(before, a) {
+		if a.waits, a.throttled = before.waits, false; len(m.actions) > 0 || m.dirty || !reflect.DeepEqual(before, a) {
 			return fmt.Errorf("%w: %s was not at rest: actions %+v, %s", ErrInvariant, a.App, m.actions, difference(*before, *a))
 		}
 		if now := m.appHeartbeat(a); !a.untold && now != a.told {

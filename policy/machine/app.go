@@ -92,7 +92,7 @@ func (m *Machine) decideApps() {
 }
 
 func (m *Machine) decideAbout(a *app) {
-	waits := m.agenda.waits
+	m.agenda.waitsUntil = 0
 	a.throttled = false
 	m.forgetCrashes(a)
 	m.reportEarlierCleanupFailure(a)
@@ -103,7 +103,7 @@ func (m *Machine) decideAbout(a *app) {
 	if a.Spec != nil {
 		m.decideApp(a)
 	}
-	a.waits = m.agenda.waits != waits
+	a.waits, m.agenda.due = m.agenda.waitsUntil != 0, earlier(m.agenda.due, m.agenda.waitsUntil)
 }
 
 func (m *Machine) decideApp(a *app) {

@@ -268,7 +268,7 @@ func (m *Machine) markChanged() { m.dirty, m.heartbeat.changed = true, true }
 // passed reports whether the time has come. If not, the machine wakes up at that time.
 func (m *Machine) passed(at Instant) bool {
 	if m.now < at {
-		m.agenda.waits++
+		m.agenda.waitsUntil = earlier(m.agenda.waitsUntil, at)
 	}
 	return m.basisPassed(at)
 }

@@ -87,6 +87,9 @@ func (m *Machine) learnHeldMoves(mb *member) {
 }
 
 func (r *orderRecord) noteHeld(move string) {
+	if len(r.held) == heldMax-1 && !slices.Contains(r.held, move) {
+		move = "and more"
+	}
 	if len(r.held) < heldMax && !slices.Contains(r.held, move) {
 		r.held = append(slices.Clip(r.held), move) // a status may share the list
 	}

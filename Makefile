@@ -1,11 +1,11 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test external scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test external screens pictures freeze scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
 
-# The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
+# The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
-VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
+VERSION  ?= $(shell sed -n 's/^var release = "\(.*\)"/\1/p' cmd/regent/version.go)
 BUILDVCS := $(if $(shell git rev-parse HEAD 2>/dev/null),auto,false)
 
 # With the same flags for the program and its tests nothing is compiled twice, not even in another
@@ -46,6 +46,17 @@ test: ## run this after each change; needs only Go, takes four to five minutes
 external: ## whole clusters: external NATS, other voters, new cookies
 	go test ./tests/external -count=1 -parallel 4 -timeout 15m $(TESTFLAGS)
 
+# Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
+SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m
+screens: ## the page in a real browser, regent top in tmux, and the alert rules
+	$(SCREENS) -run 'TestPage(Follows|Carries|IsLight)|TestTopInTmux|TestAlertRules' $(TESTFLAGS)
+
+pictures: ## makes docs/pictures from the real page
+	$(SCREENS) -run 'TestPage(Follows|Carries)' -rewrite
+
+freeze: ## adds new flags, fields, keys, subjects and metrics to tests/frozen
+	go test ./bus ./kv ./cmd/regent ./manager/web ./tests/arch -run 'TestFrozen|TestEveryDeclaredMetric' -freeze
+
 # TESTFLAGS=-rewrite updates the golden files in tests/external/testdata/night.
 scripted-night: ## an operator's bad night, with the words that the operator sees
 	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
@@ -58,6 +69,7 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
 	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
 	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone|AreGone' -long $(TESTFLAGS)
+	$(SCREENS) -run TestPageIsLight -long -v $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
@@ -152,7 +164,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
+NIGHT = test external screens scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

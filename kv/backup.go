@@ -27,11 +27,16 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
-		if m := snap.newest[key]; key != identityKey && key != probeKey && key != RosterKey && m.howDeleted() == "" {
+		if m := snap.newest[key]; !belongsToItsBucket(key) && m.howDeleted() == "" {
 			all = append(all, Entry{key, m.Seq, m.Data})
 		}
 	}
 	return all, nil
+}
+
+// belongsToItsBucket reports whether a key would be wrong in any other bucket.
+func belongsToItsBucket(key string) bool {
+	return key == identityKey || key == probeKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix)
 }
 
 // Restored says what Restore did with one key.
@@ -100,7 +105,7 @@ func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, er
 // merge combines a key's current value with the backup's. The new value is valid only if r.Changed is set.
 func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	switch key, isRecord := keyOf(e.Key); {
-	case e.Key == identityKey || e.Key == probeKey || e.Key == RosterKey:
+	case belongsToItsBucket(e.Key):
 		r.What = "skipped: it belongs to the old bucket"
 	case e.Key == LoginsKey:
 		return mergeLogins(now.value(), e.Value)

@@ -163,16 +163,21 @@ func (h *History) findDeath(ctx context.Context, subject string, e audit.Event) 
 // EventFilter selects events. A zero field selects all.
 type EventFilter struct {
 	Since time.Time // by the clock of the server that stored the event
+	Until time.Time // the same; only for Newest
 	App   policy.App
 	Node  node.Name // the event's Node or From
+	Types []audit.EventType
 
 	// WithNodes adds events without an app. Read adds only those of the app's previous owner, after the app's events.
 	WithNodes bool
+	// WithoutApp makes Newest read only those events of Node that have no app. That is much quicker.
+	WithoutApp bool
 }
 
-// Match reports whether the filter selects the app and the node of an event.
+// Match reports whether the filter selects the app, the node and the type of an event.
 func (f EventFilter) Match(e audit.Event) bool {
-	return (f.App == "" || e.App == f.App || f.WithNodes && e.App == "") && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
+	return (f.App == "" || e.App == f.App || f.WithNodes && e.App == "") && (f.Node == "" || e.Node == f.Node || e.From == f.Node) &&
+		(len(f.Types) == 0 || slices.Contains(f.Types, e.Type))
 }
 
 // event decodes m. ok is false if m is not an event, or if the filter does not select it.

@@ -129,6 +129,9 @@ func Bind(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	return s, nil
 }
 
+// Assume is like Bind, but asks the server nothing. It is for the history and for cursors, on which no app's safety depends.
+func Assume(nc *nats.Conn, opts Options) *Store { return newStore(nc, opts) }
+
 // serverMinor is the minor version of the oldest NATS server that regent is tested with, 2.12. Older
 // servers differ in compare-and-set, republishing or stream settings.
 const serverMinor = 12

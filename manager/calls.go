@@ -259,11 +259,15 @@ const specMax = kv.MaxValue - 16<<10
 
 // CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.
 func CheckSpecs(specs []policy.Spec) error {
-	raw, err := json.Marshal(specs)
-	if err != nil || len(raw) > specMax {
-		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), len(raw), specMax)
+	if size := specSize(specs); size > specMax {
+		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), size, specMax)
 	}
 	return nil
+}
+
+func specSize(specs []policy.Spec) int {
+	raw, _ := json.Marshal(specs) // can't fail
+	return len(raw)
 }
 
 // Applied is the result of ApplyConfig: the nodes that are up, and a text for each change.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/web"
@@ -35,7 +35,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// This file starts the parts of a node and connects them. Only the methods of Node, here and in
+// This file starts the parts of a node and connects them. Only the methods of Node, here, in page.go and in
 // calls.go, use Node's fields.
 
 // Node is one node of a cluster. Its methods may be called from any goroutine. Before Connected is
@@ -57,6 +57,7 @@ type Node struct {
 
 	// Run sets the following fields. Other goroutines may read them once the node is connected.
 	dir       *dataDir
+	page      *nodePage // nil without Options.HTTP
 	apps      *apps
 	appLogins *appLogins // nil with an external NATS
 	cookies   *cookies
@@ -217,24 +218,6 @@ func (n *Node) openDisk(context.Context) (err error) {
 	}
 	n.onClose(n.apps.logs.Close)
 	return n.dir.load()
-}
-
-// openHTTP starts the HTTP server. It runs early, so that the operator learns at once if the address is
-// in use.
-func (n *Node) openHTTP(ctx context.Context) error {
-	if n.opts.HTTP == "" {
-		return nil
-	}
-	if err := awaitAddresses(ctx, n.log, n.opts.HTTP); err != nil {
-		return err
-	}
-	l, err := net.Listen("tcp", n.opts.HTTP)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errHTTP, err)
-	}
-	n.log.Info("the HTTP server listens", "address", l.Addr().String())
-	n.onClose(web.Serve(l, n.metrics, n.reporter, n.log))
-	return nil
 }
 
 func (n *Node) openCredentials(context.Context) (err error) {
@@ -414,6 +397,10 @@ func (n *Node) openService(ctx context.Context) error {
 	conn, err := n.conn.dialExtra(ctx, "requests")
 	if err != nil {
 		return err
+	}
+	if n.page != nil {
+		client := service.Client{Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster)}
+		n.page.watcher = remote.NewWatcher(remote.Client{Service: client, APIPrefix: n.store.opts.APIPrefix, Local: []node.Name{n.Name()}})
 	}
 	h := requestHandler{
 		node: n, logins: n.logins, logs: n.apps.logs, reads: newTurns(),

@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -76,8 +77,10 @@ type Options struct {
 	ClusterListen string // address for routes between voters; default: the node's cluster address in the port map
 	NewCluster    bool   // promises that no other node runs, so the node need not wait for old instances
 
-	// HTTP is the address, HOST:PORT, for /metrics, /healthz and /readyz. Empty: no HTTP.
+	// HTTP is the address, HOST:PORT, for the page in the browser, /metrics, /healthz and /readyz. Empty: no HTTP.
 	HTTP string
+	// HTTPExposure adds TLS and further host names. Without them, only this machine can use the page.
+	HTTPExposure web.Exposure
 
 	// Start lists the apps that the node starts as soon as it is up.
 	Start []StartRequest
@@ -170,7 +173,10 @@ func (o *Options) Check() error {
 	}
 	_, badName := node.Parse(o.Name)
 	_, badCluster := bus.ParseCluster(o.Cluster)
-	return cmp.Or(badName, badCluster)
+	if o.HTTP == "" && (o.HTTPExposure.Cert != "" || len(o.HTTPExposure.Hosts) > 0) {
+		return errors.New("--http-cert and --http-host need --http HOST:PORT")
+	}
+	return cmp.Or(badName, badCluster, o.HTTPExposure.Check())
 }
 
 // warnIfNeverRuns warns if the node's name is probably a mistake.

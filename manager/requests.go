@@ -38,6 +38,9 @@ func (h requestHandler) handle(ctx context.Context, call service.Call) (any, err
 	if err != nil {
 		return nil, err
 	}
+	if call.Page != "" {
+		return h.admit(call.Asker, call.Page)
+	}
 	event := audit.Event{Type: audit.Command, App: call.App, Node: h.node.Name(), Detail: call.Summary(), Who: &who}
 	record := event.Detail != "" && call.First()
 	if record {

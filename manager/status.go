@@ -150,6 +150,7 @@ func (r *reporter) Values() web.Values {
 	quorum, st, a := r.sharedStatus(httpStatusAge).Quorum, r.agent.Status(), r.agent.Stats()
 	return web.Values{
 		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: quorum,
+		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
 		Dropped: map[string]uint64{
 			"malformed": b.Malformed, "foreign": b.Foreign, "too_large": b.TooLarge, "overflow": b.Overflow,
@@ -243,8 +244,13 @@ func (r *reporter) watchRenewals(ctx context.Context) {
 // if the needed lease is at most twice the current one, because the nodes then cope by renewing less
 // often.
 func (r *reporter) leaseHint(renewal time.Duration) string {
-	if need, l := policy.LeaseFor(renewal), r.plan.lease; need > 2*(l.TTL-l.Cleanup-l.Reset) {
-		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need+l.Cleanup)
+	if r.leaseUsed(renewal) > 1 {
+		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", policy.LeaseFor(renewal)+r.plan.lease.Cleanup)
 	}
 	return ""
+}
+
+// leaseUsed is above 1 if renewals that take this long need a longer lease.
+func (r *reporter) leaseUsed(renewal time.Duration) float64 {
+	return policy.LeaseFor(renewal).Seconds() / (2 * r.plan.electionLease()).Seconds()
 }

@@ -76,6 +76,9 @@ func writeArchive(w io.Writer) error {
 	err := writeTar(zip,
 		entry{"regent/regent", 0o755, *binary},
 		entry{"regent/regent.service", 0o644, "packaging/regent.service"},
+		entry{"regent/regent-notify.service", 0o644, "packaging/regent-notify.service"},
+		entry{"regent/alerts.yaml", 0o644, "packaging/monitoring/alerts.yaml"},
+		entry{"regent/grafana.json", 0o644, "packaging/monitoring/grafana.json"},
 		entry{"regent/cluster.yaml", 0o644, "packaging/cluster.yaml"},
 		entry{"regent/LICENSE", 0o644, "LICENSE"})
 	return cmp.Or(err, zip.Close())

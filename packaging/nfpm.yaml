@@ -10,6 +10,9 @@ license: Apache-2.0
 contents:
   - {src: "${BINARY}", dst: /usr/bin/regent, expand: true, file_info: {mode: 0755}}
   - {src: packaging/regent.service, dst: /usr/lib/systemd/system/regent.service, file_info: {mode: 0644}}
+  - {src: packaging/regent-notify.service, dst: /usr/lib/systemd/system/regent-notify.service, file_info: {mode: 0644}}
+  - {src: packaging/monitoring/alerts.yaml, dst: /usr/share/regent/alerts.yaml, file_info: {mode: 0644}}
+  - {src: packaging/monitoring/grafana.json, dst: /usr/share/regent/grafana.json, file_info: {mode: 0644}}
   - {src: packaging/cluster.yaml, dst: /etc/regent/cluster.yaml, type: config|noreplace, file_info: {mode: 0600}}
   - {src: LICENSE, dst: /usr/share/doc/regent/copyright, file_info: {mode: 0644}}
 scripts:

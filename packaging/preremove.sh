@@ -3,7 +3,7 @@
 set -e
 [ "$1" = remove ] || [ "$1" = 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
-	systemctl disable --now regent
+	systemctl disable --now regent-notify regent
 else
-	rm -f /etc/systemd/system/multi-user.target.wants/regent.service
+	rm -f /etc/systemd/system/multi-user.target.wants/regent.service /etc/systemd/system/multi-user.target.wants/regent-notify.service
 fi

@@ -212,6 +212,16 @@ func (a *Authority) IsHolder(key string) bool {
 	return slices.ContainsFunc(a.all(), func(a *Authority) bool { return a.PublicKey(Holder) == key })
 }
 
+// FingerprintOfHolder returns the fingerprint of the cookie whose user Holder has this key. For other keys it returns Fingerprint.
+func (a *Authority) FingerprintOfHolder(key string) string {
+	for _, o := range a.all() {
+		if o.PublicKey(Holder) == key {
+			return o.fingerprint
+		}
+	}
+	return a.fingerprint
+}
+
 // CurrentAuthority lets a running process replace its cookie. Each handshake uses the latest one.
 type CurrentAuthority struct{ now atomic.Pointer[Authority] }
 

@@ -13,10 +13,10 @@ import (
 // Asker is the sender of a request. The zero Asker means a sender in the nodes' own NATS account. Such a
 // sender has all rights.
 type Asker struct {
-	Key    string // public key of the login, taken from the subject; the NATS servers verify it
-	Name   string // name of the login, if its token has one
-	From   string // the client's address, or the name of its server if both are on one machine
-	Hidden bool   // the client may have forged its name and address, so Name and From are empty
+	Key    string `json:"key"`  // public key of the login, taken from the subject; the NATS servers verify it
+	Name   string `json:"name"` // name of the login, if its token has one
+	From   string `json:"from"` // the client's address, or the name of its server if both are on one machine
+	Hidden bool   `json:"-"`    // the client may have forged its name and address, so Name and From are empty
 }
 
 const (
@@ -26,7 +26,19 @@ const (
 	// This header asks an external NATS for a trace. The server then rewrites the headers in a way
 	// that lets a client replace headerSender.
 	headerTrace = "Nats-Trace-Dest"
+
+	// With this header, a node's page sends a request for the person who is logged in there. It counts only in the
+	// cluster's own account. Senders in that account have all rights, so the header can only take rights away.
+	headerFor = "Regent-For"
 )
+
+// representedSender returns the person in headerFor, or the zero Asker.
+func representedSender(m *nats.Msg) (a Asker, _ error) {
+	if text := m.Header.Get(headerFor); text != "" && json.Unmarshal([]byte(text), &a) != nil {
+		return a, Errorf(CodeBadRequest, "the header %s is not a JSON object", headerFor)
+	}
+	return a, nil
+}
 
 // identifySender identifies the sender of a request from a login. The parameter token is the last part
 // of the subject, which has the login's key.

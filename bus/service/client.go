@@ -44,6 +44,9 @@ type Client struct {
 	Cluster bus.Cluster
 	Key     string // public key of a login with a role; empty in the cluster's own account
 
+	// For makes the nodes treat each request as one of this person. It needs the cluster's own account.
+	For *Asker
+
 	id string // see headerID
 }
 
@@ -69,6 +72,10 @@ func (c Client) Call(ctx context.Context, n node.Name, r Request, reply any) (er
 	msg.Header.Set(headerAccepts, "gzip")
 	if c.id != "" {
 		msg.Header.Set(headerID, c.id)
+	}
+	if c.For != nil {
+		asker, _ := json.Marshal(c.For) // can't fail
+		msg.Header.Set(headerFor, string(asker))
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -41,6 +41,11 @@ type ReloadReply struct {
 	Hashes config.Settings `json:"hashes"` // of the settings that the node used when the request came
 }
 
+// PageReply says where the node's page is.
+type PageReply struct {
+	URL string `json:"url"`
+}
+
 // LoginReply is the list of logins.
 type LoginReply struct {
 	Logins access.Logins `json:"logins"`

@@ -23,7 +23,7 @@ import (
 
 // The verbs of requests. docs/api.md says what each one does.
 const (
-	VerbStatus     = "status" // the reply is a status.Document, unless History or Examine is set
+	VerbStatus     = "status" // the reply is a status.Document, unless History, Examine or Page is set
 	VerbLogs       = "logs"   // the reply is a policy.LogPage
 	VerbStart      = "start"
 	VerbStop       = "stop"
@@ -61,7 +61,7 @@ var verbs = map[string]struct {
 	fields []string
 	check  func(Request) error
 }{
-	VerbStatus:     {[]string{"history", "examine"}, checkStatus},
+	VerbStatus:     {[]string{"history", "examine", "page"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
@@ -129,6 +129,10 @@ type Request struct {
 	// may send that verb, also the logins that an older version has made.
 	History *audit.PageQuery `json:"history,omitempty"`
 	Examine string           `json:"examine,omitempty"` // ExamineMachine or ExamineClock; part of the verb status for the same reason
+
+	// Page asks the node to let the sender into its page in the browser. The value is the SHA-256 of a one-time token, in
+	// hexadecimal digits. The token itself does not cross NATS, where other people with the same role can read replies.
+	Page string `json:"page,omitempty"`
 
 	policy.LogQuery
 }
@@ -274,6 +278,9 @@ func missing(field string) error { return fmt.Errorf("field %q is missing", fiel
 func checkStatus(r Request) error {
 	if r.Examine != "" && r.Examine != ExamineMachine && r.Examine != ExamineClock {
 		return errors.New(`field "examine" must be "machine" or "clock"`)
+	}
+	if r.Page != "" && (len(r.Page) != 64 || strings.Trim(r.Page, "0123456789abcdef") != "") {
+		return errors.New(`field "page" must have 64 hexadecimal digits in lower case`)
 	}
 	if q := r.History; q != nil && q.Source != audit.FromCopy && q.Source != audit.FromJournal {
 		return errors.New(`field "history.source" must be "copy" or "journal"`)

@@ -177,7 +177,14 @@ func (s *Service) Stop() error {
 // receive handles a request from the cluster's own account.
 func (s *Service) receive(verb string, r micro.Request) {
 	m := &nats.Msg{Reply: r.Reply(), Header: nats.Header(r.Headers()), Data: r.Data()}
-	if err := s.accept(verb, m, Asker{}); err != nil {
+	asker, err := representedSender(m)
+	if asker.Key != "" && err == nil {
+		err = s.limitRate(quota{verb, asker.Key})
+	}
+	if err == nil {
+		err = s.accept(verb, m, asker)
+	}
+	if err != nil {
 		reply := encodeError(err) // r.Error also counts the error for "nats micro stats"
 		_ = r.Error(reply.Header.Get(micro.ErrorCodeHeader), reply.Header.Get(micro.ErrorHeader), reply.Data)
 	}

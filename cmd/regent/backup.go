@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 type backup struct {
@@ -66,7 +67,7 @@ secrets, no history, and no data of apps.`,
 				if err := saveBackup(args[0], append(text, '\n')); err != nil {
 					return err
 				}
-				return printf(cmd, "wrote %s: %s of cluster %s\n", args[0], counted(len(b.Keys), "key"), b.Cluster)
+				return printf(cmd, "wrote %s: %s of cluster %s\n", args[0], status.Counted(len(b.Keys), "key"), b.Cluster)
 			})
 		},
 	}

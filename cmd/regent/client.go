@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -33,8 +34,8 @@ func (t *target) addToHistory(ctx context.Context, n node.Name, command string) 
 	c, err := t.dial(ctx, forRequests)
 	if err == nil {
 		defer c.close()
-		if n = cmp.Or(n, cmp.Or(c.nearNodes()...)); n == "" {
-			n = cmp.Or(c.allNodes(ctx)...)
+		if n = cmp.Or(n, cmp.Or(c.remote().NearNodes()...)); n == "" {
+			n = cmp.Or(c.remote().AllNodes(ctx)...)
 		}
 		err = c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecord, Command: command}, nil)
 	}
@@ -51,13 +52,15 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.svc.Cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
-	nodes, timeout := c.nearNodes(), 4*time.Second // these nodes may hang: leave time for the others
+	nodes, timeout := c.remote().NearNodes(), 4*time.Second // these nodes may hang: leave time for the others
 	if len(nodes) == 0 {
-		nodes = c.allNodes(ctx)
+		nodes = c.remote().AllNodes(ctx)
 	}
 	for {
-		doc, err := c.firstStatus(ctx, nodes, timeout)
-		lastErr = cmp.Or(err, lastErr)
+		doc, err := c.remote().FirstStatus(ctx, nodes, timeout)
+		if refusal, ok := errors.AsType[remote.NodeError](err); ok {
+			lastErr = requestError(refusal.Node, service.VerbStatus, refusal.Err)
+		}
 		switch {
 		case doc != nil:
 			doc.Zone = time.Local
@@ -67,39 +70,8 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		case err != nil && service.Code(err) != service.CodeUnavailable, !bus.Sleep(ctx, retryPause):
 			return nil, lastErr
 		}
-		nodes, timeout = append(c.nearNodes(), c.allNodes(ctx)...), reachMax
+		nodes, timeout = append(c.remote().NearNodes(), c.remote().AllNodes(ctx)...), reachMax
 	}
-}
-
-// firstStatus asks one node after the other, and returns the first status or else the last error
-// reply. Both are nil if no node answers. A slow node may still answer while the next ones are
-// asked, because the status of a large cluster takes long.
-func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout time.Duration) (_ *status.Document, lastErr error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	docs, errs := make(chan *status.Document, len(nodes)), make(chan error, len(nodes))
-	ask := func(n node.Name) {
-		if doc, err := c.svc.Status(ctx, n); err != nil {
-			errs <- requestError(n, service.VerbStatus, err)
-		} else {
-			docs <- doc
-		}
-	}
-	for next, unanswered := 0, len(nodes); unanswered > 0; next++ {
-		if next < len(nodes) {
-			go ask(nodes[next])
-		}
-		select {
-		case doc := <-docs:
-			return doc, nil
-		case err := <-errs:
-			if unanswered--; service.Code(err) != 0 {
-				lastErr = err
-			}
-		case <-time.After(service.AskMax):
-		}
-	}
-	return nil, lastErr
 }
 
 // appStatus returns the status of the cluster, and the entry of one app in it.
@@ -113,7 +85,7 @@ func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Documen
 }
 
 func requireApp(doc *status.Document, app policy.App) (*status.App, error) {
-	if a := findApp(doc, app); a != nil {
+	if a := doc.FindApp(app); a != nil {
 		return a, nil
 	}
 	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
@@ -133,18 +105,7 @@ func (c *client) onVoters() bool {
 	return err == nil
 }
 
-// nearNodes returns the nodes on this machine, and the node whose server the client uses.
-func (c *client) nearNodes() []node.Name {
-	names := slices.Clone(c.local)
-	if n, err := node.Parse(c.nc.ConnectedServerName()); err == nil {
-		names = append(names, n)
-	}
-	return names
-}
-
-func (c *client) allNodes(ctx context.Context) []node.Name {
-	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
-	defer cancel()
-	names, _ := c.svc.Discover(ctx) // on error, the list is simply empty
-	return names
+// remote returns the functions that commands have in common with the page.
+func (c *client) remote() remote.Client {
+	return remote.Client{Service: c.svc, APIPrefix: c.apiPrefix, Local: c.local}
 }

@@ -3,15 +3,8 @@ package main
 import (
 	"io"
 	"strings"
-)
 
-// tone is the colour of a line, as a parameter of an escape code.
-type tone string
-
-const (
-	toneNormal  tone = ""
-	toneAlarm   tone = "31" // red
-	toneWarning tone = "33" // yellow
+	"github.com/regent/regent/policy/status"
 )
 
 // palette says whether the output may have colours.
@@ -21,15 +14,15 @@ const noColours palette = false
 
 func paletteFor(w io.Writer) palette { return palette(acceptsEscapes(w)) }
 
-func (p palette) paint(t tone, line string) string {
-	if !p || t == toneNormal {
+func (p palette) paint(t status.Tone, line string) string {
+	if !p {
 		return line
 	}
-	return "\x1b[" + string(t) + "m" + line + "\x1b[0m"
+	return t.Paint(line)
 }
 
 // table returns a table with one tone for each row.
-func (p palette) table(heading string, rows [][]string, tones []tone) string {
+func (p palette) table(heading string, rows [][]string, tones []status.Tone) string {
 	lines := strings.Split(table(heading, rows), "\n")
 	for i, t := range tones {
 		lines[i+1] = p.paint(t, lines[i+1])

@@ -54,7 +54,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Run a node:", newNode(), newErl(), newDemo())
 	section("Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newPermit(), newReset())
 	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
-	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
+	section("See what happens:", newStatus(), newUI(), newTop(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newNotify(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newReport(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
@@ -67,6 +67,8 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 // better errors.
 var leastRole = map[string]access.Role{
 	"status": access.Viewer,
+	"ui":     access.Viewer, // actions and logs need access.Operator
+	"top":    access.Viewer, // the same
 	"nodes":  access.Viewer,
 	"apps":   access.Viewer,
 	"voters": access.Viewer, // a change needs access.Admin

@@ -62,37 +62,18 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 }
 
 func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
-	if !slices.ContainsFunc(knownNodes(doc), func(n status.Node) bool { return n.Name == r.Node }) {
+	if !slices.ContainsFunc(doc.KnownNodes(), func(n status.Node) bool { return n.Name == r.Node }) {
 		return fmt.Errorf("there is no node %q: %w", r.Node, service.ErrNoNode)
 	}
 	if !doc.Quorum.OK {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
-	var text strings.Builder
-	var refusal error
-	successors := doc.Successors(r.Node)
-	for _, a := range doc.Apps {
-		switch next, moves := successors[a.Name]; {
-		case slices.Contains(a.RunningOn, r.Node):
-			fmt.Fprintf(&text, "%s would stop on %s: it is a local app\n", a.Name, r.Node)
-		case !moves:
-		case next != "":
-			fmt.Fprintf(&text, "%s would move to %s\n", a.Name, next)
-		case r.Force:
-			fmt.Fprintf(&text, "%s would stop: no other node can run it\n", a.Name)
-		default:
-			fmt.Fprintf(&text, "%s can't move: no other node can run it\n", a.Name)
-			refusal = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", a.Name))
-		}
+	steps, stranded := doc.DrainSteps(r.Node, r.Force)
+	err := printf(c.command, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
+	if err == nil && stranded != "" {
+		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", stranded))
 	}
-	if text.Len() == 0 {
-		fmt.Fprintf(&text, "no app runs on %s\n", r.Node)
-	}
-	text.WriteString(quorumWarning(doc, r.Node))
-	if err := printf(c.command, "%sthis was a dry run: nothing has changed\n", &text); err != nil {
-		return err
-	}
-	return refusal
+	return err
 }
 
 // drainedText says where the apps of node n have gone. The status after the drain may be nil.
@@ -100,7 +81,7 @@ func drainedText(before, after *status.Document, n node.Name) string {
 	var text strings.Builder
 	unseen := after != nil && mayRunLocalAppsUnseen(after, n)
 	for _, was := range before.Apps {
-		now := findApp(after, was.Name)
+		now := after.FindApp(was.Name)
 		switch {
 		case slices.Contains(was.RunningOn, n) && !unseen:
 			fmt.Fprintf(&text, "%s has stopped on %s: it is a local app\n", was.Name, n)
@@ -119,7 +100,7 @@ func drainedText(before, after *status.Document, n node.Name) string {
 	if after == nil {
 		return text.String()
 	}
-	if drain := findNode(after, n).Drain; drain != nil && drain.Until != 0 {
+	if drain := after.FindNode(n).Drain; drain != nil && drain.Until != 0 {
 		fmt.Fprintf(&text, "the drain ends by itself at %s\n", before.TimeText(drain.Until))
 	}
 	return text.String() + quorumWarning(after, n)
@@ -157,7 +138,7 @@ earlier in the app's list, as it does when a node returns.`,
 				if err != nil {
 					return err
 				}
-				if n := findNode(doc, r.Node); n.Name != "" && !n.Drained {
+				if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
 					return printf(cmd, "%s was not drained: no change\n", r.Node)
 				}
 				return printf(cmd, "%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", r.Node)

@@ -141,7 +141,7 @@ func (f *follower) followStore(ctx context.Context) error {
 
 // followNodes shows the events in the nodes' own files until the quorum is back or ctx ends.
 func (f *follower) followNodes(ctx context.Context, doc *status.Document) error {
-	events, missing := f.historyFromNodes(ctx, doc, f.filter, audit.FromCopy, audit.FromJournal)
+	events, missing := f.remote().HistoryFromNodes(ctx, doc, f.filter, audit.FromCopy, audit.FromJournal)
 	err := f.showPast(events)
 	f.warnMissing(missing)
 	for err == nil && bus.Sleep(ctx, time.Second) {
@@ -152,7 +152,7 @@ func (f *follower) followNodes(ctx context.Context, doc *status.Document) error 
 			fmt.Fprintln(f.command.ErrOrStderr(), "regent: the quorum is back. The events that were missing follow")
 			break
 		}
-		events, _ = f.historyFromNodes(ctx, doc, f.filter, audit.FromJournal)
+		events, _ = f.remote().HistoryFromNodes(ctx, doc, f.filter, audit.FromJournal)
 		err = f.showPast(events)
 	}
 	return err
@@ -171,7 +171,7 @@ func eventLine(e audit.Event) string {
 		text += "  " + detail
 	}
 	if e.Lost > 0 {
-		text += fmt.Sprintf("  (the history has lost %s of %s before this one)", counted(int(e.Lost), "event"), e.By)
+		text += fmt.Sprintf("  (the history has lost %s of %s before this one)", status.Counted(int(e.Lost), "event"), e.By)
 	}
 	return oneLine(text)
 }

@@ -28,7 +28,9 @@ var harmless = []string{
 var otherWords = []struct{ words, purpose, command string }{
 	{"move mv migrate relocate switchover switch failover promote", "move an app to another node", "takeover APP --to NODE"},
 	{"ps list ls get show info state stat health overview", "see the nodes and the apps", "status"},
-	{"top htop watch mon monitor dashboard", "watch the cluster", "status --watch"},
+	{"htop watch mon monitor tui", "watch the cluster", "top"},
+	{"dashboard web gui console", "see the cluster in a browser", "ui"},
+	{"alert alerts webhook", "send events to a webhook or a command", "notify --webhook URL"},
 	{"members peers hosts machines", "list the nodes", "nodes"},
 	{"services jobs resources pods", "list the apps", "apps"},
 	{"describe explain inspect where", "see where an app runs and why", "why APP"},
@@ -183,7 +185,7 @@ func (t *target) suggestNode(ctx context.Context, args []string, err error) {
 		return
 	}
 	var known []string
-	for _, n := range knownNodes(doc) {
+	for _, n := range doc.KnownNodes() {
 		known = append(known, string(n.Name))
 	}
 	for _, name := range typed {

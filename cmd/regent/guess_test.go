@@ -11,7 +11,7 @@ func TestWrongGuessesGetTheRightWords(t *testing.T) {
 		"move web --to n2@b":    "run: regent takeover APP --to NODE\n",
 		"ps -a":                 "run: regent status\n",
 		"list":                  "run: regent status\n",
-		"top":                   "hint: to watch the cluster, run: regent status --watch\n",
+		"htop":                  "hint: to watch the cluster, run: regent top\n",
 		"history":               "run: regent events\n",
 		"cordon n1@a":           "run: regent drain NODE\n",
 		"stpo":                  "hint: did you mean stop?\n",

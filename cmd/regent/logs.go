@@ -112,7 +112,7 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 		r.query = policy.LogQuery{Since: begun}
 	}
 	for r.follow && err == nil && bus.Sleep(ctx, retryPause) {
-		err = r.round(ctx, slices.DeleteFunc(r.allNodes(ctx), r.excludes))
+		err = r.round(ctx, slices.DeleteFunc(r.remote().AllNodes(ctx), r.excludes))
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
 		return r.refusedError(cause)
@@ -171,7 +171,7 @@ func (r *logReader) round(ctx context.Context, names []node.Name) error {
 			return requestError(l.name, service.VerbLogs, l.err)
 		}
 		if l.page.Warning != "" && l.warning == "" && ctx.Err() == nil {
-			warnf(r.command, "%s: %s", l.name, plainText(l.page.Warning))
+			warnf(r.command, "%s: %s", l.name, status.PlainText(l.page.Warning))
 		}
 		l.warning, l.page.Warning = l.page.Warning, ""
 	}
@@ -184,20 +184,11 @@ func (r *logReader) oldest(ctx context.Context, logs []*nodeLog) (oldest *nodeLo
 		for len(l.page.Lines) == 0 && l.page.Next < min(l.end, l.page.End) {
 			r.fetch(ctx, l)
 		}
-		if len(l.page.Lines) > 0 && (oldest == nil || r.before(l.page.Lines[0], oldest.page.Lines[0])) {
+		if len(l.page.Lines) > 0 && (oldest == nil || r.app.CompareLines(l.page.Lines[0], oldest.page.Lines[0]) < 0) {
 			oldest = l
 		}
 	}
 	return oldest
-}
-
-// before reports whether line a is older than line b. It prefers epochs to times, because clocks may
-// differ.
-func (r *logReader) before(a, b policy.Line) bool {
-	if r.app.Local() || a.Epoch == b.Epoch {
-		return a.Time.Before(b.Time)
-	}
-	return a.Epoch < b.Epoch
 }
 
 // fetch gets the next page. After an error the page has only a warning.

@@ -20,7 +20,7 @@ import (
 )
 
 func newPing() *cobra.Command {
-	return messageCommand((*remote).ping, &cobra.Command{
+	return messageCommand((*partner).ping, &cobra.Command{
 		Use:   "ping NODE",
 		Short: "Ask a node whether it is up (Erlang: net_adm:ping)",
 		Long: `Sends a message to a node and waits for the answer. Prints pong and the response time.
@@ -31,7 +31,7 @@ The exit code is 1 if the node is down or does not answer.`,
 }
 
 func newRPC() *cobra.Command {
-	return messageCommand((*remote).rpc, &cobra.Command{
+	return messageCommand((*partner).rpc, &cobra.Command{
 		Use:   "rpc NODE NAME [ARG...]",
 		Short: "Run a function on a node and print the result (Erlang: erpc:call)",
 		Long: `Runs a function on a node and prints its result as JSON. If ARG is valid JSON, it is sent as
@@ -53,7 +53,7 @@ Every node has these functions:
 }
 
 func newSpawn() *cobra.Command {
-	return messageCommand((*remote).spawn, &cobra.Command{
+	return messageCommand((*partner).spawn, &cobra.Command{
 		Use:   "spawn NODE NAME [ARG...]",
 		Short: "Start a function on a node as a process and print its PID",
 		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
@@ -64,7 +64,7 @@ function ends. The arguments are those of "regent rpc".`,
 }
 
 func newSend() *cobra.Command {
-	return messageCommand((*remote).send, &cobra.Command{
+	return messageCommand((*partner).send, &cobra.Command{
 		Use:   "send NODE/NAME MSG",
 		Short: "Send a message to a process by its name",
 		Long: `Sends a message to the process NAME on NODE. If MSG is valid JSON, it is sent as JSON.
@@ -75,8 +75,8 @@ thousand messages. To see them, run: regent rpc NODE inbox`,
 	})
 }
 
-// remote is the node with which a command exchanges messages.
-type remote struct {
+// partner is the node with which a command exchanges messages.
+type partner struct {
 	node        node.Name
 	system      *proc.System // this program, as a hidden node of the cluster
 	in          io.Reader
@@ -84,7 +84,7 @@ type remote struct {
 }
 
 // messageCommand makes cmd join the cluster and call do() with the arguments after NODE.
-func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
+func messageCommand(do func(*partner, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
 	var t target
 	t.bindTimeout(cmd)
 	t.bind(cmd)
@@ -97,7 +97,7 @@ func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobr
 			if cmd.Name() != "remsh" {
 				defer waitsFor(ctx, step{node: n})()
 			}
-			r := &remote{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
+			r := &partner{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
 			leave, err := r.join(c.nc, c.svc.Cluster)
 			if err != nil {
 				return err
@@ -130,7 +130,7 @@ func cutNode(command string, args []string) (node.Name, []string, error) {
 }
 
 // join makes this program a hidden node of the cluster.
-func (r *remote) join(nc *nats.Conn, cluster bus.Cluster) (leave func(), err error) {
+func (r *partner) join(nc *nats.Conn, cluster bus.Cluster) (leave func(), err error) {
 	runID := uuid.NewString()
 	self := node.Name("cli-" + runID[:8] + "@" + r.node.Host())
 	m := bus.NewMessenger(nc, cluster, self)
@@ -165,7 +165,7 @@ func messageError(command string, n node.Name, err error) error {
 	return e
 }
 
-func (r *remote) ping(ctx context.Context, _ []string) error {
+func (r *partner) ping(ctx context.Context, _ []string) error {
 	if err := r.system.Connect(ctx, r.node); err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (r *remote) ping(ctx context.Context, _ []string) error {
 }
 
 // rpc calls a function on the node. It prints a JSON result on one line, and other results unchanged.
-func (r *remote) rpc(ctx context.Context, args []string) error {
+func (r *partner) rpc(ctx context.Context, args []string) error {
 	result, err := proc.Apply[proc.Payload](ctx, r.system, r.node, args[0], argumentOf(args[1:]))
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (r *remote) rpc(ctx context.Context, args []string) error {
 	return err
 }
 
-func (r *remote) spawn(ctx context.Context, args []string) error {
+func (r *partner) spawn(ctx context.Context, args []string) error {
 	pid, err := r.system.Spawn(ctx, r.node, args[0], argumentOf(args[1:]))
 	if err == nil {
 		_, err = fmt.Fprintln(r.out, pid)
@@ -198,7 +198,7 @@ func (r *remote) spawn(ctx context.Context, args []string) error {
 	return err
 }
 
-func (r *remote) send(ctx context.Context, args []string) error {
+func (r *partner) send(ctx context.Context, args []string) error {
 	// Connect first: a connection error says more than the reason in a Down message.
 	if err := r.system.Connect(ctx, r.node); err != nil {
 		return err

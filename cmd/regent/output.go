@@ -6,12 +6,12 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // appOutputPrinter returns a function that prints the lines of apps in the node's own log.
@@ -59,20 +59,7 @@ func sanitizerFor(w io.Writer, asJSON bool) func(string) string {
 	case !asJSON && acceptsEscapes(w):
 		return keepOnlyColours
 	}
-	return plainText
-}
-
-var colour = regexp.MustCompile(`\x1b\[[0-9;]*m`)
-
-// plainText removes colours, and replaces invalid bytes and all control characters except tabs. That
-// includes the characters that change the direction of text.
-func plainText(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\t' || unicode.Is(unicode.Bidi_Control, r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, colour.ReplaceAllString(text, ""))
+	return status.PlainText
 }
 
 var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|[\p{Cc}\p{Cf}]`)
@@ -84,7 +71,7 @@ func keepOnlyColours(text string) string {
 		if strings.HasSuffix(code, "m") {
 			return code
 		}
-		return plainText(code)
+		return status.PlainText(code)
 	})
 	if strings.Contains(text, "\x1b") {
 		text += "\x1b[0m"

@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/regent/regent/policy/status"
+)
 
 // An app's output may set colours on the node's terminal. All other escape codes are removed.
 func TestAppOutputKeepsOnlyColourEscapes(t *testing.T) {
@@ -20,7 +24,7 @@ func TestAppOutputKeepsOnlyColourEscapes(t *testing.T) {
 
 func TestAppOutputCanNotReverseALine(t *testing.T) {
 	const text, want = "a\u202eb\u2067c\u200dא", "a\uFFFDb\uFFFDc\u200dא" // emoji need U+200D
-	for _, got := range []string{plainText(text), keepOnlyColours(text)} {
+	for _, got := range []string{status.PlainText(text), keepOnlyColours(text)} {
 		if got != want {
 			t.Errorf("got %+q, want %+q", got, want)
 		}

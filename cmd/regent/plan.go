@@ -69,7 +69,7 @@ func parseNodeList(flag string, names []string) (nodes []node.Name, _ error) {
 // checkNodesExist refuses a misspelled node. A forecast would say that nothing happens without that node.
 func checkNodesExist(d *status.Document, nodes []node.Name) error {
 	var known []string
-	for _, n := range knownNodes(d) {
+	for _, n := range d.KnownNodes() {
 		known = append(known, string(n.Name))
 	}
 	for _, n := range nodes {
@@ -87,30 +87,30 @@ func checkNodesExist(d *status.Document, nodes []node.Name) error {
 
 func planText(p *status.Plan, colours palette) string {
 	var rows [][]string
-	var tones []tone
+	var tones []status.Tone
 	var notes strings.Builder
 	for _, f := range p.Apps {
-		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", toneNormal
+		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", status.Normal
 		switch f.Fate {
 		case status.FateMoves:
-			if down, t = f.Downtime(), toneWarning; f.Reason != "" {
-				down, t = "maybe until repaired", toneAlarm
+			if down, t = f.Downtime(), status.Warning; f.Reason != "" {
+				down, t = "maybe until repaired", status.Alarm
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		case status.FateHomeless:
-			then, down, t = "no home", "until repaired", toneAlarm
+			then, down, t = "no home", "until repaired", status.Alarm
 			if p.QuorumOK { // otherwise the first line gives the reason
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		}
 		rows, tones = append(rows, []string{string(f.App), string(f.Fate), now, then, down}), append(tones, t)
 	}
-	if slices.Contains(tones, toneWarning) {
+	if slices.Contains(tones, status.Warning) {
 		notes.WriteString("DOWN_FOR: " + status.DowntimeHelp + "\n")
 	}
 	head := fmt.Sprintf("without %s, %s", status.Join(p.Down, " and "), p.Quorum)
 	if !p.QuorumOK {
-		head = colours.paint(toneAlarm, head)
+		head = colours.paint(status.Alarm, head)
 	}
 	return head + "\n\n" + colours.table("APP FATE NOW THEN DOWN_FOR", rows, tones) + notes.String()
 }

@@ -92,14 +92,3 @@ func isTerminal(w io.Writer) bool {
 func oneLine(s string) string { return status.OneLine(s) }
 
 func orDash[T ~string](s T) T { return cmp.Or(s, "-") }
-
-// counted returns "1 server" or "3 servers".
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	if strings.HasSuffix(noun, "s") {
-		return fmt.Sprintf("%d %ses", n, noun)
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

@@ -93,18 +93,18 @@ func TestStatusReportsALaggingReplica(t *testing.T) {
 func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	now := time.Now()
 	a := &status.App{State: status.AppFailingOver, FailoverAt: policy.TimeOf(now.Add(3400 * time.Millisecond))}
-	if got := stateText(a, now); got != "failing_over in 3.4s" {
+	if got := a.StateText(now); got != "failing_over in 3.4s" {
 		t.Errorf("state %q", got)
 	}
 	a.Cause = status.CauseProof
-	if got := stateText(a, now.Add(3390*time.Millisecond)); got != "failing_over (waits until the old copy is dead)" {
+	if got := a.StateText(now.Add(3390 * time.Millisecond)); got != "failing_over (waits until the old copy is dead)" {
 		t.Errorf("after the timeout: %q", got)
 	}
 }
 
 func TestOnlyTroubleHasAColour(t *testing.T) {
 	text := statusText(document(), true)
-	if plainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
+	if status.PlainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
 		t.Errorf("colours have changed the text:\n%s", text)
 	}
 	for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[33mother "} {

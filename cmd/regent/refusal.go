@@ -38,7 +38,7 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 		text = fmt.Sprintf("there is no node %q. To list the nodes, run: regent nodes", text)
 	case machine.RefuseNotLoaded:
 		var known []status.App
-		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
+		if doc, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
 			known = doc.Apps
 		}
 		text = unknownApp(app, known).Error()

@@ -25,7 +25,7 @@ exit                  leave
 `
 
 func newRemsh() *cobra.Command {
-	return messageCommand((*remote).shell, &cobra.Command{
+	return messageCommand((*partner).shell, &cobra.Command{
 		Use:   "remsh NODE",
 		Short: "Open a prompt that runs functions on a node",
 		Long: "Reads these commands and runs them on a node:\n\n" + shellHelp + `
@@ -36,7 +36,7 @@ terminal, the arrow keys show earlier lines, and Tab completes names.`,
 	})
 }
 
-func (r *remote) shell(ctx context.Context, _ []string) error {
+func (r *partner) shell(ctx context.Context, _ []string) error {
 	if err := r.system.Connect(ctx, r.node); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r *remote) shell(ctx context.Context, _ []string) error {
 }
 
 // prompt reads lines from a terminal, with history and completion.
-func (r *remote) prompt(ctx context.Context, fd int) error {
+func (r *partner) prompt(ctx context.Context, fd int) error {
 	old, err := term.MakeRaw(fd)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (r *remote) prompt(ctx context.Context, fd int) error {
 }
 
 // runLine returns false if the user wants to leave. It prints errors, which don't end the shell.
-func (r *remote) runLine(ctx context.Context, line string) bool {
+func (r *partner) runLine(ctx context.Context, line string) bool {
 	words, err := splitLine(line)
 	switch {
 	case len(words) == 0:
@@ -104,7 +104,7 @@ func (r *remote) runLine(ctx context.Context, line string) bool {
 }
 
 // complete completes names of functions: in the first word, and after spawn.
-func (r *remote) complete(ctx context.Context) func(line string, pos int, key rune) (string, int, bool) {
+func (r *partner) complete(ctx context.Context) func(line string, pos int, key rune) (string, int, bool) {
 	return func(line string, pos int, key rune) (string, int, bool) {
 		if key != '\t' {
 			return "", 0, false

@@ -51,7 +51,7 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 
 // warnIfUnlisted warns that a start on node n will never run the app there. Erlang accepts such a start, so it is no error.
 func (c *client) warnIfUnlisted(ctx context.Context, n node.Name, app policy.App) {
-	doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax)
+	doc, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax)
 	if doc == nil {
 		return // the start reports the cause
 	}

@@ -144,8 +144,8 @@ func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
 func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App, fail context.CancelCauseFunc) {
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		doc, _ := s.firstStatus(ctx, s.nearNodes(), compareMax)
-		if a := findApp(doc, name); a != nil && a.Local() {
+		doc, _ := s.remote().FirstStatus(ctx, s.remote().NearNodes(), compareMax)
+		if a := doc.FindApp(name); a != nil && a.Local() {
 			fail(campaign.Failure(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", "))))
 		}
 	})

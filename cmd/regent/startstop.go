@@ -107,7 +107,7 @@ func (c *client) startInCluster(ctx context.Context, r service.Request) error {
 
 // startedText says where an app runs after its start. The status is nil if no node has answered.
 func startedText(doc *status.Document, app *status.App) string {
-	a := findApp(doc, app.Name)
+	a := doc.FindApp(app.Name)
 	switch {
 	case a == nil:
 		return fmt.Sprintf("%s is started", app.Name)

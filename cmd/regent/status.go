@@ -102,7 +102,7 @@ func newNodes() *cobra.Command {
 			return t.printStatus(func(d *status.Document, colours palette) (any, string) {
 				nodes := visible(d.Nodes, hidden, all)
 				if known {
-					nodes = knownNodes(d)
+					nodes = d.KnownNodes()
 				}
 				return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes, colours)
 			})
@@ -120,23 +120,6 @@ func newNodes() *cobra.Command {
 // visible selects nodes like nodes(visible), nodes(hidden) and nodes(connected) in Erlang.
 func visible(nodes []status.Node, hidden, all bool) []status.Node {
 	return slices.DeleteFunc(append([]status.Node{}, nodes...), func(n status.Node) bool { return !all && n.Hidden != hidden })
-}
-
-// knownNodes returns all nodes, and adds those that the status only mentions by name.
-func knownNodes(d *status.Document) []status.Node {
-	nodes, mentioned := slices.Clone(d.Nodes), slices.Concat(d.WaitingFor, d.Quorum.Voters)
-	for _, a := range d.Apps {
-		if !a.Singleton {
-			mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
-		}
-	}
-	for _, name := range mentioned {
-		if !slices.ContainsFunc(nodes, func(n status.Node) bool { return n.Name == name }) {
-			nodes = append(nodes, status.Node{Name: name, State: status.NodeDown, Host: name.Host(), Running: []policy.App{}})
-		}
-	}
-	slices.SortFunc(nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
-	return nodes
 }
 
 // statusFormat chooses what a command prints of the status.
@@ -190,7 +173,7 @@ func (c *client) checkStatus(ctx context.Context) error {
 
 func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
-	if d.Node == "" { // see statusFromStore
+	if d.Node == "" { // see remote.Client.StatusFromStore
 		apps := "nothing has run yet. On a new NATS, the first candidate of regent run starts after one lease\n"
 		if len(d.Apps) > 0 {
 			apps = appTable(d, colours)
@@ -199,21 +182,21 @@ func statusText(d *status.Document, colours palette) string {
 	}
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	for _, line := range d.OrderLines() {
-		b.WriteString(colours.paint(toneWarning, line) + "\n")
+		b.WriteString(colours.paint(status.Warning, line) + "\n")
 	}
-	noticeTone := toneWarning
+	noticeTone := status.Warning
 	if !d.Quorum.OK {
-		noticeTone = toneAlarm
+		noticeTone = status.Alarm
 	}
 	for _, line := range d.Notices() {
 		b.WriteString(colours.paint(noticeTone, oneLine(line)) + "\n")
 	}
 	for _, p := range d.Files {
-		b.WriteString(colours.paint(toneWarning, oneLine(p.Text+". "+p.Hint)) + "\n")
+		b.WriteString(colours.paint(status.Warning, oneLine(p.Text+". "+p.Hint)) + "\n")
 	}
 	nodes := d.Nodes
 	if !d.Quorum.OK { // a node that has just booted can't read which nodes there were
-		nodes = knownNodes(d)
+		nodes = d.KnownNodes()
 	}
 	b.WriteString("\n" + nodeTable(nodes, d.MoreNodes, colours) + "\n")
 	if len(d.Apps) == 0 {
@@ -223,7 +206,7 @@ func statusText(d *status.Document, colours palette) string {
 }
 
 func quorumText(q *status.Quorum) string {
-	servers := counted(q.Servers, "server")
+	servers := status.Counted(q.Servers, "server")
 	switch {
 	case !q.OK:
 		return fmt.Sprintf("NO QUORUM (%s, %s)", servers, q.Mode)
@@ -235,17 +218,10 @@ func quorumText(q *status.Quorum) string {
 
 func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 	var rows [][]string
-	var tones []tone
+	var tones []status.Tone
 	for _, n := range nodes {
-		state := string(n.State)
-		if n.Hidden {
-			state += ",hidden"
-		}
-		if n.Drained {
-			state += ",drained"
-		}
-		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.Join(n.Running, " ")})
-		tones = append(tones, nodeTone(&n))
+		rows = append(rows, []string{string(n.Name), n.StateText(), ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.Join(n.Running, " ")})
+		tones = append(tones, n.Tone())
 	}
 	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)
 	if leftOut > 0 {
@@ -261,42 +237,22 @@ func pidText(pid int) string {
 	return fmt.Sprint(pid)
 }
 
-func nodeTone(n *status.Node) tone {
-	switch {
-	case n.State == status.NodeDown, n.State == status.NodeSuspect:
-		return toneAlarm
-	case n.State != status.NodeUp, n.Drained:
-		return toneWarning
-	}
-	return toneNormal
-}
-
 // pseudoVersion matches the version that Go gives to a build between two releases.
 var pseudoVersion = regexp.MustCompile(`^(?:v0\.0\.0-|(.*-)(?:0\.))\d{14}-([0-9a-f]{7})[0-9a-f]{5}`)
 
 // shortVersion leaves out the date of a build, and shortens its commit.
 func shortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1$2") }
 
-func appTone(d *status.Document, a *status.App) tone {
-	switch {
-	case d.Lacks(a) && (a.State == status.AppFailed || a.State == status.AppBlocked || a.State == status.AppBackoff || a.Cause == status.CauseEnded || a.Cause == status.CauseNobody):
-		return toneAlarm
-	case a.State == status.AppStopped, a.State == status.AppRunning && a.Check == "":
-		return toneNormal
-	}
-	return toneWarning
-}
-
 func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
-	var tones []tone
+	var tones []status.Tone
 	var problems strings.Builder
 	for _, a := range d.Apps {
-		rows, tones = append(rows, appRow(&a)), append(tones, appTone(d, &a))
+		rows, tones = append(rows, appRow(&a)), append(tones, d.AppTone(&a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
-			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
+			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
 		}
 		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
 			fmt.Fprintf(&problems, "%s\n", d.Explain(&a).Rule)
@@ -319,7 +275,7 @@ func appTable(d *status.Document, colours palette) string {
 func appRow(a *status.App) []string {
 	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
 	if a.Singleton {
-		timeout, nodes = "", "regent run, "+counted(max(len(a.Nodes)-1, 0), "standby")
+		timeout, nodes = "", "regent run, "+status.Counted(max(len(a.Nodes)-1, 0), "standby")
 	} else if a.Local() {
 		owner, timeout, nodes = status.Join(a.RunningOn, " "), "", "local"
 	} else if a.TimeoutMS != nil {
@@ -331,41 +287,7 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
-}
-
-// waitWords says in a few words what an app that does not run waits for.
-var waitWords = map[status.Cause]string{
-	status.CauseProof:    "waits until the old copy is dead",
-	status.CauseInfinite: "waits for its old node",
-	status.CauseStore:    "waits for the store",
-	status.CauseDamaged:  "waits until its record is repaired",
-	status.CauseNobody:   "no node can run it",
-	status.CauseTimeout:  "about to start",
-	status.CauseClaiming: "about to start",
-	status.CauseReserved: "about to start",
-}
-
-func stateText(a *status.App, now time.Time) string {
-	const shortest = 0.1 // seconds; a countdown never shows 0.0s
-	failoverIn, attemptIn := a.FailoverAt.UTC().Sub(now).Seconds(), a.NextAttempt.UTC().Sub(now).Seconds()
-	switch {
-	case a.State == status.AppBlocked && a.Cause == status.CauseStore:
-		return "blocked (no quorum)"
-	case a.State == status.AppFailingOver && failoverIn >= shortest:
-		return fmt.Sprintf("%s in %.1fs", a.State, failoverIn)
-	case a.NextAttempt != 0:
-		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(attemptIn, shortest))
-	case a.Paused:
-		return string(a.State) + ",paused"
-	case a.WaitingFor != "":
-		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
-	case a.State == status.AppWaiting && a.Cause == status.CauseStore:
-		return "waiting for the store"
-	case (a.State == status.AppFailingOver || a.State == status.AppWaiting) && waitWords[a.Cause] != "":
-		return fmt.Sprintf("%s (%s)", a.State, waitWords[a.Cause])
-	}
-	return string(a.State)
+	return []string{string(a.Name), a.StateText(time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
 }
 
 // nodesColumn returns an app's list of nodes, as nodesColumnHelp explains it.

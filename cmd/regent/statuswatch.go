@@ -44,7 +44,7 @@ func (c *client) watchStatus(ctx context.Context, interval time.Duration) error 
 		case asJSON:
 			return err
 		default: // show the outage, and keep watching
-			text = paletteFor(out).paint(toneAlarm, oneLine(err.Error())) + "\n"
+			text = paletteFor(out).paint(status.Alarm, oneLine(err.Error())) + "\n"
 		}
 		if err := printResult(c.command, d, frame(out, watchText(time.Now(), text, *events.Load()))); err != nil {
 			return err

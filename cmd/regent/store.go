@@ -33,7 +33,7 @@ func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.
 		return err
 	})
 	if lost, ok := errors.AsType[noQuorumError](err); ok {
-		events, missing := c.historyFromNodes(ctx, lost.doc, f, audit.FromCopy, audit.FromJournal)
+		events, missing := c.remote().HistoryFromNodes(ctx, lost.doc, f, audit.FromCopy, audit.FromJournal)
 		return events, missing, nil
 	}
 	return events, nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 // skewDefault is larger than the difference between synchronised clocks.
@@ -49,7 +50,7 @@ more than half a second, raise --skew.`,
 					return err
 				}
 				const hint = "docs/reference.md explains each violation. To keep the evidence, use: nats stream backup"
-				return failure("verify", "%s", counted(len(r.Findings), "violation")).withHint(hint)
+				return failure("verify", "%s", status.Counted(len(r.Findings), "violation")).withHint(hint)
 			})
 		},
 	}
@@ -110,7 +111,7 @@ func findingsText(findings []audit.Finding, skew time.Duration) string {
 	if len(findings) == 0 {
 		return "no violation\n"
 	}
-	text := strings.ToUpper(counted(len(findings), "violation")) + "\n"
+	text := strings.ToUpper(status.Counted(len(findings), "violation")) + "\n"
 	for i, f := range findings {
 		if i == shownMax {
 			return text + fmt.Sprintf("\n%d more: see --json\n", len(findings)-i)
@@ -136,13 +137,13 @@ func summaryText(r audit.Report, skew time.Duration) string {
 	fmt.Fprintf(&b, "events       %d", r.Events)
 	if r.Events > 0 {
 		from, to := r.From.UTC().Format(time.RFC3339), r.To.UTC().Format(time.RFC3339)
-		fmt.Fprintf(&b, ", %d to %d, from %s to %s, written by %s", r.First, r.Last, from, to, counted(r.Processes, "process"))
+		fmt.Fprintf(&b, ", %d to %d, from %s to %s, written by %s", r.First, r.Last, from, to, status.Counted(r.Processes, "process"))
 	}
 	fmt.Fprintf(&b, "\napps         %d: %s, %s, %d of them running\n",
-		r.Apps, counted(r.Claims, "claim"), counted(r.Instances, "instance"), r.Running)
+		r.Apps, status.Counted(r.Claims, "claim"), status.Counted(r.Instances, "instance"), r.Running)
 	fmt.Fprintf(&b, "successions  %d judged exactly, %d by the time of day (clocks may differ by %v), %d not judged\n",
 		r.Exact, r.TimeOfDay, skew, r.Unjudged)
-	fmt.Fprintf(&b, "records      %s\n", counted(r.Records, "version"))
+	fmt.Fprintf(&b, "records      %s\n", status.Counted(r.Records, "version"))
 	heading := "not judged"
 	for _, g := range r.Gaps {
 		fmt.Fprintf(&b, "%-12s %d: %s\n", heading, g.Count, g.Text)

@@ -1,15 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 )
 
-// release is the version of a packaged build. The linker sets it: -X main.release=v1.2.3.
-var release string
+// release is the version of this source. "make VERSION=1.2.3" builds with another one.
+var release = "0.1.0"
 
 type version struct {
 	Schema  int    `json:"schema"`
@@ -19,13 +18,10 @@ type version struct {
 }
 
 func thisVersion() version {
-	v := version{Schema: 1, Version: cmp.Or(release, "devel"), Commit: "unknown", NATS: "unknown"}
+	v := version{Schema: 1, Version: release, Commit: "unknown", NATS: "unknown"}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
-	}
-	if mod := info.Main.Version; release == "" && mod != "" && mod != "(devel)" {
-		v.Version = mod
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {

@@ -85,7 +85,7 @@ func (c *client) findVoter(ctx context.Context) (node.Name, status.Quorum, error
 	}
 	n := cmp.Or(cmp.Or(doc.Quorum.Up...), node.Name(c.nc.ConnectedServerName()))
 	// An older voter does not listen for these requests, so it would seem to be down. Its status names no voters.
-	if own, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); own != nil && own.Node == n && len(own.Quorum.Voters) == 0 {
+	if own, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax); own != nil && own.Node == n && len(own.Quorum.Voters) == 0 {
 		return "", doc.Quorum, failure(title(c.command), "%s runs an older regent, which does not know this command", n).
 			withHint("upgrade all nodes first. To see their versions, run: regent status")
 	}
@@ -128,7 +128,7 @@ func (c *client) changeVoters(ctx context.Context, r service.Request) error {
 	}
 	if 2*len(quorum.Up) <= len(quorum.Voters) && !quorum.OK {
 		return &ExitError{
-			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", counted(len(quorum.Voters)/2+1, "voter"), voters.List(quorum.Down())),
+			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(len(quorum.Voters)/2+1, "voter"), voters.List(quorum.Down())),
 			Hint: "start a voter that is down. If they are lost for good, run: regent recover",
 		}
 	}

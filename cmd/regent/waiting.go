@@ -185,11 +185,11 @@ func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 			return status.Join(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
 		}
 	}
-	asked := slices.Concat(nodes, c.nearNodes())
+	asked := slices.Concat(nodes, c.remote().NearNodes())
 	if len(asked) == 0 {
-		asked = c.allNodes(ctx)
+		asked = c.remote().AllNodes(ctx)
 	}
-	doc, _ := c.firstStatus(ctx, asked, service.AskMax)
+	doc, _ := c.remote().FirstStatus(ctx, asked, service.AskMax)
 	if doc == nil {
 		return what + ": no node answers. Check that the nodes run, and that --cluster is right"
 	}

@@ -14,7 +14,7 @@ func TestIdleConnectionsAreLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer Serve(s, newMetrics(), struct{ Node }{}, slog.New(slog.DiscardHandler))()
+	defer Serve(s, http.NotFoundHandler(), slog.New(slog.DiscardHandler))()
 	idle := make([]net.Conn, connsMax)
 	for i := range idle {
 		if idle[i], err = net.Dial("tcp", s.Addr().String()); err != nil {

@@ -1,8 +1,10 @@
 package web
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,6 +27,8 @@ type Metrics struct {
 	dropped                                   *prometheus.CounterVec
 	fences, suspicions                        prometheus.Counter
 	renewalTime                               prometheus.Histogram
+
+	outages outages
 }
 
 // NewMetrics makes the counters of a node. It creates the counters of the given apps and refusals with
@@ -122,16 +126,48 @@ type Values struct {
 	Quorum           status.Quorum
 	Dropped          map[string]uint64 // messages, by reason
 
+	Used map[string]float64 // how much of each limit is used; 1: all
+
 	EventsLost, EventsWaiting uint64
 }
 
 // valuesCollector reads the Values at each request.
-type valuesCollector func() Values
+type valuesCollector struct {
+	read    func() Values
+	outages *outages
+}
+
+// outages remembers between two requests since when each app is down. The time in the status begins again at each failed start.
+type outages struct {
+	mu    sync.Mutex
+	since map[policy.App]time.Time // for an app that ran at the last request: the time of that request
+	down  map[policy.App]bool
+}
+
+// update returns for how long each app has been down that should run.
+func (o *outages) update(d *status.Document, now time.Time) map[policy.App]time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	since, down, lasted := map[policy.App]time.Time{}, map[policy.App]bool{}, map[policy.App]time.Duration{}
+	for i := range d.Apps {
+		a, began := &d.Apps[i], now
+		if down[a.Name] = d.Lacks(a); down[a.Name] {
+			began = cmp.Or(o.since[a.Name], a.Since.UTC(), now)
+			if changed := a.Since.UTC(); !o.down[a.Name] && changed.After(began) {
+				began = changed
+			}
+			lasted[a.Name] = max(now.Sub(began), time.Millisecond)
+		}
+		since[a.Name] = began
+	}
+	o.since, o.down = since, down
+	return lasted
+}
 
 // Describe sends nothing, so that Collect may send any metric.
 func (valuesCollector) Describe(chan<- *prometheus.Desc) {}
 
-func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
+func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	type labels = prometheus.Labels
 	send := func(name string, l labels, value float64, help string) {
 		valueType := prometheus.GaugeValue
@@ -140,7 +176,7 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, l), valueType, value)
 	}
-	v := read()
+	v := c.read()
 	st, left := v.Status, 0.0
 	if st.Session != "" && st.Fence != 0 {
 		left = max(st.Fence.Sub(v.Now).Seconds(), 0)
@@ -164,10 +200,29 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		send("regent_nodes", labels{"state": string(state)}, n, "Nodes that this node knows, by state.")
 	}
 
+	for limit, used := range v.Used {
+		send("regent_limit_used_ratio", labels{"limit": limit}, used, "How much of a limit is used. At 1 the limit is reached.")
+	}
+	oldFiles := map[[2]string]bool{} // several problems may name the same node
+	for _, p := range st.Files {
+		for _, n := range p.Nodes {
+			oldFiles[[2]string{string(n), p.Kind}] = true
+		}
+	}
+	for file := range oldFiles {
+		send("regent_old_file", labels{"node": file[0], "kind": file[1]}, 1, "1 for each node whose files differ from what runs, from the cluster, or from the other nodes.")
+	}
+	doc := &status.Document{Quorum: v.Quorum, Nodes: st.Nodes, Apps: st.Apps}
+	for _, n := range doc.MissingNodes() {
+		send("regent_node_down", labels{"node": string(n)}, 1, "1 for each voter, and each node in the list of an app, that does not answer.")
+	}
+	downFor := c.outages.update(doc, time.Now())
 	for _, a := range st.Apps {
 		app, running := labels{"app": string(a.Name)}, a.State == status.AppRunning
 		here := running && a.Node == st.Node || slices.Contains(a.RunningOn, st.Node)
 		send("regent_app_running", app, boolToFloat(running), "1 if the app runs somewhere, as this node sees it.")
+		send("regent_app_wanted", app, boolToFloat(a.ShouldRun()), "1 if the app should run: it was started, and has neither been stopped nor finished.")
+		send("regent_app_down_seconds", app, downFor[a.Name].Seconds(), "For how long the app has had no instance although it should run; otherwise 0.")
 		send("regent_app_owned", app, boolToFloat(here), "1 if the app runs on this node.")
 		send("regent_app_state", labels{"app": string(a.Name), "state": string(a.State)}, 1, "1 for the state that the app is in, as this node sees it.")
 		send("regent_app_restarts", app, float64(a.Restarts), "Restarts of the app since it last ran well.")

@@ -4,6 +4,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,12 +17,14 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/frozen"
 )
 
 func threeNodes() *machine.Status {
 	list := [][]node.Name{{"n1@h", "n2@h", "n3@h"}}
 	return &machine.Status{
 		Node: "n1@h", Session: "s", Fence: machine.Instant(12 * time.Second), ProofsIgnored: 3,
+		Files: []status.FileProblem{{Kind: "broken", Nodes: []node.Name{"n2@h"}}, {Kind: "broken", Nodes: []node.Name{"n2@h"}}},
 		Nodes: []status.Node{{Name: "n1@h", State: status.NodeUp}, {Name: "n2@h", State: status.NodeUp}, {Name: "n3@h", State: status.NodeDown}},
 		Apps: []status.App{
 			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}},
@@ -31,9 +34,9 @@ func threeNodes() *machine.Status {
 	}
 }
 
-func source(st *machine.Status) valuesCollector {
+func source(st *machine.Status) func() Values {
 	return func() Values {
-		return Values{Status: st, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
+		return Values{Status: st, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 
@@ -64,7 +67,7 @@ regent_nodes{state="up"} 2
 # TYPE regent_session gauge
 regent_session 1
 `
-	if err := testutil.CollectAndCompare(source(threeNodes()), strings.NewReader(want), "regent_app_epoch", "regent_app_owned", "regent_deadline_seconds", "regent_nodes", "regent_session"); err != nil {
+	if err := testutil.CollectAndCompare(valuesCollector{source(threeNodes()), &outages{}}, strings.NewReader(want), "regent_app_epoch", "regent_app_owned", "regent_deadline_seconds", "regent_nodes", "regent_session"); err != nil {
 		t.Error(err)
 	}
 }
@@ -122,6 +125,11 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 	m.CountWrite(machine.OpRenew, policy.OutcomeOK, time.Millisecond)
 	m.CountDroppedLines("a", "files", 1)
 	text := m.text(t, threeNodes())
+	var published []string
+	for _, m := range regexp.MustCompile(`(?m)^(?:# TYPE )?regent_\w+(?:\{.*\}| [a-z]+$)`).FindAllString(text, -1) {
+		published = append(published, regexp.MustCompile(`# TYPE |="[^"]*"`).ReplaceAllString(m, ""))
+	}
+	frozen.Check(t, "metrics.txt", published)
 	src, err := os.ReadFile("metrics.go")
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +143,7 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 	if len(names) < 20 {
 		t.Errorf("found only %d names", len(names))
 	}
-	m.registry.MustRegister(source(threeNodes()))
+	m.registry.MustRegister(valuesCollector{source(threeNodes()), &outages{}})
 	if problems, err := testutil.GatherAndLint(m.registry); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)
 	}
@@ -163,5 +171,18 @@ func TestLastExitIsExplainedWithoutSecrets(t *testing.T) {
 		if len(got) != 1 || got[0] != `regent_app_last_exit_info{app="web",reason="`+want+`"} 1` || strings.Contains(text, "hunter2") {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestTimeWithoutAnInstanceSurvivesFailedStarts(t *testing.T) {
+	var o outages
+	start := time.Now().Truncate(time.Second)
+	at := func(seconds, changed time.Duration, state status.AppState) time.Duration {
+		a := status.App{Name: "web", Wanted: true, State: state, Since: policy.TimeOf(start.Add(changed * time.Second))}
+		return o.update(&status.Document{Apps: []status.App{a}}, start.Add(seconds*time.Second))["web"] / time.Second
+	}
+	got := []time.Duration{at(100, 0, status.AppRunning), at(110, 0, status.AppFailingOver), at(170, 169, status.AppBackoff), at(180, 175, status.AppRunning), at(190, 188, status.AppBackoff)}
+	if !slices.Equal(got, []time.Duration{0, 10, 70, 0, 2}) {
+		t.Errorf("the app was down for %d seconds", got)
 	}
 }

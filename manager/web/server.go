@@ -1,5 +1,5 @@
-// Package web shows a node over HTTP: /metrics for Prometheus, /healthz and /readyz for the system
-// that supervises the node. It changes nothing and shows no secret.
+// Package web serves HTTP: the page in the browser, /metrics for Prometheus, and /healthz and /readyz for the system
+// that supervises a node. Only the page needs a login.
 package web
 
 import (
@@ -23,16 +23,9 @@ import (
 const (
 	requestMax = 10 * time.Second
 	headersMax = 16 << 10
-	connsMax   = 64 // HTTP clients must not use up the open files of the node
+	connsMax   = 128 // HTTP clients must not use up the open files of the node
 	closeMax   = time.Second
 )
-
-const index = `This is a regent node.
-
-/metrics  metrics for Prometheus
-/healthz  200 unless the process should be restarted
-/readyz   200 if the node can run apps
-`
 
 // Node answers the requests.
 type Node interface {
@@ -41,15 +34,22 @@ type Node interface {
 	Values() Values
 }
 
-// Serve answers HTTP requests until stop() is called. stop() waits up to closeMax for open requests.
-func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
+// NodeHandler adds the paths without a login to the page.
+func NodeHandler(page *Page, m *Metrics, n Node) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(index)) })
+	mux.Handle("/", page)
 	mux.Handle("GET /metrics", m.handler(n.Values))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })
+	return mux
+}
+
+// Serve answers HTTP requests until stop() is called. stop() ends the requests that wait, and gives the others closeMax.
+func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
+	running, end := context.WithCancel(context.Background())
 	server := &http.Server{
-		Handler: mux, ConnState: closeOldest(),
+		Handler: h, ConnState: closeOldest(), BaseContext: func(net.Listener) context.Context { return running },
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // anybody can cause a failed TLS handshake
 		ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
 	}
 	var serving sync.WaitGroup
@@ -59,6 +59,7 @@ func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
 		}
 	})
 	return func() {
+		end()
 		ctx, cancel := context.WithTimeout(context.Background(), closeMax)
 		defer cancel()
 		if server.Shutdown(ctx) != nil {
@@ -68,9 +69,9 @@ func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
 	}
 }
 
-func (m *Metrics) handler(values valuesCollector) http.Handler {
+func (m *Metrics) handler(values func() Values) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(values, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.MustRegister(valuesCollector{values, &m.outages}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, r}, promhttp.HandlerOpts{Registry: r, MaxRequestsInFlight: 4})
 }
 

@@ -3,7 +3,9 @@ package audit
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -62,6 +64,24 @@ func (e *Event) ID() string { return string(e.Process) + "-" + strconv.FormatUin
 // Text returns the detail and who gave the command.
 func (e *Event) Text() string { return access.ByWhom(e.Detail, e.Who) }
 
+// Details returns the epoch, the earlier node and the Text, as far as the event has them.
+func (e Event) Details() string {
+	var parts []string
+	if e.Epoch > 0 {
+		parts = append(parts, fmt.Sprint("epoch ", e.Epoch))
+	}
+	if e.From != "" {
+		parts = append(parts, "from "+string(e.From))
+	}
+	if text := e.Text(); text != "" {
+		parts = append(parts, text)
+	}
+	if e.Lost > 0 {
+		parts = append(parts, fmt.Sprintf("the history has lost %d of the events of %s before this one", e.Lost, e.By))
+	}
+	return strings.Join(parts, ", ")
+}
+
 // MarshalJSON keeps the fields that a newer version has added.
 func (e Event) MarshalJSON() ([]byte, error) {
 	type plain Event
@@ -112,3 +132,10 @@ const (
 	Voters         EventType = "voters"
 	Command        EventType = "command"
 )
+
+// EventTypes lists the types that this version writes.
+var EventTypes = []EventType{
+	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
+	Failover, SlowFailover, Takeover, Claimed, Fenced, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
+	Config, Voters, Command,
+}

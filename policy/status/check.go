@@ -57,11 +57,11 @@ func (d *Document) isDoomed(a *App) bool {
 }
 
 // Lacks reports whether an app should run and does not.
-func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && a.shouldRun() }
+func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && a.ShouldRun() }
 
-// shouldRun reports whether an operator expects the app to run. An older node does not report Wanted,
+// ShouldRun reports whether an operator expects the app to run. An older node does not report Wanted,
 // so the state counts too.
-func (a *App) shouldRun() bool {
+func (a *App) ShouldRun() bool {
 	switch {
 	case a.Order.Is(policy.OrderStop), a.Singleton: // nobody has told the cluster whether a singleton should run
 		return false
@@ -118,7 +118,7 @@ func (d *Document) weaknesses() []string {
 		if a.State == AppRunning && a.Check != "" {
 			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, OneLine(a.Check)))
 		}
-		if len(a.DownOn) > 0 && a.shouldRun() {
+		if len(a.DownOn) > 0 && a.ShouldRun() {
 			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
 		}
 		for _, standby := range a.UnableStandbys() {
@@ -131,6 +131,11 @@ func (d *Document) weaknesses() []string {
 		}
 	}
 	return all
+}
+
+// MissingNodes returns the voters and the nodes in the lists of apps that are not alive.
+func (d *Document) MissingNodes() []node.Name {
+	return slices.DeleteFunc(d.neededNodes(), func(n node.Name) bool { return d.nodeState(n).Alive() })
 }
 
 // neededNodes returns the voters and the nodes in the lists of apps, sorted.

@@ -93,6 +93,41 @@ func (d *Document) ShowSingletons() {
 	slices.SortStableFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// FindApp returns an app, or nil. The document may be nil.
+func (d *Document) FindApp(name policy.App) *App {
+	if d != nil {
+		if i := slices.IndexFunc(d.Apps, func(a App) bool { return a.Name == name }); i >= 0 {
+			return &d.Apps[i]
+		}
+	}
+	return nil
+}
+
+// findNode returns a node of the  The result is empty if the status lacks the node.
+func (d *Document) FindNode(name node.Name) Node {
+	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
+		return d.Nodes[i]
+	}
+	return Node{}
+}
+
+// KnownNodes returns all nodes, and adds those that the status only mentions by name.
+func (d *Document) KnownNodes() []Node {
+	nodes, mentioned := slices.Clone(d.Nodes), slices.Concat(d.WaitingFor, d.Quorum.Voters)
+	for _, a := range d.Apps {
+		if !a.Singleton {
+			mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
+		}
+	}
+	for _, name := range mentioned {
+		if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name }) {
+			nodes = append(nodes, Node{Name: name, State: NodeDown, Host: name.Host(), Running: []policy.App{}})
+		}
+	}
+	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+	return nodes
+}
+
 // textsMax limits the texts of all apps together, in bytes. The document must fit into one NATS message.
 const textsMax = 384 << 10
 
@@ -269,6 +304,14 @@ type App struct {
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
+
+// CompareLines orders the app's log lines by age. It prefers epochs to times, because clocks may differ.
+func (a *App) CompareLines(x, y policy.Line) int {
+	if a.Local() || x.Epoch == y.Epoch {
+		return x.Time.Compare(y.Time)
+	}
+	return cmp.Compare(x.Epoch, y.Epoch)
+}
 
 func (a *App) clone() App {
 	c := *a

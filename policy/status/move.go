@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,14 +16,14 @@ import (
 // AddLastMove adds the steps of the app's last move. events must be sorted by time.
 func (w *Why) AddLastMove(events []audit.Event) {
 	if e := earlierSlowFailover(events, w.App); e != nil {
-		w.Condition = append(w.Condition, fmt.Sprintf("before the last move, at %s, %s", timeText(policy.TimeOf(e.Time), w.zone, TimeFormat), eventText(*e)))
+		w.Condition = append(w.Condition, fmt.Sprintf("before the last move, at %s, %s", timeText(policy.TimeOf(e.Time), w.zone, TimeFormat), EventText(*e)))
 	}
 	var before time.Time
 	for i, e := range lastMoveEvents(events, w.App) {
 		if i == 0 || e.Time.Before(before) { // the clocks of two machines may differ
 			before = e.Time
 		}
-		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(before), eventText(e)})
+		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(before), EventText(e)})
 		before = e.Time
 	}
 }
@@ -40,9 +41,14 @@ func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	if i < 0 {
 		return nil
 	}
+	return moveEvents(events, i)
+}
+
+// moveEvents returns the events around the claim events[i].
+func moveEvents(events []audit.Event, i int) []audit.Event {
 	move := slices.Concat(eventsBefore(events[:i], events[i]), events[i:i+1])
 	for _, e := range events[i+1:] {
-		if e.App != app || e.Epoch != events[i].Epoch {
+		if e.App != events[i].App || e.Epoch != events[i].Epoch {
 			continue
 		}
 		switch e.Type {
@@ -87,11 +93,15 @@ func eventsBefore(events []audit.Event, claim audit.Event) (steps []audit.Event)
 // lastClaim returns the index of the last claim that moved the app, or -1.
 func lastClaim(events []audit.Event, app policy.App) int {
 	for i, e := range slices.Backward(events) {
-		if e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
+		if isMoveOf(app, e) {
 			return i
 		}
 	}
 	return -1
+}
+
+func isMoveOf(app policy.App, e audit.Event) bool {
+	return e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted
 }
 
 // isAboutPredecessor reports whether e is about the owner that the claim replaced, or about the previous
@@ -106,8 +116,8 @@ func isAboutPredecessor(e, claim audit.Event) bool {
 	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
 }
 
-// eventText returns an event as a sentence.
-func eventText(e audit.Event) string {
+// EventText returns an event as a sentence.
+func EventText(e audit.Event) string {
 	var text string
 	switch e.Type {
 	case audit.NodeSuspect:
@@ -124,11 +134,14 @@ func eventText(e audit.Event) string {
 		text = fmt.Sprintf("the failover to %s was slow", e.Node)
 	case audit.Claimed:
 		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
+	case audit.Failover, audit.Takeover:
+		text = fmt.Sprintf("%s of %s from %s to %s", e.Type, e.App, cmp.Or(e.From, "its last node"), e.Node)
 	default:
 		text = fmt.Sprintf("%s %s on %s", e.App, strings.ReplaceAll(strings.TrimPrefix(string(e.Type), "app_"), "_", " "), e.Node)
+		text = strings.TrimSuffix(text, " on ")
 	}
-	if e.Detail != "" {
-		text += " (" + e.Detail + ")"
+	if detail := e.Text(); detail != "" {
+		text += " (" + detail + ")"
 	}
 	return OneLine(text)
 }

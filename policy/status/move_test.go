@@ -33,7 +33,7 @@ func TestLastMove(t *testing.T) {
 	}
 	var got []string
 	for _, e := range lastMoveEvents(events, "a") {
-		got = append(got, eventText(e))
+		got = append(got, EventText(e))
 	}
 	want := []string{
 		"n1@h is suspect (connection closed)", "n1@h is certified dead", "n2@h claimed a, epoch 2", "a starting on n2@h", "a started on n2@h",

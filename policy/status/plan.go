@@ -60,8 +60,13 @@ func (f *Forecast) Sentence() string {
 // ExplainWithout is like Explain, but also says what would happen if the given nodes went down now.
 func (d *Document) ExplainWithout(a *App, without []node.Name) Why {
 	w := d.Explain(a)
-	w.Without, w.Forecast = without, &d.Forecast(without...)[d.index(a.Name)]
+	w.Without, w.Forecast = without, d.ForecastFor(a, without...)
 	return w
+}
+
+// ForecastFor is like Forecast, for one app.
+func (d *Document) ForecastFor(a *App, without ...node.Name) *Forecast {
+	return &d.Forecast(without...)[d.index(a.Name)]
 }
 
 // forecastText returns the answer of "regent why --without" for a terminal.

@@ -72,10 +72,7 @@ func (d *Document) Explain(a *App) Why {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	for _, c := range a.Candidates {
-		text := c.words()
-		if c.Standing == StandingAbsent && d.Suspects(c.Node) {
-			text = "does not answer"
-		}
+		text := d.standingText(c)
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after a delay"
 		}
@@ -85,6 +82,13 @@ func (d *Document) Explain(a *App) Why {
 		w.Candidates = append(w.Candidates, WhyNode{c, text})
 	}
 	return w
+}
+
+func (d *Document) standingText(c Candidate) string {
+	if c.Standing == StandingAbsent && d.Suspects(c.Node) {
+		return "does not answer"
+	}
+	return c.words()
 }
 
 // Text returns the answer for a terminal.

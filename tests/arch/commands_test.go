@@ -12,6 +12,8 @@ import (
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run; regent run by TestDocumentedLines in tests/run",
+	"docs/watching.md":            "TestPage… and TestTopInTmux in tests/external",
+	"docs/alerts.md":              "TestNotify and TestAlertRules in tests/external; the service by TestInstall in tests/install",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/erlang/README.md":       "TestTypedCommands in tests/integration",
 	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run",
@@ -44,6 +46,8 @@ var notRun = map[string]string{
 	"make chaos":     "CI runs its short form: make chaos-short",
 	"make chaos-run": "make night calls it: it needs many rounds",
 	"make bench-run": "a part of make bench",
+	"make pictures":  "CI runs the same tests without writing: make screens",
+	"make freeze":    "make test runs the same tests without writing",
 	"make soak":      "of any length, by hand",
 	"make long":      "make night calls it: it needs the machine for itself",
 	"make fuzz":      "make night calls it; make test tries again what it has found",

@@ -211,8 +211,9 @@ func jsonNames(s *ast.StructType) (names []string) {
 }
 
 // The documents must list every configuration key.
-func TestKeysDocumented(t *testing.T) {
-	var keys []string
+func TestKeysDocumented(t *testing.T) { mentions(t, configuration, "key", configurationKeys(t)) }
+
+func configurationKeys(t *testing.T) (keys []string) {
 	for _, f := range loaded(t).in("policy/config") {
 		ast.Inspect(f, func(n ast.Node) bool {
 			lit, ok := n.(*ast.CompositeLit)
@@ -235,7 +236,7 @@ func TestKeysDocumented(t *testing.T) {
 	if len(keys) < 40 {
 		t.Errorf("found only %d keys in the source", len(keys))
 	}
-	mentions(t, configuration, "key", keys)
+	return keys
 }
 
 // The documents must list every environment variable that an app's process

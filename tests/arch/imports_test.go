@@ -25,7 +25,9 @@ var folders = []folder{
 	{"embedded", "serves: a NATS server inside the binary", []string{"bus/cred"}},
 	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/..."}},
 	{"manager/agent", "runs the protocol's state machine", []string{"policy/...", "manager/run"}},
-	{"manager/web", "shows a node over HTTP", []string{"policy/..."}},
+	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
+	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},
+	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/..."}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic"}},
@@ -34,12 +36,14 @@ var folders = []folder{
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{
+	"charm.land/bubbletea/v2":                  {"cmd/regent/top"},
+	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
 	"github.com/goccy/go-yaml/...":             {"policy/config/tree"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/errgroup":               {"kv"},
 	"github.com/klauspost/compress/s2":         {"embedded"},
 	"github.com/minio/highwayhash":             {"embedded"},
-	"github.com/nats-io/nats.go/...":           {"bus/...", "kv", "embedded", "manager", "manager/singleton/...", "cmd/regent/..."},
+	"github.com/nats-io/nats.go/...":           {"bus/...", "kv", "embedded", "manager", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
 	"github.com/nats-io/nats-server/v2/server": {"embedded"},
 	"github.com/nats-io/jwt/v2":                {"bus/cred", "embedded"},
 	"github.com/nats-io/nkeys":                 {"bus/cred"},

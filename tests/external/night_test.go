@@ -176,7 +176,7 @@ func (o *onCall) upgrade(newer string) {
 		o.types("regent undrain " + name + "@lxw")
 		o.sees("regent apps", "myapp  running  node2@lxw")
 	}
-	o.sees("regent status", "!devel")
+	o.sees("regent status", "!0.1.0")
 }
 
 func (o *onCall) morning() {

@@ -1,0 +1,5 @@
+package main
+
+import "io"
+
+func mayReadInput(io.Reader) bool { return true }

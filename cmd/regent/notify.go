@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager/notify"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/status"
+)
+
+type notifyFlags struct {
+	target
+	notify.Options
+	webhook string
+	events  []string
+	test    bool
+}
+
+func newNotify() *cobra.Command {
+	var f notifyFlags
+	cmd := &cobra.Command{
+		Use:   "notify (--webhook URL | -- COMMAND [ARG…])",
+		Short: "Send events to a webhook or a command, until Ctrl-C",
+		Long: `Sends the important events of the cluster to a webhook, or runs a command for each. The receiver
+gets one JSON object: as the body of a POST, or on the command's standard input.
+
+Run the same line on every machine with a voter. Only one of them sends each event. If the receiver
+is down, the cluster keeps the events, and they are sent later, in their order.
+
+Without a quorum the machines can't agree on a sender. Each of them then sends quorum_lost,
+with "possible_duplicate": true.
+
+By default, these events are sent:
+  ` + status.Join(notice.DefaultTypes[:5], ", ") + `,
+  ` + status.Join(notice.DefaultTypes[5:], ", "),
+		Example: `  regent notify --webhook https://chat.example/hooks/oncall
+  regent notify --webhook https://chat.example/hooks/oncall --test
+  regent notify --events failover,node_down -- ./page-me.sh`,
+		RunE: f.execute,
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&f.webhook, "webhook", "", "post each event to `URL` (default $REGENT_WEBHOOK, which other users can't see)")
+	fs.StringSliceVar(&f.events, "events", nil, "send these `TYPES` of events, or all; separate them by commas")
+	fs.StringVar((*string)(&f.Filter.App), "app", "", "send only events of `APP`")
+	fs.StringVar(&f.Name, "name", "", "processes with the same `NAME` share the work (default: a hash of the receiver and the filters)")
+	fs.BoolVar(&f.test, "test", false, "send one test event, and exit")
+	f.bindLogin(cmd)
+	return cmd
+}
+
+func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) {
+	if err := cmp.Or(f.chooseReceiver(command), f.chooseEvents(), checkFlag("--app", f.Filter.App, policy.ParseApp)); err != nil {
+		return err
+	}
+	if f.Host, _ = os.Hostname(); f.test {
+		ctx, cancel := context.WithTimeout(cmd.Context(), notice.SendMax)
+		defer cancel()
+		if err := f.Receiver(ctx, notice.New(f.cluster, f.Host, notice.TestEvent(time.Now()), false)); err != nil {
+			return err
+		}
+		return printf(cmd, "the receiver has taken the test event\n")
+	}
+	f.Name = cmp.Or(f.Name, fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, f.Filter.Types, f.Filter.App}))))
+	f.Self, f.Logger = policy.Nonce(uuid.NewString()), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	return f.run(forFullAccess, func(ctx context.Context, c *client) error {
+		ctx, cancel := c.cancelOnLoginRefusal(ctx)
+		defer cancel()
+		f.Client = c.remote()
+		err := notify.Run(ctx, f.Options)
+		if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
+			return c.refusedError(cause)
+		}
+		return storeError("notify", err)
+	})
+}
+
+func (f *notifyFlags) chooseReceiver(command []string) error {
+	if len(command) == 0 {
+		f.webhook = cmp.Or(f.webhook, os.Getenv("REGENT_WEBHOOK"))
+	}
+	switch u, err := url.Parse(f.webhook); {
+	case (f.webhook == "") == (len(command) == 0), len(command) > 0 && f.command.ArgsLenAtDash() != 0:
+		return withHelp(f.command, usage("notify", "expected either --webhook URL, or -- and then a command"))
+	case len(command) > 0:
+		if _, err := findProgram(command[0]); err != nil {
+			return usage("notify", "%w", err)
+		}
+		f.Receiver = notify.Command(command, f.command.ErrOrStderr())
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return usage("--webhook", "expected a URL that begins with http:// or https://")
+	default:
+		f.Receiver = notify.Webhook(f.webhook)
+	}
+	return nil
+}
+
+func (f *notifyFlags) chooseEvents() error {
+	if len(f.events) == 0 {
+		f.Filter.Types = notice.DefaultTypes
+	}
+	for _, name := range f.events {
+		switch kind := audit.EventType(name); {
+		case name == "all":
+			f.Filter.Types = nil
+			return nil
+		case !slices.Contains(audit.EventTypes, kind) && !notice.IsOwn(kind):
+			return usage("--events", "there is no event %q", name).withHint("the events are: " + status.Join(audit.EventTypes, ", "))
+		default:
+			f.Filter.Types = append(f.Filter.Types, kind)
+		}
+	}
+	return nil
+}

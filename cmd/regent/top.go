@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/cmd/regent/top"
+	"github.com/regent/regent/manager/remote"
+)
+
+func newTop() *cobra.Command {
+	var t target
+	cmd := &cobra.Command{
+		Use:   "top",
+		Short: "Show the cluster live in the terminal",
+		Long: `Shows all apps and nodes, problems first, and keeps the screen up to date.
+
+Keys:
+  ↑ ↓ or j k  choose an app or a node      Tab  switch between apps and nodes
+  w or Enter  why does the app run there?  l    the app's logs
+  t           move the app (takeover)      d    drain the node, or undrain it
+  /           filter the apps              q    go back, or quit
+
+Before t and d change anything, they show what will happen, and ask.`,
+		Example: `  regent top
+  NO_COLOR=1 regent top --creds ~/alice`,
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !isTerminal(cmd.OutOrStdout()) || os.Getenv("TERM") == "dumb" {
+				return usage("top", "this command needs a terminal").withHint("over ssh, add -t. For a script, run: regent status --watch")
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				ctx, cancel := c.cancelOnLoginRefusal(ctx)
+				defer cancel()
+				o := top.Options{MayAct: slices.Contains(c.role().Verbs(), service.VerbTakeover), Colours: acceptsEscapes(cmd.OutOrStdout())}
+				err := top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.remote()), User: userName()}, o)
+				if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
+					return c.refusedError(cause)
+				}
+				return err
+			})
+		},
+	}
+	t.bindLogin(cmd)
+	return cmd
+}

@@ -1,0 +1,84 @@
+// Package top is the screen of "regent top". model.go answers keys, view.go draws, and this file talks to the cluster.
+package top
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	tea "charm.land/bubbletea/v2"
+
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// Options describe the person and the terminal.
+type Options struct {
+	MayAct  bool // the role allows commands and logs
+	Colours bool
+}
+
+// cluster is what the screen needs. All methods may block.
+type cluster interface {
+	why(ctx context.Context, p remote.Picture, a *status.App) []string
+	logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) []string
+	do(ctx context.Context, a status.Action, seen status.Preview) error
+}
+
+// Remote is a real cluster.
+type Remote struct {
+	*remote.Watcher
+	User string
+}
+
+// Run shows the screen until the person quits or ctx ends.
+func Run(ctx context.Context, r Remote, o Options) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	program := tea.NewProgram(newModel(ctx, r, o), tea.WithContext(ctx), tea.WithoutSignalHandler(), tea.WithFPS(20))
+	watching.Go(func() {
+		r.Watch(ctx, time.Second, func(p remote.Picture, news bool) bool {
+			program.Send(pictureMsg{p, news})
+			return true
+		})
+	})
+	if _, err := program.Run(); ctx.Err() == nil && !errors.Is(err, tea.ErrInterrupted) {
+		return err
+	}
+	return nil
+}
+
+func (r Remote) why(ctx context.Context, p remote.Picture, a *status.App) []string {
+	why, events := p.Explain(a), r.AppEvents(ctx, p, a.Name)
+	why.AddLastMove(events.List)
+	return strings.Split(strings.TrimSpace(why.Text()+"\n"+events.Missing), "\n")
+}
+
+func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) (lines []string) {
+	tail.Update(ctx, r.Client, p.Document, a, true)
+	for _, l := range tail.Lines {
+		lines = append(lines, logLine(l))
+	}
+	if len(lines) == 0 {
+		lines = []string{"the app has written nothing"}
+	}
+	return append(lines, tail.Warnings...)
+}
+
+func logLine(l policy.Line) string {
+	return fmt.Sprintf("%s %s %s", l.Time.Local().Format(time.TimeOnly), l.Node, l.Text)
+}
+
+func (r Remote) do(ctx context.Context, a status.Action, seen status.Preview) error {
+	preview, err := r.Confirm(ctx, a, remote.Seal(seen))
+	if err != nil {
+		return err
+	}
+	return r.Do(ctx, a, preview, r.User)
+}

@@ -1,0 +1,77 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/policy/notice"
+)
+
+// Receiver delivers one notice. It must return when ctx ends.
+type Receiver func(context.Context, notice.Notice) error
+
+var errMayHaveArrived = errors.New("no answer, so the event may have arrived")
+
+// Webhook posts each notice as JSON. Its errors leave the URL out, because that may contain a secret.
+func Webhook(address string) Receiver {
+	// A redirect would turn the POST into a GET, which succeeds without the event.
+	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return func(ctx context.Context, n notice.Notice) error {
+		var written atomic.Bool
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }})
+		body, _ := json.Marshal(n) // can't fail
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+		var answer *http.Response
+		if err == nil {
+			request.Header.Set("Content-Type", "application/json")
+			answer, err = client.Do(request)
+		}
+		if e, ok := errors.AsType[*url.Error](err); ok {
+			err = e.Err
+		}
+		switch {
+		case err != nil && written.Load():
+			return fmt.Errorf("%w: %w", errMayHaveArrived, err)
+		case err != nil:
+			return err
+		}
+		defer func() { _ = answer.Body.Close() }()
+		if answer.StatusCode/100 != 2 {
+			return fmt.Errorf("the webhook has answered %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+		}
+		return nil
+	}
+}
+
+// Command runs a command for each notice, with the JSON on its standard input. Exit code 0 means that the notice has arrived.
+func Command(args []string, output io.Writer) Receiver {
+	return func(ctx context.Context, n notice.Notice) error {
+		body, _ := json.Marshal(n) // can't fail
+		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(body, '\n')), output, output, time.Second
+		cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE=") }),
+			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.Text)
+		killGroupOnCancel(cmd)
+		switch err := cmd.Run(); {
+		case err == nil, errors.Is(err, exec.ErrWaitDelay):
+			return nil
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: the command was killed: %w", errMayHaveArrived, ctx.Err())
+		default:
+			return err
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package remote
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/status"
+)
+
+// Seal returns a short hash of what a preview promises.
+func Seal(p status.Preview) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.Facts()))) }
+
+// ErrChanged means that an action would no longer do what its preview said.
+var ErrChanged = errors.New("the cluster has changed since you saw the preview, so nothing was done. Read the new preview")
+
+// Confirm checks that an action still does what the person has seen. It returns the present preview.
+func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (status.Preview, error) {
+	doc, err := c.Status(ctx, "")
+	if err != nil {
+		return status.Preview{}, fmt.Errorf("nothing was done: %w", err)
+	}
+	switch p := doc.Preview(a); {
+	case Seal(p) != seal:
+		return p, ErrChanged
+	case p.Refusal != "":
+		return p, errors.New(p.Refusal)
+	default:
+		return p, request(a, "").CheckOrder()
+	}
+}
+
+// actionMax is how long Do waits for the result.
+const actionMax = 10 * time.Minute
+
+// ErrUnknown means that an action may have been carried out.
+var ErrUnknown = errors.New("the result is unknown, and the cluster may keep working on the command")
+
+// Do carries out a confirmed action, and waits for the result. user names a person who has the cookie.
+func (c Client) Do(ctx context.Context, a status.Action, p status.Preview, user string) error {
+	ctx, cancel := context.WithTimeout(ctx, actionMax)
+	defer cancel()
+	for _, n := range p.Nodes {
+		switch err := c.Service.Do(ctx, n, request(a, user), nil); {
+		case err == nil:
+		case service.Code(err) == 0, service.Code(err) == service.CodeUnavailable:
+			return fmt.Errorf("%w (%w)", ErrUnknown, NodeError{n, err})
+		default:
+			return NodeError{n, err}
+		}
+	}
+	return nil
+}
+
+// request has only the fields that the verb accepts.
+func request(a status.Action, user string) service.Request {
+	r := service.Request{Verb: a.Verb, App: a.App, User: user}
+	switch a.Verb {
+	case service.VerbTakeover, service.VerbRestart:
+		r.User = ""
+	case service.VerbStart:
+		r.Cluster = true
+	case service.VerbStop:
+		r.Cluster, r.Reason = true, a.Reason
+	case service.VerbDrain:
+		r.App, r.Node, r.ForMS, r.Reason = "", a.Node, a.For.Milliseconds(), a.Reason
+	case service.VerbUndrain:
+		r.App, r.Node = "", a.Node
+	case service.VerbPause:
+		r.ForMS, r.Reason = a.For.Milliseconds(), a.Reason
+	}
+	return r
+}

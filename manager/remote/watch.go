@@ -1,0 +1,183 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Picture is the cluster at one time. Many readers share it, so don't change it.
+type Picture struct {
+	*status.Document // never nil; the pointer stays the same as long as nothing changes
+
+	Headline status.Headline
+	Rows     []status.Row
+	Taken    time.Time // when a node last confirmed the document; zero: never
+	Outdated bool      // no node answers. Headline says so
+}
+
+// lifetime is how long a picture is used if no event comes. A large status costs a node more, so it is read less often.
+func (p Picture) lifetime() time.Duration {
+	if p.Outdated || p.Changes() {
+		return time.Second
+	}
+	size := len(p.Nodes)
+	for i := range p.Apps {
+		size += 3 + len(p.Apps[i].Candidates)
+	}
+	return min(3*time.Second+time.Duration(size)*4*time.Millisecond, 30*time.Second)
+}
+
+// outdated keeps the old document, and replaces its headline.
+func (p Picture) outdated(cause error) Picture {
+	p.Outdated = true
+	p.Headline = status.Headline{Tone: status.Alarm, Title: "The cluster does not answer", Problems: []string{
+		status.OneLine(cause.Error()) + ". Check the nodes and the network. Run: regent doctor",
+	}}
+	if !p.Taken.IsZero() {
+		p.Headline.Facts = []string{fmt.Sprintf("this picture is from %s, and may be wrong now", p.Taken.Format(status.TimeFormat))}
+	}
+	return p
+}
+
+// Watcher keeps a picture of the cluster for several readers. It does nothing while nobody looks.
+type Watcher struct {
+	Client
+
+	mu      sync.Mutex
+	picture Picture
+	asked   time.Time     // when the last request began
+	asking  chan struct{} // closed when that request has ended
+}
+
+// NewWatcher returns a Watcher without a picture.
+func NewWatcher(c Client) *Watcher {
+	empty := &status.Document{Cluster: string(c.Service.Cluster), Zone: time.Local}
+	return &Watcher{Client: c, picture: Picture{Document: empty}}
+}
+
+// lookMax is how long a reader waits for a node. It is longer than the time in which the client tries the next node.
+const lookMax = 3 * time.Second
+
+// Look returns a picture that is at most maxAge old, or else an outdated one.
+func (w *Watcher) Look(ctx context.Context, maxAge time.Duration) Picture {
+	w.mu.Lock()
+	if w.asking == nil && time.Since(w.asked) >= maxAge {
+		w.asked, w.asking = time.Now(), make(chan struct{})
+		go w.ask(context.WithoutCancel(ctx), w.picture)
+	}
+	asking, patience := w.asking, lookMax-time.Since(w.asked)
+	w.mu.Unlock()
+	if asking != nil {
+		select {
+		case <-asking:
+		case <-time.After(patience):
+		case <-ctx.Done():
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if asking != nil && w.asking == asking && !w.picture.Outdated {
+		return w.picture.outdated(ErrNoAnswer)
+	}
+	return w.picture
+}
+
+func (w *Watcher) ask(ctx context.Context, p Picture) {
+	preferred := p.Node
+	if !p.Quorum.OK { // another node may know better
+		preferred = node.Name("")
+	}
+	doc, err := w.Status(ctx, preferred)
+	switch {
+	case err != nil:
+		p = p.outdated(err)
+	case p.Outdated || doc.Changes() || !reflect.DeepEqual(doc, p.Document):
+		p = Picture{Document: doc, Headline: doc.Headline(), Rows: doc.Rows(time.Now()), Taken: time.Now()}
+	default:
+		p.Taken = time.Now()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	close(w.asking)
+	w.picture, w.asking = p, nil
+}
+
+const (
+	restMin   = 200 * time.Millisecond // between two calls of show(), however many events come
+	settleMax = time.Second            // after an event, the store and the other nodes may need this long to show it
+)
+
+// Watch calls show() soon after each event, and at least once per interval, until ctx ends or show() returns false.
+// news is true if the history may have grown.
+func (w *Watcher) Watch(ctx context.Context, interval time.Duration, show func(p Picture, news bool) bool) {
+	events := w.NewBell()
+	defer events.Stop()
+	var p Picture
+	for settling := 2; ctx.Err() == nil; settling = max(settling-1, 0) {
+		began, hadQuorum := time.Now(), p.Document != nil && p.Quorum.OK && !p.Outdated
+		wait := min(interval, settleMax)
+		if settling > 0 {
+			p = w.Look(ctx, restMin/2)
+		} else {
+			p = w.Look(ctx, p.lifetime())
+			wait = min(interval, p.lifetime())
+		}
+		if ctx.Err() != nil || !show(p, settling > 0 || !hadQuorum) {
+			return
+		}
+		rest := min(max(restMin, 4*time.Since(began)), lookMax) // a storm of events must not keep the nodes busy
+		if bus.Sleep(ctx, rest) && events.Wait(ctx, wait-rest) {
+			settling = 3
+		}
+	}
+}
+
+// Bell tells its reader that the cluster has written an event. Until the reader asks, it gets only one, so a storm of events costs nothing.
+type Bell struct {
+	client Client
+	rung   chan struct{}
+	sub    *nats.Subscription
+}
+
+// NewBell returns a Bell that listens. Call Stop at the end.
+func (c Client) NewBell() *Bell {
+	b := &Bell{client: c, rung: make(chan struct{}, 1)}
+	b.listen()
+	return b
+}
+
+// listen ignores errors: without a subscription, the reader only learns of events later.
+func (b *Bell) listen() {
+	b.sub, _ = b.client.Service.Conn.Subscribe("regent."+string(b.client.Service.Cluster)+".event.>", func(*nats.Msg) {
+		select {
+		case b.rung <- struct{}{}:
+		default:
+		}
+	})
+	_ = b.sub.AutoUnsubscribe(1)
+}
+
+// Wait reports whether an event has come since the last call, or comes within the limit.
+func (b *Bell) Wait(ctx context.Context, limit time.Duration) bool {
+	select {
+	case <-b.rung:
+		b.listen()
+		const stored = 30 * time.Millisecond // the event is still on its way into the store
+		return bus.Sleep(ctx, stored)
+	case <-time.After(max(limit, time.Millisecond)):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// Stop ends the subscription.
+func (b *Bell) Stop() { _ = b.sub.Unsubscribe() }

@@ -1,0 +1,239 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// An action has three steps: a preview, the confirmation, and a page with its progress. The confirmation carries a hash of the
+// preview. So if another operator was quicker, nothing happens, and the person sees the new preview.
+
+// confirmView shows what an action will do. Live updates leave it alone, so that it does not change under the reader's finger.
+type confirmView struct {
+	status.Action
+	Preview status.Preview
+	Seal    string
+	Time    string // the field "for", as the person has typed it
+	Error   string // why the confirmation was refused
+	denied  string
+}
+
+func newConfirmView(v *visit) view { return readAction(v) }
+
+func readAction(v *visit) *confirmView {
+	field := func(name string) string { return strings.TrimSpace(v.request.FormValue(name)) }
+	c := &confirmView{Time: field("for")}
+	c.Action = status.Action{Verb: field("do"), App: policy.App(field("app")), Node: node.Name(field("node")), Reason: field("reason")}
+	if c.Time != "" {
+		var err error
+		if c.For, err = parseDuration(c.Time); err != nil || c.For < time.Second {
+			c.Error = fmt.Sprintf("%q is not a duration of at least a second. Write, for example, 30m or 2h", c.Time)
+		}
+	}
+	if !v.may(service.VerbTakeover) {
+		c.denied = fmt.Sprintf("%s has the role %s, which may only read. Actions need the role operator", v.Name, v.role)
+	}
+	return c
+}
+
+func (v *confirmView) head() head { return head{Template: "confirm", Title: v.Preview.Title} }
+
+func (v *confirmView) update(_ context.Context, p remote.Picture, _ bool) bool {
+	if v.Seal == "" {
+		v.Preview = p.Preview(v.Action)
+		v.Seal = remote.Seal(v.Preview)
+		if p.Outdated {
+			v.Preview.Refusal = "the cluster does not answer"
+		}
+		v.Preview.Refusal = cmp.Or(v.denied, v.Preview.Refusal)
+	}
+	return false
+}
+
+// act answers the confirmation.
+func (p *Page) act(w http.ResponseWriter, v *visit) {
+	c, client := readAction(v), v.client(v.request)
+	code := http.StatusConflict
+	switch {
+	case c.denied != "":
+		code = http.StatusForbidden
+	case c.Error != "":
+		code = http.StatusBadRequest
+	default:
+		seal := v.request.PostFormValue("seen")
+		a := p.actions.running(v.Visitor, seal) // a double click
+		var err error
+		if a == nil {
+			var preview status.Preview
+			if preview, err = client.Confirm(v.request.Context(), c.Action, seal); err == nil {
+				a, err = p.actions.start(v.Visitor, client, c.Action, preview)
+			}
+		}
+		if err == nil {
+			http.Redirect(w, v.request, "/actions/"+a.id, http.StatusSeeOther)
+			return
+		}
+		c.Error = err.Error()
+	}
+	p.show(w, v, code, c)
+}
+
+const (
+	runningMax    = 16  // actions that wait for their result
+	rememberedMax = 100 // all actions
+)
+
+// actions are the last confirmed actions, the oldest first. They continue if the browser goes away.
+type actions struct {
+	mu      sync.Mutex
+	all     []*action
+	closed  bool
+	workers sync.WaitGroup
+}
+
+type action struct {
+	status.Action
+	Preview status.Preview
+	Began   time.Time
+
+	id     string
+	by     *Visitor
+	cancel context.CancelFunc
+	done   chan struct{}
+	ended  time.Time // set before done is closed, like err
+	err    error
+}
+
+func (a *action) isDone() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (as *actions) find(is func(*action) bool) *action {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if i := slices.IndexFunc(as.all, is); i >= 0 {
+		return as.all[i]
+	}
+	return nil
+}
+
+func (as *actions) running(by *Visitor, seal string) *action {
+	return as.find(func(a *action) bool { return a.by == by && !a.isDone() && remote.Seal(a.Preview) == seal })
+}
+
+func (as *actions) start(by *Visitor, c remote.Client, what status.Action, preview status.Preview) (*action, error) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if as.closed || len(slices.DeleteFunc(slices.Clone(as.all), (*action).isDone)) >= runningMax {
+		return nil, errors.New("too many actions still wait for their result, so nothing was done. Try again later")
+	}
+	if len(as.all) >= rememberedMax {
+		i := slices.IndexFunc(as.all, (*action).isDone)
+		as.all = slices.Delete(as.all, i, i+1)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	a := &action{Action: what, Preview: preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel, done: make(chan struct{})}
+	as.all = append(as.all, a)
+	as.workers.Go(func() {
+		defer cancel()
+		a.err = c.Do(ctx, what, preview, by.User)
+		a.ended = time.Now()
+		close(a.done)
+	})
+	return a, nil
+}
+
+func (as *actions) close() {
+	as.mu.Lock()
+	as.closed = true
+	for _, a := range as.all {
+		a.cancel()
+	}
+	as.mu.Unlock()
+	as.workers.Wait()
+}
+
+// progressView shows an action, the apps that it affects, and their events.
+type progressView struct {
+	*action // nil: the page no longer has it
+	lastPicture
+	client remote.Client
+
+	Done, Unknown bool
+	Error         string
+	Took          time.Duration
+	Rows          []appRow
+	Events        []audit.Event
+	At            uint64 // always 0; the template of the events has it
+}
+
+func (p *Page) newProgressView(v *visit) view {
+	a := p.actions.find(func(a *action) bool { return a.id == v.request.PathValue("id") })
+	return &progressView{action: a, client: v.client(v.request)}
+}
+
+// Known reports whether the page still has the action.
+func (v *progressView) Known() bool { return v.action != nil }
+
+func (v *progressView) head() head {
+	if !v.Known() {
+		return head{Template: "progress", Title: "Unknown action", NotFound: true}
+	}
+	return head{Template: "progress", Title: v.Preview.Title, Quick: true, Waits: !v.Done}
+}
+
+func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) bool {
+	if !v.Known() {
+		return false
+	}
+	changed := v.isNew(p)
+	if !v.Done && v.isDone() {
+		v.Done, v.Unknown, v.Took, changed = true, errors.Is(v.err, remote.ErrUnknown), v.ended.Sub(v.Began), true
+		if v.err != nil {
+			v.Error = v.err.Error()
+		}
+	}
+	affects := func(app policy.App) bool { return app != "" && (app == v.App || slices.Contains(v.Preview.Apps, app)) }
+	v.Rows = nil
+	for _, r := range p.Rows {
+		if affects(r.Name) && len(v.Rows) < rowsMax {
+			v.Rows = append(v.Rows, newAppRow(r, false))
+		}
+	}
+	if news {
+		f := kv.EventFilter{Since: v.Began.Add(-clockSlack)}
+		if v.Done {
+			f.Until = v.ended.Add(clockSlack)
+		}
+		v.Events = slices.DeleteFunc(v.client.Events(ctx, p, f, 0, eventsMax).List, func(e audit.Event) bool {
+			isOrder := string(e.Type) == v.Verb && e.App == v.App
+			return e.Time.Before(v.Began.Add(-clockSlack)) || !affects(e.App) && !isOrder
+		})
+		slices.Reverse(v.Events)
+	}
+	return changed || news
+}
+
+// clockSlack allows for the difference between this machine's clock and those of the nodes.
+const clockSlack = time.Second

@@ -1,0 +1,141 @@
+package web
+
+import (
+	"context"
+	"slices"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// The page of one app: why it runs where it does, what could happen next, what has happened, and its output.
+
+const movesMax = 12
+
+type appView struct {
+	lastPicture
+	visit *visit
+	Name  policy.App
+
+	Row     *status.Row // nil: there is no such app
+	Why     status.Why
+	Offers  []Offer
+	Nodes   []appNode
+	Moves   []status.Move // oldest first
+	Lanes   []node.Name   // the nodes of Moves
+	Missing string
+	MayRead bool
+	Log     remote.LogTail
+}
+
+// appNode is a node of the app's list, or another node whose loss would hit the app.
+type appNode struct {
+	Name     node.Name
+	Standing string
+	Owns     bool
+	Unable   bool
+	IfLost   string
+	Move     *Offer
+}
+
+func newAppView(v *visit) view {
+	return &appView{visit: v, Name: policy.App(v.request.PathValue("app")), MayRead: v.may(service.VerbLogs)}
+}
+
+func (v *appView) head() head {
+	return head{Template: "app", Title: string(v.Name), Quick: true, NotFound: v.Row == nil}
+}
+
+func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool {
+	changed := v.isNew(p)
+	if changed {
+		v.describe(p)
+	}
+	if v.Row == nil {
+		return changed
+	}
+	c := v.visit.client(v.visit.request)
+	if news || v.Missing != "" {
+		events := c.AppEvents(ctx, p, v.Name)
+		if v.Missing = events.Missing; len(events.List) > 0 || v.Missing == "" { // otherwise the old moves are better than none
+			v.setMoves(status.Moves(events.List, v.Name))
+		}
+		changed = true
+	}
+	if v.MayRead && !v.Row.Singleton && !p.Outdated {
+		changed = v.Log.Update(ctx, c, p.Document, v.Row.App, news) || changed
+	}
+	return changed
+}
+
+func (v *appView) setMoves(moves []status.Move) {
+	v.Moves, v.Lanes = moves[max(len(moves)-movesMax, 0):], nil
+	for _, m := range v.Moves {
+		v.Lanes = append(v.Lanes, m.Claim.Node)
+	}
+	v.Lanes = slices.Compact(slices.Sorted(slices.Values(v.Lanes)))
+}
+
+// NewestMoves returns the moves, newest first.
+func (v *appView) NewestMoves() []status.Move {
+	moves := slices.Clone(v.Moves)
+	slices.Reverse(moves)
+	return moves
+}
+
+func (v *appView) describe(p remote.Picture) {
+	v.Row, v.Offers, v.Nodes = nil, nil, nil
+	i := slices.IndexFunc(p.Rows, func(r status.Row) bool { return r.Name == v.Name })
+	if i < 0 {
+		return
+	}
+	v.Row = &p.Rows[i]
+	a, mayAct := v.Row.App, v.visit.may(service.VerbTakeover) && !v.Row.Singleton
+	v.Why = p.Explain(a)
+	if mayAct {
+		v.Offers = []Offer{offer(p, "Start", "start", a, ""), offer(p, "Restart", "restart", a, ""), offer(p, "Stop", "stop", a, ""), offer(p, "Pause", "pause", a, "")}
+		if resume := offer(p, "Resume", "resume", a, ""); resume.Refusal == "" {
+			v.Offers = append(v.Offers, resume)
+		}
+	}
+	for _, c := range v.Why.Candidates {
+		row := appNode{Name: c.Node, Standing: c.Text, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
+		if row.IfLost, _ = ifLost(p, a, c.Node); mayAct && !row.Owns {
+			row.Move = new(offer(p, "Move here", "takeover", a, c.Node))
+		}
+		v.Nodes = append(v.Nodes, row)
+	}
+	for _, n := range p.Nodes {
+		if slices.ContainsFunc(v.Nodes, func(listed appNode) bool { return listed.Name == n.Name }) {
+			continue
+		}
+		if text, hits := ifLost(p, a, n.Name); slices.Contains(a.Hosts(), n.Name) {
+			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "runs it", Owns: true, IfLost: text})
+		} else if hits {
+			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "not in the list", IfLost: text})
+		}
+	}
+}
+
+// ifLost says what would happen to the app if a node went down, and whether that is worse than now.
+func ifLost(p remote.Picture, a *status.App, n node.Name) (text string, hits bool) {
+	if !p.FindNode(n).State.Alive() || a.Singleton || !p.Quorum.OK {
+		return "", false
+	}
+	f := p.ForecastFor(a, n)
+	return f.Sentence(), f.Fate == status.FateHomeless && p.QuorumLoss(n) != ""
+}
+
+// Offer is an action as a button. If Refusal is set, the button is grey.
+type Offer struct{ Label, Link, Refusal string }
+
+func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Offer {
+	o := Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: p.Preview(status.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
+	if p.Outdated {
+		o.Refusal = "the cluster does not answer"
+	}
+	return o
+}

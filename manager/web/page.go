@@ -1,0 +1,223 @@
+package web
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"embed"
+	"fmt"
+	"html/template"
+	"io"
+	"io/fs"
+	"mime"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy/status"
+)
+
+// How does a request become a page? Each path has a view, which collects what its template shows. The same view and
+// template also send the live updates (live.go). So the script in the browser knows nothing about the cluster.
+
+//go:embed templates static
+var files embed.FS
+
+// Page is the page in the browser.
+type Page struct {
+	listener  *Listener
+	loginHelp string
+	routes    http.Handler
+
+	tokens, sessions passes
+	streams          chan struct{} // has a value for each live update that runs
+	actions          actions
+}
+
+// NewPage returns a page that nobody can use until Admit is called. loginHelp says how to get a link.
+func NewPage(l *Listener, loginHelp string) *Page {
+	p := &Page{listener: l, loginHelp: loginHelp, streams: make(chan struct{}, streamsMax)}
+	mux := http.NewServeMux()
+	show := func(pattern string, newView func(*visit) view) {
+		mux.Handle("GET "+pattern, p.withLogin(func(w http.ResponseWriter, v *visit) { p.show(w, v, http.StatusOK, newView(v)) }))
+	}
+	show("/{$}", newAppsView)
+	show("/apps/{app}", newAppView)
+	show("/nodes", newNodesView)
+	show("/events", newEventsView)
+	show("/do", newConfirmView)
+	show("/actions/{id}", p.newProgressView)
+	mux.Handle("POST /do", p.withLogin(p.act))
+	mux.HandleFunc("GET /login", p.login)
+	mux.HandleFunc("POST /logout", p.logout)
+	mux.HandleFunc("GET /static/{file}", serveStatic)
+	p.routes = http.NewCrossOriginProtection().Handler(mux)
+	return p
+}
+
+// Close stops waiting for the results of actions. Call it when no more requests come.
+func (p *Page) Close() { p.actions.close() }
+
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// pageMax is the time for one answer, including the wait for the cluster.
+const pageMax = 30 * time.Second
+
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentPolicy)
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	if err := p.listener.refusal(r); err != nil {
+		http.Error(w, sentence(err.Error())+"\nA node also serves /metrics, /healthz and /readyz, to everybody.", http.StatusForbidden)
+		return
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageMax))
+	r.Body = http.MaxBytesReader(w, r.Body, headersMax)
+	p.routes.ServeHTTP(w, r)
+}
+
+// view is the part of a page below the strip.
+type view interface {
+	// update fills the view from a picture. news is true if the history may have grown. The result reports whether the
+	// view may have changed for another reason than a new picture.
+	update(ctx context.Context, p remote.Picture, news bool) bool
+	head() head
+}
+
+// head says how to show a view.
+type head struct {
+	Template string
+	Title    string
+	Quick    bool // the view changes without events, so it is updated every second
+	NotFound bool
+	Waits    bool // without JavaScript, the page loads itself again
+}
+
+// frame is what the templates get.
+type frame struct {
+	remote.Picture
+	head
+	View any
+	Name string // of the visitor
+	Role string
+}
+
+func newFrame(v *visit, p remote.Picture, content view) frame {
+	return frame{Picture: p, head: content.head(), View: content, Name: v.Name, Role: string(v.role)}
+}
+
+// Age returns for the script how old the picture is, in milliseconds.
+func (f frame) Age() int64 { return time.Since(f.Taken).Milliseconds() }
+
+// AsOf says when and from where the picture is.
+func (f frame) AsOf() string {
+	switch {
+	case f.Taken.IsZero():
+		return "No picture yet"
+	case f.Node == "":
+		return "As of " + f.Taken.Format(status.TimeFormat)
+	}
+	return fmt.Sprintf("As %s saw it at %s", f.Node, f.Taken.Format(status.TimeFormat))
+}
+
+func (p *Page) show(w http.ResponseWriter, v *visit, code int, content view) {
+	if v.request.Header.Get("Accept") == "text/event-stream" {
+		p.stream(w, v, content)
+		return
+	}
+	const maxAge = 100 * time.Millisecond
+	picture := v.Watcher.Look(v.request.Context(), maxAge)
+	content.update(v.request.Context(), picture, true)
+	f := newFrame(v, picture, content)
+	if f.NotFound {
+		code = http.StatusNotFound
+	}
+	body, err := render("page", f)
+	if err != nil {
+		http.Error(w, "The page can't be shown: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	write(w, v.request, code, "text/html; charset=utf-8", body)
+}
+
+// notice is a page for people who are not logged in. It tells nothing about the cluster.
+type notice struct {
+	Title  string
+	Lines  []string
+	Reload bool
+}
+
+func (p *Page) writeNotice(w http.ResponseWriter, code int, n notice) {
+	body, _ := render("notice", n) // this template can't fail
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(code)
+	_, _ = w.Write(body)
+}
+
+// write compresses the body if the browser allows it. That is safe, because no page has a secret.
+func write(w http.ResponseWriter, r *http.Request, code int, contentType string, body []byte) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Add("Vary", "Accept-Encoding")
+	var out io.Writer = w
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		w.Header().Set("Content-Encoding", "gzip")
+		zipper := gzip.NewWriter(w)
+		defer func() { _ = zipper.Close() }()
+		out = zipper
+	}
+	w.WriteHeader(code)
+	_, _ = out.Write(body)
+}
+
+// templates are parsed at their first use, so that they cost a node without visitors nothing.
+var templates = sync.OnceValue(func() *template.Template {
+	t := template.New("").Funcs(templateFuncs)
+	t.Funcs(template.FuncMap{"view": func(f frame) (template.HTML, error) {
+		var body strings.Builder
+		err := t.ExecuteTemplate(&body, f.Template, f)
+		return template.HTML(body.String()), err // the inner template has escaped all values
+	}})
+	names, _ := fs.Glob(files, "templates/*")
+	for _, name := range names {
+		text, _ := files.ReadFile(name)
+		template.Must(t.Parse(strings.ReplaceAll(string(text), "\t", ""))) // with 200 apps, the indentation would be a tenth of the page
+	}
+	return t
+})
+
+func render(name string, data any) ([]byte, error) {
+	var body bytes.Buffer
+	err := templates().ExecuteTemplate(&body, name, data)
+	return body.Bytes(), err
+}
+
+// staticVersion is part of the URL of each static file, so that browsers may keep the files.
+var staticVersion = sync.OnceValue(func() string {
+	var all []byte
+	names, _ := fs.Glob(files, "static/*")
+	for _, name := range names {
+		text, _ := files.ReadFile(name)
+		all = append(all, text...)
+	}
+	return hashOf(string(all))[:8]
+})
+
+func serveStatic(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("file")
+	body, err := files.ReadFile("static/" + name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+	write(w, r, http.StatusOK, cmp.Or(mime.TypeByExtension(path.Ext(name)), "text/plain; charset=utf-8"), body)
+}

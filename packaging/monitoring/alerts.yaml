@@ -1,0 +1,88 @@
+# Alert rules for Prometheus. docs/alerts.md says how to install them.
+# Scrape all nodes of a cluster in one job, whose name begins with "regent". Use one job for each cluster.
+#
+# One cause fires one alert. For example, a lost quorum stops all apps, but only RegentNoQuorum fires.
+# Several rules ask only the nodes with a quorum, because a node that is cut off sees too little.
+groups:
+  - name: regent
+    rules:
+      - alert: RegentUnreachable
+        expr: max by (job) (up{job=~"regent.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus reaches no node of {{ $labels.job }}
+          description: "All nodes are down, or Prometheus is cut off from them. On a node, run: regent status"
+
+      - alert: RegentNoQuorum
+        expr: max by (job) (regent_quorum) == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no quorum, so all distributed apps stop"
+          description: "Start the voters that are down. To see which, run: regent status"
+
+      - alert: RegentAppDown
+        expr: min by (job, app) (regent_app_down_seconds and on (job, instance) regent_quorum == 1) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.app }} should run, but has been down for {{ $value | humanizeDuration }}"
+          description: "Run: regent why {{ $labels.app }}"
+
+      - alert: RegentTwoOwners
+        expr: max by (job, app) (increase(regent_double_owner_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A node has seen two owners of {{ $labels.app }}
+          description: "Somebody may have changed the records by hand. Run: regent verify"
+
+      - alert: RegentAppCrashes
+        expr: |
+          max by (job, app) (max_over_time(regent_app_restarts[5m])) >= 2
+          unless on (job, app) min_over_time(regent_app_down_seconds[1m]) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.app }} runs, but it has crashed {{ $value }} times in a row"
+          description: "Run: regent logs {{ $labels.app }} --tail 50"
+
+      - alert: RegentNodeDown
+        expr: max by (job, node) (regent_node_down and on (job, instance) regent_quorum == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} is down"
+          description: "Start regent there. To see what the loss of another node would do, run: regent status"
+
+      # The reasons that are left out have another alert, or an operator wants them.
+      - alert: RegentStandbyUnable
+        expr: |
+          max by (job, app, node, reason) (
+            regent_standby_unable{reason!~"absent|syncing|drained|not_permitted|hidden"} and on (job, instance) regent_quorum == 1
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} can't take over {{ $labels.app }} now ({{ $labels.reason }})"
+          description: "Run: regent why {{ $labels.app }}"
+
+      - alert: RegentOldFile
+        expr: max by (job, node, kind) (regent_old_file)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The configuration files of {{ $labels.node }} need attention ({{ $labels.kind }})
+          description: "Run: regent reload --all --dry-run"
+
+      - alert: RegentCloseToLimit
+        expr: |
+          max by (job, instance, limit) (
+            regent_limit_used_ratio
+            or label_replace(process_open_fds / process_max_fds and regent_session, "limit", "open_files", "", "")
+          ) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit: {{ $labels.limit }}"
+          description: "lease: use faster disks or a longer lease. specification: split the cluster. open_files: raise LimitNOFILE."

@@ -1,0 +1,131 @@
+// Package notice decides what "regent notify" sends, and which of its processes sends it.
+//
+// All processes with the same receiver share one Cursor in the store. A process claims an event by writing the cursor, and
+// only then sends the event. Without a quorum nobody can write, so each process reports the loss by itself.
+package notice
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Notice is what a receiver gets.
+type Notice struct {
+	Schema    int             `json:"schema"`
+	ID        string          `json:"id"` // stays the same if an event is sent again
+	Cluster   string          `json:"cluster"`
+	Time      time.Time       `json:"time"`
+	Type      audit.EventType `json:"type"`
+	App       policy.App      `json:"app"`
+	Node      node.Name       `json:"node"`
+	From      node.Name       `json:"from"`
+	Epoch     policy.Epoch    `json:"epoch"`
+	Text      string          `json:"text"`   // a sentence for people
+	Sender    string          `json:"sender"` // the machine that has sent the notice
+	Duplicate bool            `json:"possible_duplicate"`
+}
+
+// These types are not in the history. Every receiver gets them.
+const (
+	QuorumLost audit.EventType = "quorum_lost"
+	QuorumBack audit.EventType = "quorum_back"
+	EventsLost audit.EventType = "events_lost" // the history has dropped events before they were sent
+	Test       audit.EventType = "test"
+)
+
+// IsOwn reports whether "regent notify" itself makes the events of this type.
+func IsOwn(t audit.EventType) bool {
+	return t == QuorumLost || t == QuorumBack || t == EventsLost || t == Test
+}
+
+// TestEvent returns the event of "regent notify --test".
+func TestEvent(now time.Time) audit.Event {
+	return audit.Event{Time: now, Type: Test, Detail: "this is a test of regent notify"}
+}
+
+// DefaultTypes are the events that a person on call wants to know of.
+var DefaultTypes = []audit.EventType{
+	audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
+	audit.Fenced, audit.CleanupFailed, audit.DoubleOwner,
+}
+
+// New returns the notice of an event.
+func New(cluster, sender string, e audit.Event, duplicate bool) Notice {
+	n := Notice{
+		Schema: 1, ID: e.ID(), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
+		Text: status.EventText(e), Sender: sender, Duplicate: duplicate,
+	}
+	if IsOwn(e.Type) {
+		n.Text = e.Detail
+	}
+	if e.Process == "" {
+		n.ID = fmt.Sprintf("%s-%d", e.Type, e.Time.UnixMilli())
+	}
+	const textMax = 2000
+	policy.ShortenTexts([]*string{&n.Text}, textMax)
+	if n.Text = fmt.Sprintf("Cluster %s: %s", cluster, status.OneLine(n.Text)); duplicate {
+		n.Text += " (from " + sender + ", possible duplicate)"
+	}
+	return n
+}
+
+// Position is a place in the history. The time shows whether the history was replaced since then.
+type Position struct {
+	Seq  uint64    `json:"seq"`
+	Time time.Time `json:"time"` // when the server stored the event
+}
+
+// Cursor is the value of the key notify.NAME.
+type Cursor struct {
+	Done  Position            `json:"done"`            // the receiver has all its events up to here
+	By    policy.Nonce        `json:"by,omitempty"`    // the process that sends the next event now
+	Tried uint64              `json:"tried,omitempty"` // the receiver may have the event with this sequence already
+	V     policy.VersionField `json:"v"`
+}
+
+// SendMax limits one attempt to send a notice. After claimMax, another process takes over from a silent one.
+const (
+	SendMax  = 10 * time.Second
+	claimMax = SendMax + 3*time.Second
+)
+
+// Free reports whether a process may claim the next event. unchanged is how long it has seen this revision of the cursor.
+func (c Cursor) Free(self policy.Nonce, unchanged time.Duration) bool {
+	return c.By == "" || c.By == self || unchanged > claimMax
+}
+
+// Claim returns the cursor to write before the event at seq is sent. It also reports whether the receiver may have that event.
+func (c Cursor) Claim(self policy.Nonce, done Position, seq uint64) (_ Cursor, duplicate bool) {
+	return Cursor{Done: done, By: self, Tried: seq}, c.Tried == seq
+}
+
+// Release returns the cursor to write after a failed attempt, so that another machine can try.
+func (c Cursor) Release(mayHaveArrived bool) Cursor {
+	if !mayHaveArrived {
+		c.Tried = 0
+	}
+	return Cursor{Done: c.Done, Tried: c.Tried}
+}
+
+// outageMax is longer than an election, and than the restart of one node.
+const outageMax = 5 * time.Second
+
+// Outage returns the text for QuorumLost, or "" if there is nothing to report yet. The store has not answered for the given
+// time. d is nil if no node answers either.
+func Outage(d *status.Document, lasted time.Duration) string {
+	switch {
+	case d == nil && lasted > outageMax:
+		return "no quorum: no node answers. The cluster is down, or the sender is cut off from it. Run: regent status"
+	case d == nil, d.Quorum.OK:
+		return ""
+	case lasted > outageMax, len(d.Quorum.Voters) > 0 && len(d.Quorum.Up) < d.Quorum.Needed():
+		return fmt.Sprintf("%s sees %s", cmp.Or(d.Node, "the sender"), d.Quorum.Problem())
+	}
+	return ""
+}

@@ -1,0 +1,303 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// What will a command do? The page and "regent top" show that before they ask for a confirmation. The nodes still
+// decide whether they carry the command out.
+
+// Action is a command that a person is about to give.
+type Action struct {
+	Verb   string     // as on the command line
+	App    policy.App // for a pause, empty means all apps
+	Node   node.Name  // the target of a takeover, or the node to drain
+	For    time.Duration
+	Reason string
+}
+
+// Preview says what an action will do.
+type Preview struct {
+	Title   string
+	Steps   []string
+	Warning string
+	Refusal string       // why the action is not possible now
+	Apps    []policy.App // the apps that will start, stop or move
+	Nodes   []node.Name  // the nodes that must get the request, one after the other
+}
+
+// Facts is equal for two previews only if they promise the same.
+func (p Preview) Facts() string {
+	return strings.Join(append([]string{p.Title, p.Warning, p.Refusal}, p.Steps...), "\n")
+}
+
+func (p *Preview) add(format string, args ...any) {
+	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
+}
+
+// Preview says what an action would do now.
+func (d *Document) Preview(action Action) Preview {
+	p := Preview{Title: action.title(), Nodes: []node.Name{d.NodeForOrders()}}
+	a := d.FindApp(action.App)
+	switch verb := action.Verb; {
+	case !d.Quorum.OK:
+		p.Refusal = d.Quorum.Problem()
+	case verb == "drain", verb == "undrain":
+		d.previewDrain(&p, action)
+	case a == nil && (action.App != "" || verb != "pause" && verb != "resume"):
+		p.Refusal = fmt.Sprintf("there is no app %q", action.App)
+	case a != nil && a.Singleton:
+		p.Refusal = fmt.Sprintf("%s is a name of regent run, so the nodes don't control it", a.Name)
+	case verb == "pause", verb == "resume":
+		d.previewPause(&p, action, a)
+	case verb == "takeover":
+		d.previewTakeover(&p, a, action.Node)
+	case verb == "start":
+		d.previewStart(&p, a)
+	case verb == "stop":
+		d.previewStop(&p, a)
+	case verb == "restart":
+		d.previewRestart(&p, a)
+	default:
+		p.Refusal = fmt.Sprintf("there is no action %q", verb)
+	}
+	return p
+}
+
+func (a Action) title() string {
+	switch verb := strings.ToUpper(a.Verb[:min(len(a.Verb), 1)]) + a.Verb[min(len(a.Verb), 1):]; a.Verb {
+	case "takeover":
+		return fmt.Sprintf("Move %s to %s", a.App, a.Node)
+	case "drain", "undrain":
+		return verb + " " + string(a.Node)
+	default:
+		return verb + " " + cmp.Or(string(a.App), "all apps")
+	}
+}
+
+// NodeForOrders returns a node that can take a command for the whole cluster.
+func (d *Document) NodeForOrders() node.Name {
+	takesOrders := func(n Node) bool { return n.State == NodeUp && !n.Hidden }
+	if i := slices.IndexFunc(d.Nodes, takesOrders); i >= 0 && !takesOrders(d.FindNode(d.Node)) {
+		return d.Nodes[i].Name
+	}
+	return d.Node
+}
+
+// group returns the apps that start, stop and move with this app, and the app itself.
+func (a *App) group() []policy.App {
+	if len(a.Together) > 0 {
+		return a.Together
+	}
+	return []policy.App{a.Name}
+}
+
+// Hosts returns the nodes that run the app.
+func (a *App) Hosts() []node.Name {
+	if a.Node != "" {
+		return []node.Name{a.Node}
+	}
+	return a.RunningOn
+}
+
+// MayMove reports whether a command can move the app now, if another node is able to run it.
+func (d *Document) MayMove(a *App) bool {
+	return d.Quorum.OK && !a.Local() && !a.Singleton && a.State != AppStopped
+}
+
+func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
+	i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == to })
+	switch {
+	case a.Local():
+		p.Refusal = fmt.Sprintf("%s is a local app, so it can't move", a.Name)
+	case !d.MayMove(a):
+		p.Refusal = a.sentence()
+	case a.Node == to:
+		p.Refusal = fmt.Sprintf("%s is on %s already", a.Name, to)
+	case i < 0:
+		p.Refusal = fmt.Sprintf("%s is not in the list of %s", to, a.Name)
+	case a.Candidates[i].Standing.Unable():
+		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
+	default:
+		p.Apps, p.Nodes = a.group(), []node.Name{to}
+		for _, app := range slices.Backward(p.Apps) {
+			if a.Node != "" {
+				p.add("%s stops on %s", app, a.Node)
+			}
+		}
+		for _, app := range p.Apps {
+			p.add("%s starts on %s when the old copy is gone. The app is down in between", app, to)
+		}
+		p.add("%s stays on %s until you move it, that node goes down, or a better node starts again", a.Name, to)
+	}
+}
+
+func (d *Document) previewStart(p *Preview, a *App) {
+	if a.State == AppRunning && len(a.DownOn) == 0 && !slices.ContainsFunc(a.Candidates, func(c Candidate) bool { return c.Standing == StandingUnstarted }) {
+		p.Refusal = a.sentence()
+		return
+	}
+	if p.Apps = a.group(); a.Order.Is(policy.OrderStop) {
+		p.Warning = OneLine(a.Order.Sentence(d.Zone))
+	}
+	willing := func(c Candidate) bool {
+		return c.mayClaim() || c.Standing == StandingUnstarted || c.Standing == StandingFailed
+	}
+	switch best := d.head(a).choose(d.load(), nil, willing); {
+	case a.Local():
+		p.add("%s starts on each node that has a command for it", a.Name)
+	case a.Node != "":
+		p.add("%s runs on %s. The other nodes of its list become standbys. If one comes earlier in the list, the app may move there", a.Name, a.Node)
+	case best == "":
+		p.add("%s starts as soon as a node can run it%s", a.Name, a.obstacles(nil))
+	default:
+		for _, app := range p.Apps {
+			p.add("%s starts on %s", app, best)
+		}
+	}
+	for _, i := range d.needs(a) {
+		if d.Apps[i].State != AppRunning {
+			p.add("%s waits until %s runs", a.Name, d.Apps[i].Name)
+		}
+	}
+	p.add("%s stays started when nodes restart", a.Name)
+}
+
+func (d *Document) previewStop(p *Preview, a *App) {
+	if a.Order.Is(policy.OrderStop) {
+		p.Refusal = OneLine(a.Order.Sentence(d.Zone))
+		return
+	}
+	p.Apps = a.group()
+	for _, app := range slices.Backward(p.Apps) {
+		if hosts := a.Hosts(); len(hosts) > 0 {
+			p.add("%s stops on %s", app, listOf(hosts))
+		}
+	}
+	p.add("no node takes over. %s stays stopped until somebody starts it, also when nodes restart", a.Name)
+	var dependants []policy.App
+	for i := range d.Apps {
+		if b := &d.Apps[i]; slices.ContainsFunc(d.needs(b), func(j int) bool { return slices.Contains(p.Apps, d.Apps[j].Name) }) {
+			dependants = append(dependants, b.Name)
+		}
+	}
+	if len(dependants) > 0 {
+		p.Warning = fmt.Sprintf("while %s is stopped, these apps can't start or fail over: %s", a.Name, listOf(dependants))
+	}
+}
+
+func (d *Document) previewRestart(p *Preview, a *App) {
+	if p.Nodes = a.Hosts(); len(p.Nodes) == 0 {
+		p.Refusal = a.sentence()
+		return
+	}
+	p.Apps = a.group()[max(slices.Index(a.group(), a.Name), 0):]
+	for _, n := range p.Nodes {
+		for _, app := range p.Apps {
+			p.add("%s stops on %s, and starts there again. The app is down in between", app, n)
+		}
+	}
+}
+
+func (d *Document) previewPause(p *Preview, action Action, a *App) {
+	i := slices.IndexFunc(d.Pauses, func(p Pause) bool { return p.Order.Name == string(action.App) })
+	switch {
+	case action.Verb == "resume" && i < 0:
+		p.Refusal = "there is no such pause"
+	case action.Verb == "resume":
+		p.add("the pause ends (%s)", OneLine(d.Pauses[i].Order.Details(d.Zone)))
+		for j := range d.Apps {
+			if b := &d.Apps[j]; b.Cause == CausePaused && (a == nil || slices.Contains(a.group(), b.Name)) {
+				p.Apps = append(p.Apps, b.Name)
+				p.add("%s may move now: the pause has held it", b.Name)
+			}
+		}
+	case a != nil && a.Local():
+		p.Refusal = fmt.Sprintf("%s is a local app, so it never moves", a.Name)
+	default:
+		if i >= 0 {
+			p.add("the new pause replaces this one: %s", OneLine(d.Pauses[i].Order.Details(d.Zone)))
+		}
+		if a == nil {
+			p.add("no app fails over or moves back by itself")
+		} else {
+			p.add("%s does not fail over or move back by itself", a.Name)
+		}
+		p.add("your own commands still move apps, and no app ever runs twice")
+		p.Warning = "if the node of a paused app dies, the app stays down until that node is back or the pause ends"
+	}
+}
+
+func (d *Document) previewDrain(p *Preview, action Action) {
+	n := d.FindNode(action.Node)
+	switch {
+	case !slices.ContainsFunc(d.KnownNodes(), func(n Node) bool { return n.Name == action.Node }):
+		p.Refusal = fmt.Sprintf("there is no node %q", action.Node)
+	case action.Verb == "undrain" && n.Drain == nil:
+		p.Refusal = fmt.Sprintf("%s is not drained", action.Node)
+	case action.Verb == "undrain":
+		p.add("the drain ends (%s)", OneLine(n.Drain.Details(d.Zone)))
+		p.add("%s may run apps again, and its local apps start", n.Name)
+		for i := range d.Apps {
+			if a := &d.Apps[i]; a.State != AppStopped && a.prefers(n.Name) {
+				p.Apps = append(p.Apps, a.Name)
+				p.add("%s moves to %s, unless a pause, its settings or a takeover hold it", a.Name, n.Name)
+			}
+		}
+	case n.Drain != nil:
+		p.Refusal = OneLine(n.Drain.Sentence(d.Zone))
+	default:
+		var stranded policy.App
+		if p.Steps, stranded = d.DrainSteps(action.Node, false); stranded != "" {
+			p.Refusal = fmt.Sprintf("no other node can run %s. To stop such apps, run: regent drain %s --force", stranded, action.Node)
+		}
+		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
+		if p.Apps = n.Running; d.QuorumLoss(action.Node) != "" {
+			p.Warning = fmt.Sprintf("don't stop %s after the drain, because %s", action.Node, d.QuorumLoss(action.Node))
+		}
+	}
+}
+
+// prefers reports whether node n comes earlier in the app's list than the node that has the app now.
+func (a *App) prefers(n node.Name) bool {
+	for _, equals := range a.Nodes {
+		if slices.Contains(equals, a.Node) {
+			return false
+		}
+		if slices.Contains(equals, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// DrainSteps says where each app of a node would go. If the drain would be refused, stranded is an app that can go nowhere.
+func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, stranded policy.App) {
+	var p Preview
+	successors := d.Successors(n)
+	for _, a := range d.Apps {
+		switch next, moves := successors[a.Name]; {
+		case slices.Contains(a.RunningOn, n):
+			p.add("%s would stop on %s: it is a local app", a.Name, n)
+		case !moves:
+		case next != "":
+			p.add("%s would move to %s", a.Name, next)
+		case force:
+			p.add("%s would stop: no other node can run it", a.Name)
+		default:
+			p.add("%s can't move: no other node can run it", a.Name)
+			stranded = a.Name
+		}
+	}
+	if len(p.Steps) == 0 {
+		p.add("no app runs on %s", n)
+	}
+	return p.Steps, stranded
+}

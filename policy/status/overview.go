@@ -1,0 +1,286 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// What does a person see at a glance? The page in the browser and "regent top" both show a Headline and Rows.
+
+// Headline says whether all is well, and if not, what is wrong.
+type Headline struct {
+	Tone     Tone
+	Title    string
+	Facts    []string // a few words each: the quorum, pauses, drained nodes and old files
+	Problems []string // sentences with the command that helps, the worst first
+}
+
+// Headline sums the cluster up. It agrees with Check, but also counts files that may differ on purpose.
+func (d *Document) Headline() Headline {
+	verdict := d.Check()
+	h := Headline{Facts: d.facts(), Problems: verdict.Reasons}
+	for _, p := range d.Files {
+		if !p.RestartFails { // Check has the others
+			h.Problems = append(h.Problems, OneLine(p.Text+". "+p.Hint))
+		}
+	}
+	var lacking []policy.App
+	for i := range d.Apps {
+		if d.Lacks(&d.Apps[i]) {
+			lacking = append(lacking, d.Apps[i].Name)
+		}
+	}
+	switch {
+	case !d.Quorum.OK:
+		h.Tone, h.Title = Alarm, "No quorum"
+	case len(lacking) == 1:
+		h.Tone, h.Title = Alarm, fmt.Sprintf("%s should run, but does not", lacking[0])
+	case len(lacking) > 1:
+		h.Tone, h.Title = Alarm, fmt.Sprintf("%d apps should run, but do not", len(lacking))
+	case len(h.Problems) > 0:
+		h.Tone, h.Title = Warning, "The cluster needs attention"
+	default:
+		h.Title = "All is well"
+	}
+	return h
+}
+
+func (d *Document) facts() []string {
+	quorum := "quorum ok"
+	if !d.Quorum.OK {
+		quorum = "no quorum"
+	}
+	if len(d.Quorum.Voters) > 0 {
+		quorum += ": " + d.Quorum.Count()
+	}
+	running := 0
+	for i := range d.Apps {
+		if d.Apps[i].State == AppRunning {
+			running++
+		}
+	}
+	facts := []string{quorum, fmt.Sprintf("%d of %s running", running, Counted(len(d.Apps), "app"))}
+	var paused []string
+	var drained, oldFiles []node.Name
+	for _, p := range d.Pauses {
+		paused = append(paused, cmp.Or(p.Order.Name, "all apps"))
+	}
+	for _, n := range d.Nodes {
+		if n.Drained {
+			drained = append(drained, n.Name)
+		}
+	}
+	for _, p := range d.Files {
+		oldFiles = append(oldFiles, p.Nodes...)
+	}
+	add := func(label, list string) {
+		if list != "" {
+			facts = append(facts, label+": "+list)
+		}
+	}
+	add("down", listOf(d.MissingNodes()))
+	add("paused", listOf(paused))
+	add("drained", listOf(drained))
+	add("old or different files", listOf(slices.Compact(sorted(oldFiles))))
+	return facts
+}
+
+// Row describes one app in a list.
+type Row struct {
+	*App
+	Tone     Tone
+	Progress string   // see App.StateText
+	Failover string   // what happens if the app's node goes down, such as "next: node2 after 5 s"
+	Notes    []string // why the app does not run, or what is wrong with it
+	Seats    []Seat   // the app's nodes, best first
+}
+
+// Seat is one node of an app's list.
+type Seat struct {
+	Node     node.Name
+	Equal    bool // it has the same priority as the node before it
+	Owns     bool
+	IsNext   bool   // it gets the app if the owner goes down
+	Obstacle string // why it can't take the app over now
+}
+
+// Rows describes all apps. The apps with problems come first.
+func (d *Document) Rows(now time.Time) []Row {
+	forecasts := map[node.Name][]Forecast{}
+	rows := make([]Row, len(d.Apps))
+	for i := range d.Apps {
+		a, f := &d.Apps[i], Forecast{}
+		if a.Node != "" && !a.Singleton {
+			if forecasts[a.Node] == nil {
+				forecasts[a.Node] = d.Forecast(a.Node)
+			}
+			f = forecasts[a.Node][i]
+		}
+		rows[i] = d.row(a, f, now)
+	}
+	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.urgency(), b.urgency()) })
+	return rows
+}
+
+func (d *Document) row(a *App, f Forecast, now time.Time) Row {
+	r := Row{App: a, Tone: d.AppTone(a), Progress: strings.NewReplacer("_", " ", ",", ", ").Replace(a.StateText(now)), Seats: d.seats(a, f.Then)}
+	switch {
+	case a.Local():
+		r.Failover = "local app: it does not move"
+	case a.Singleton:
+		r.Failover = "regent run, " + Counted(max(len(a.Candidates)-1, 0), "standby")
+	case f.Fate == FateMoves && f.Reason != "":
+		r.Failover = fmt.Sprintf("next: %s, but the app has failed there", f.Then)
+	case f.Fate == FateMoves && f.MinMS == 0:
+		r.Failover = fmt.Sprintf("next: %s at once", f.Then)
+	case f.Fate == FateMoves:
+		r.Failover = fmt.Sprintf("next: %s after %g s", f.Then, float64(f.MinMS)/1000)
+	case f.Fate == FateHomeless:
+		reason, _, _ := strings.Cut(f.Reason, " (") // the seats show the details
+		reason, _, _ = strings.Cut(reason, ": ")
+		reason, _, _ = strings.Cut(reason, ". ")
+		r.Failover = "no failover: " + reason
+	}
+	if a.State != AppRunning && d.Quorum.OK || d.isDoomed(a) || a.Cause == CauseFailback {
+		r.Notes = append(r.Notes, strings.TrimSuffix(a.rule(d), ". "+toWatch))
+	}
+	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm) {
+		r.Notes = append(r.Notes, a.LastExit.Text(d.Zone))
+	}
+	if r.Notes = append(r.Notes, a.ConditionLines()...); len(a.DownOn) > 0 && a.ShouldRun() {
+		r.Notes = append(r.Notes, "it should also run on "+listOf(a.DownOn))
+		r.Tone = cmp.Or(r.Tone, Warning)
+	}
+	switch {
+	case d.isDoomed(a), d.Lacks(a) && a.State == AppStopped:
+		r.Tone = Alarm
+	case a.State == AppRunning && (a.Restarts > 0 || a.Paused || a.lacksStandby()):
+		r.Tone = cmp.Or(r.Tone, Warning)
+	}
+	return r
+}
+
+// lacksStandby reports whether the app has standbys, and none of them could take over.
+func (a *App) lacksStandby() bool {
+	return len(a.Candidates) > 1 && len(a.UnableStandbys()) == len(a.Candidates)-1
+}
+
+func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
+	for _, n := range a.RunningOn {
+		seats = append(seats, Seat{Node: n, Equal: len(seats) > 0, Owns: true})
+	}
+	rank := map[node.Name]int{}
+	for i, equals := range a.Nodes {
+		for _, n := range equals {
+			rank[n] = i
+		}
+	}
+	for i, c := range a.Candidates {
+		s := Seat{Node: c.Node, Equal: i > 0 && rank[c.Node] == rank[a.Candidates[i-1].Node], Owns: c.Node == a.Node, IsNext: c.Node == next}
+		if c.Standing.Unable() && !s.Owns {
+			s.Obstacle = OneLine(d.standingText(c))
+		}
+		seats = append(seats, s)
+	}
+	if _, listed := rank[a.Node]; a.Node != "" && !listed { // the list has changed while the app ran
+		seats = append(seats, Seat{Node: a.Node, Owns: true})
+	}
+	return seats
+}
+
+func (r Row) urgency() int {
+	switch {
+	case r.Tone == Alarm:
+		return 0
+	case r.Tone == Warning:
+		return 1
+	case r.State == AppRunning:
+		return 2
+	}
+	return 3
+}
+
+// Matches reports whether the filter is a part of the app's name, or of the name of a node that runs the app.
+func (r Row) Matches(filter string) bool {
+	has := func(name string) bool {
+		return strings.Contains(strings.ToLower(name), strings.ToLower(strings.TrimSpace(filter)))
+	}
+	return has(string(r.Name)) || slices.ContainsFunc(r.Seats, func(s Seat) bool { return s.Owns && has(string(s.Node)) })
+}
+
+// Group is a part of a list of apps.
+type Group struct {
+	Title string
+	Rows  []Row
+}
+
+// The ways to group apps.
+const (
+	ByState = "state"
+	ByNode  = "node"
+	ByName  = "name" // by the name's part before the first - or _
+)
+
+// GroupRows groups the result of Rows. Groups with problems come first.
+func GroupRows(rows []Row, by string) (groups []Group) {
+	index := map[string]int{}
+	for _, r := range rows {
+		title := r.groupTitle(by)
+		if _, found := index[title]; !found {
+			index[title], groups = len(groups), append(groups, Group{Title: title})
+		}
+		groups[index[title]].Rows = append(groups[index[title]].Rows, r)
+	}
+	slices.SortStableFunc(groups, func(a, b Group) int {
+		return cmp.Or(cmp.Compare(a.Rows[0].urgency(), b.Rows[0].urgency()), cmp.Compare(a.Title, b.Title))
+	})
+	return groups
+}
+
+func (r Row) groupTitle(by string) string {
+	switch {
+	case by == ByName:
+		prefix, _, _ := strings.Cut(strings.ReplaceAll(string(r.Name), "_", "-"), "-")
+		return prefix
+	case by == ByNode && r.Local():
+		return "Local apps"
+	case by == ByNode:
+		return cmp.Or(string(r.Node), "On no node")
+	}
+	return [...]string{"Need attention", "Need attention", "Running", "Stopped"}[r.urgency()]
+}
+
+// Changes reports whether the status will soon change by itself.
+func (d *Document) Changes() bool {
+	return !d.Quorum.OK || slices.ContainsFunc(d.Apps, func(a App) bool {
+		return a.NextAttempt != 0 || slices.Contains([]AppState{AppStarting, AppStopping, AppFailingOver}, a.State)
+	})
+}
+
+// IfLost says in a few words what would happen if a node went down. It is empty if the node is down, or if there is no quorum.
+func (d *Document) IfLost(n node.Name) string {
+	if !d.nodeState(n).Alive() || !d.Quorum.OK {
+		return ""
+	}
+	p := d.Plan(n)
+	fates := map[Fate][]policy.App{}
+	for _, f := range p.Apps {
+		fates[f.Fate] = append(fates[f.Fate], f.App)
+	}
+	moves := Counted(len(fates[FateMoves]), "app") + " would move"
+	switch {
+	case !p.QuorumOK:
+		return p.Quorum
+	case len(fates[FateHomeless]) > 0:
+		return fmt.Sprintf("%s would run nowhere; %s", listOf(fates[FateHomeless]), moves)
+	case len(fates[FateMoves]) > 0:
+		return moves
+	}
+	return "no app would move"
+}

@@ -1,0 +1,126 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+// shop has three voters. n3 is drained. "web" starts after "db".
+func shop() *Document {
+	voters := []node.Name{"n1@h", "n2@h", "n3@h"}
+	app := func(name policy.App, standings ...Standing) App {
+		a := App{Name: name, State: AppRunning, Cause: CauseBest, Wanted: true, TimeoutMS: new(int64(5000))}
+		for i, s := range standings {
+			a.Nodes, a.Candidates = append(a.Nodes, voters[i:i+1]), append(a.Candidates, Candidate{Node: voters[i], Standing: s})
+			if s == StandingRuns {
+				a.Node = voters[i]
+			}
+		}
+		return a
+	}
+	d := &Document{Node: "n1@h", Quorum: Quorum{OK: true, Voters: voters, Up: voters}, Apps: []App{
+		app("db", StandingRuns, StandingPriority, StandingDrained),
+		app("mail-in", StandingDenied, StandingRuns, StandingDrained),
+		app("mail-out", StandingFailed, StandingFailed),
+		app("web", StandingRuns, StandingPriority),
+	}}
+	d.Apps[2].State, d.Apps[2].Cause, d.Apps[3].After = AppFailed, CauseFailed, []policy.App{"db"}
+	for _, n := range voters {
+		d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
+	}
+	d.Nodes[2].Drained, d.Nodes[2].Drain = true, &policy.Order{Verb: policy.OrderDrain, Name: "n3@h"}
+	return d
+}
+
+func TestProblemsComeFirst(t *testing.T) {
+	d := shop()
+	d.Files = []FileProblem{{Nodes: []node.Name{"n2@h"}, Text: "old", Hint: "reload"}}
+	h := d.Headline()
+	if got := fmt.Sprint(h.Title, h.Facts); got != "mail-out should run, but does not[quorum ok: 3 of 3 voters are up 3 of 4 apps running drained: n3@h old or different files: n2@h]" {
+		t.Errorf("the headline is %s", got)
+	}
+	for by, want := range map[string]string{
+		ByState: "Need attention: mail-out (), mail-in (no failover: no other node can run it), Running: db (next: n2@h after 5 s), web (next: n2@h after 5 s), ",
+		ByName:  "mail: mail-out (), mail-in",
+		ByNode:  "On no node: mail-out (), n2@h: mail-in",
+	} {
+		got := ""
+		for _, g := range GroupRows(d.Rows(time.Time{}), by) {
+			got += g.Title + ": "
+			for _, r := range g.Rows {
+				got += fmt.Sprintf("%s (%s), ", r.Name, r.Failover)
+			}
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("by %s: %s", by, got)
+		}
+	}
+}
+
+func TestPreviews(t *testing.T) {
+	for _, c := range []struct {
+		Action
+		refused bool
+		want    string
+	}{
+		{Action{Verb: "takeover", App: "db", Node: "n2@h"}, false, "db stops on n1@h\ndb starts on n2@h"},
+		{Action{Verb: "takeover", App: "db", Node: "n3@h"}, true, "n3@h can't take over: drained"},
+		{Action{Verb: "takeover", App: "web", Node: "n3@h"}, true, "not in the list"},
+		{Action{Verb: "stop", App: "db"}, false, "can't start or fail over: web"},
+		{Action{Verb: "stop"}, true, "there is no app"},
+		{Action{Verb: "start", App: "db"}, true, "db runs on n1@h"},
+		{Action{Verb: "start", App: "mail-out"}, false, "mail-out starts on n1@h"},
+		{Action{Verb: "restart", App: "mail-out"}, true, "does not run"},
+		{Action{Verb: "drain", Node: "n1@h"}, false, "db would move to n2@h\nweb would move to n2@h"},
+		{Action{Verb: "drain", Node: "n2@h"}, true, "no other node can run mail-in"},
+		{Action{Verb: "undrain", Node: "n1@h"}, true, "is not drained"},
+		{Action{Verb: "pause"}, false, "stays down"},
+		{Action{Verb: "resume"}, true, "no such pause"},
+		{Action{Verb: "forget", App: "db"}, true, "there is no action"},
+		{Action{}, true, "there is no app"},
+	} {
+		if p := shop().Preview(c.Action); !strings.Contains(p.Facts(), c.want) || (p.Refusal != "") != c.refused {
+			t.Errorf("%+v: %+v", c.Action, p)
+		}
+	}
+}
+
+func TestMovesHaveReasonsAndSteps(t *testing.T) {
+	var events []audit.Event
+	add := func(ms int64, kind audit.EventType, n, from node.Name, epoch policy.Epoch, detail string) {
+		e := audit.Event{Time: time.UnixMilli(ms), Type: kind, Node: n, From: from, Epoch: epoch, Detail: detail}
+		if epoch > 0 {
+			e.App = "web"
+		}
+		events = append(events, e)
+	}
+	add(0, audit.Claimed, "n1@h", "", 1, "")
+	add(5, audit.AppStarted, "n1@h", "", 1, "")
+	add(1000, audit.NodeSuspect, "n1@h", "", 0, "")
+	add(1010, audit.NodeDown, "n1@h", "", 0, "proved by its warden")
+	add(1030, audit.Claimed, "n2@h", "n1@h", 2, "")
+	add(1032, audit.AppStarting, "n2@h", "", 2, "")
+	add(1100, audit.AppStarted, "n2@h", "", 2, "")
+	add(9000, audit.AppStopping, "n2@h", "", 2, "the node is drained")
+	add(9020, audit.Claimed, "n1@h", "", 3, "")
+	var got strings.Builder
+	for _, m := range Moves(events, "web") {
+		fmt.Fprint(&got, "\n", m.Reason, ":")
+		for _, s := range m.Steps {
+			fmt.Fprint(&got, " ", s.After, " ", s.Name)
+		}
+	}
+	const want = `
+the app was started: 0s claimed 5ms ready
+n1@h is down (proved by its warden): 0s suspected 10ms proved dead 20ms claimed 2ms started 68ms ready
+n2@h gave the app up: the node is drained: 0s stopping 20ms claimed`
+	if got.String() != want {
+		t.Error(got.String())
+	}
+}

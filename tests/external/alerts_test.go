@@ -1,0 +1,204 @@
+//go:build linux && screens
+
+package external
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+const monitoring = "../../packaging/monitoring/"
+
+// scrape has the value of each series, with the labels that Prometheus would add.
+type scrape map[string]string
+
+var sample = regexp.MustCompile(`(?m)^((?:regent|process)_\w+)(?:\{(.*)\})? (\S+)$`)
+
+func (s *shop) scrape() scrape {
+	all := scrape{}
+	for name, address := range s.http {
+		target := fmt.Sprintf(`job="regent",instance=%q`, name)
+		all["up{"+target+"}"] = "0"
+		answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + address + "/metrics")
+		if err != nil {
+			continue
+		}
+		text, _ := io.ReadAll(answer.Body)
+		_ = answer.Body.Close()
+		all["up{"+target+"}"] = "1"
+		for _, m := range sample.FindAllStringSubmatch(string(text), -1) {
+			all[m[1]+"{"+target+","+m[2]+"}"] = m[3]
+		}
+	}
+	return all
+}
+
+// promtool evaluates expressions after half an hour: five minutes of the first scrape, and then the second. It returns
+// "" if each expression has exactly the samples with the given labels and the value 1.
+func (s *shop) promtool(before, after scrape, want map[string][]string) string {
+	type object = map[string]any
+	var series, checks []object
+	all := maps.Clone(before)
+	maps.Copy(all, after)
+	for name := range all {
+		values := []string{"_x5", "stale"}
+		if before[name] != "" {
+			values[0] = before[name] + "+0x4"
+		}
+		if after[name] != "" {
+			values[1] = after[name] + "+0x25"
+		}
+		series = append(series, object{"series": name, "values": strings.Join(values, " ")})
+	}
+	for expr, labels := range want {
+		var samples []object
+		for _, l := range labels {
+			samples = append(samples, object{"labels": l, "value": 1})
+		}
+		checks = append(checks, object{"expr": expr, "eval_time": "30m", "exp_samples": samples})
+	}
+	rules, _ := filepath.Abs(monitoring + "alerts.yaml")
+	text, _ := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{{"interval": "1m", "input_series": series, "promql_expr_test": checks}}})
+	out, err := exec.Command("promtool", "test", "rules", s.write("rules-test.yaml", string(text))).CombinedOutput()
+	if err != nil {
+		return fmt.Sprintf("promtool (in Debian's package prometheus): %v\n%s", err, out)
+	}
+	return ""
+}
+
+// Each rule must fire in its case, and in no other.
+func TestAlertRules(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
+	s.open()
+	untested := map[string]bool{}
+	rules, _ := os.ReadFile(monitoring + "alerts.yaml")
+	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
+		untested[m[1]] = true
+	}
+	last := s.scrape()
+	fires := func(alert string) {
+		t.Helper()
+		var want []string
+		if delete(untested, alert); alert != "" {
+			want = []string{fmt.Sprintf("{alertname=%q}", alert)}
+		}
+		before, problem := last, ""
+		defer func() {
+			if t.Failed() {
+				t.Log(problem)
+			}
+		}()
+		within(t, patience, fmt.Sprintf("exactly %v fires", want), func() bool {
+			last = s.scrape()
+			problem = s.promtool(before, last, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: want})
+			return problem == ""
+		})
+	}
+	fires("")
+	s.checkDashboard(last)
+
+	// What an operator wants is no reason to wake anybody.
+	s.must("stop", "billing")
+	s.must("drain", "node1@lxw")
+	s.waitStatus("all nodes know", func(d status.Document) bool { return d.FindNode("node1@lxw").Drained })
+	fires("")
+	s.must("undrain", "node1@lxw")
+
+	s.write("crash-billing", "")
+	s.run("start", "billing")
+	fires("RegentAppDown")
+	s.remove(s.path("crash-billing"))
+	s.must("reset", "billing")
+	s.awaitAllWell()
+
+	for pid, i := 0, 0; i < 2; i++ {
+		d := s.waitStatus("mailer runs", func(d status.Document) bool { return d.FindApp("mailer").PID != pid && d.FindApp("mailer").PID != 0 })
+		pid = d.FindApp("mailer").PID
+		_ = unix.Kill(pid, unix.SIGKILL)
+	}
+	fires("RegentAppCrashes")
+	s.must("reset", "mailer")
+
+	s.must("stop", "billing", "--on", "node3@lxw")
+	fires("RegentStandbyUnable")
+	s.must("start", "billing")
+
+	good := s.config
+	s.config = strings.Replace(good, `"1000"`, `"2000"`, 1)
+	s.configure(shopNodes...)
+	fires("RegentOldFile")
+	s.config = good
+	s.configure(shopNodes...)
+
+	pid := s.nodes["node2"].Process.Pid
+	open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+	var usual unix.Rlimit
+	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &usual)
+	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(len(open)) * 8 / 7, Max: usual.Max}, nil)
+	fires("RegentCloseToLimit")
+	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &usual, nil)
+
+	s.must("takeover", "web", "--to", "node2@lxw")
+	s.setEpochBack("web")
+	fires("RegentTwoOwners")
+
+	s.nodes["node1"].kill()
+	fires("RegentNodeDown")
+	s.nodes["node2"].kill()
+	fires("RegentNoQuorum")
+	s.nodes["node3"].kill()
+	fires("RegentUnreachable")
+	if len(untested) > 0 {
+		t.Errorf("no case fires %v", slices.Sorted(maps.Keys(untested)))
+	}
+}
+
+// setEpochBack writes an app's record by hand, as nobody should.
+func (s *shop) setEpochBack(app string) {
+	bucket, err := streams(s.t, s.holder(testcookie.Of("external"), "node3")).KeyValue(s.t.Context(), "regent_default")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	entry, err := bucket.Get(s.t.Context(), "app."+app)
+	if err == nil {
+		_, err = bucket.Put(s.t.Context(), "app."+app, regexp.MustCompile(`"(epoch|high)":\d+`).ReplaceAll(entry.Value(), []byte(`"$1":1`)))
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// checkDashboard checks that each panel has data for a healthy cluster.
+func (s *shop) checkDashboard(healthy scrape) {
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	text, _ := os.ReadFile(monitoring + "grafana.json")
+	if err := json.Unmarshal(text, &dashboard); err != nil || len(dashboard.Panels) == 0 {
+		s.t.Fatalf("the dashboard has no panels: %v", err)
+	}
+	want := map[string][]string{}
+	for _, p := range dashboard.Panels {
+		want["group("+strings.ReplaceAll(p.Targets[0].Expr, "$job", "regent")+")"] = []string{"{}"}
+	}
+	if problem := s.promtool(healthy, healthy, want); problem != "" {
+		s.t.Error(problem)
+	}
+}

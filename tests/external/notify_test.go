@@ -1,0 +1,143 @@
+//go:build linux
+
+package external
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/regent/regent/policy/notice"
+)
+
+// pager is a webhook.
+type pager struct {
+	mu       sync.Mutex
+	mode     string // "", "down" or "hangs"
+	refused  int
+	received []notice.Notice
+}
+
+func (p *pager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var n notice.Notice
+	err := json.NewDecoder(r.Body).Decode(&n)
+	p.mu.Lock()
+	mode := p.mode
+	if mode == "" && err == nil {
+		p.received = append(p.received, n)
+	} else {
+		p.refused++
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	p.mu.Unlock()
+	if mode == "hangs" {
+		<-r.Context().Done()
+	}
+}
+
+func (p *pager) set(mode string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mode, p.refused = mode, 0
+}
+
+func (p *pager) awaitRefusal(t *testing.T) {
+	t.Helper()
+	within(t, patience, "a sender tries", func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.refused > 0
+	})
+}
+
+// gets waits for the next notices, and fails if they are others. A star marks a possible duplicate.
+func (p *pager) gets(t *testing.T, want ...string) {
+	t.Helper()
+	var got []string
+	defer func() {
+		if !slices.Equal(got, want) {
+			t.Fatalf("the receiver has got %q, want %q", got, want)
+		}
+	}()
+	within(t, patience, "the notices arrive", func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for _, n := range p.received {
+			got = append(got, strings.TrimSpace(fmt.Sprint(n.Type, map[bool]string{true: "*"}[n.Duplicate], " ", n.Node.Base())))
+		}
+		p.received = nil
+		return len(got) >= len(want)
+	})
+}
+
+func TestNotify(t *testing.T) {
+	t.Parallel()
+	s, p := newShop(t).open(), &pager{}
+	hook := httptest.NewServer(p)
+	t.Cleanup(hook.Close)
+	var senders []*regentProcess
+	send := func(args ...string) *regentProcess {
+		sender := s.launch(fmt.Sprint("notify", len(senders)), append([]string{"notify"}, args...)...)
+		within(t, patience, "the sender is ready", func() bool { return strings.Contains(sender.said(), "ready") })
+		senders = append(senders, sender)
+		return sender
+	}
+	webhook := []string{"--webhook", hook.URL + "/secret", "--events", "takeover"}
+	move := func(to string) { s.must("takeover", "web", "--to", to+"@lxw") }
+
+	s.must("notify", "--webhook", hook.URL, "--test")
+	p.gets(t, "test")
+	move("node3") // too early for the receiver
+	s.waitEvents(`takeover +web +node3`)
+	first, second := send(webhook...), send(webhook...)
+	send("--app", "web", "--", "sh", "-c", `{ echo "$REGENT_EVENT_TEXT"; cat; } >>notices`)
+	move("node2")
+	p.gets(t, "takeover node2")
+
+	// The events outlast a receiver that is down, and the death of all senders.
+	p.set("down")
+	move("node1")
+	move("node3")
+	p.awaitRefusal(t)
+	first.terminate()
+	second.terminate()
+	move("node2")
+	p.set("")
+	first = send(webhook...)
+	p.gets(t, "takeover node1", "takeover node3", "takeover node2")
+
+	// A sender dies while it waits for the answer.
+	p.set("hangs")
+	move("node3")
+	p.awaitRefusal(t)
+	first.kill()
+	p.set("")
+	send(webhook...)
+	send(webhook...)
+	p.gets(t, "takeover* node3")
+
+	s.nodes["node1"].kill()
+	s.nodes["node2"].kill()
+	p.gets(t, "quorum_lost*", "quorum_lost*")
+	s.apps = nil // so that the node takes nothing over
+	s.start("node2")
+	p.gets(t, "quorum_back*", "quorum_back*")
+
+	text, _ := os.ReadFile(s.path("notices"))
+	for _, want := range []string{"Cluster default: takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`, "1 of 3 voters is up"} {
+		if !strings.Contains(string(text), want) {
+			t.Errorf("the command has not got %q:\n%s", want, text)
+		}
+	}
+	for _, sender := range senders {
+		if strings.Contains(sender.said(), "secret") {
+			t.Errorf("the log has the URL:\n%s", sender.said())
+		}
+	}
+}

@@ -1,0 +1,232 @@
+//go:build linux && screens
+
+package external
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// A person uses the page in a real browser. With -rewrite, the tests also make the pictures of the documentation.
+
+func TestPageFollowsAFailover(t *testing.T) {
+	t.Parallel()
+	s := newShop(t).open()
+	ui, link := s.ui("ui")
+	b := newBrowser(t)
+	b.do(chromedp.EmulateViewport(1180, 800))
+	b.open(link)
+	b.sees("#strip", "^All is well quorum ok: 3 of 3 voters are up 4 of 4 apps running$")
+	b.sees("#a-web", "running .* next: node2@lxw after 2 s")
+	if url := get(b, chromedp.Location()); url != siteOf(link)+"/" || get(b, chromedp.Evaluate[string](`document.cookie`)) != "" {
+		t.Errorf("the URL %s or a script can show a secret", url)
+	}
+	b.isAccessible()
+
+	// What the person is typing survives the updates.
+	b.do(chromedp.Focus("#filter input"), chromedp.KeyEvent("sched"))
+	s.nodes["node1"].kill()
+	b.sees("#a-web b", "^node2@lxw$")
+	b.sees("#strip", "needs attention.*4 of 4 apps running.*If one more voter goes down")
+	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
+	b.do(chromedp.KeyEvent("uler"))
+	b.leaves(chromedp.KeyEvent(kb.Enter))
+	b.sees("tbody tr[id]", "^scheduler running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
+
+	s.start("node1")
+	s.awaitAllWell()
+	s.write("crash-billing", "")
+	s.run("restart", "billing")
+	b.open(siteOf(link))
+	b.sees("#strip", "billing should run, but does not")
+	b.sees("tbody tr[id]", "^billing (failed|backoff).* can't open the database")
+	b.picture("apps", 400)
+	b.isAccessible()
+	s.remove(s.path("crash-billing"))
+	s.must("reset", "billing")
+	b.sees("#strip", "All is well")
+
+	b.click("a-web", "web")
+	b.sees("#why", "web runs on node1@lxw, epoch 3")
+	b.sees("#m2", `Epoch 2 on node2@lxw .* node1@lxw is down \(proved by .*proved dead \d+ ms ?claimed \d+ ms ?started \d+ ms ?ready`)
+	b.sees("#forecast #n-node1\\@lxw", "runs it web would move to node2@lxw, and be down for 2s to 21s")
+	b.sees("#log", "node2@lxw listening, with epoch 2 .*node1@lxw listening, with epoch 3 .*node1@lxw served request 2")
+	b.picture("app", 600)
+	s.write("say", "<script>window.hacked=1</script><img src=x> \x1b[31mred\x1b]0;title\a\u202e\n")
+	b.sees("#log", "<script>window.hacked=1</script><img src=x> red\ufffd]0;title\ufffd\ufffd")
+	s.remove(s.path("say"))
+	b.isAccessible()
+
+	// A link to one moment comes from another site, as in a chat.
+	b.click("m2", "proved dead")
+	b.sees("tr[aria-current]", "node_down node1@lxw proved by")
+	b.isAccessible()
+	chat := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `<!doctype html><p id=chat><a href=%q>look</a>`, r.FormValue("link"))
+	}))
+	defer chat.Close()
+	b.open(strings.Replace(chat.URL, "127.0.0.1", "localhost", 1) + "?link=" + strings.Replace(get(b, chromedp.Location()), "#", "%23", 1))
+	b.click("chat", "look")
+	b.sees("tr[aria-current]", "node_down node1@lxw")
+	b.open(siteOf(link) + "/events?app=web&kind=failover&since=1h")
+	b.sees("tbody", `^\S+ \S+ failover web node2@lxw epoch 2, from node1@lxw$`)
+
+	// The page says when its picture is old.
+	b.open(siteOf(link))
+	s.nodes["node1"].kill()
+	s.nodes["node2"].kill()
+	b.sees("#strip", "^No quorum .*1 of 3 voters is up, 2 are needed")
+	b.sees("#a-mailer", "killed when its lease ends")
+	s.nodes["node3"].kill()
+	b.sees("#strip", "^The cluster does not answer this picture is from")
+	s.start(shopNodes...)
+	b.sees("#strip", "quorum ok")
+	_ = ui.Process.Signal(syscall.SIGSTOP) // like a laptop that has slept
+	b.sees("#offline", "Not live")
+	b.sees("#age", `1\d s ago`)
+	_ = ui.Process.Signal(syscall.SIGCONT)
+	b.sees("#offline", "^$")
+	ui.terminate()
+	b.sees("#offline", "can't reach regent")
+}
+
+func TestPageCarriesOutActions(t *testing.T) {
+	t.Parallel()
+	s := newShop(t).open()
+	s.must("cookie", "creds", "--role", "operator", "--name", "alice", "--dir", "alice")
+	_, link := s.ui("ui", "--creds", "alice")
+	site, b := siteOf(link), newBrowser(t)
+	b.do(chromedp.EmulateViewport(1180, 800))
+	b.open(link)
+
+	b.leaves(chromedp.DragAndDrop("#a-web b", `#a-web a[href$="node3@lxw"]`))
+	b.sees("#confirm", `Move web to node3@lxw\? .*web stops on node1@lxw`)
+	b.isAccessible()
+	b.click("confirm", "Move web to node3@lxw")
+	b.sees("main", `Done after \d+ ms.*takeover, by alice \(operator\)`)
+	b.sees("#a-web b", "node3@lxw")
+	b.isAccessible()
+	b.open(site)
+	b.leaves(chromedp.DragAndDrop("#a-billing b", `#nodes [data-node="node1@lxw"]`))
+	b.sees("#confirm", "not possible: node1@lxw is not in the list of billing")
+
+	// From here on, only the keyboard.
+	b.open(site)
+	b.tabTo("Nodes")
+	b.sees("#n-node3\\@lxw", "2 apps would move")
+	b.isAccessible()
+	b.tabTo("Drain node3@lxw")
+	b.sees("#confirm", "mailer would move to node.@lxw web would move to node1@lxw")
+	b.picture("drain", 400)
+	b.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 7) + "new disk"))
+	b.tabTo("Drain node3@lxw")
+	b.sees("#result", "Done")
+	b.sees("#strip", "drained: node3@lxw.*new disk")
+	b.tabTo("Apps")
+	b.sees("#a-billing li span", "^node3@lxw drained$")
+	b.tabTo("scheduler")
+	for _, step := range [][2]string{{"Restart", "running"}, {"Pause", "running, paused"}, {"Resume", "running [^,]"}, {"Stop", "stopped"}, {"Start", "running"}} {
+		b.tabTo(step[0])
+		b.tabTo(step[0] + " scheduler")
+		b.sees("#result", "Done")
+		b.sees("#a-scheduler", "^scheduler "+step[1])
+		b.tabTo("scheduler")
+	}
+
+	b.do(chromedp.EmulateViewport(390, 800))
+	for _, path := range []string{"/nodes", "/events", "/apps/web", "/"} {
+		b.open(site + path)
+		b.isAccessible()
+	}
+	b.setScheme("dark")
+	b.picture("phone", 600)
+	b.tabTo("Log out")
+	b.sees("main", "Log in .* press Enter")
+	b.isAccessible()
+	b.open(link)
+	b.sees("main", "This link was used already")
+}
+
+// withManyApps replaces the shop's apps by 200 others.
+func (s *shop) withManyApps() *shop {
+	var lists, commands strings.Builder
+	s.apps = nil
+	for i := range 200 {
+		name, nodes := fmt.Sprintf("%s-%d", []string{"import", "mail", "report", "sync"}[i%4], i), slices.Concat(shopNodes[i%3:], shopNodes[:i%3])
+		fmt.Fprintf(&lists, "  - {app: %s, timeout: 5s, nodes: [%s@lxw]}\n", name, strings.Join(nodes, "@lxw, "))
+		fmt.Fprintf(&commands, "  %s: {command: [sleep, \"1000\"]}\n", name)
+		s.apps = append(s.apps, name)
+	}
+	s.config = "lease: 20s\nhosts: {lxw: 127.0.0.1}\ndistributed:\n" + lists.String() + "apps:\n" + commands.String()
+	return s
+}
+
+// This test measures, so it does not run in parallel with others.
+func TestPageIsLightWithManyApps(t *testing.T) {
+	s, b := newShop(t).withManyApps().open(), newBrowser(t)
+	link := strings.TrimSpace(s.must("ui", "--on", "node1@lxw"))
+	b.open(link)
+	const entries = `["navigation", "resource"].flatMap(kind => performance.getEntriesByType(kind))`
+	weigh := func(size string) int {
+		return get(b, chromedp.Evaluate[int](entries+`.reduce((sum, e) => sum + e.`+size+`, 0)`))
+	}
+	sent, unpacked := weigh("encodedBodySize"), weigh("decodedBodySize")
+	var paints []int
+	for range 5 {
+		b.open(siteOf(link))
+		paints = append(paints, get(b, chromedp.Poll[int](`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime ?? 0)`)))
+	}
+	slices.Sort(paints)
+	t.Logf("200 apps: %d bytes sent, %d unpacked; first paint after %v ms", sent, unpacked, paints)
+	if rows := get(b, chromedp.Evaluate[int](`document.querySelectorAll("tr[id]").length`)); rows != 200 || unpacked > 100_000 || paints[0] > 300 {
+		t.Errorf("the page has %d rows, or is too heavy or too slow", rows)
+	}
+	if !*long {
+		return
+	}
+	// The same node runs with and without a visitor, in turn. Its other work is the same in both.
+	pid := s.nodes["node1"].Process.Pid
+	for _, path := range []string{"/", "/apps/import-0"} {
+		var extra []float64
+		for range 3 {
+			b.open("about:blank")
+			idle := cpuShare(pid)
+			b.open(siteOf(link) + path)
+			extra = append(extra, cpuShare(pid)-idle)
+		}
+		slices.Sort(extra)
+		if t.Logf("%s costs the node %.2f %% of a core", path, extra); extra[1] > 0.5 {
+			t.Error("that is too much")
+		}
+	}
+}
+
+// cpuShare returns how much of one core a process uses, in percent.
+func cpuShare(pid int) float64 {
+	const settle, period = 4 * time.Second, 20 * time.Second
+	used := func() (sum time.Duration) {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+		for _, path := range threads {
+			var ran time.Duration
+			text, _ := os.ReadFile(path)
+			_, _ = fmt.Sscan(string(text), &ran)
+			sum += ran
+		}
+		return sum
+	}
+	time.Sleep(settle)
+	before := used()
+	time.Sleep(period)
+	return 100 * (used() - before).Seconds() / period.Seconds()
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/notify"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/notice"
@@ -70,23 +71,34 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 	if f.Host, _ = os.Hostname(); f.test {
 		ctx, cancel := context.WithTimeout(cmd.Context(), notice.SendMax)
 		defer cancel()
-		if err := f.Receiver(ctx, notice.New(f.cluster, f.Host, notice.TestEvent(time.Now()), false)); err != nil {
+		if err := f.Receiver(ctx, notice.New(f.cluster, f.Host, notice.TestEvent(time.Now()), time.Now(), false)); err != nil {
 			return err
 		}
 		return printf(cmd, "the receiver has taken the test event\n")
 	}
 	f.Name = cmp.Or(f.Name, fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, f.Filter.Types, f.Filter.App}))))
 	f.Self, f.Logger = policy.Nonce(uuid.NewString()), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	return f.run(forFullAccess, func(ctx context.Context, c *client) error {
-		ctx, cancel := c.cancelOnLoginRefusal(ctx)
-		defer cancel()
-		f.Client = c.remote()
-		err := notify.Run(ctx, f.Options)
-		if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
-			return c.refusedError(cause)
+	ctx, stop := context.WithCancelCause(cmd.Context())
+	defer stop(nil)
+	var c *client
+	f.Cluster, f.Connect = f.cluster, func(ctx context.Context) (_ remote.Client, err error) {
+		if c, err = f.dial(ctx, forFullAccess); err == nil {
+			c.onRefused.Store(&stop)
+			return c.remote(), nil
 		}
-		return storeError("notify", err)
-	})
+		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster {
+			err = fmt.Errorf("%w: %s", notify.ErrNoCluster, e.Hint)
+		}
+		return remote.Client{}, err
+	}
+	err = notify.Run(ctx, f.Options)
+	if c != nil {
+		c.close()
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
+		return f.refusedError(cause)
+	}
+	return storeError("notify", err)
 }
 
 func (f *notifyFlags) chooseReceiver(command []string) error {

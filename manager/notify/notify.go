@@ -2,6 +2,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/notice"
 	"github.com/regent/regent/policy/status"
 )
@@ -23,13 +25,16 @@ const (
 	retryMax     = 10 * time.Second // longest pause after a failed attempt
 	waitingMax   = 1000             // notices in memory, from the time without a quorum
 	skippedMax   = 1000             // the cursor is written after this many events that the receiver does not want
+	bootMax      = time.Minute      // a machine that has just booted waits this long for its node
 	journalSlack = 10 * time.Second // events from this long before an outage may be missing in the store
 )
 
 // Options describe one process of "regent notify".
 type Options struct {
-	Client   remote.Client // needs the cluster's own account
-	Name     string        // processes with the same name share the work
+	Cluster string
+	// Connect returns a client in the cluster's own account. Run tries again if the error wraps ErrNoCluster.
+	Connect  func(context.Context) (remote.Client, error)
+	Name     string // processes with the same name share the work
 	Self     policy.Nonce
 	Host     string
 	Filter   kv.EventFilter
@@ -37,27 +42,35 @@ type Options struct {
 	Logger   *slog.Logger
 }
 
+// ErrNoCluster means that no server can be reached.
+var ErrNoCluster = errors.New("no cluster")
+
 type sender struct {
 	Options
+	client remote.Client
 
 	cursor notice.Cursor
 	rev    policy.Revision
 	seenAt time.Time       // when rev was first seen
 	read   notice.Position // nothing is left to send up to here; may be ahead of the cursor
 
-	outageSince time.Time // zero: the store answers
-	reported    bool      // a notice has told of the outage
-	waiting     []audit.Event
-	sentEarly   audit.Seen // events from the nodes' own files
+	outageSince time.Time     // zero: the store answers
+	reported    bool          // this process has made a notice of the outage
+	waiting     []audit.Event // events that this process keeps itself; the oldest first
+	sentEarly   audit.Seen    // events from the nodes' own files
 
-	retryAt time.Time
-	pause   time.Duration
+	retryAt      time.Time
+	pause        time.Duration
+	refusedSince map[string]time.Time // by the ID of the notice
 }
 
 // Run sends events until ctx ends. It returns earlier only with an error that waiting can't fix.
 func Run(ctx context.Context, o Options) error {
-	s := &sender{Options: o, sentEarly: audit.Seen{}}
-	bell := o.Client.NewBell()
+	s := &sender{Options: o, refusedSince: map[string]time.Time{}}
+	if err := s.connect(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	bell := s.client.NewBell()
 	defer bell.Stop()
 	for ctx.Err() == nil {
 		switch err := s.sendHistory(ctx); {
@@ -66,8 +79,8 @@ func Run(ctx context.Context, o Options) error {
 		case ctx.Err() != nil:
 		case err != nil:
 			s.noteOutage(ctx, err)
+			s.sendDuringOutage(ctx)
 		}
-		s.sendWaiting(ctx)
 		if bus.Sleep(ctx, pollEvery/10) {
 			bell.Wait(ctx, pollEvery)
 		}
@@ -75,17 +88,41 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
+// connect waits for the cluster. If the node of this machine does not boot, that is an outage too.
+func (s *sender) connect(ctx context.Context) (err error) {
+	for began := time.Now(); ctx.Err() == nil; bus.Sleep(ctx, pollEvery) {
+		if s.client, err = s.Connect(ctx); !errors.Is(err, ErrNoCluster) {
+			if !s.reported {
+				s.outageSince = time.Time{}
+			}
+			return err
+		}
+		if s.outageSince.IsZero() {
+			s.outageSince = began
+			s.Logger.Warn("waiting for the cluster", "err", err)
+		}
+		s.report(notice.Outage(nil, time.Since(began)-bootMax))
+		s.sendDuringOutage(ctx)
+	}
+	return nil
+}
+
 // sendHistory sends the stored events that no process has sent yet. An error means that the store does not answer.
 func (s *sender) sendHistory(ctx context.Context) error {
-	history := s.Client.History()
+	history := s.client.History()
 	if err := s.readCursor(ctx, history); err != nil {
 		return err
 	}
 	s.noteRecovery()
-	for s.sendWaiting(ctx) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {
+	for time.Now().After(s.retryAt) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {
 		part, err := history.After(ctx, s.read, s.Filter)
-		if err != nil || part.End == s.read {
-			return errors.Join(err, s.saveProgress(ctx))
+		if err != nil {
+			return err
+		}
+		if part.End == s.read {
+			err := s.saveProgress(ctx)
+			s.sendWaiting(ctx, time.Now())
+			return err
 		}
 		if part.Lost > 0 {
 			if ok, err := s.write(ctx, notice.Cursor{Done: part.Start}); !ok {
@@ -95,7 +132,10 @@ func (s *sender) sendHistory(ctx context.Context) error {
 			continue
 		}
 		for i, e := range part.Events {
-			if ok, err := s.sendStored(ctx, e); !ok {
+			if !s.sendWaiting(ctx, e.Time) {
+				return s.saveProgress(ctx)
+			}
+			if ok, err := s.sendStored(ctx, e, part.Positions[i]); !ok {
 				return err
 			}
 			s.read = part.Positions[i]
@@ -107,7 +147,7 @@ func (s *sender) sendHistory(ctx context.Context) error {
 
 // readCursor makes the first cursor if there is none. A new receiver gets only new events.
 func (s *sender) readCursor(ctx context.Context, history *kv.History) error {
-	c, rev, err := s.Client.Store().ReadCursor(ctx, s.Name)
+	c, rev, err := s.client.Store().ReadCursor(ctx, s.Name)
 	switch {
 	case err != nil:
 		return err
@@ -144,7 +184,7 @@ func (s *sender) learn(c notice.Cursor, rev policy.Revision) {
 
 // write reports false if another process has changed the cursor.
 func (s *sender) write(ctx context.Context, c notice.Cursor) (bool, error) {
-	rev, err := s.Client.Store().WriteCursor(ctx, s.Name, c, s.rev)
+	rev, err := s.client.Store().WriteCursor(ctx, s.Name, c, s.rev)
 	if err != nil || rev == 0 {
 		return false, err
 	}
@@ -153,12 +193,15 @@ func (s *sender) write(ctx context.Context, c notice.Cursor) (bool, error) {
 }
 
 // sendStored reports whether this process has sent the event. The claim also records that the events before it are done.
-func (s *sender) sendStored(ctx context.Context, e audit.Event) (bool, error) {
+func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Position) (bool, error) {
 	claim, duplicate := s.cursor.Claim(s.Self, s.read, e.Seq)
 	if ok, err := s.write(ctx, claim); !ok {
 		return false, err
 	}
-	err := s.send(ctx, e, duplicate || s.sentEarly[e.ID()])
+	if e.Type == audit.NodeDown && s.isUp(ctx, e.Node) {
+		e.Detail += "; the node is up again now"
+	}
+	err := s.send(ctx, e, duplicate || notice.MayHaveComeEarly(e, stored))
 	if err == nil {
 		return true, nil
 	}
@@ -174,32 +217,83 @@ func (s *sender) saveProgress(ctx context.Context) (err error) {
 	return err
 }
 
+// isUp asks the node itself. The status of another node may be a moment old.
+func (s *sender) isUp(ctx context.Context, n node.Name) bool {
+	doc, _ := s.client.FirstStatus(ctx, []node.Name{n}, time.Second/2)
+	return doc != nil
+}
+
+// send tries once. If the receiver has refused the event for long, and takes a stand-in, the event counts as sent.
 func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) error {
-	ctx, cancel := context.WithTimeout(ctx, notice.SendMax)
-	defer cancel()
-	n := notice.New(string(s.Client.Service.Cluster), s.Host, e, duplicate)
-	if err := s.Receiver(ctx, n); err != nil {
+	id, err := s.attempt(ctx, e, duplicate)
+	if err != nil && !errors.Is(err, errMayHaveArrived) {
+		s.refusedSince[id] = cmp.Or(s.refusedSince[id], time.Now())
+		if errors.Is(err, errBadEvent) || time.Since(s.refusedSince[id]) > notice.RefusalMax {
+			if _, err = s.attempt(ctx, notice.StandIn(e), duplicate); err == nil {
+				_, _ = s.attempt(ctx, e, duplicate) // the receiver may just have come back
+			}
+		}
+	}
+	if err != nil {
 		s.pause = min(max(2*s.pause, pollEvery), retryMax)
 		s.retryAt = time.Now().Add(s.pause)
-		s.Logger.Warn("the receiver has not taken the event. It is kept, and sent again", "type", n.Type, "id", n.ID, "err", err)
 		return err
 	}
 	s.pause = 0
-	s.Logger.Info("sent", "type", n.Type, "id", n.ID, "app", n.App, "node", n.Node, "possible_duplicate", duplicate)
+	clear(s.refusedSince)
 	return nil
 }
 
-// sendWaiting sends the notices that this process has made by itself. It reports whether more may be sent now.
-func (s *sender) sendWaiting(ctx context.Context) bool {
-	for time.Now().After(s.retryAt) && ctx.Err() == nil {
-		if len(s.waiting) == 0 {
-			return true
-		}
-		if s.send(ctx, s.waiting[0], true) == nil {
-			s.waiting = s.waiting[1:]
-		}
+func (s *sender) attempt(ctx context.Context, e audit.Event, duplicate bool) (id string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, notice.SendMax)
+	defer cancel()
+	n := notice.New(s.Cluster, s.Host, e, time.Now(), duplicate)
+	err := s.Receiver(ctx, n)
+	if err != nil {
+		s.Logger.Warn("the receiver has not taken the event", "type", n.Type, "id", n.ID, "err", err)
+	} else {
+		s.Logger.Info("sent", "type", n.Type, "id", n.ID, "app", n.App, "node", n.Node, "possible_duplicate", duplicate)
 	}
-	return false
+	return n.ID, err
+}
+
+// sendWaiting sends the events from before a time that this process keeps itself. It reports whether later events may follow.
+// They may if the receiver has refused these for long: it may want only some types.
+func (s *sender) sendWaiting(ctx context.Context, before time.Time) bool {
+	for len(s.waiting) > 0 && !s.waiting[0].Time.After(before) {
+		if s.send(ctx, s.waiting[0], true) != nil {
+			return time.Since(s.waiting[0].Time) > notice.RefusalMax
+		}
+		s.waiting = s.waiting[1:]
+	}
+	return true
+}
+
+// sendDuringOutage sends the present loss of the quorum before all older events.
+func (s *sender) sendDuringOutage(ctx context.Context) {
+	if time.Now().Before(s.retryAt) {
+		return
+	}
+	if i := s.presentLoss(); i > 0 {
+		if s.send(ctx, s.waiting[i], true) != nil {
+			return
+		}
+		s.waiting = slices.Delete(s.waiting, i, i+1)
+	}
+	s.sendWaiting(ctx, time.Now())
+}
+
+// presentLoss returns the index of the waiting notice about the present outage, or -1.
+func (s *sender) presentLoss() int {
+	return slices.IndexFunc(s.waiting, func(e audit.Event) bool { return e.Type == notice.QuorumLost && !e.Time.Before(s.outageSince) })
+}
+
+// report makes one notice for each outage. The text is empty if it is too early for that.
+func (s *sender) report(text string) {
+	if text != "" && !s.reported {
+		s.reported, s.sentEarly, s.retryAt = true, audit.Seen{}, time.Time{}
+		s.keep(notice.QuorumLost, text)
+	}
 }
 
 // keep adds a notice that is not in the history.
@@ -213,20 +307,16 @@ func (s *sender) noteOutage(ctx context.Context, cause error) {
 		s.outageSince = time.Now()
 		s.Logger.Warn("the store does not answer", "err", cause)
 	}
-	doc, _ := s.Client.Status(ctx, "")
-	if text := notice.Outage(doc, time.Since(s.outageSince)); text != "" && !s.reported {
-		s.reported, s.sentEarly = true, audit.Seen{}
-		s.keep(notice.QuorumLost, text)
-	}
-	if doc == nil || !s.reported {
+	doc, _ := s.client.Status(ctx, "")
+	if s.report(notice.Outage(doc, time.Since(s.outageSince))); doc == nil || !s.reported {
 		return
 	}
-	doc.Nodes = slices.DeleteFunc(doc.Nodes, func(n status.Node) bool { return !slices.Contains(s.Client.NearNodes(), n.Name) })
+	doc.Nodes = slices.DeleteFunc(doc.Nodes, func(n status.Node) bool { return !slices.Contains(s.client.NearNodes(), n.Name) })
 	f := s.Filter
 	f.Since = s.outageSince.Add(-journalSlack)
-	events, _ := s.Client.HistoryFromNodes(ctx, doc, f, audit.FromJournal)
+	events, _ := s.client.HistoryFromNodes(ctx, doc, f, audit.FromJournal)
 	for _, e := range events {
-		if len(s.waiting) < waitingMax && !s.sentEarly[e.ID()] { // the others come from the store later
+		if len(s.waiting) < waitingMax && !s.sentEarly[e.ID()] && notice.MaySendEarly(e, time.Now()) { // the others come from the store later
 			s.waiting, s.sentEarly[e.ID()] = append(s.waiting, e), true
 		}
 	}
@@ -234,6 +324,9 @@ func (s *sender) noteOutage(ctx context.Context, cause error) {
 
 func (s *sender) noteRecovery() {
 	if s.reported {
+		if i := s.presentLoss(); i >= 0 {
+			s.waiting[i].Detail = "there was no quorum for a while. It is back"
+		}
 		s.keep(notice.QuorumBack, fmt.Sprintf("the quorum is back after %v", time.Since(s.outageSince).Round(time.Second)))
 	}
 	s.outageSince, s.reported = time.Time{}, false

@@ -23,7 +23,10 @@ import (
 // Receiver delivers one notice. It must return when ctx ends.
 type Receiver func(context.Context, notice.Notice) error
 
-var errMayHaveArrived = errors.New("no answer, so the event may have arrived")
+var (
+	errMayHaveArrived = errors.New("no answer, so the event may have arrived")
+	errBadEvent       = errors.New("the webhook does not accept this event")
+)
 
 // Webhook posts each notice as JSON. Its errors leave the URL out, because that may contain a secret.
 func Webhook(address string) Receiver {
@@ -49,8 +52,11 @@ func Webhook(address string) Receiver {
 			return err
 		}
 		defer func() { _ = answer.Body.Close() }()
-		if answer.StatusCode/100 != 2 {
-			return fmt.Errorf("the webhook has answered %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+		switch code := answer.StatusCode; {
+		case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
+			return fmt.Errorf("%w: %d %s", errBadEvent, code, http.StatusText(code))
+		case code/100 != 2:
+			return fmt.Errorf("the webhook has answered %d %s", code, http.StatusText(code))
 		}
 		return nil
 	}

@@ -10,14 +10,16 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Who can reach the page, and under which names?
 
 // Exposure opens the page to other machines. With the zero Exposure, only this machine can use the page.
 type Exposure struct {
-	Cert, Key string // files for TLS; they are read again at each handshake, so a new certificate needs no restart
+	Cert, Key string // files for TLS; they are read again every few seconds, so a new certificate needs no restart
 
 	// Hosts are further names of the page, each HOST or HOST:PORT. Those in the certificate need not be listed. Without a
 	// certificate, these are the names of a proxy that adds TLS, and that runs on the same machine.
@@ -47,22 +49,15 @@ type Listener struct {
 	net.Listener
 	exposure Exposure
 	cert     atomic.Pointer[tls.Certificate] // nil: no TLS
+	loading  sync.Mutex
+	loaded   time.Time
 }
 
 // Listen opens an address, HOST:PORT.
 func Listen(address string, e Exposure) (_ *Listener, err error) {
 	l := &Listener{exposure: e}
-	load := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		cert, err := tls.LoadX509KeyPair(e.Cert, e.Key)
-		if err == nil {
-			l.cert.Store(&cert)
-		} else if l.cert.Load() == nil { // otherwise somebody may be replacing the files
-			return nil, err
-		}
-		return l.cert.Load(), nil
-	}
 	if e.Cert != "" {
-		if _, err := load(nil); err != nil {
+		if _, err := l.certificate(nil); err != nil {
 			return nil, err
 		}
 	}
@@ -70,9 +65,27 @@ func Listen(address string, e Exposure) (_ *Listener, err error) {
 		return nil, err
 	}
 	if e.Cert != "" {
-		l.Listener = tls.NewListener(l.Listener, &tls.Config{GetCertificate: load, NextProtos: []string{"h2", "http/1.1"}})
+		// No HTTP/2: with one request for each connection, the limit on connections also limits the work that strangers can cause.
+		l.Listener = tls.NewListener(l.Listener, &tls.Config{GetCertificate: l.certificate})
 	}
 	return l, nil
+}
+
+const certificateAge = 10 * time.Second
+
+func (l *Listener) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if l.loading.TryLock() {
+		defer l.loading.Unlock()
+		if time.Since(l.loaded) > certificateAge {
+			cert, err := tls.LoadX509KeyPair(l.exposure.Cert, l.exposure.Key)
+			if l.loaded = time.Now(); err == nil {
+				l.cert.Store(&cert)
+			} else if l.cert.Load() == nil { // otherwise somebody may be replacing the files
+				return nil, err
+			}
+		}
+	}
+	return l.cert.Load(), nil
 }
 
 // ErrNoTLS means that browsers can't use an address.

@@ -79,6 +79,11 @@ func (v *appView) setMoves(moves []status.Move) {
 	v.Lanes = slices.Compact(slices.Sorted(slices.Values(v.Lanes)))
 }
 
+// MayMove reports whether a forecast has times.
+func (v *appView) MayMove() bool {
+	return slices.ContainsFunc(v.Row.Seats, func(s status.Seat) bool { return s.IsNext })
+}
+
 // NewestMoves returns the moves, newest first.
 func (v *appView) NewestMoves() []status.Move {
 	moves := slices.Clone(v.Moves)
@@ -114,6 +119,8 @@ func (v *appView) describe(p remote.Picture) {
 		}
 		if text, hits := ifLost(p, a, n.Name); slices.Contains(a.Hosts(), n.Name) {
 			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "runs it", Owns: true, IfLost: text})
+		} else if slices.Contains(a.DownOn, n.Name) {
+			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "should run it, but does not", Unable: true})
 		} else if hits {
 			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "not in the list", IfLost: text})
 		}

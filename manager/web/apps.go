@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -86,6 +87,11 @@ func (v *appsView) update(_ context.Context, p remote.Picture, _ bool) bool {
 		v.Next = v.link(v.Skip + rowsMax)
 	}
 	return true
+}
+
+// Partners returns the other apps of the app's group.
+func (r appRow) Partners() []policy.App {
+	return slices.DeleteFunc(slices.Clone(r.Together), func(app policy.App) bool { return app == r.Name })
 }
 
 // newAppRow keeps the first seats, and also the owner and the next node.

@@ -12,19 +12,9 @@ import (
 // How does an open page stay true? The script asks for the same URL again, as server-sent events. The event "page" has the new
 // HTML. The event "age" says how old the picture is, and shows that the connection still works.
 
-const (
-	streamsMax = 50
-	ageEvery   = 3 * time.Second // static/page.js gives up on a connection after four times as long
-)
+const ageEvery = 3 * time.Second // static/page.js gives up on a connection after four times as long
 
 func (p *Page) stream(w http.ResponseWriter, v *visit, content view) {
-	select {
-	case p.streams <- struct{}{}:
-		defer func() { <-p.streams }()
-	default:
-		http.Error(w, "Too many pages are open.", http.StatusServiceUnavailable)
-		return
-	}
 	control, ctx := http.NewResponseController(w), v.request.Context()
 	_ = control.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -57,3 +47,5 @@ func (p *Page) stream(w http.ResponseWriter, v *visit, content view) {
 		return send("age", fmt.Appendf(nil, "%d %s", f.Age(), f.AsOf()))
 	})
 }
+
+func wantsUpdates(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }

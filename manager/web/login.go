@@ -172,8 +172,10 @@ var errNoSession = errors.New("this browser is not logged in")
 func (p *Page) withLogin(handle func(http.ResponseWriter, *visit)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch v, err := p.identify(r); {
+		case err == nil && wantsUpdates(r):
+			p.streams.serve(w, v, handle)
 		case err == nil:
-			handle(w, v)
+			p.loads.serve(w, v, handle)
 		case r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == "cross-site" && r.Header.Get("Sec-Fetch-Dest") == "document":
 			// A link in a chat or a mail comes without the cookie. If the page loads itself again, the browser sends it.
 			p.writeNotice(w, http.StatusUnauthorized, notice{Title: "One moment", Reload: true})
@@ -181,6 +183,33 @@ func (p *Page) withLogin(handle func(http.ResponseWriter, *visit)) http.HandlerF
 			p.askForLogin(w, sentence(err.Error()))
 		}
 	}
+}
+
+// quota limits the requests that one person has running, so that nobody can lock the others out.
+type quota struct {
+	mu      sync.Mutex
+	running map[string]int
+}
+
+const requestsMax = 12
+
+func (q *quota) add(name string, n int) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.running == nil {
+		q.running = map[string]int{}
+	}
+	q.running[name] += n
+	return q.running[name]
+}
+
+func (q *quota) serve(w http.ResponseWriter, v *visit, handle func(http.ResponseWriter, *visit)) {
+	defer q.add(v.Name, -1)
+	if q.add(v.Name, 1) > requestsMax {
+		http.Error(w, "This login has too many pages open. Close some, and try again.", http.StatusTooManyRequests)
+		return
+	}
+	handle(w, v)
 }
 
 func (p *Page) askForLogin(w http.ResponseWriter, why string) {

@@ -186,3 +186,26 @@ func TestTimeWithoutAnInstanceSurvivesFailedStarts(t *testing.T) {
 		t.Errorf("the app was down for %d seconds", got)
 	}
 }
+
+// stalled is a reader who never takes the answer.
+type stalled struct {
+	*httptest.ResponseRecorder
+	writing, ended chan struct{}
+}
+
+func (s stalled) Write(p []byte) (int, error) {
+	close(s.writing)
+	<-s.ended
+	return len(p), nil
+}
+
+func TestSlowReaderDoesNotBlockAScrape(t *testing.T) {
+	h, slow := newMetrics().handler(source(threeNodes())), stalled{httptest.NewRecorder(), make(chan struct{}), make(chan struct{})}
+	defer close(slow.ended)
+	go h.ServeHTTP(slow, httptest.NewRequest("GET", "/metrics", nil))
+	<-slow.writing
+	w := httptest.NewRecorder()
+	if h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil)); !strings.Contains(w.Body.String(), `regent_double_owner_total{app="there"} 0`) {
+		t.Errorf("an app that came after the boot has no alarm counter:\n%s", w.Body)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"embed"
 	"fmt"
 	"html/template"
-	"io"
 	"io/fs"
 	"mime"
 	"net/http"
@@ -34,13 +33,13 @@ type Page struct {
 	routes    http.Handler
 
 	tokens, sessions passes
-	streams          chan struct{} // has a value for each live update that runs
+	loads, streams   quota
 	actions          actions
 }
 
 // NewPage returns a page that nobody can use until Admit is called. loginHelp says how to get a link.
 func NewPage(l *Listener, loginHelp string) *Page {
-	p := &Page{listener: l, loginHelp: loginHelp, streams: make(chan struct{}, streamsMax)}
+	p := &Page{listener: l, loginHelp: loginHelp}
 	mux := http.NewServeMux()
 	show := func(pattern string, newView func(*visit) view) {
 		mux.Handle("GET "+pattern, p.withLogin(func(w http.ResponseWriter, v *visit) { p.show(w, v, http.StatusOK, newView(v)) }))
@@ -130,7 +129,7 @@ func (f frame) AsOf() string {
 }
 
 func (p *Page) show(w http.ResponseWriter, v *visit, code int, content view) {
-	if v.request.Header.Get("Accept") == "text/event-stream" {
+	if wantsUpdates(v.request) {
 		p.stream(w, v, content)
 		return
 	}
@@ -146,7 +145,7 @@ func (p *Page) show(w http.ResponseWriter, v *visit, code int, content view) {
 		http.Error(w, "The page can't be shown: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
-	write(w, v.request, code, "text/html; charset=utf-8", body)
+	write(w, v.request, code, "text/html; charset=utf-8", body, func() []byte { return compress(body) })
 }
 
 // notice is a page for people who are not logged in. It tells nothing about the cluster.
@@ -163,19 +162,29 @@ func (p *Page) writeNotice(w http.ResponseWriter, code int, n notice) {
 	_, _ = w.Write(body)
 }
 
-// write compresses the body if the browser allows it. That is safe, because no page has a secret.
-func write(w http.ResponseWriter, r *http.Request, code int, contentType string, body []byte) {
+// write sends a compressed body if the browser allows it. That is safe, because no page has a secret.
+func write(w http.ResponseWriter, r *http.Request, code int, contentType string, body []byte, zipped func() []byte) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Add("Vary", "Accept-Encoding")
-	var out io.Writer = w
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		w.Header().Set("Content-Encoding", "gzip")
-		zipper := gzip.NewWriter(w)
-		defer func() { _ = zipper.Close() }()
-		out = zipper
+		body = zipped()
 	}
 	w.WriteHeader(code)
-	_, _ = out.Write(body)
+	_, _ = w.Write(body)
+}
+
+// working lets the page use only one processor at a time. The node needs the others to renew its lease.
+var working sync.Mutex
+
+func compress(body []byte) []byte {
+	working.Lock()
+	defer working.Unlock()
+	var zipped bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&zipped, gzip.BestSpeed) // neither that nor a write to a buffer can fail
+	_, _ = w.Write(body)
+	_ = w.Close()
+	return zipped.Bytes()
 }
 
 // templates are parsed at their first use, so that they cost a node without visitors nothing.
@@ -195,10 +204,25 @@ var templates = sync.OnceValue(func() *template.Template {
 })
 
 func render(name string, data any) ([]byte, error) {
+	working.Lock()
+	defer working.Unlock()
 	var body bytes.Buffer
 	err := templates().ExecuteTemplate(&body, name, data)
 	return body.Bytes(), err
 }
+
+// staticFile is compressed only once, because it needs no login.
+type staticFile struct{ plain, zipped []byte }
+
+var staticFiles = sync.OnceValue(func() map[string]staticFile {
+	all := map[string]staticFile{}
+	names, _ := fs.Glob(files, "static/*")
+	for _, name := range names {
+		text, _ := files.ReadFile(name)
+		all[path.Base(name)] = staticFile{text, compress(text)}
+	}
+	return all
+})
 
 // staticVersion is part of the URL of each static file, so that browsers may keep the files.
 var staticVersion = sync.OnceValue(func() string {
@@ -213,11 +237,11 @@ var staticVersion = sync.OnceValue(func() string {
 
 func serveStatic(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("file")
-	body, err := files.ReadFile("static/" + name)
-	if err != nil {
+	file, found := staticFiles()[name]
+	if !found {
 		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Cache-Control", "max-age=31536000, immutable")
-	write(w, r, http.StatusOK, cmp.Or(mime.TypeByExtension(path.Ext(name)), "text/plain; charset=utf-8"), body)
+	write(w, r, http.StatusOK, cmp.Or(mime.TypeByExtension(path.Ext(name)), "text/plain; charset=utf-8"), file.plain, func() []byte { return file.zipped })
 }

@@ -186,7 +186,7 @@ func TestOtherMachinesNeedTLS(t *testing.T) {
 	roots.AddCert(example.Certificate())
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}}
 	defer client.CloseIdleConnections()
-	if answer, err := client.Get("https://" + s.listener.Addr().String()); err != nil || answer.StatusCode != 401 || answer.Body.Close() != nil {
+	if answer, err := client.Get("https://" + s.listener.Addr().String()); err != nil || answer.StatusCode != 401 || answer.ProtoMajor != 1 || answer.Body.Close() != nil {
 		t.Errorf("over TLS: %v, %v", answer, err)
 	}
 }
@@ -218,6 +218,29 @@ func TestLargeClusterStaysShort(t *testing.T) {
 	}
 	if sent := s.ask("GET", s.url, "Cookie", header(c), "Accept-Encoding", "gzip").Body.Len(); sent > 30_000 {
 		t.Errorf("the page has %d bytes", sent)
+	}
+}
+
+func TestOnePersonCanNotLockOthersOut(t *testing.T) {
+	s := newSite(t, crowd(1, 2, ""), Exposure{})
+	stream := func(c *http.Cookie) int {
+		request, _ := http.NewRequestWithContext(t.Context(), "GET", s.url, nil)
+		request.Header = http.Header{"Cookie": {header(c)}, "Accept": {"text/event-stream"}}
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = answer.Body.Close() })
+		return answer.StatusCode
+	}
+	_, alice := s.logIn(s.url)
+	for range requestsMax {
+		stream(alice)
+	}
+	s.visitor.Name = "bob"
+	_, bob := s.logIn(s.url)
+	if got := fmt.Sprint(stream(alice), s.ask("GET", s.url, "Cookie", header(alice)).Code, stream(bob)); got != "429 200 200" {
+		t.Errorf("one more stream, a page, and the stream of another person: %s", got)
 	}
 }
 

@@ -3,6 +3,7 @@
 package web
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -17,6 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/regent/regent/policy/audit"
 )
 
 // Monitoring sends small requests and reads the answers quickly.
@@ -70,10 +73,34 @@ func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
 }
 
 func (m *Metrics) handler(values func() Values) http.Handler {
+	withAlarms := func() Values {
+		v := values()
+		for _, a := range v.Status.Apps { // a counter that first appears with the value 1 does not grow, so no alert would fire
+			m.byApp[audit.DoubleOwner].WithLabelValues(strings.ToValidUTF8(string(a.Name), "?"))
+		}
+		return v
+	}
 	r := prometheus.NewRegistry()
-	r.MustRegister(valuesCollector{values, &m.outages}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, r}, promhttp.HandlerOpts{Registry: r, MaxRequestsInFlight: 4})
+	r.MustRegister(valuesCollector{withAlarms, &m.outages}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	scrape := promhttp.HandlerFor(prometheus.Gatherers{r, m.registry}, promhttp.HandlerOpts{Registry: r})
+	var scraping sync.Mutex
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		answer := &buffered{ResponseWriter: w}
+		scraping.Lock() // one at a time, but a slow reader holds nobody up
+		if request.Context().Err() == nil {
+			scrape.ServeHTTP(answer, request)
+		}
+		scraping.Unlock()
+		_, _ = answer.body.WriteTo(w)
+	})
 }
+
+type buffered struct {
+	http.ResponseWriter
+	body bytes.Buffer
+}
+
+func (b *buffered) Write(p []byte) (int, error) { return b.body.Write(p) }
 
 // closeOldest limits the number of connections by closing the oldest. So idle connections can't block a
 // health check.

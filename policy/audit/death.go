@@ -87,7 +87,8 @@ func Timeline(events []Event) []Event {
 			left[e.Session] = true
 		case isProof(e) && !left[e.Session]:
 			if run := latestRun[e.Node]; e.Type == NodeDown && run != "" && e.Dead != "" && run != e.Dead {
-				e.Detail += " (an earlier run: the node has started again)"
+				const earlier = " (an earlier run: the node has started again)"
+				e.Detail = strings.TrimSuffix(e.Detail, earlier) + earlier // the events may be from a timeline
 			}
 			proofs[e.Session] = append(proofs[e.Session], e)
 		}

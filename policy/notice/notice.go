@@ -7,6 +7,7 @@ package notice
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -36,12 +37,13 @@ const (
 	QuorumLost audit.EventType = "quorum_lost"
 	QuorumBack audit.EventType = "quorum_back"
 	EventsLost audit.EventType = "events_lost" // the history has dropped events before they were sent
+	Refused    audit.EventType = "refused"     // stands in for an event that the receiver keeps refusing
 	Test       audit.EventType = "test"
 )
 
 // IsOwn reports whether "regent notify" itself makes the events of this type.
 func IsOwn(t audit.EventType) bool {
-	return t == QuorumLost || t == QuorumBack || t == EventsLost || t == Test
+	return slices.Contains([]audit.EventType{QuorumLost, QuorumBack, EventsLost, Refused, Test}, t)
 }
 
 // TestEvent returns the event of "regent notify --test".
@@ -55,8 +57,34 @@ var DefaultTypes = []audit.EventType{
 	audit.Fenced, audit.CleanupFailed, audit.DoubleOwner,
 }
 
+// RefusalMax is how long the receiver may refuse one event before it gets a StandIn.
+const RefusalMax = 30 * time.Second
+
+// StandIn returns an event without the details of e, which come from apps and may be what the receiver refuses. If the receiver
+// takes it, the receiver is not down, and e must no longer hold up the later events.
+func StandIn(e audit.Event) audit.Event {
+	kind := e.Type
+	e.Detail, e.Who = "", nil
+	e.Type, e.Detail = Refused, fmt.Sprintf("the receiver has refused an event of the type %s: %s. Run: regent events", kind, status.EventText(e))
+	return e
+}
+
+// A node stores an event within storedMax, unless there is no quorum. Only events older than that are sent from a node's own file.
+const storedMax = 2 * time.Second
+
+// MaySendEarly reports whether an event may be sent before the store has it.
+func MaySendEarly(e audit.Event, now time.Time) bool { return now.Sub(e.Time) > 2*storedMax }
+
+// MayHaveComeEarly reports whether some process may have sent a stored event from a node's own file. A death is in no such file.
+func MayHaveComeEarly(e audit.Event, stored Position) bool {
+	return stored.Time.Sub(e.Time) > storedMax && !e.ReportsDeath()
+}
+
+// lateAfter is the age from which a text says when the event has happened. A chat shows only when the text has arrived.
+const lateAfter = 5 * time.Second
+
 // New returns the notice of an event.
-func New(cluster, sender string, e audit.Event, duplicate bool) Notice {
+func New(cluster, sender string, e audit.Event, now time.Time, duplicate bool) Notice {
 	n := Notice{
 		Schema: 1, ID: e.ID(), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
 		Text: status.EventText(e), Sender: sender, Duplicate: duplicate,
@@ -67,8 +95,14 @@ func New(cluster, sender string, e audit.Event, duplicate bool) Notice {
 	if e.Process == "" {
 		n.ID = fmt.Sprintf("%s-%d", e.Type, e.Time.UnixMilli())
 	}
+	if e.Type == Refused {
+		n.ID += "-refused"
+	}
 	const textMax = 2000
 	policy.ShortenTexts([]*string{&n.Text}, textMax)
+	if now.Sub(e.Time) > lateAfter {
+		cluster += ", at " + n.Time.Format(status.TimeFormat)
+	}
 	if n.Text = fmt.Sprintf("Cluster %s: %s", cluster, status.OneLine(n.Text)); duplicate {
 		n.Text += " (from " + sender + ", possible duplicate)"
 	}

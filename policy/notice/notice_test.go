@@ -46,8 +46,25 @@ func TestAnElectionIsNoOutage(t *testing.T) {
 }
 
 func TestTextIsOneShortLine(t *testing.T) {
-	n := New("prod", "h", audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "\x1b[2J\n" + strings.Repeat("x", 60_000)}, true)
+	n := New("prod", "h", audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "\x1b[2J\n" + strings.Repeat("x", 60_000)}, time.Time{}, true)
 	if len(n.Text) > 2200 || strings.ContainsAny(n.Text, "\x1b\n") || !strings.HasSuffix(n.Text, "(from h, possible duplicate)") {
 		t.Errorf("the text has %d bytes: %.100q", len(n.Text), n.Text)
+	}
+}
+
+func TestEventsFromANodesFileAreMarkedTwice(t *testing.T) {
+	e := audit.Event{Type: audit.Fenced, Time: time.Unix(100, 0)}
+	for at := e.Time; at.Sub(e.Time) < time.Minute; at = at.Add(100 * time.Millisecond) {
+		if MaySendEarly(e, at) && !MayHaveComeEarly(e, Position{Time: at.Add(-time.Second)}) { // the server's clock is behind
+			t.Fatalf("an event that is sent after %v would come again without a mark", at.Sub(e.Time))
+		}
+	}
+}
+
+func TestStandInHasNoTextOfTheApp(t *testing.T) {
+	e := audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "<script>", Process: "p", N: 7}
+	n := New("prod", "h", StandIn(e), e.Time.Add(time.Hour), false)
+	if n.ID != "p-7-refused" || n.Text != "Cluster prod, at 0001-01-01 00:00:00 UTC: the receiver has refused an event of the type app_exited: web exited on a@h. Run: regent events" {
+		t.Errorf("%+v", n)
 	}
 }

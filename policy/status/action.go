@@ -162,10 +162,8 @@ func (d *Document) previewStart(p *Preview, a *App) {
 			p.add("%s starts on %s", app, best)
 		}
 	}
-	for _, i := range d.needs(a) {
-		if d.Apps[i].State != AppRunning {
-			p.add("%s waits until %s runs", a.Name, d.Apps[i].Name)
-		}
+	for _, needed := range d.lacksDependencies(a) {
+		p.add("%s waits until %s runs", a.Name, needed)
 	}
 	p.add("%s stays started when nodes restart", a.Name)
 }
@@ -198,7 +196,7 @@ func (d *Document) previewRestart(p *Preview, a *App) {
 		p.Refusal = a.sentence()
 		return
 	}
-	p.Apps = a.group()[max(slices.Index(a.group(), a.Name), 0):]
+	p.Apps = a.group()
 	for _, n := range p.Nodes {
 		for _, app := range p.Apps {
 			p.add("%s stops on %s, and starts there again. The app is down in between", app, n)
@@ -212,7 +210,7 @@ func (d *Document) previewPause(p *Preview, action Action, a *App) {
 	case action.Verb == "resume" && i < 0:
 		p.Refusal = "there is no such pause"
 	case action.Verb == "resume":
-		p.add("the pause ends (%s)", OneLine(d.Pauses[i].Order.Details(d.Zone)))
+		p.add("the pause ends now. It was ordered %s", OneLine(d.Pauses[i].Order.Details(d.Zone)))
 		for j := range d.Apps {
 			if b := &d.Apps[j]; b.Cause == CausePaused && (a == nil || slices.Contains(a.group(), b.Name)) {
 				p.Apps = append(p.Apps, b.Name)
@@ -223,12 +221,14 @@ func (d *Document) previewPause(p *Preview, action Action, a *App) {
 		p.Refusal = fmt.Sprintf("%s is a local app, so it never moves", a.Name)
 	default:
 		if i >= 0 {
-			p.add("the new pause replaces this one: %s", OneLine(d.Pauses[i].Order.Details(d.Zone)))
+			p.add("the new pause replaces the one that was ordered %s", OneLine(d.Pauses[i].Order.Details(d.Zone)))
 		}
 		if a == nil {
 			p.add("no app fails over or moves back by itself")
 		} else {
-			p.add("%s does not fail over or move back by itself", a.Name)
+			for _, app := range a.group() {
+				p.add("%s does not fail over or move back by itself", app)
+			}
 		}
 		p.add("your own commands still move apps, and no app ever runs twice")
 		p.Warning = "if the node of a paused app dies, the app stays down until that node is back or the pause ends"
@@ -243,7 +243,7 @@ func (d *Document) previewDrain(p *Preview, action Action) {
 	case action.Verb == "undrain" && n.Drain == nil:
 		p.Refusal = fmt.Sprintf("%s is not drained", action.Node)
 	case action.Verb == "undrain":
-		p.add("the drain ends (%s)", OneLine(n.Drain.Details(d.Zone)))
+		p.add("the drain ends now. It was ordered %s", OneLine(n.Drain.Details(d.Zone)))
 		p.add("%s may run apps again, and its local apps start", n.Name)
 		for i := range d.Apps {
 			if a := &d.Apps[i]; a.State != AppStopped && a.prefers(n.Name) {
@@ -287,6 +287,8 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, stranded
 		case slices.Contains(a.RunningOn, n):
 			p.add("%s would stop on %s: it is a local app", a.Name, n)
 		case !moves:
+		case next != "" && len(successors) > len(a.group()):
+			p.add("%s would move to %s", a.Name, d.head(&a).orEquals(next, n))
 		case next != "":
 			p.add("%s would move to %s", a.Name, next)
 		case force:
@@ -300,4 +302,22 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, stranded
 		p.add("no app runs on %s", n)
 	}
 	return p.Steps, stranded
+}
+
+// orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.
+func (a *App) orEquals(chosen, leaving node.Name) string {
+	var others []node.Name
+	equals := a.Nodes[slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, chosen) })]
+	for _, c := range a.Candidates {
+		if c.isReady() && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node) {
+			others = append(others, c.Node)
+		}
+	}
+	switch len(others) {
+	case 0:
+		return string(chosen)
+	case 1:
+		return fmt.Sprintf("%s or %s", min(chosen, others[0]), max(chosen, others[0]))
+	}
+	return "one of " + listOf(sorted(append(others, chosen)))
 }

@@ -21,7 +21,8 @@ type Headline struct {
 	Problems []string // sentences with the command that helps, the worst first
 }
 
-// Headline sums the cluster up. It agrees with Check, but also counts files that may differ on purpose.
+// Headline sums the cluster up. It agrees with Check, but also counts what an operator may have caused on purpose:
+// files that differ, and stopped apps that others need.
 func (d *Document) Headline() Headline {
 	verdict := d.Check()
 	h := Headline{Facts: d.facts(), Problems: verdict.Reasons}
@@ -34,6 +35,8 @@ func (d *Document) Headline() Headline {
 	for i := range d.Apps {
 		if d.Lacks(&d.Apps[i]) {
 			lacking = append(lacking, d.Apps[i].Name)
+		} else if a := &d.Apps[i]; a.State == AppRunning && !a.Local() && d.Quorum.OK && len(d.lacksDependencies(a)) > 0 {
+			h.Problems = append(h.Problems, fmt.Sprintf("%s can't fail over, because %s does not run. See: regent why %[2]s", a.Name, d.lacksDependencies(a)[0]))
 		}
 	}
 	switch {
@@ -52,12 +55,14 @@ func (d *Document) Headline() Headline {
 }
 
 func (d *Document) facts() []string {
-	quorum := "quorum ok"
-	if !d.Quorum.OK {
-		quorum = "no quorum"
-	}
-	if len(d.Quorum.Voters) > 0 {
-		quorum += ": " + d.Quorum.Count()
+	var facts []string
+	switch q := d.Quorum; {
+	case len(q.Voters) > 0 && q.OK:
+		facts = []string{"quorum ok: " + q.Count()}
+	case len(q.Voters) > 0: // the title says that there is no quorum
+		facts = []string{q.Count()}
+	case q.OK:
+		facts = []string{"quorum ok"}
 	}
 	running := 0
 	for i := range d.Apps {
@@ -65,7 +70,7 @@ func (d *Document) facts() []string {
 			running++
 		}
 	}
-	facts := []string{quorum, fmt.Sprintf("%d of %s running", running, Counted(len(d.Apps), "app"))}
+	facts = append(facts, fmt.Sprintf("%d of %s running", running, Counted(len(d.Apps), "app")))
 	var paused []string
 	var drained, oldFiles []node.Name
 	for _, p := range d.Pauses {
@@ -84,7 +89,7 @@ func (d *Document) facts() []string {
 			facts = append(facts, label+": "+list)
 		}
 	}
-	add("down", listOf(d.MissingNodes()))
+	add("no answer from", listOf(d.MissingNodes()))
 	add("paused", listOf(paused))
 	add("drained", listOf(drained))
 	add("old or different files", listOf(slices.Compact(sorted(oldFiles))))
@@ -160,10 +165,20 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	switch {
 	case d.isDoomed(a), d.Lacks(a) && a.State == AppStopped:
 		r.Tone = Alarm
-	case a.State == AppRunning && (a.Restarts > 0 || a.Paused || a.lacksStandby()):
+	case a.State == AppRunning && (a.Restarts > 0 || a.Paused || a.lacksStandby() || !a.Local() && len(d.lacksDependencies(a)) > 0):
 		r.Tone = cmp.Or(r.Tone, Warning)
 	}
 	return r
+}
+
+// lacksDependencies returns the apps that must run before this one starts, but don't.
+func (d *Document) lacksDependencies(a *App) (apps []policy.App) {
+	for _, i := range d.needs(a) {
+		if d.Apps[i].State != AppRunning && !slices.Contains(apps, d.Apps[i].Name) {
+			apps = append(apps, d.Apps[i].Name)
+		}
+	}
+	return apps
 }
 
 // lacksStandby reports whether the app has standbys, and none of them could take over.
@@ -172,6 +187,9 @@ func (a *App) lacksStandby() bool {
 }
 
 func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
+	for _, n := range a.DownOn {
+		seats = append(seats, Seat{Node: n, Equal: len(seats) > 0, Obstacle: "does not run there"})
+	}
 	for _, n := range a.RunningOn {
 		seats = append(seats, Seat{Node: n, Equal: len(seats) > 0, Owns: true})
 	}
@@ -184,7 +202,9 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 	for i, c := range a.Candidates {
 		s := Seat{Node: c.Node, Equal: i > 0 && rank[c.Node] == rank[a.Candidates[i-1].Node], Owns: c.Node == a.Node, IsNext: c.Node == next}
 		if c.Standing.Unable() && !s.Owns {
-			s.Obstacle = OneLine(d.standingText(c))
+			if s.Obstacle = OneLine(d.standingText(c)); !d.Quorum.OK && (c.Standing == StandingNoRecords || c.Standing == StandingNoSession) {
+				s.Obstacle = "no quorum"
+			}
 		}
 		seats = append(seats, s)
 	}

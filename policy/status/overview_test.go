@@ -91,6 +91,26 @@ func TestPreviews(t *testing.T) {
 	}
 }
 
+func TestPreviewsKnowGroupsAndEqualNodes(t *testing.T) {
+	d := shop()
+	d.Nodes[2].Drained, d.Nodes[2].Drain = false, nil
+	db, web := &d.Apps[0], &d.Apps[3]
+	db.Nodes, db.Candidates[2].Standing = [][]node.Name{{"n1@h"}, {"n2@h", "n3@h"}}, StandingPriority
+	if p := d.Preview(Action{Verb: "drain", Node: "n1@h"}); p.Steps[0] != "db would move to n2@h or n3@h" {
+		t.Errorf("drain: %q", p.Steps)
+	}
+	db.State, db.Node, db.Order = AppStopped, "", &policy.Order{Verb: policy.OrderStop}
+	if h := d.Headline(); !strings.Contains(fmt.Sprint(h.Problems), "web can't fail over, because db does not run") {
+		t.Errorf("problems: %q", h.Problems)
+	}
+	web.Together = []policy.App{"mail-in", "web"}
+	for _, verb := range []string{"restart", "pause", "stop"} {
+		if p := d.Preview(Action{Verb: verb, App: "web"}); !strings.Contains(p.Facts(), "mail-in") {
+			t.Errorf("%s leaves a member of the group out: %q", verb, p.Steps)
+		}
+	}
+}
+
 func TestMovesHaveReasonsAndSteps(t *testing.T) {
 	var events []audit.Event
 	add := func(ms int64, kind audit.EventType, n, from node.Name, epoch policy.Epoch, detail string) {

@@ -61,6 +61,10 @@ func TestFrozenValues(t *testing.T) {
 			}
 		}
 	}
+	for _, m := range regexp.MustCompile(`audit\.EventType = "(\w+)"|"(REGENT_(?:EVENT_\w+|WEBHOOK))`).FindAllStringSubmatch(
+		read(t, "policy/notice/notice.go")+read(t, "manager/notify/receiver.go")+read(t, "cmd/regent/notify.go"), -1) {
+		values = append(values, "notify: "+m[1]+m[2])
+	}
 	for _, verb := range constants(t, "bus/service", "", "Verb") {
 		values = append(values, "verb: "+verb)
 	}

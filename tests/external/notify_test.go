@@ -19,7 +19,7 @@ import (
 // pager is a webhook.
 type pager struct {
 	mu       sync.Mutex
-	mode     string // "", "down" or "hangs"
+	mode     string // "", "down", "hangs" or "picky"
 	refused  int
 	received []notice.Notice
 }
@@ -29,7 +29,9 @@ func (p *pager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := json.NewDecoder(r.Body).Decode(&n)
 	p.mu.Lock()
 	mode := p.mode
-	if mode == "" && err == nil {
+	if mode == "picky" && n.Type != notice.Refused {
+		w.WriteHeader(http.StatusBadRequest)
+	} else if (mode == "" || mode == "picky") && err == nil {
 		p.received = append(p.received, n)
 	} else {
 		p.refused++
@@ -112,6 +114,10 @@ func TestNotify(t *testing.T) {
 	first = send(webhook...)
 	p.gets(t, "takeover node1", "takeover node3", "takeover node2")
 
+	p.set("picky")
+	move("node1")
+	p.gets(t, "refused node1")
+
 	// A sender dies while it waits for the answer.
 	p.set("hangs")
 	move("node3")
@@ -130,7 +136,7 @@ func TestNotify(t *testing.T) {
 	p.gets(t, "quorum_back*", "quorum_back*")
 
 	text, _ := os.ReadFile(s.path("notices"))
-	for _, want := range []string{"Cluster default: takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`, "1 of 3 voters is up"} {
+	for _, want := range []string{": takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`, "1 of 3 voters is up"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the command has not got %q:\n%s", want, text)
 		}

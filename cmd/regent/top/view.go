@@ -57,6 +57,14 @@ func (m *model) wrap(tone status.Tone, texts ...string) (lines []line) {
 
 func atMost(n int, lines []line) []line { return lines[:min(len(lines), n)] }
 
+// shortened is like atMost, but marks the cut.
+func shortened(n int, lines []line) []line {
+	if len(lines) > n {
+		lines[n-1].text += "~"
+	}
+	return atMost(n, lines)
+}
+
 func (m *model) room() int { return max(m.height-len(m.top())-len(m.bottom()), 1) }
 
 func (m *model) top() []line {
@@ -69,10 +77,10 @@ func (m *model) top() []line {
 		age = fmt.Sprintf(", as %s saw it %v ago", cmp.Or(p.Node, "the store"), time.Since(p.Taken).Round(time.Second))
 	}
 	lines := []line{{fmt.Sprintf("%s%s (cluster %s%s)", mark(p.Headline.Tone), p.Headline.Title, p.Cluster, age), p.Headline.Tone}}
-	lines = append(lines, atMost(2, m.wrap(status.Normal, strings.Join(p.Headline.Facts, "; ")))...)
+	lines = append(lines, shortened(2, m.wrap(status.Normal, strings.Join(p.Headline.Facts, "; ")))...)
 	if all := p.Headline.Problems; len(all) > 0 && (m.screen == appList || m.screen == nodeList) {
 		first := m.wrap(p.Headline.Tone, all[0])
-		if lines = append(lines, atMost(2, first)...); len(all) > 1 || len(first) > 2 {
+		if lines = append(lines, shortened(2, first)...); len(all) > 1 || len(first) > 2 {
 			lines = append(lines, line{text: fmt.Sprintf("%s in all. To read them, press p", status.Counted(len(all), "problem"))})
 		}
 	}
@@ -99,18 +107,21 @@ func (m *model) bottom() (lines []line) {
 		if i := slices.IndexFunc(m.picture.Rows, func(r status.Row) bool { return r.Name == m.app }); i >= 0 {
 			r := m.picture.Rows[i]
 			notes := slices.Clone(r.Notes)
+			if r.State != status.AppRunning { // the column may be too narrow
+				notes = slices.Insert(notes, 0, r.Progress)
+			}
 			for _, s := range r.Seats {
 				if s.Obstacle != "" {
 					notes = append(notes, fmt.Sprintf("%s can't take over: %s", s.Node, s.Obstacle))
 				}
 			}
 			if len(notes) > 0 {
-				lines = atMost(2, m.wrap(r.Tone, string(r.Name)+": "+strings.Join(notes, "; ")))
+				lines = shortened(3, m.wrap(r.Tone, string(r.Name)+": "+strings.Join(notes, "; ")))
 			}
 		}
 	}
 	if m.message != "" {
-		lines = append(lines, atMost(3, m.wrap(status.Normal, m.message))...)
+		lines = append(lines, shortened(3, m.wrap(status.Normal, m.message))...)
 	}
 	help := keys[m.screen]
 	switch {

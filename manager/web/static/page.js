@@ -4,12 +4,14 @@
 const live = document.getElementById("live");
 const asOf = document.getElementById("as-of");
 const silenceMax = 12000; // ms; the server sends the age every 3 s
+const patience = 5000; // ms; a drag or a selection holds updates up for this long
 
 let source; // the open EventSource, if any
 let heard = Date.now(); // the last message from the server
 let taken = asOf.dataset.age ? Date.now() - asOf.dataset.age : 0; // the time of the picture, by this browser's clock
 let problem = ""; // why the page gets no updates
 let pending; // HTML that waits until the person has finished a drag or a selection
+let touched = 0; // when the person last began a drag or changed the selection
 let dragged; // the row whose app is being dragged
 
 function connect() {
@@ -20,8 +22,10 @@ function connect() {
 	source.addEventListener("age", (e) => {
 		const [, age, text] = e.data.match(/^(\d+) (.*)/);
 		heard = Date.now();
-		taken = age < 1e12 ? heard - age : 0;
-		asOf.textContent = text;
+		if (pending === undefined) { // otherwise the person still sees the older picture
+			taken = age < 1e12 ? heard - age : 0;
+			asOf.textContent = text;
+		}
 		problem = "";
 		showAge();
 	});
@@ -29,13 +33,16 @@ function connect() {
 		source.close();
 		source = undefined;
 		const answer = await fetch(location.href, { method: "HEAD" }).catch(() => undefined);
-		problem = answer?.status === 401 ? "Your login has ended. Reload the page to see how to log in again." : "The page can't reach regent, and keeps trying.";
+		if (answer?.status === 401) problem = "Your login has ended. Reload the page to see how to log in again.";
+		else if (answer && answer.status < 500) problem = "The page gets no updates, and keeps trying. This login may have too many pages open.";
+		else problem = "The page can't reach regent, and keeps trying.";
 		showAge();
 	};
 }
 
 function morph() {
-	if (pending === undefined || dragged || !getSelection().isCollapsed && Date.now() - selected < 10000) return;
+	const busy = dragged || !getSelection().isCollapsed;
+	if (pending === undefined || busy && Date.now() - touched < patience) return;
 	Idiomorph.morph(live, pending, {
 		morphStyle: "innerHTML",
 		callbacks: {
@@ -81,8 +88,7 @@ function tick() {
 	showAge();
 }
 
-let selected = 0; // when the person last changed the selection
-document.addEventListener("selectionchange", () => { selected = Date.now(); });
+document.addEventListener("selectionchange", () => { touched = Date.now(); });
 document.addEventListener("visibilitychange", tick);
 setInterval(tick, 1000);
 
@@ -107,6 +113,7 @@ function targetOf(e) {
 live.addEventListener("dragstart", (e) => {
 	if (!e.target.matches?.("ol b")) return;
 	dragged = e.target.closest("tr");
+	touched = Date.now();
 	e.dataTransfer.setData("text/plain", dragged.id.slice(2));
 	e.dataTransfer.effectAllowed = "move";
 	const able = moveLinks(dragged).map((a) => a.textContent);

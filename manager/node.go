@@ -400,7 +400,7 @@ func (n *Node) openService(ctx context.Context) error {
 	}
 	if n.page != nil {
 		client := service.Client{Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster)}
-		n.page.watcher = remote.NewWatcher(remote.Client{Service: client, APIPrefix: n.store.opts.APIPrefix, Local: []node.Name{n.Name()}})
+		n.page.watcher = remote.NewWatcher(remote.Client{Service: client, APIPrefix: n.store.opts.APIPrefix, Own: n.reporter.status})
 	}
 	h := requestHandler{
 		node: n, logins: n.logins, logs: n.apps.logs, reads: newTurns(),

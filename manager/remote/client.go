@@ -23,6 +23,9 @@ type Client struct {
 	Service   service.Client
 	APIPrefix string      // of JetStream; empty: the usual one
 	Local     []node.Name // the cluster's nodes on this machine
+
+	// Own is set inside a node. It returns that node's status, which saves encoding and decoding it.
+	Own func(context.Context) status.Document
 }
 
 func (c Client) storeOptions() kv.Options {
@@ -50,8 +53,21 @@ var ErrNoAnswer = errors.New("no node answers")
 // Status returns the status, with the singletons among the apps. It asks the preferred node first; that name may be empty.
 // It does not retry.
 func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Document, error) {
+	doc, err := c.anyStatus(ctx, preferred)
+	if doc == nil {
+		return nil, cmp.Or(err, ErrNoAnswer)
+	}
+	doc.Zone = time.Local
+	doc.ShowSingletons()
+	return doc, nil
+}
+
+func (c Client) anyStatus(ctx context.Context, preferred node.Name) (*status.Document, error) {
 	if !c.Service.Conn.IsConnected() {
 		return nil, fmt.Errorf("%w: there is no connection to NATS", ErrNoAnswer)
+	}
+	if c.Own != nil {
+		return new(c.Own(ctx)), nil
 	}
 	const nearMax, allMax = 3 * time.Second, 10 * time.Second
 	near := slices.DeleteFunc(append([]node.Name{preferred}, c.NearNodes()...), func(n node.Name) bool { return n == "" })
@@ -63,12 +79,7 @@ func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Docume
 			doc = c.StatusFromStore(ctx)
 		}
 	}
-	if doc == nil {
-		return nil, cmp.Or(err, ErrNoAnswer)
-	}
-	doc.Zone = time.Local
-	doc.ShowSingletons()
-	return doc, nil
+	return doc, err
 }
 
 // FirstStatus asks one node after the other, and returns the first status or else the last error

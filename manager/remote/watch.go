@@ -116,22 +116,25 @@ const (
 	settleMax = time.Second            // after an event, the store and the other nodes may need this long to show it
 )
 
-// Watch calls show() soon after each event, and at least once per interval, until ctx ends or show() returns false.
-// news is true if the history may have grown.
-func (w *Watcher) Watch(ctx context.Context, interval time.Duration, show func(p Picture, news bool) bool) {
+// Watch calls show() soon after each event, and at the latest after the time that show() has returned. It ends when ctx
+// ends or that time is 0. news is true if the history may have grown.
+func (w *Watcher) Watch(ctx context.Context, show func(p Picture, news bool) time.Duration) {
 	events := w.NewBell()
 	defer events.Stop()
 	var p Picture
 	for settling := 2; ctx.Err() == nil; settling = max(settling-1, 0) {
 		began, hadQuorum := time.Now(), p.Document != nil && p.Quorum.OK && !p.Outdated
-		wait := min(interval, settleMax)
+		wait := settleMax
 		if settling > 0 {
 			p = w.Look(ctx, restMin/2)
 		} else {
 			p = w.Look(ctx, p.lifetime())
-			wait = min(interval, p.lifetime())
+			wait = p.lifetime()
 		}
-		if ctx.Err() != nil || !show(p, settling > 0 || !hadQuorum) {
+		if ctx.Err() != nil {
+			return
+		}
+		if wait = min(wait, show(p, settling > 0 || !hadQuorum)); wait == 0 {
 			return
 		}
 		rest := min(max(restMin, 4*time.Since(began)), lookMax) // a storm of events must not keep the nodes busy

@@ -200,7 +200,7 @@ func (v *progressView) head() head {
 	if !v.Known() {
 		return head{Template: "progress", Title: "Unknown action", NotFound: true}
 	}
-	return head{Template: "progress", Title: v.Preview.Title, Quick: true, Waits: !v.Done}
+	return head{Template: "progress", Title: v.Preview.Title, Quick: !v.Done, Waits: !v.Done}
 }
 
 func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) bool {

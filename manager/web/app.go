@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
@@ -29,6 +30,8 @@ type appView struct {
 	Missing string
 	MayRead bool
 	Log     remote.LogTail
+
+	lastLine time.Time // when the log last changed
 }
 
 // appNode is a node of the app's list, or another node whose loss would hit the app.
@@ -46,7 +49,7 @@ func newAppView(v *visit) view {
 }
 
 func (v *appView) head() head {
-	return head{Template: "app", Title: string(v.Name), Quick: true, NotFound: v.Row == nil}
+	return head{Template: "app", Title: string(v.Name), Quick: time.Since(v.lastLine) < ageEvery, NotFound: v.Row == nil}
 }
 
 func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool {
@@ -65,8 +68,8 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 		}
 		changed = true
 	}
-	if v.MayRead && !v.Row.Singleton && !p.Outdated {
-		changed = v.Log.Update(ctx, c, p.Document, v.Row.App, news) || changed
+	if v.MayRead && !v.Row.Singleton && !p.Outdated && v.Log.Update(ctx, c, p.Document, v.Row.App, news) {
+		changed, v.lastLine = true, time.Now()
 	}
 	return changed
 }

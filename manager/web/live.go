@@ -25,26 +25,28 @@ func (p *Page) stream(w http.ResponseWriter, v *visit, content view) {
 		_, err := fmt.Fprintf(w, "event: %s\ndata:%s\n\n", event, data)
 		return err == nil && control.Flush() == nil
 	}
-	interval := ageEvery
-	if content.head().Quick {
-		interval = time.Second
-	}
 	var shown lastPicture
 	var lastHTML []byte
-	v.Watcher.Watch(ctx, interval, func(picture remote.Picture, news bool) bool {
+	v.Watcher.Watch(ctx, func(picture remote.Picture, news bool) time.Duration {
 		if _, err := p.identify(v.request); err != nil {
-			return false // the script connects again, and learns that it needs a login
+			return 0 // the script connects again, and learns that it needs a login
 		}
 		changed := content.update(ctx, picture, news)
 		f := newFrame(v, picture, content)
 		if shown.isNew(picture) || changed {
 			html, err := render("live", f)
 			if err != nil || !bytes.Equal(html, lastHTML) && !send("page", html) {
-				return false
+				return 0
 			}
 			lastHTML = html
 		}
-		return send("age", fmt.Appendf(nil, "%d %s", f.Age(), f.AsOf()))
+		switch {
+		case !send("age", fmt.Appendf(nil, "%d %s", f.Age(), f.AsOf())):
+			return 0
+		case f.Quick:
+			return time.Second
+		}
+		return ageEvery
 	})
 }
 

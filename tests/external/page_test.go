@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -184,6 +185,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	sent, unpacked := weigh("encodedBodySize"), weigh("decodedBodySize")
 	var paints []int
 	for range 5 {
+		b.open(siteOf(link) + "/do") // a small page; leaving a large one takes time too
 		b.open(siteOf(link))
 		paints = append(paints, get(b, chromedp.Poll[int](`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime ?? 0)`)))
 	}
@@ -195,18 +197,20 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	if !*long {
 		return
 	}
-	// The same node runs with and without a visitor, in turn. Its other work is the same in both.
-	pid := s.nodes["node1"].Process.Pid
+	// A node's own work varies by more than a page costs. A second node does the same work, and has no visitor.
+	extra := func(url string) float64 {
+		b.open(url)
+		var other float64
+		var measuring sync.WaitGroup
+		measuring.Go(func() { other = cpuShare(s.nodes["node2"].Process.Pid) })
+		own := cpuShare(s.nodes["node1"].Process.Pid)
+		measuring.Wait()
+		return own - other
+	}
+	idle := extra("about:blank")
 	for _, path := range []string{"/", "/apps/import-0"} {
-		var extra []float64
-		for range 3 {
-			b.open("about:blank")
-			idle := cpuShare(pid)
-			b.open(siteOf(link) + path)
-			extra = append(extra, cpuShare(pid)-idle)
-		}
-		slices.Sort(extra)
-		if t.Logf("%s costs the node %.2f %% of a core", path, extra); extra[1] > 0.5 {
+		cost := extra(siteOf(link)+path) - idle
+		if t.Logf("%s costs the node %.2f %% of a core", path, cost); cost > 0.5 {
 			t.Error("that is too much")
 		}
 	}
@@ -214,7 +218,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 
 // cpuShare returns how much of one core a process uses, in percent.
 func cpuShare(pid int) float64 {
-	const settle, period = 4 * time.Second, 20 * time.Second
+	const settle, period = 4 * time.Second, time.Minute
 	used := func() (sum time.Duration) {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 		for _, path := range threads {

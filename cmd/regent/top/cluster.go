@@ -43,9 +43,9 @@ func Run(ctx context.Context, r Remote, o Options) error {
 	defer cancel()
 	program := tea.NewProgram(newModel(ctx, r, o), tea.WithContext(ctx), tea.WithoutSignalHandler(), tea.WithFPS(20))
 	watching.Go(func() {
-		r.Watch(ctx, time.Second, func(p remote.Picture, news bool) bool {
+		r.Watch(ctx, func(p remote.Picture, news bool) time.Duration {
 			program.Send(pictureMsg{p, news})
-			return true
+			return time.Second
 		})
 	})
 	if _, err := program.Run(); ctx.Err() == nil && !errors.Is(err, tea.ErrInterrupted) {

@@ -226,12 +226,13 @@ func (s *sender) isUp(ctx context.Context, n node.Name) bool {
 // send tries once. If the receiver has refused the event for long, and takes a stand-in, the event counts as sent.
 func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) error {
 	id, err := s.attempt(ctx, e, duplicate)
-	if err != nil && !errors.Is(err, errMayHaveArrived) {
+	if err != nil {
 		s.refusedSince[id] = cmp.Or(s.refusedSince[id], time.Now())
-		if errors.Is(err, errBadEvent) || time.Since(s.refusedSince[id]) > notice.RefusalMax {
-			if _, err = s.attempt(ctx, notice.StandIn(e), duplicate); err == nil {
-				_, _ = s.attempt(ctx, e, duplicate) // the receiver may just have come back
-			}
+	}
+	if err != nil && (errors.Is(err, errBadEvent) || time.Since(s.refusedSince[id]) > notice.RefusalMax) {
+		if _, refusal := s.attempt(ctx, notice.StandIn(e), duplicate); refusal == nil {
+			_, _ = s.attempt(ctx, e, duplicate || errors.Is(err, errMayHaveArrived)) // the receiver may just have come back
+			err = nil
 		}
 	}
 	if err != nil {
@@ -292,6 +293,7 @@ func (s *sender) presentLoss() int {
 func (s *sender) report(text string) {
 	if text != "" && !s.reported {
 		s.reported, s.sentEarly, s.retryAt = true, audit.Seen{}, time.Time{}
+		s.waiting, text = notice.DropEarlierOutages(s.waiting, text)
 		s.keep(notice.QuorumLost, text)
 	}
 }
@@ -325,7 +327,7 @@ func (s *sender) noteOutage(ctx context.Context, cause error) {
 func (s *sender) noteRecovery() {
 	if s.reported {
 		if i := s.presentLoss(); i >= 0 {
-			s.waiting[i].Detail = "there was no quorum for a while. It is back"
+			s.waiting[i].Detail = notice.PastOutage
 		}
 		s.keep(notice.QuorumBack, fmt.Sprintf("the quorum is back after %v", time.Since(s.outageSince).Round(time.Second)))
 	}

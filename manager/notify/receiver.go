@@ -55,6 +55,8 @@ func Webhook(address string) Receiver {
 		switch code := answer.StatusCode; {
 		case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
 			return fmt.Errorf("%w: %d %s", errBadEvent, code, http.StatusText(code))
+		case code == http.StatusBadGateway, code == http.StatusGatewayTimeout:
+			return fmt.Errorf("%w: a proxy has answered %d %s", errMayHaveArrived, code, http.StatusText(code))
 		case code/100 != 2:
 			return fmt.Errorf("the webhook has answered %d %s", code, http.StatusText(code))
 		}

@@ -24,10 +24,10 @@ func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (stat
 		return status.Preview{}, fmt.Errorf("nothing was done: %w", err)
 	}
 	switch p := doc.Preview(a); {
+	case p.Refusal != "":
+		return p, fmt.Errorf("nothing was done, because this is no longer possible: %s", p.Refusal)
 	case Seal(p) != seal:
 		return p, ErrChanged
-	case p.Refusal != "":
-		return p, errors.New(p.Refusal)
 	default:
 		return p, request(a, "").CheckOrder()
 	}

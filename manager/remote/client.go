@@ -51,9 +51,12 @@ func (e NodeError) Unwrap() error { return e.Err }
 var ErrNoAnswer = errors.New("no node answers")
 
 // Status returns the status, with the singletons among the apps. It asks the preferred node first; that name may be empty.
-// It does not retry.
+// It does not wait for a node to come up.
 func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Document, error) {
 	doc, err := c.anyStatus(ctx, preferred)
+	if doc != nil && !doc.Quorum.OK && len(doc.Quorum.Up) >= doc.Quorum.Needed() { // on a busy machine, the store may only have answered late
+		doc, err = c.anyStatus(ctx, preferred)
+	}
 	if doc == nil {
 		return nil, cmp.Or(err, ErrNoAnswer)
 	}

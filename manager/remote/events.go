@@ -54,6 +54,11 @@ func (c Client) AppEvents(ctx context.Context, p Picture, app policy.App) Events
 		return c.Events(ctx, p, kv.EventFilter{App: app, WithNodes: true}, 0, appEventsMax+nodeEventsMax)
 	}
 	events := c.Events(ctx, p, kv.EventFilter{App: app}, 0, appEventsMax)
+	if events.Older != 0 { // restarts may have pushed all moves out
+		const claimsMax = 12
+		claims := c.Events(ctx, p, kv.EventFilter{App: app, Types: []audit.EventType{audit.Claimed}}, events.Older, claimsMax)
+		events.List = audit.Timeline(append(claims.List, events.List...))
+	}
 	var lost []node.Name
 	for _, m := range slices.Backward(status.Moves(events.List, app)) {
 		if from := m.Claim.From; from != "" && !slices.Contains(lost, from) && len(lost) < nodesMax {

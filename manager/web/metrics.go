@@ -231,6 +231,11 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 			send("regent_app_last_exit_info", labels{"app": string(a.Name), "reason": e.PublicReason()}, 1, "Always 1. The reason says how the app last ended. For its last lines, run: regent why APP")
 			send("regent_app_last_run_seconds", app, float64(e.RanMS)/1000, "How long the app had run when it last ended by itself.")
 		}
+		for _, n := range a.DownOn {
+			if a.ShouldRun() {
+				send("regent_local_app_down", labels{"app": string(a.Name), "node": string(n)}, 1, "1 for each node where a local app should run too, but does not.")
+			}
+		}
 		if !a.Local() {
 			send("regent_app_epoch", app, float64(a.Epoch), "The app's epoch, as this node sees it. Must never go down.")
 		}

@@ -29,7 +29,7 @@ func threeNodes() *machine.Status {
 		Apps: []status.App{
 			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}},
 			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n3@h", Standing: status.StandingAbsent}}},
-			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}},
+			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}, DownOn: []node.Name{"n2@h"}},
 		},
 	}
 }

@@ -5,6 +5,7 @@ package web
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -50,8 +51,9 @@ func NodeHandler(page *Page, m *Metrics, n Node) http.Handler {
 // Serve answers HTTP requests until stop() is called. stop() ends the requests that wait, and gives the others closeMax.
 func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
 	running, end := context.WithCancel(context.Background())
+	var conns connections
 	server := &http.Server{
-		Handler: h, ConnState: closeOldest(), BaseContext: func(net.Listener) context.Context { return running },
+		Handler: h, ConnState: conns.track, BaseContext: func(net.Listener) context.Context { return running },
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // anybody can cause a failed TLS handshake
 		ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
 	}
@@ -63,11 +65,11 @@ func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
 	})
 	return func() {
 		end()
+		defer time.AfterFunc(closeMax, conns.cutAll).Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), closeMax)
 		defer cancel()
-		if server.Shutdown(ctx) != nil {
-			_ = server.Close()
-		}
+		_ = server.Shutdown(ctx)
+		conns.cutAll()
 		serving.Wait()
 	}
 }
@@ -102,24 +104,49 @@ type buffered struct {
 
 func (b *buffered) Write(p []byte) (int, error) { return b.body.Write(p) }
 
-// closeOldest limits the number of connections by closing the oldest. So idle connections can't block a
-// health check.
-func closeOldest() func(net.Conn, http.ConnState) {
-	var mu sync.Mutex
-	var open []net.Conn
-	return func(conn net.Conn, state http.ConnState) {
-		mu.Lock()
-		defer mu.Unlock()
-		switch state {
-		case http.StateNew:
-			if open = append(open, conn); len(open) > connsMax {
-				_ = open[0].Close()
-				open = open[1:]
-			}
-		case http.StateClosed:
-			open = slices.DeleteFunc(open, func(c net.Conn) bool { return c == conn })
-		}
+// connections limits the open connections, so that idle ones can't block a health check.
+type connections struct {
+	mu   sync.Mutex
+	open []net.Conn // the oldest first
+	busy map[net.Conn]bool
+}
+
+// track makes room for a new connection. It prefers to close one without a request, so that open pages keep their updates.
+func (c *connections) track(conn net.Conn, state http.ConnState) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy == nil {
+		c.busy = map[net.Conn]bool{}
 	}
+	switch delete(c.busy, conn); state {
+	case http.StateActive:
+		c.busy[conn] = true
+	case http.StateClosed:
+		c.open = slices.DeleteFunc(c.open, func(other net.Conn) bool { return other == conn })
+	case http.StateNew:
+		if len(c.open) == connsMax {
+			i := max(slices.IndexFunc(c.open[:connsMax/2], func(other net.Conn) bool { return !c.busy[other] }), 0) // newer ones may be about to ask
+			cut(c.open[i])
+			c.open = slices.Delete(c.open, i, i+1)
+		}
+		c.open = append(c.open, conn)
+	}
+}
+
+func (c *connections) cutAll() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.open {
+		cut(conn)
+	}
+}
+
+// cut closes the socket itself. A client that does not read can make the Close of TLS wait for ever.
+func cut(conn net.Conn) {
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		conn = encrypted.NetConn()
+	}
+	_ = conn.Close()
 }
 
 func answer(w http.ResponseWriter, problems []string) {

@@ -40,12 +40,21 @@ groups:
       - alert: RegentAppCrashes
         expr: |
           max by (job, app) (max_over_time(regent_app_restarts[5m])) >= 2
-          unless on (job, app) min_over_time(regent_app_down_seconds[1m]) > 0
+          and on (job, app) regent_app_wanted == 1
+          unless on (job, app) (min_over_time(regent_app_down_seconds[1m]) > 0 or regent_local_app_down)
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.app }} runs, but it has crashed {{ $value }} times in a row"
           description: "Run: regent logs {{ $labels.app }} --tail 50"
+
+      - alert: RegentLocalAppDown
+        expr: max by (job, app, node) (regent_local_app_down)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.app }} should also run on {{ $labels.node }}, but does not"
+          description: "Run: regent why {{ $labels.app }}"
 
       - alert: RegentNodeDown
         expr: max by (job, node) (regent_node_down and on (job, instance) regent_quorum == 1)

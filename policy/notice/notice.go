@@ -163,3 +163,15 @@ func Outage(d *status.Document, lasted time.Duration) string {
 	}
 	return ""
 }
+
+// PastOutage replaces the text of a QuorumLost that could not be sent before the quorum came back.
+const PastOutage = "there was no quorum for a while. It is back"
+
+// DropEarlierOutages removes the unsent notices about the quorum, when the quorum is lost again. They would arrive after the new
+// notice, and say that the quorum is back. The text of the new notice mentions them instead.
+func DropEarlierOutages(unsent []audit.Event, text string) ([]audit.Event, string) {
+	if i := slices.IndexFunc(unsent, func(e audit.Event) bool { return e.Type == QuorumLost }); i >= 0 {
+		text += ". The quorum was also lost at " + unsent[i].Time.UTC().Format(status.TimeFormat)
+	}
+	return slices.DeleteFunc(unsent, func(e audit.Event) bool { return e.Type == QuorumLost || e.Type == QuorumBack }), text
+}

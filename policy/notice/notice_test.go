@@ -68,3 +68,10 @@ func TestStandInHasNoTextOfTheApp(t *testing.T) {
 		t.Errorf("%+v", n)
 	}
 }
+
+func TestNothingSaysThatALostQuorumIsBack(t *testing.T) {
+	left, text := DropEarlierOutages([]audit.Event{{Type: QuorumLost}, {Type: audit.Fenced}, {Type: QuorumBack}}, "no quorum")
+	if len(left) != 1 || left[0].Type != audit.Fenced || !strings.Contains(text, "also lost at") {
+		t.Errorf("%v are left, and the text is %q", left, text)
+	}
+}

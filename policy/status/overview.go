@@ -21,8 +21,7 @@ type Headline struct {
 	Problems []string // sentences with the command that helps, the worst first
 }
 
-// Headline sums the cluster up. It agrees with Check, but also counts what an operator may have caused on purpose:
-// files that differ, and stopped apps that others need.
+// Headline sums the cluster up. It agrees with Check, but also counts files that differ, and each concern about an app.
 func (d *Document) Headline() Headline {
 	verdict := d.Check()
 	h := Headline{Facts: d.facts(), Problems: verdict.Reasons}
@@ -35,8 +34,8 @@ func (d *Document) Headline() Headline {
 	for i := range d.Apps {
 		if d.Lacks(&d.Apps[i]) {
 			lacking = append(lacking, d.Apps[i].Name)
-		} else if a := &d.Apps[i]; a.State == AppRunning && !a.Local() && d.Quorum.OK && len(d.lacksDependencies(a)) > 0 {
-			h.Problems = append(h.Problems, fmt.Sprintf("%s can't fail over, because %s does not run. See: regent why %[2]s", a.Name, d.lacksDependencies(a)[0]))
+		} else if text := d.concern(&d.Apps[i]); text != "" && d.Quorum.OK {
+			h.Problems = append(h.Problems, text)
 		}
 	}
 	switch {
@@ -155,7 +154,7 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	if a.State != AppRunning && d.Quorum.OK || d.isDoomed(a) || a.Cause == CauseFailback {
 		r.Notes = append(r.Notes, strings.TrimSuffix(a.rule(d), ". "+toWatch))
 	}
-	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm) {
+	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm || a.Singleton) {
 		r.Notes = append(r.Notes, a.LastExit.Text(d.Zone))
 	}
 	if r.Notes = append(r.Notes, a.ConditionLines()...); len(a.DownOn) > 0 && a.ShouldRun() {
@@ -165,10 +164,26 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	switch {
 	case d.isDoomed(a), d.Lacks(a) && a.State == AppStopped:
 		r.Tone = Alarm
-	case a.State == AppRunning && (a.Restarts > 0 || a.Paused || a.lacksStandby() || !a.Local() && len(d.lacksDependencies(a)) > 0):
+	case a.State == AppRunning && a.Paused, d.concern(a) != "":
 		r.Tone = cmp.Or(r.Tone, Warning)
 	}
 	return r
+}
+
+// concern says why a person should look at an app, although Check may find nothing wrong. The app's row and the headline both use it.
+func (d *Document) concern(a *App) string {
+	switch {
+	case a.Singleton && a.Error != "":
+		return OneLine(fmt.Sprintf("%s does not run: %s. See: regent why %[1]s", a.Name, a.Error))
+	case a.State != AppRunning:
+	case a.Restarts > 0:
+		return fmt.Sprintf("%s runs, but has needed %s since it last ran well. See: regent logs %[1]s", a.Name, Counted(a.Restarts, "restart"))
+	case !a.Local() && len(d.lacksDependencies(a)) > 0:
+		return fmt.Sprintf("%s can't fail over, because %s does not run. See: regent why %[2]s", a.Name, d.lacksDependencies(a)[0])
+	case a.lacksStandby():
+		return fmt.Sprintf("%s can't fail over, because no other node can run it. See: regent why %[1]s", a.Name)
+	}
+	return ""
 }
 
 // lacksDependencies returns the apps that must run before this one starts, but don't.

@@ -63,6 +63,22 @@ func TestProblemsComeFirst(t *testing.T) {
 	}
 }
 
+func TestAllIsWellOnlyIfNoRowNeedsAttention(t *testing.T) {
+	for name, change := range map[string]func(*App){
+		"well":               func(*App) {},
+		"a crash loop":       func(a *App) { a.Restarts = 6 },
+		"no standby":         func(a *App) { a.Candidates[1].Standing = StandingDenied },
+		"a killed singleton": func(a *App) { a.Singleton, a.State, a.Node, a.Error = true, AppStopped, "", "the command was killed" },
+	} {
+		d := shop()
+		d.Apps, d.Nodes[2].Drain = d.Apps[3:], nil
+		change(&d.Apps[0])
+		if h, row := d.Headline(), d.Rows(time.Time{})[0]; (h.Tone == Normal) != (name == "well") || row.Tone != h.Tone {
+			t.Errorf("%s: the row is %q below %+v", name, row.Tone, h)
+		}
+	}
+}
+
 func TestPreviews(t *testing.T) {
 	for _, c := range []struct {
 		Action

@@ -86,6 +86,8 @@ func TestAlertRules(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
+	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.path("broken"))
+	s.apps = append(s.apps, "agent")
 	s.open()
 	untested := map[string]bool{}
 	rules, _ := os.ReadFile(monitoring + "alerts.yaml")
@@ -134,7 +136,17 @@ func TestAlertRules(t *testing.T) {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 	fires("RegentAppCrashes")
+	s.must("stop", "mailer")
+	fires("")
 	s.must("reset", "mailer")
+	s.must("start", "mailer")
+
+	s.write("broken-node2@lxw", "")
+	s.run("restart", "agent", "--on", "node2@lxw")
+	fires("RegentLocalAppDown")
+	s.remove(s.path("broken-node2@lxw"))
+	s.must("reset", "agent")
+	s.must("start", "agent")
 
 	s.must("stop", "billing", "--on", "node3@lxw")
 	fires("RegentStandbyUnable")

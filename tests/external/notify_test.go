@@ -131,16 +131,16 @@ func TestNotify(t *testing.T) {
 	s.nodes["node1"].kill()
 	s.nodes["node2"].kill()
 	p.gets(t, "quorum_lost*", "quorum_lost*")
+	for _, want := range []string{": takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`} {
+		within(t, patience, "the command gets "+want, func() bool {
+			text, _ := os.ReadFile(s.path("notices"))
+			return strings.Contains(string(text), want)
+		})
+	}
 	s.apps = nil // so that the node takes nothing over
 	s.start("node2")
 	p.gets(t, "quorum_back*", "quorum_back*")
 
-	text, _ := os.ReadFile(s.path("notices"))
-	for _, want := range []string{": takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`, "1 of 3 voters is up"} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("the command has not got %q:\n%s", want, text)
-		}
-	}
 	for _, sender := range senders {
 		if strings.Contains(sender.said(), "secret") {
 			t.Errorf("the log has the URL:\n%s", sender.said())

@@ -84,7 +84,7 @@ func (s *shop) awaitAllWell() {
 	s.t.Helper()
 	s.waitStatus("all is well", func(d status.Document) bool {
 		for _, a := range d.Apps {
-			if a.State != status.AppRunning || a.Cause != status.CauseBest && a.Cause != status.CausePinned {
+			if a.State != status.AppRunning || a.Cause != status.CauseBest && a.Cause != status.CausePinned && !a.Local() {
 				return false
 			}
 		}

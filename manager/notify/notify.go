@@ -223,15 +223,23 @@ func (s *sender) isUp(ctx context.Context, n node.Name) bool {
 	return doc != nil
 }
 
-// send tries once. If the receiver has refused the event for long, and takes a stand-in, the event counts as sent.
-func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) error {
-	id, err := s.attempt(ctx, e, duplicate)
-	if err != nil {
-		s.refusedSince[id] = cmp.Or(s.refusedSince[id], time.Now())
+// send tries once. If the receiver has not taken the event for long, but takes a stand-in, the event counts as sent.
+// All attempts together take at most notice.SendMax, so that the claim lasts.
+func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, notice.SendMax)
+	defer cancel()
+	id := notice.IDOf(e)
+	s.refusedSince[id] = cmp.Or(s.refusedSince[id], time.Now())
+	overdue := time.Since(s.refusedSince[id]) > notice.RefusalMax
+	first := ctx
+	if overdue { // leave time for the stand-in
+		first, cancel = context.WithTimeout(ctx, notice.SendMax/2)
+		defer cancel()
 	}
-	if err != nil && (errors.Is(err, errBadEvent) || time.Since(s.refusedSince[id]) > notice.RefusalMax) {
-		if _, refusal := s.attempt(ctx, notice.StandIn(e), duplicate); refusal == nil {
-			_, _ = s.attempt(ctx, e, duplicate || errors.Is(err, errMayHaveArrived)) // the receiver may just have come back
+	if err = s.attempt(first, e, duplicate); err != nil && overdue || errors.Is(err, errBadEvent) {
+		delete(s.refusedSince, id) // if the stand-in fails too, the whole receiver is down
+		if s.attempt(ctx, notice.StandIn(e), duplicate) == nil {
+			_ = s.attempt(ctx, e, duplicate || errors.Is(err, errMayHaveArrived)) // the receiver may just have come back
 			err = nil
 		}
 	}
@@ -245,9 +253,7 @@ func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) error 
 	return nil
 }
 
-func (s *sender) attempt(ctx context.Context, e audit.Event, duplicate bool) (id string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, notice.SendMax)
-	defer cancel()
+func (s *sender) attempt(ctx context.Context, e audit.Event, duplicate bool) error {
 	n := notice.New(s.Cluster, s.Host, e, time.Now(), duplicate)
 	err := s.Receiver(ctx, n)
 	if err != nil {
@@ -255,7 +261,7 @@ func (s *sender) attempt(ctx context.Context, e audit.Event, duplicate bool) (id
 	} else {
 		s.Logger.Info("sent", "type", n.Type, "id", n.ID, "app", n.App, "node", n.Node, "possible_duplicate", duplicate)
 	}
-	return n.ID, err
+	return err
 }
 
 // sendWaiting sends the events from before a time that this process keeps itself. It reports whether later events may follow.

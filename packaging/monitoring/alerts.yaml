@@ -39,7 +39,7 @@ groups:
 
       - alert: RegentAppCrashes
         expr: |
-          max by (job, app) (max_over_time(regent_app_restarts[5m])) >= 2
+          max by (job, app) (regent_app_restarts) >= 2
           and on (job, app) regent_app_wanted == 1
           unless on (job, app) (min_over_time(regent_app_down_seconds[1m]) > 0 or regent_local_app_down)
         for: 2m

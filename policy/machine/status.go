@@ -346,7 +346,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 		return m.ownedState(a)
 	case !startedSomewhere:
 		return status.AppStopped
-	case m.allFailed(a):
+	case m.allFailed(a) && !m.live(rec.Owner): // a silent owner may still run the app
 		return status.AppFailed
 	case rec.Owner.Empty() || a.startedAgain() || m.ended(rec.Owner) && m.timeoutOver(a) && !m.anyCandidate(a):
 		return status.AppWaiting

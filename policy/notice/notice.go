@@ -86,17 +86,11 @@ const lateAfter = 5 * time.Second
 // New returns the notice of an event.
 func New(cluster, sender string, e audit.Event, now time.Time, duplicate bool) Notice {
 	n := Notice{
-		Schema: 1, ID: e.ID(), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
+		Schema: 1, ID: IDOf(e), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
 		Text: status.EventText(e), Sender: sender, Duplicate: duplicate,
 	}
 	if IsOwn(e.Type) {
 		n.Text = e.Detail
-	}
-	if e.Process == "" {
-		n.ID = fmt.Sprintf("%s-%d", e.Type, e.Time.UnixMilli())
-	}
-	if e.Type == Refused {
-		n.ID += "-refused"
 	}
 	const textMax = 2000
 	policy.ShortenTexts([]*string{&n.Text}, textMax)
@@ -107,6 +101,17 @@ func New(cluster, sender string, e audit.Event, now time.Time, duplicate bool) N
 		n.Text += " (from " + sender + ", possible duplicate)"
 	}
 	return n
+}
+
+// IDOf returns the ID of an event's notice.
+func IDOf(e audit.Event) string {
+	switch {
+	case e.Process == "":
+		return fmt.Sprintf("%s-%d", e.Type, e.Time.UnixMilli())
+	case e.Type == Refused:
+		return e.ID() + "-refused"
+	}
+	return e.ID()
 }
 
 // Position is a place in the history. The time shows whether the history was replaced since then.

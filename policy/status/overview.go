@@ -162,7 +162,7 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 		r.Tone = cmp.Or(r.Tone, Warning)
 	}
 	switch {
-	case d.isDoomed(a), d.Lacks(a) && a.State == AppStopped:
+	case d.isDoomed(a), d.Lacks(a) && a.State != AppStarting && a.State != AppStopping:
 		r.Tone = Alarm
 	case a.State == AppRunning && a.Paused, d.concern(a) != "":
 		r.Tone = cmp.Or(r.Tone, Warning)

@@ -42,7 +42,7 @@ func Moves(events []audit.Event, app policy.App) (moves []Move) {
 		}
 		m := Move{Claim: claim}
 		for _, e := range moveEvents(events, i) {
-			if stepNames[e.Type] == "" || e.Type == audit.AppStopped && e.Epoch == claim.Epoch {
+			if stepNames[e.Type] == "" || e.Type == audit.AppStopped && e.Epoch == claim.Epoch || e.Type == audit.AppStarting && e.Epoch != claim.Epoch {
 				continue
 			}
 			step := Step{Name: stepNames[e.Type], Event: e}

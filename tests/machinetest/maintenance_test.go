@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func drain(n node.Name) machine.Command {
@@ -331,4 +332,17 @@ func TestStandbyWithoutItsProgramIsNoTarget(t *testing.T) {
 	c.wantOn("n1")
 	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n1@h"}, "ok")
 	c.wantOn("n2")
+}
+
+func TestOldFailureOfAStandbyIsNotTheStateOfTheApp(t *testing.T) {
+	c := running(t, nil)
+	c.node("n2").step(machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "no such file"}})
+	c.node("n3").kill()
+	c.run(time.Minute)
+	c.lost, c.node("n1").frozen = true, true
+	for range 100 {
+		if c.run(100 * time.Millisecond); c.node("n2").m.Status().Apps[0].State == status.AppFailed {
+			c.failWithTrace("the app counts as failed, although its owner is only silent")
+		}
+	}
 }

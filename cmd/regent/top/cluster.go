@@ -66,7 +66,7 @@ func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail 
 		lines = append(lines, logLine(l))
 	}
 	if len(lines) == 0 {
-		lines = []string{"the app has written nothing"}
+		lines = []string{"the nodes that answer have no lines of this app"}
 	}
 	return append(lines, tail.Warnings...)
 }

@@ -70,7 +70,7 @@ func StandIn(e audit.Event) audit.Event {
 }
 
 // A node stores an event within storedMax, unless there is no quorum. Only events older than that are sent from a node's own file.
-const storedMax = 2 * time.Second
+const storedMax = 4 * time.Second
 
 // MaySendEarly reports whether an event may be sent before the store has it.
 func MaySendEarly(e audit.Event, now time.Time) bool { return now.Sub(e.Time) > 2*storedMax }

@@ -50,15 +50,15 @@ func TestProblemsComeFirst(t *testing.T) {
 		ByName:  "mail: mail-out (), mail-in",
 		ByNode:  "On no node: mail-out (), n2@h: mail-in",
 	} {
-		got := ""
+		var got strings.Builder
 		for _, g := range GroupRows(d.Rows(time.Time{}), by) {
-			got += g.Title + ": "
+			got.WriteString(g.Title + ": ")
 			for _, r := range g.Rows {
-				got += fmt.Sprintf("%s (%s), ", r.Name, r.Failover)
+				fmt.Fprintf(&got, "%s (%s), ", r.Name, r.Failover)
 			}
 		}
-		if !strings.HasPrefix(got, want) {
-			t.Errorf("by %s: %s", by, got)
+		if !strings.HasPrefix(got.String(), want) {
+			t.Errorf("by %s: %s", by, got.String())
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestUnconnectedNodeIsHealthyButNotReady(t *testing.T) {
 		"/healthz": {200, "ok\n"},
 		"/readyz":  {503, "not connected yet\n"},
 		"/metrics": {200, `regent_build_info{cluster="default",node="node1@lxw",version="1.2.3"} 1`},
-		"/":        {200, "/metrics"},
+		"/":        {401, "/metrics"},
 		"/other":   {404, ""},
 	} {
 		resp, err := client.Get("http://" + logged.Address + path)

@@ -2,6 +2,8 @@ package run
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -113,14 +115,15 @@ func TestDeletedRecordKeepsItsEpoch(t *testing.T) {
 	w := newWorld(t)
 	s, _ := w.ownNATS(server.Options{JetStream: true})
 	const line = "regent run job --lease 2s -- sh -c 'echo $REGENT_EPOCH'"
-	w.must(line)
+	first, _ := strconv.Atoi(strings.TrimSpace(w.must(line).stdout()))
 	nc, err := nats.Connect(s.ClientURL())
 	check(err)
 	defer nc.Close()
 	_, err = nc.RequestMsg(&nats.Msg{Subject: "$KV.regent_default.singleton.job", Header: nats.Header{"KV-Operation": {"DEL"}}}, time.Minute)
 	check(err)
-	if next := w.must(line).says("deleted or damaged"); next.stdout() != "2\n" {
-		t.Errorf("the next epoch is %q", next.stdout())
+	// A candidate gives up a claim that is confirmed late, and claims again. So an epoch may be skipped.
+	if next, _ := strconv.Atoi(strings.TrimSpace(w.must(line).says("deleted or damaged").stdout())); first == 0 || next <= first {
+		t.Errorf("epoch %d follows epoch %d", next, first)
 	}
 }
 

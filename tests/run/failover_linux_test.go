@@ -54,7 +54,8 @@ func TestFailover(t *testing.T) {
 			if second.startType != "failover" {
 				t.Errorf("the second start is %v", second)
 			}
-			if c.proof != "" {
+			// The death of the warden wakes the candidate. On a busy machine, the candidate may free the record before the second kill.
+			if wasQuicker := c.kill == "wc" && strings.Contains(owner.stderr(), "its warden has ended"); c.proof != "" && !wasQuicker {
 				w.shows("regent events --node "+first.node, "node_down .*"+c.proof)
 			}
 			if !slices.Contains([]rune(c.kill), 'c') { // the old owner must be a useful standby

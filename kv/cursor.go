@@ -50,7 +50,7 @@ func (m message) position() notice.Position { return notice.Position{Seq: uint64
 
 // End returns the position of the last event.
 func (h *History) End(ctx context.Context) (notice.Position, error) {
-	m, err := h.last(ctx, h.prefix+">")
+	m, err := h.last(ctx, h.Subjects())
 	return m.position(), wrap(err, "read events")
 }
 
@@ -70,9 +70,9 @@ func (h *History) After(ctx context.Context, p notice.Position, f EventFilter) (
 	const readMax = 500
 	s.End = p
 	if p.Seq > 0 {
-		m, err := h.after(ctx, h.prefix+">", policy.Revision(p.Seq-1))
+		m, err := h.after(ctx, h.Subjects(), policy.Revision(p.Seq-1))
 		if err == nil && (uint64(m.Seq) != p.Seq || !m.Time.Equal(p.Time)) {
-			m, err = h.get(ctx, object{"next_by_subj": h.prefix + ">", "start_time": p.Time.Add(time.Nanosecond)})
+			m, err = h.get(ctx, object{"next_by_subj": h.Subjects(), "start_time": p.Time.Add(time.Nanosecond)})
 			if m.Seq == 0 {
 				return s, wrap(err, "read events")
 			}
@@ -83,7 +83,7 @@ func (h *History) After(ctx context.Context, p notice.Position, f EventFilter) (
 			return s, wrap(err, "read events")
 		}
 	}
-	err := h.scan(ctx, h.prefix+">", policy.Revision(p.Seq), eventReaders, func(m message) error {
+	err := h.scan(ctx, h.Subjects(), policy.Revision(p.Seq), eventReaders, func(m message) error {
 		if e, ok := f.event(m); ok {
 			s.Events, s.Positions = append(s.Events, e), append(s.Positions, m.position())
 		}

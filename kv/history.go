@@ -38,6 +38,9 @@ func BindHistory(s *Store) *History {
 	return &History{s.events, "regent." + s.opts.Cluster + ".event."}
 }
 
+// Subjects returns the wildcard that matches all events.
+func (h *History) Subjects() string { return h.prefix + ">" }
+
 // FindHistory is like BindHistory, for people who may read the history but not the records.
 func FindHistory(ctx context.Context, nc *nats.Conn, opts Options) (*History, error) {
 	s := newStore(nc, opts)
@@ -229,7 +232,7 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, about st
 // It begins after the sequence *last, and advances *last, so that a later call can continue there.
 func (h *History) Follow(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
 	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
-	sub, err := h.nc.ChanSubscribe(h.prefix+">", news)
+	sub, err := h.nc.ChanSubscribe(h.Subjects(), news)
 	if err != nil {
 		return fmt.Errorf("follow events: %w (%w)", ErrDisconnected, err)
 	}

@@ -65,7 +65,7 @@ func (h *History) span(ctx context.Context, f EventFilter) (first, end uint64, _
 		if t.IsZero() {
 			return otherwise
 		}
-		m, failure := h.get(ctx, object{"next_by_subj": h.prefix + ">", "start_time": t})
+		m, failure := h.get(ctx, object{"next_by_subj": h.Subjects(), "start_time": t})
 		err = cmp.Or(err, failure)
 		return cmp.Or(uint64(m.Seq), info.State.LastSeq+1)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -94,7 +93,7 @@ func (w *Watcher) Look(ctx context.Context, maxAge time.Duration) Picture {
 func (w *Watcher) ask(ctx context.Context, p Picture) {
 	preferred := p.Node
 	if !p.Quorum.OK { // another node may know better
-		preferred = node.Name("")
+		preferred = ""
 	}
 	doc, err := w.Status(ctx, preferred)
 	switch {
@@ -146,21 +145,22 @@ func (w *Watcher) Watch(ctx context.Context, show func(p Picture, news bool) tim
 
 // Bell tells its reader that the cluster has written an event. Until the reader asks, it gets only one, so a storm of events costs nothing.
 type Bell struct {
-	client Client
-	rung   chan struct{}
-	sub    *nats.Subscription
+	conn     *nats.Conn
+	subjects string
+	rung     chan struct{}
+	sub      *nats.Subscription
 }
 
 // NewBell returns a Bell that listens. Call Stop at the end.
 func (c Client) NewBell() *Bell {
-	b := &Bell{client: c, rung: make(chan struct{}, 1)}
+	b := &Bell{conn: c.Service.Conn, subjects: c.History().Subjects(), rung: make(chan struct{}, 1)}
 	b.listen()
 	return b
 }
 
 // listen ignores errors: without a subscription, the reader only learns of events later.
 func (b *Bell) listen() {
-	b.sub, _ = b.client.Service.Conn.Subscribe("regent."+string(b.client.Service.Cluster)+".event.>", func(*nats.Msg) {
+	b.sub, _ = b.conn.Subscribe(b.subjects, func(*nats.Msg) {
 		select {
 		case b.rung <- struct{}{}:
 		default:

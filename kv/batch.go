@@ -2,13 +2,15 @@ package kv
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/synadia-io/orbit.go/jetstreamext"
 
 	"github.com/regent/regent/policy"
 )
@@ -81,19 +83,16 @@ func (s *Store) writeBatched(ctx context.Context, key string, value []byte, expe
 // sendWaiting sends batches until no write waits.
 func (s *Store) sendWaiting() {
 	for writes := s.batcher.next(); len(writes) > 0; writes = s.batcher.next() {
-		var last uint64
+		var last policy.Revision
 		var err error
 		if len(writes) > 1 {
 			last, err = s.sendBatch(writes)
 		}
 		for i, w := range writes {
-			switch {
-			case err == nil && last != 0: // the revisions of a batch have no gaps
-				w.done <- batchResult{rev: policy.Revision(last) - policy.Revision(len(writes)-1-i)}
-			case isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum):
+			if last == 0 {
 				w.done <- batchResult{err: err}
-			default:
-				w.done <- batchResult{}
+			} else { // the revisions of a batch have no gaps
+				w.done <- batchResult{rev: last - policy.Revision(len(writes)-1-i)}
 			}
 		}
 	}
@@ -112,20 +111,26 @@ func (b *batcher) next() (writes []*batched) {
 	return writes
 }
 
-// sendBatch returns the revision of the last write.
-func (s *Store) sendBatch(writes []*batched) (uint64, error) {
-	id := uuid.NewString()
-	for i, w := range writes {
-		msg := &nats.Msg{Subject: w.msg.Subject, Data: w.msg.Data, Header: maps.Clone(w.msg.Header)}
-		msg.Header.Set("Nats-Batch-Id", id)
-		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))
-		if i == len(writes)-1 {
-			msg.Header.Set("Nats-Batch-Commit", "1")
-			return s.records.commit(w.ctx, msg, len(writes))
-		}
-		if err := s.records.nc.PublishMsg(msg); err != nil {
-			return 0, ErrDisconnected
-		}
+// sendBatch returns the revision of the last write, or 0 if JetStream has refused the batch. After an error the
+// outcome is unknown.
+func (s *Store) sendBatch(writes []*batched) (policy.Revision, error) {
+	js, err := jetstream.New(s.records.nc)
+	if err != nil || !s.records.nc.IsConnected() {
+		return 0, ErrDisconnected
 	}
-	return 0, nil
+	messages := make([]*nats.Msg, len(writes))
+	for i, w := range writes { // the library adds headers, and a write may have to continue alone
+		messages[i] = &nats.Msg{Subject: w.msg.Subject, Data: w.msg.Data, Header: maps.Clone(w.msg.Header)}
+	}
+	ack, err := jetstreamext.PublishMsgBatch(writes[len(writes)-1].ctx, js, messages, jetstreamext.BatchFlowControl{AckFirst: false})
+	refusal, refused := errors.AsType[*jetstream.APIError](err)
+	switch {
+	case refused && !isAny(apiErrors[refusal.ErrorCode], ErrNoAnswer, ErrNoQuorum):
+		return 0, nil
+	case err != nil:
+		return 0, fmt.Errorf("%w (%w)", ErrNoAnswer, err)
+	case ack.Stream != s.records.name || ack.Sequence < uint64(len(writes)):
+		return 0, fmt.Errorf("%w: acknowledged by stream %q", errUnclear, ack.Stream)
+	}
+	return policy.Revision(ack.Sequence), nil
 }

@@ -92,7 +92,14 @@ type object map[string]any
 
 // publish sends msg once and returns its sequence.
 func (s stream) publish(ctx context.Context, msg *nats.Msg) (uint64, error) {
-	return s.commit(ctx, msg, 0)
+	var ack jetstream.PubAck
+	if err := s.request(ctx, msg, &ack, ErrNoQuorum); err != nil {
+		return 0, err
+	}
+	if ack.Stream != s.name || ack.Sequence == 0 {
+		return 0, fmt.Errorf("%w: acknowledged by stream %q", errUnclear, ack.Stream)
+	}
+	return ack.Sequence, nil
 }
 
 // publishAll is like publish for each message, but waits only once.
@@ -122,21 +129,6 @@ func (s stream) publishAll(ctx context.Context, messages []*nats.Msg) error {
 		}
 	}
 	return nil
-}
-
-// commit is like publish, for the last message of a batch with so many messages.
-func (s stream) commit(ctx context.Context, msg *nats.Msg, count int) (uint64, error) {
-	var ack struct {
-		jetstream.PubAck
-		Count int
-	}
-	if err := s.request(ctx, msg, &ack, ErrNoQuorum); err != nil {
-		return 0, err
-	}
-	if ack.Stream != s.name || ack.Sequence == 0 || count > 0 && (ack.Count != count || ack.Duplicate) {
-		return 0, fmt.Errorf("%w: acknowledged by stream %q", errUnclear, ack.Stream)
-	}
-	return ack.Sequence, nil
 }
 
 // info returns the stream's settings and state, and the subjects that match the filter, if there is one.

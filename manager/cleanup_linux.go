@@ -21,8 +21,10 @@ func newCleanup(cfg *config.Config, app config.App, earlier run.Cleanup, groupsF
 	c.Output, c.Order.InNode = output, inGo
 	group := cfg.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]
-	lease := policy.NewLease(0, 0)
-	c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupLaunch() + cfg.CleanupTime(c.Order.After...)
+	if hasCleanup(app) || len(group) > 0 { // only these can wait, and CleanupLaunch looks at all apps
+		lease := policy.NewLease(0, 0)
+		c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupLaunch() + cfg.CleanupTime(c.Order.After...)
+	}
 	if earlier, ok := earlier.(*osproc.Cleanup); ok { // even without a command: the earlier cleanup may still fail
 		c.Replace(earlier)
 		return c, ""

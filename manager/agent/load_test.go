@@ -84,6 +84,35 @@ func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	})
 }
 
+// orderedStore notes the phases that a node writes into the records of apps.
+type orderedStore struct {
+	*slowStore
+	phases []policy.AppPhase
+}
+
+func (s *orderedStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
+	if a := w.Record.App; a != nil && !a.Owner.Empty() {
+		s.mu.Lock()
+		s.phases = append(s.phases, a.Phase)
+		s.mu.Unlock()
+	}
+	return s.slowStore.CAS(ctx, w)
+}
+
+// Apps that don't run yet need the store more urgently than the news that other apps run.
+func TestClaimsGoBeforeTheNewsOfStarts(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		const count = 200
+		store := &orderedStore{slowStore: &slowStore{Memory: r.store, write: time.Millisecond}}
+		r.boot("n1@h", r.manyApps(count), func(o *setup) { o.Store = store }).await(r.t, "all apps run", allRun)
+		store.mu.Lock()
+		defer store.mu.Unlock()
+		if claims := slices.Index(store.phases, policy.PhaseRunning); claims < count-10 {
+			r.t.Errorf("the node has reported a start after only %d of %d claims", claims, count)
+		}
+	})
+}
+
 // A status that is very slow to build delays neither the kill of an app nor the next status.
 func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 	inBubble(t, func(r *rig) {

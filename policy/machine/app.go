@@ -11,8 +11,9 @@ import (
 // works with it.
 type app struct {
 	AppConfig
-	dropped     bool // removed from the specification, and treated as not loaded
-	awaitsApply bool // dropped, because only this node's reloaded files have the app in distributed
+	specVersion string // of Spec; kept because it takes long to compute
+	dropped     bool   // removed from the specification, and treated as not loaded
+	awaitsApply bool   // dropped, because only this node's reloaded files have the app in distributed
 
 	appRecord // what the store says
 	epochs
@@ -59,9 +60,16 @@ func (a *app) clone() *app {
 	return &c
 }
 
+func (a *app) setSpec(s *policy.Spec) {
+	if a.Spec, a.specVersion = s, ""; s != nil {
+		a.specVersion = s.Version()
+	}
+}
+
 // addApp adds an app, with its epochs and permission from the state file.
 func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
+	a.setSpec(ac.Spec)
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
 	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
@@ -79,15 +87,13 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claims = 0
-	for _, a := range m.agenda.apps {
-		if a.req != nil && a.req.op == OpClaim {
-			m.agenda.claims++
-		}
-	}
+	m.agenda.claimsGoFirst = m.hasManyClaims()
 	for _, a := range m.agenda.apps {
 		m.decideAbout(a)
 		m.noteDecided(a)
+	}
+	if m.agenda.claimsGoFirst && !m.hasManyClaims() {
+		m.markDirty()
 	}
 }
 

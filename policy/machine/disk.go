@@ -42,6 +42,7 @@ type disk struct {
 	wanted  Memory    // what should be on disk
 	durable Memory    // what is on disk
 	changed bool      // the field wanted has changes to write
+	soon    Instant   // not 0: it has changes that can wait until this time
 	open    RequestID // the pending Remember action; 0: none
 	asked   Instant   // when the unanswered write was sent
 	sent    Memory    // content of the unanswered write
@@ -87,11 +88,24 @@ func (d *disk) trust(id policy.Identity) {
 	}
 }
 
-func (d *disk) note(a *app) {
-	am := AppMemory{App: a.App, Seen: a.seen, Allotted: max(a.allotted, a.reserved)}
-	if putSorted(&d.wanted.Apps, am, func(am AppMemory) policy.App { return am.App }) {
-		d.changed = true
+// note writes the app's epochs to disk at once.
+func (d *disk) note(a *app) { d.changed = d.putEpochs(a) || d.changed || d.soon != 0 }
+
+// seenDelay is how long an epoch that this node has only seen waits for the disk. No start needs that write, and
+// a failover needs the disk first.
+const seenDelay = 50 * time.Millisecond
+
+// noteSoon is like note, but the write may wait for seenDelay.
+func (m *Machine) noteSoon(a *app) {
+	if m.disk.putEpochs(a) && m.disk.soon == 0 {
+		m.disk.soon = m.now.Add(seenDelay)
+		m.markDirty()
 	}
+}
+
+func (d *disk) putEpochs(a *app) (changed bool) {
+	am := AppMemory{App: a.App, Seen: a.seen, Allotted: max(a.allotted, a.reserved)}
+	return putSorted(&d.wanted.Apps, am, func(am AppMemory) policy.App { return am.App })
 }
 
 func (d *disk) notePermit(p PermitMemory) {
@@ -119,10 +133,11 @@ func (DiskDoubted) apply(m *Machine) {
 // memory.
 func (m *Machine) decideMemory() {
 	d := &m.disk
+	d.changed = d.changed || d.soon != 0 && (m.phase == PhaseClosing || m.basisPassed(d.soon))
 	if !d.changed || d.open != 0 || !m.passed(d.again) {
 		return
 	}
-	d.changed = false
+	d.changed, d.soon = false, 0
 	d.sent = d.wanted.clone()
 	d.sent.Seq = m.bucket.seq
 	m.requestSeq++

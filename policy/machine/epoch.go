@@ -15,7 +15,7 @@ func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
 	if e > a.seen {
 		a.seen = e
 		a.allotted = max(a.allotted, e)
-		m.disk.note(a)
+		m.noteSoon(a)
 		m.heartbeat.changed = m.heartbeat.changed || m.tellsEpoch(a)
 	}
 }

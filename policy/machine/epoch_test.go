@@ -109,3 +109,26 @@ func TestClaimIsAboveTheFloorOfTheBucket(t *testing.T) {
 		t.Errorf("epoch %d", got)
 	}
 }
+
+// An epoch that this node has only seen must reach the disk too, but not during the failover of another node.
+func TestSeenEpochReachesTheDiskSoon(t *testing.T) {
+	for name, then := range map[string]func(*rig){
+		"after a short time":  func(r *rig) { r.pass(seenDelay) },
+		"when the node stops": func(r *rig) { r.call(VerbShutdown) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			p := r.follow()
+			r.pass(time.Second)
+			r.ownDisk = true
+			r.put(ownedBy(p, 5))
+			if len(r.disk) > 0 {
+				t.Fatalf("written at once: %+v", r.disk)
+			}
+			then(r)
+			if len(r.disk) != 1 || r.disk[0].Memory.Apps[0].Seen != 5 {
+				t.Errorf("written: %+v", r.disk)
+			}
+		})
+	}
+}

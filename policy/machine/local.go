@@ -88,7 +88,8 @@ func (m *Machine) distribute(a *app) {
 	if a.run != nil {
 		return
 	}
-	a.Spec, a.pending, a.failed = a.pending, nil, ""
+	a.setSpec(a.pending)
+	a.pending, a.failed = nil, ""
 	if a.started && !m.cfg.Hidden {
 		a.order = orderStart
 	}

@@ -270,7 +270,7 @@ func (m *Machine) specify(s *policy.Spec) {
 		a.started = a.started && (a.boot == bootHolds || a.caller(VerbStart) != nil)
 		a.pending = s
 		m.distribute(a)
-	case a.Spec.Version() != s.Version():
+	case a.specVersion != s.Version():
 		m.relist(a, s)
 	}
 	if a.boot == bootDeferred && m.phase == PhaseUp {

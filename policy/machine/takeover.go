@@ -173,7 +173,7 @@ func (m *Machine) wantsTakeover(a *app) bool {
 func (m *Machine) takesOverNow(a *app) bool { return m.wantsTakeover(a) && !m.returnIsHeld(a) }
 
 // respecified reports whether the specification was changed since the owner got the app.
-func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Spec.Version() }
+func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.specVersion }
 
 // hasReturned reports whether this node has come back since the specification was changed. It has a
 // new session, or the app was started or permitted here.
@@ -220,7 +220,8 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 func (m *Machine) relist(a *app, s *policy.Spec) {
 	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTakeover(a)
 	wasListed := a.listed(m.cfg.Self)
-	a.Spec, a.noTakeoverIn = s, m.session.id
+	a.setSpec(s)
+	a.noTakeoverIn = m.session.id
 	switch {
 	case !a.listed(m.cfg.Self):
 		a.take = takeNone // this node may not run the app any more
@@ -238,7 +239,7 @@ func (m *Machine) ask(a *app) {
 	if m.live(next) && !command && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node)) {
 		return
 	}
-	a.askedInSpec = a.Spec.Version()
+	a.askedInSpec = a.specVersion
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command

@@ -19,6 +19,8 @@ const (
 	namesEvery = time.Second
 	// handOverMax limits the wait for new leaders. With the default lease, an election takes 0.6 s.
 	handOverMax = time.Second
+	// hastenMax limits the calls of hastenFirstElection. With slow disks, each would interrupt the election before it.
+	hastenMax = 3
 )
 
 // Peers returns the sorted names of the other voters that this server has a route to. A killed voter
@@ -38,7 +40,7 @@ func (s *Server) Missing() []string {
 }
 
 func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
-	var counted int
+	var counted, hastened int
 	var named, campaigned time.Time
 	var log metaLog
 	for pause := peersEvery; ; {
@@ -48,7 +50,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 		case <-s.log.routeNews:
 			pause = peersEvery
 		case <-time.After(pause):
-			if pause = min(2*pause, namesEvery); len(s.Missing()) > 0 || len(s.Peers()) == 0 && s.companion == nil {
+			if pause = min(2*pause, namesEvery); len(s.Missing()) > 0 || len(s.Peers()) == 0 && s.companion == nil || s.awaitsFirstLeader() {
 				pause = min(pause, 10*peersEvery)
 			}
 		}
@@ -58,10 +60,34 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 		}
 		s.keepCompanion()
 		log.compactIfDue(s)
-		if time.Since(campaigned) > t.campaignMax && s.replaceLostLeaders() {
+		switch {
+		case time.Since(campaigned) <= t.campaignMax:
+		case s.replaceLostLeaders():
 			campaigned = time.Now()
+		case hastened < hastenMax && s.hastenFirstElection():
+			campaigned, hastened = time.Now(), hastened+1
 		}
 	}
+}
+
+// awaitsFirstLeader reports whether this server belongs to a new cluster that has not had a leader yet.
+func (s *Server) awaitsFirstLeader() bool {
+	meta := lookupRaftNode(s.nats, metaGroup)
+	if meta == nil || s.voters.Load().only {
+		return false
+	}
+	index, _, _ := meta.Progress()
+	return index == 0 && meta.Leaderless()
+}
+
+// hastenFirstElection starts an election in a new cluster. The first election needs all votes, so it often fails, and
+// the next one would wait for the election timeout. Only the voter with the lowest name does this; the others return false.
+func (s *Server) hastenFirstElection() bool {
+	peers, meta := s.Peers(), lookupRaftNode(s.nats, metaGroup)
+	if meta == nil || len(peers) == 0 || peers[0] < s.options.Name || len(s.Missing()) > 0 || !s.awaitsFirstLeader() {
+		return false
+	}
+	return meta.Campaign() == nil
 }
 
 // metaLog says when the log of the meta group must become a snapshot.

@@ -27,6 +27,7 @@ import (
 const (
 	historyOpenMax = 5 * time.Second        // timeout of one attempt to open or create the history
 	externalWait   = 10 * time.Second       // how long the node waits for an external NATS that may still be starting
+	firstLeaderMax = time.Second            // how long the first request waits for a leader; then the node says why it waits
 	askStoreMax    = 400 * time.Millisecond // timeout of an optional query
 )
 
@@ -88,6 +89,9 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 			}
 			deliver(policy.View{Lost: err.Error()})
 		}
+	}
+	// A server without a leader answers nothing, so a request that comes too early would wait for its whole timeout.
+	for begun := time.Now(); !opts.Current() && time.Since(begun) < firstLeaderMax && agent.Sleep(ctx, 5*time.Millisecond); {
 	}
 	b, err := kv.Open(ctx, s.nc, opts)
 	if err != nil {

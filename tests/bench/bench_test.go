@@ -133,7 +133,9 @@ func failovers(k kind) func(*lab, int) (ours, theirs []series) {
 	return func(b *lab, n int) (ours, theirs []series) {
 		c := b.regent(k)
 		ours = []series{inMS(c.measure(n, false, syscall.SIGKILL))}
-		if !*quick && k == processApp {
+		details := !*quick && k == processApp
+		if details {
+			b.note("floor: kill -9 of a node, until the kernel has ended it", "ms", inMS(c.ends))
 			b.note("kill -9 of an owner that also leads the store, until the new process starts", "ms", inMS(c.measure((n+1)/2, true, syscall.SIGKILL)))
 			b.note("takeover by command, until the new process starts", "ms", inMS(c.takeovers(n)))
 			b.note("floor: one compare-and-set on three voters", "ms", inMS(c.writes(3*n)))
@@ -141,7 +143,11 @@ func failovers(k kind) func(*lab, int) (ours, theirs []series) {
 		c.end()
 		e := b.erlang(k, 1)
 		defer e.end()
-		return ours, []series{inMS(e.measure(n))}
+		theirs = []series{inMS(e.measure(n))}
+		if details {
+			b.note("kill -9 of a node of Erlang, until the kernel has ended it", "ms", inMS(e.ends))
+		}
+		return ours, theirs
 	}
 }
 
@@ -180,6 +186,11 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		erl.end()
 	}
 	b.note("first boot of three nodes of etcd", "ms", etcdBoots)
+	if !*quick {
+		c := b.cluster(processApp, "lease: 10s\n"+oneApp, "bench")
+		b.note("idle node with `lease: 10s`, CPU", "% of a core", idleCosts(b.t, c.withWardens())[0].cpu)
+		c.end()
+	}
 	return ours, theirs
 }
 

@@ -76,6 +76,7 @@ type erlang struct {
 	env    []string
 	nodes  []*node
 	stamps stampFile
+	ends   []time.Duration // from each kill until the process was gone
 }
 
 func (e *erlang) ready(n *node) string { return filepath.Join(e.dir, n.name+".ready") }
@@ -113,8 +114,9 @@ func (e *erlang) measure(n int) (times []time.Duration) {
 		if err := owner.cmd.Process.Kill(); err != nil {
 			e.t.Fatal(err)
 		}
-		times = append(times, e.stamps.after(len(all)).at.Sub(begin))
 		_ = owner.cmd.Wait()
+		e.ends = append(e.ends, time.Since(begin))
+		times = append(times, e.stamps.after(len(all)).at.Sub(begin))
 		_ = syscall.Kill(-owner.cmd.Process.Pid, syscall.SIGKILL)
 		e.boot(owner)
 	}

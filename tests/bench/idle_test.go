@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	quietAfter = 4 * time.Second // a warden releases memory three seconds after its start
+	quietAfter = 4 * time.Second // a node and its warden release memory three seconds after their start
 	idle       = 6 * time.Second
 )
 

@@ -116,6 +116,7 @@ func (f stampFile) last() stamp {
 // at index n.
 func (f stampFile) after(n int) stamp {
 	f.t.Helper()
+	time.Sleep(50 * time.Millisecond) // reading the file would take the CPU from the nodes. The file has the exact time
 	until(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
 	return f.all()[n]
 }

@@ -34,6 +34,7 @@ type cluster struct {
 	ports  []int
 	store  *kv.Store
 	conn   *bus.Conn
+	ends   []time.Duration // from each signal of measure() until the process was gone
 }
 
 var cookieText = testcookie.Of("bench")
@@ -42,8 +43,10 @@ var cookieText = testcookie.Of("bench")
 // priority, so the app stays where it is after a failover.
 func (b *lab) regent(k kind) *cluster {
 	b.t.Helper()
-	return b.cluster(k, "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n", "bench")
+	return b.cluster(k, oneApp, "bench")
 }
+
+const oneApp = "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n"
 
 // cluster starts three nodes and waits until an app has started. The given
 // configuration must not contain addresses.
@@ -261,8 +264,9 @@ func (c *cluster) measure(n int, led bool, signal syscall.Signal) (times []time.
 		if err := owner.cmd.Process.Signal(signal); err != nil {
 			c.t.Fatal(err)
 		}
-		times = append(times, c.stamps.after(before).at.Sub(begin))
 		_ = owner.cmd.Wait()
+		c.ends = append(c.ends, time.Since(begin))
+		times = append(times, c.stamps.after(before).at.Sub(begin))
 		c.boot(owner)
 	}
 	return times

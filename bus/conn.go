@@ -38,6 +38,8 @@ type Options struct {
 	// RefusedFor is how long Dial keeps trying while the servers refuse the login. If RefusedFor
 	// is set, Dial also logs why it waits.
 	RefusedFor time.Duration
+	// RedialPause comes before each attempt to reconnect. It lets more urgent connections go first when a server has died.
+	RedialPause time.Duration
 	// Once makes Dial try each listed server once, and ignore discovered servers.
 	Once bool
 	// Keyless makes the connection log in without the key that is derived from the cookie, until a
@@ -211,6 +213,7 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	// connection's lock during both steps.
 	o.CustomDialer = dialFunc(func(network, addr string) (net.Conn, error) {
 		if nc := c.NATS(); nc != nil {
+			Sleep(c.ctx, c.opts.RedialPause)
 			c.setKey(&nc.Opts)
 		}
 		return c.dialTCP(network, addr)

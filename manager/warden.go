@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -131,6 +132,7 @@ type certifier struct {
 	conn      *bus.Conn
 	store     *kv.Store
 
+	patience  time.Duration                 // the timeout of the last attempt
 	readAhead atomic.Pointer[policy.Record] // the node's record as Prepare has read it; may be outdated
 	written   *policy.SessionRecord         // the record with the proof, once it is in the store
 }
@@ -138,7 +140,10 @@ type certifier struct {
 const (
 	wardenRetry  = 500 * time.Millisecond // pause between attempts to connect or to write to the history
 	certifyRetry = 10 * time.Millisecond  // pause between attempts to write the proof; short, because a failover is waiting
-	certifyMax   = 400 * time.Millisecond // timeout of one attempt; the store has a new leader within half a second
+	claimsFirst  = 30 * time.Millisecond  // after a death, the voters should first work for the failover, and only then for wardens
+
+	// Each attempt may take twice as long as the one before. The first is short: if the node has led the store, nobody answers it.
+	certifyMin, certifyMax = 50 * time.Millisecond, 400 * time.Millisecond
 )
 
 func newCertifier(watched warden.Node, log *slog.Logger) (warden.Certifier, error) {
@@ -152,13 +157,27 @@ func newCertifier(watched warden.Node, log *slog.Logger) (warden.Certifier, erro
 			time.Sleep(wardenRetry)
 		}
 		close(c.connected)
+		c.avoidOwnServer()
 	}()
 	return c, nil
 }
 
+// avoidOwnServer keeps the connection at another voter, if one is up. The node's own server dies with the node, and
+// a failover would then wait for a new connection.
+func (c *certifier) avoidOwnServer() {
+	nc := c.conn.NATS()
+	for connected := nc.StatusChanged(nats.CONNECTED); ; <-connected {
+		for pause := wardenRetry; len(c.access.URLs()) > 1 && nc.ConnectedServerName() == string(c.watched.Node); pause = min(2*pause, time.Minute) {
+			if time.Sleep(pause); nc.ConnectedServerName() == string(c.watched.Node) {
+				_ = c.conn.Redial(context.Background()) // fails only after Certify has closed the connection
+			}
+		}
+	}
+}
+
 func (c *certifier) connect(ctx context.Context) (err error) {
 	name := string(c.watched.Node)
-	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden"}); err != nil {
+	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden", RedialPause: claimsFirst}); err != nil {
 		return err
 	}
 	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream})
@@ -214,6 +233,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 		}
 	}
 	// The nodes report the death too, but perhaps no other node runs.
+	time.Sleep(claimsFirst)
 	for _, event := range audit.ReportDeath(c.written.Node, c.written.Death) {
 		_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
 			_, err := kv.BindHistory(c.store).Append(ctx, event)
@@ -242,7 +262,8 @@ func (c *certifier) retry(ctx context.Context, pause time.Duration, warning stri
 // record no longer shows this run as alive. It is safe to repeat after an unanswered write: the next
 // read shows whether that write has arrived, and only one write can replace a given revision.
 func (c *certifier) markDead(ctx context.Context, read func(context.Context, policy.Key) (policy.Record, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, certifyMax)
+	c.patience = min(max(2*c.patience, certifyMin), certifyMax)
+	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
 	record, err := read(ctx, policy.NodeKey(c.watched.Node))
 	if err != nil {

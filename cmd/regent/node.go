@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
@@ -175,6 +176,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	defer stop()
 	announcing.Go(func() { f.announce(ctx, n) })
 	announcing.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
+	defer time.AfterFunc(3*time.Second, samehost.Shrink).Stop() // by then the node has usually booted
 	announcing.Go(func() {
 		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
 			f.Logger.Warn("can't report to systemd", "err", err)

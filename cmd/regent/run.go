@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -197,8 +196,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 // keepMemorySmall returns the memory that only the start, a reconnect or a garbage collection has needed.
 func keepMemorySmall(ctx context.Context) {
 	for pause := time.Second; bus.Sleep(ctx, pause); pause = time.Minute {
-		debug.FreeOSMemory()
-		samehost.ReleaseProgramPages()
+		samehost.Shrink()
 	}
 }
 

@@ -141,6 +141,32 @@ func TestEventsQueueInOrderWhileStoreIsDown(t *testing.T) {
 	})
 }
 
+// The history lets a failover go first, but a steady stream of events must not hold it back for ever.
+func TestHistoryWaitsForTheEndOfABurst(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n := r.boot("n1@h")
+		time.Sleep(time.Second)
+		before := len(n.events.types())
+		noteFor := func(d time.Duration) (stored int) {
+			for begun := time.Now(); time.Since(begun) < d; time.Sleep(burstGap / 2) {
+				n.Note(audit.Event{Type: audit.Config})
+			}
+			return len(n.events.types()) - before
+		}
+		if stored := noteFor(burstMax / 2); stored > 0 {
+			r.t.Errorf("%d events were stored during a short burst", stored)
+		}
+		if noteFor(burstMax) == 0 {
+			r.t.Error("no event was stored during a long burst")
+		}
+		time.Sleep(burstMax)
+		n.Note(audit.Event{Type: audit.Config})
+		if time.Sleep(2 * burstGap); n.Stats().EventsWaiting > 0 {
+			r.t.Errorf("a single event still waits after %v", 2*burstGap)
+		}
+	})
+}
+
 func TestHistoryIsBounded(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.DiscardHandler) })
@@ -161,7 +187,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		n.events.mu.Unlock()
 		time.Sleep(time.Minute)
 		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
-		synctest.Wait()
+		time.Sleep(burstMax)
 		lines := n.events.lines
 		last := lines[len(lines)-1]
 		if st := n.Stats(); last.Detail != "after" || last.Lost != st.EventsLost || st.EventsWaiting != 0 {

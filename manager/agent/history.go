@@ -24,7 +24,8 @@ import (
 const (
 	historyMax     = 16384                  // events that wait for the store: enough for hours of an outage, or the failover of 4000 apps
 	appendTogether = 128                    // events in one attempt
-	burstPause     = 25 * time.Millisecond  // between full attempts: the starts of many apps need the CPU first
+	burstGap       = 15 * time.Millisecond  // a burst of events has ended after this time without an event
+	burstMax       = 500 * time.Millisecond // the longest wait for the end of a burst
 	logMax         = 8192                   // events that wait for the log
 	appendMax      = time.Second            // timeout of one attempt to store an event
 	appendRetry    = 200 * time.Millisecond // pause between two attempts
@@ -162,7 +163,11 @@ func (h *history) writeLog() {
 
 func (h *history) writeStore(store func(...audit.Event) bool) {
 	defer close(h.toJournal)
+	backlog := false
 	for e := range h.toStore {
+		if !backlog {
+			h.awaitEndOfBurst()
+		}
 		events := []audit.Event{*e}
 		for len(events) < appendTogether && len(h.toStore) > 0 {
 			events = append(events, *<-h.toStore)
@@ -174,15 +179,24 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 		} else if h.waiting -= uint64(len(events)); h.waiting == 0 {
 			trySend(h.toJournal, nil)
 		}
-		busy := len(h.toStore) >= appendTogether && !h.closed
+		backlog = len(events) == appendTogether && len(h.toStore) > 0
+		pause := backlog && !h.closed
 		h.mu.Unlock()
-		if busy {
-			time.Sleep(burstPause)
+		if pause { // leave most of the time to the leases and claims
+			time.Sleep(burstGap)
 		}
 	}
 	if h.waiting > 0 {
 		// This is normal when all nodes stop: the last ones have no quorum.
 		h.log.Info("the last events are not in the history yet: the node adds them after its next start", "events", h.waiting)
+	}
+}
+
+// awaitEndOfBurst lets a failover go first. Its writes need the same disks and processors as the history.
+func (h *history) awaitEndOfBurst() {
+	for begun, waiting := time.Now(), -1; waiting != len(h.toStore) && time.Since(begun) < burstMax; {
+		waiting = len(h.toStore)
+		time.Sleep(time.Duration(min(1+waiting/10, 4)) * burstGap) // with many apps, the events of one burst are further apart
 	}
 }
 
@@ -278,8 +292,10 @@ func (j *Journal) write(e *audit.Event) error {
 	}
 	n, err := j.file.Write(append(line, '\n'))
 	j.size += n
-	if err == nil && (e.Type == audit.NodeDown || e.Type == audit.NodeLeft) {
+	if err == nil && e.Type == audit.NodeLeft {
 		err = j.file.Sync()
+	} else if e.Type == audit.NodeDown { // a failover needs the disk first
+		time.AfterFunc(2*burstGap, func() { _ = j.file.Sync() })
 	}
 	return err
 }

@@ -3,6 +3,9 @@
 package integration
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,4 +56,39 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 	g.nodes["node1@lxw"].kill()
 	g.moved(old, w)
 	g.awaitEvent(g.clients["node2@lxw"], "node_down", "warden")
+}
+
+// The node's own server dies with the node. A warden that stayed there would need a new connection for its proof.
+func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
+	t.Parallel()
+	g := newGuarded(t, longLease)
+	warden, own := g.warden("node1@lxw"), g.clients["node1@lxw"]
+	awaitWarden := func(what string, atOwn bool) {
+		t.Helper()
+		within(t, what, func() bool {
+			port := peerPort(warden)
+			return port != 0 && strings.HasSuffix(own, fmt.Sprint(":", port)) == atOwn
+		})
+	}
+	g.nodes["node2@lxw"].kill()
+	g.nodes["node3@lxw"].kill()
+	awaitWarden("the warden uses the only server that is left", true)
+	g.boot("node2@lxw")
+	awaitWarden("the warden uses another server", false)
+}
+
+// peerPort returns the remote port of a TCP connection of a process, or 0.
+func peerPort(pid int) (port int) {
+	table, _ := os.ReadFile("/proc/net/tcp")
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	for _, descriptor := range descriptors {
+		target, _ := os.Readlink(descriptor)
+		for line := range strings.Lines(string(table)) {
+			const remote, state, inode, established = 2, 3, 9, "01"
+			if f := strings.Fields(line); len(f) > inode && target == "socket:["+f[inode]+"]" && f[state] == established {
+				_, _ = fmt.Sscanf(f[remote], "%8x:%x", new(uint32), &port)
+			}
+		}
+	}
+	return port
 }

@@ -37,6 +37,8 @@ const (
 	stepUser   = 'u'
 	stepDir    = 'd'
 	stepExec   = 'x'
+
+	wardenFirst = 10 * time.Millisecond // after the node's death, the helper leaves the CPU to the warden for this long
 )
 
 // ErrNoMain means that this program has not called Main. An exec helper would then run the whole
@@ -66,6 +68,7 @@ func Main() {
 		const limit = 5 * time.Second // killing the apps normally takes milliseconds
 		timer, _ := samehost.NewKillTimer()
 		_ = timer.Arm(samehost.Boottime() + 2*limit) // in case something hangs
+		time.Sleep(wardenFirst)
 		var cleanups sync.WaitGroup
 		cleanups.Go(func() { samehost.CleanUpWithoutWarden(os.Getenv(groupsVariable), limit) })
 		_ = samehost.KillAppsOfDeadParent(os.Getenv(groupsVariable), limit) // nobody is left to read an error
@@ -204,6 +207,9 @@ func (c *child) awaitLeader() {
 // groupAlive reports whether a process of the group is alive. If that can't be checked, the answer
 // is true.
 func (c *child) groupAlive() bool {
+	if c.group.Cgroup != "" && c.group.Cgroup.Empty() { // the cgroup holds the whole group, so skip the slow search
+		return false
+	}
 	members, err := samehost.Members(c.group.PGID)
 	return err != nil || len(members) > 0
 }

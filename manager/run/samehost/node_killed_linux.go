@@ -69,7 +69,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	kill(known.BeginKill(Boottime()))
 	defer time.AfterFunc(time.Second, func() { log.Error("a process survives SIGKILL") }).Stop()
 	endsWithin(pidfd, known.Patience())
-	for pause := 500 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
+	for pause := 200 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		var t table
 		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
 			if g.Cgroup != "" { // the cgroup holds the whole group, so skip the slow search of the process table
@@ -80,7 +80,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		if verdict != proof.Wait {
 			return verdict
 		}
-		time.Sleep(pause)
+		Pause(pause)
 		kill(left)
 	}
 }

@@ -54,7 +54,7 @@ func Main(connect Connect) {
 	runtime.GOMAXPROCS(2)
 	debug.SetMemoryLimit(10 << 20)
 	debug.SetGCPercent(30)
-	time.AfterFunc(3*time.Second, samehost.ReleaseProgramPages) // by then the warden has usually connected
+	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected
 
 	w := &warden{log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("warden of", parent)}
 	err := w.open(parent)
@@ -123,6 +123,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 		go func() {
 			for range warnings {
 				certifier.Prepare()
+				time.Sleep(50 * time.Millisecond) // each of the node's threads may cause a signal
 			}
 		}()
 	}

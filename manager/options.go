@@ -212,7 +212,7 @@ func newPlan(o *Options) (p plan, err error) {
 	if p.lease, err = c.Timing(p.external); err != nil {
 		return p, err
 	}
-	p.lease = p.lease.WithCommands(len(slices.DeleteFunc(slices.Clone(c.Apps), func(a config.App) bool { return len(a.Command) == 0 })))
+	p.lease = p.lease.WithCommands(c.Commands())
 	if !p.external {
 		err = p.guessVoters(c, self)
 	}

@@ -272,7 +272,7 @@ func (c *certifier) markDead(ctx context.Context, read func(context.Context, pol
 	w, over := c.watched.MarkDead(record, policy.TimeOf(time.Now()), clockID(c.watched.Process+"/warden"), samehost.Boottime())
 	if over {
 		if r := record.Node; r != nil && r.Process == c.watched.Process && r.Death.Proof == policy.ProofWarden {
-			c.written = r // our write arrived, but its answer was lost
+			c.announce(r, record.Rev) // our write arrived, but its answer was lost
 		}
 		return nil
 	}
@@ -281,12 +281,16 @@ func (c *certifier) markDead(ctx context.Context, read func(context.Context, pol
 	if outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}
-	c.written = w.Record.Node
-	// Tell the other nodes, so that they read the record sooner. If this message is lost, the record
-	// still proves the death.
-	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Process: c.written.Process, Rev: rev}
+	c.announce(w.Record.Node, rev)
+	return nil
+}
+
+// announce tells the other nodes that the proof is in the store, so that they read the record sooner. If this message
+// is lost, the record still proves the death.
+func (c *certifier) announce(written *policy.SessionRecord, rev policy.Revision) {
+	c.written = written
+	news := machine.Certified{Node: written.Node, Session: written.Session, Process: written.Process, Rev: rev}
 	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {
 		c.log.Warn("can't tell the other nodes that this node and its apps have ended", "err", err)
 	}
-	return nil
 }

@@ -160,6 +160,11 @@ func TestHistoryWaitsForTheEndOfABurst(t *testing.T) {
 			r.t.Error("no event was stored during a long burst")
 		}
 		time.Sleep(burstMax)
+		before = len(n.events.types())
+		if n.Note(audit.Event{Type: audit.AppStopped}); noteFor(2*burstGap) == 0 {
+			r.t.Error("the end of an instance waits for the end of a burst")
+		}
+		time.Sleep(burstMax)
 		n.Note(audit.Event{Type: audit.Config})
 		if time.Sleep(2 * burstGap); n.Stats().EventsWaiting > 0 {
 			r.t.Errorf("a single event still waits after %v", 2*burstGap)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -74,6 +75,7 @@ type history struct {
 	toLog     chan *audit.Event
 	toStore   chan *audit.Event
 	toJournal chan *audit.Event // a nil event says that the store has all earlier events
+	hasEnd    atomic.Bool       // the end of an instance waits in toStore
 
 	mu      sync.Mutex
 	closed  bool
@@ -109,6 +111,9 @@ func (h *history) add(e audit.Event, log bool) {
 	if room {
 		h.waiting++
 		h.toStore <- &e
+		if e.Type == audit.AppStopped || e.Type == audit.AppExited {
+			h.hasEnd.Store(true)
+		}
 		trySend(h.toJournal, &e)
 	} else {
 		h.lost++
@@ -192,11 +197,17 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 	}
 }
 
-// awaitEndOfBurst lets a failover go first. Its writes need the same disks and processors as the history.
+// awaitEndOfBurst lets a failover go first. Its writes need the same disks and processors as the history. The end of an
+// instance can't wait that long: if this machine dies, nothing else shows that the next instance began later.
 func (h *history) awaitEndOfBurst() {
-	for begun, waiting := time.Now(), -1; waiting != len(h.toStore) && time.Since(begun) < burstMax; {
-		waiting = len(h.toStore)
-		time.Sleep(time.Duration(min(1+waiting/10, 4)) * burstGap) // with many apps, the events of one burst are further apart
+	for begun, waiting, calm := time.Now(), len(h.toStore), 0; time.Since(begun) < burstMax; {
+		time.Sleep(burstGap)
+		if calm++; len(h.toStore) != waiting {
+			waiting, calm = len(h.toStore), 0
+		}
+		if h.hasEnd.Swap(false) || calm > min(waiting/10, 3) { // with many apps, the events of one burst are further apart
+			return
+		}
 	}
 }
 

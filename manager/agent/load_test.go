@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -84,31 +85,30 @@ func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	})
 }
 
-// orderedStore notes the phases that a node writes into the records of apps.
-type orderedStore struct {
-	*slowStore
-	phases []policy.AppPhase
-}
-
-func (s *orderedStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
-	if a := w.Record.App; a != nil && !a.Owner.Empty() {
-		s.mu.Lock()
-		s.phases = append(s.phases, a.Phase)
-		s.mu.Unlock()
-	}
-	return s.slowStore.CAS(ctx, w)
-}
-
-// Apps that don't run yet need the store more urgently than the news that other apps run.
-func TestClaimsGoBeforeTheNewsOfStarts(t *testing.T) {
+// A node that postponed its writes would send them all at once later. Renewals would wait behind them, and the
+// apps that need other apps would wait, too.
+func TestLargeFailoverKeepsTheLeaseAndDelaysNoDependant(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		const count = 200
-		store := &orderedStore{slowStore: &slowStore{Memory: r.store, write: time.Millisecond}}
-		r.boot("n1@h", r.manyApps(count), func(o *setup) { o.Store = store }).await(r.t, "all apps run", allRun)
-		store.mu.Lock()
-		defer store.mu.Unlock()
-		if claims := slices.Index(store.phases, policy.PhaseRunning); claims < count-10 {
-			r.t.Errorf("the node has reported a start after only %d of %d claims", claims, count)
+		slow := &slowStore{Memory: r.store}
+		withDependant := func(o *setup) {
+			o.Store, o.Logger = slow, slog.New(slog.DiscardHandler)
+			o.Machine.Apps[1].After = []policy.App{o.Machine.Apps[0].App}
+		}
+		n1 := r.boot("n1@h", r.manyApps(300), withDependant)
+		n1.await(r.t, "all apps run", allRun)
+		n2 := r.boot("n2@h", r.manyApps(300), withDependant)
+		time.Sleep(5 * time.Second)
+		slow.mu.Lock()
+		slow.write = 5 * time.Millisecond
+		slow.mu.Unlock()
+		n1.stop()
+		time.Sleep(time.Second)
+		if !slices.Contains(n2.Status().Instances, "app0001") {
+			r.t.Error("an app waits for unrelated claims")
+		}
+		time.Sleep(10 * time.Second)
+		if slices.Contains(n2.events.types(), "fenced") || !allRun(n2.Status()) {
+			r.t.Error("the new owner has lost its lease, or does not run all apps")
 		}
 	})
 }

@@ -45,6 +45,7 @@ func (d *decoder) finish() {
 	d.checkCluster(c)
 	d.warnAboutNoEffect(c)
 	d.warnAboutLongerLease(c)
+	d.warnAboutManyCommands(c)
 	d.warnAboutEndingNodes(c)
 }
 

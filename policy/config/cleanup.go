@@ -87,6 +87,26 @@ func (c *Config) defaultLease(external bool) time.Duration {
 	return ttl
 }
 
+// Commands counts the apps that have a command.
+func (c *Config) Commands() (n int) {
+	for _, a := range c.Apps {
+		if len(a.Command) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// The default lease leaves little time to kill commands: see policy.Lease.WithCommands.
+func (d *decoder) warnAboutManyCommands(c *Config) {
+	const many = 50
+	if c.Lease == 0 && c.Commands() > many {
+		first := slices.IndexFunc(c.Apps, func(a App) bool { return len(a.Command) > 0 })
+		w := d.warnf(d.entryAt[entryID{"apps", string(c.Apps[first].Name)}], "the default lease may be too short to kill %d commands at once", c.Commands())
+		w.Hint = "set lease: 10s on all nodes, or lease: 20s with an external NATS"
+	}
+}
+
 func (d *decoder) warnAboutLongerLease(c *Config) {
 	if l, err := c.Timing(false); err == nil && l.Cleanup > 0 && c.Lease == 0 {
 		w := d.warnf(c.at.cleanup, "the lease grows to %v (%v with an external NATS), because cleanup may take %v", l.TTL, c.defaultLease(true), l.Cleanup)

@@ -37,3 +37,17 @@ func TestCleanupIsPartOfTheLease(t *testing.T) {
 		}
 	}
 }
+
+func TestManyCommandsNeedALease(t *testing.T) {
+	apps := func(n int) (text string) {
+		for i := range n {
+			text += fmt.Sprintf("  app%d: {command: [sleep]}\n", i)
+		}
+		return "apps:\n" + text
+	}
+	for text, want := range map[string]bool{apps(50): false, apps(51): true, "lease: 10s\n" + apps(51): false} {
+		if got := fmt.Sprint(yamlConfig(t, text).Warnings); strings.Contains(got, "to kill 51 commands") != want {
+			t.Errorf("%d lines: warnings %s", strings.Count(text, "\n"), got)
+		}
+	}
+}

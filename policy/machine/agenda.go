@@ -24,9 +24,8 @@ type agenda struct {
 	decided []*app // the agenda of the present step
 	sorted  bool
 	basis   basis
+	claims  int  // unanswered claims at the start of the round
 	nodes   bool // some member has changed set
-
-	claimsGoFirst bool // the result of hasManyClaims at the start of the round
 
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
 

@@ -87,13 +87,15 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claimsGoFirst = m.hasManyClaims()
+	m.agenda.claims = 0
+	for _, a := range m.agenda.apps {
+		if a.req != nil && a.req.op == OpClaim {
+			m.agenda.claims++
+		}
+	}
 	for _, a := range m.agenda.apps {
 		m.decideAbout(a)
 		m.noteDecided(a)
-	}
-	if m.agenda.claimsGoFirst && !m.hasManyClaims() {
-		m.markDirty()
 	}
 }
 

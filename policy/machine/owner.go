@@ -10,19 +10,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// hasManyClaims reports whether many claims are unanswered, or may wait for the throttle.
-func (m *Machine) hasManyClaims() bool {
-	const many = 8
-	claims := 0
-	for _, a := range m.agenda.apps {
-		if a.req != nil && a.req.op == OpClaim || a.throttled && (a.rec == nil || !m.live(a.rec.Owner)) {
-			if claims++; claims > many {
-				return true
-			}
-		}
-	}
-	return false
-}
+// claimsFirst is how many unanswered claims make a node postpone the news that an app runs.
+const claimsFirst = 8
 
 // decideOwned decides what this node, the owner, writes to the app's record next.
 func (m *Machine) decideOwned(a *app) {
@@ -33,7 +22,7 @@ func (m *Machine) decideOwned(a *app) {
 	a.take = takeNone
 	rec, c := a.rec, a.claim
 	switch up := a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a); {
-	case up && m.agenda.claimsGoFirst: // apps that don't run yet need the store more urgently
+	case up && m.agenda.claims > claimsFirst: // apps that don't run yet need the store more urgently
 	case up:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()

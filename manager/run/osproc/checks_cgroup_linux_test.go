@@ -93,3 +93,26 @@ func TestStuckStrayProcessFailsLaterChecks(t *testing.T) {
 		t.Errorf("the next check: %v", err)
 	}
 }
+
+// With systemd-run or cgexec, a process leaves the app's cgroup but stays in its process group.
+func TestProcessInAnotherCgroupStillCounts(t *testing.T) {
+	t.Parallel()
+	own, err := samehost.CreateCgroup(policy.Nonce(rand.Text()))
+	if err != nil {
+		t.Skipf("SKIPPED: %v", err)
+	}
+	other, _ := samehost.CreateCgroup(policy.Nonce(rand.Text()))
+	t.Cleanup(func() {
+		eventually(t, "all end", func() bool { own.Kill(); other.Kill(); return own.Empty() && other.Empty() })
+		own.Remove()
+		other.Remove()
+	})
+	r := shell(`sh -c 'echo $$ >` + string(other) + `/cgroup.procs; trap "sleep 0.3; touch clean; exit" TERM; echo up; while :; do sleep 0.05; done' & wait`)
+	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() samehost.Cgroup { return own })
+	i := r.up(t)
+	i.Stop()
+	<-i.Done()
+	if _, err := os.Stat(r.Command.Dir + "/clean"); err != nil {
+		t.Error("the instance has ended before this process has")
+	}
+}

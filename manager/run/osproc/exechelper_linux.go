@@ -207,9 +207,6 @@ func (c *child) awaitLeader() {
 // groupAlive reports whether a process of the group is alive. If that can't be checked, the answer
 // is true.
 func (c *child) groupAlive() bool {
-	if c.group.Cgroup != "" && c.group.Cgroup.Empty() { // the cgroup holds the whole group, so skip the slow search
-		return false
-	}
 	members, err := samehost.Members(c.group.PGID)
 	return err != nil || len(members) > 0
 }

@@ -72,10 +72,8 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	for pause := 200 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		var t table
 		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
-			if g.Cgroup != "" { // the cgroup holds the whole group, so skip the slow search of the process table
-				return g.Cgroup.Empty()
-			}
-			return g.gone(&t)
+			// A process may have moved to another cgroup. The slow search of the process table comes last.
+			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) || g.gone(&t))
 		})
 		if verdict != proof.Wait {
 			return verdict

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/proof"
 )
 
 // mark is an environment variable of every process that a test starts. TestMain uses it to find leaked
@@ -519,5 +520,41 @@ func TestEndedGroupIsNotKilledAgain(t *testing.T) {
 	}
 	if kills, err := unix.Read(fifo, make([]byte, 100)); kills != 1 {
 		t.Errorf("%d kills, want 1: %v", kills, err)
+	}
+}
+
+// With systemd-run or cgexec, a process leaves the app's cgroup but stays in its process group.
+func TestNoProofWhileAProcessLivesInAnotherCgroup(t *testing.T) {
+	node, app := exec.Command("sleep", "1000"), exec.Command("sleep", "1000")
+	app.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := errors.Join(node.Start(), app.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _, _, _ = node.Process.Kill(), app.Process.Kill(), node.Wait(), app.Wait() }()
+	leader, notFound := Find(app.Process.Pid)
+	pidfd, err := unix.PidfdOpen(node.Process.Pid, 0)
+	if err := errors.Join(notFound, err); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(pidfd) }()
+	freezer, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-") // a frozen process survives SIGKILL
+	if err != nil {
+		t.Skipf("SKIPPED: no freezer: %v", err)
+	}
+	write := func(file, text string) error { return os.WriteFile(filepath.Join(freezer, file), []byte(text), 0) }
+	defer func() {
+		_ = write("../cgroup.procs", fmt.Sprint(leader.PID)) // thaws the process
+		eventually(t, "the freezer is removed", func() bool { return os.Remove(freezer) == nil })
+	}()
+	eventually(t, "the process is frozen", func() bool {
+		_, _ = write("cgroup.procs", fmt.Sprint(leader.PID)), write("freezer.state", "FROZEN")
+		return readText(filepath.Join(freezer, "freezer.state")) == "FROZEN"
+	})
+
+	known := proof.Warden[Group]{NodeRun: proof.NodeRun{TTL: 100 * time.Millisecond}}
+	known.Add(Group{App: "app", PGID: leader.PID, StartTime: leader.StartTime, Cgroup: Cgroup(filepath.Join(t.TempDir(), "empty"))})
+	known.MarkComplete()
+	if verdict := KillNodeAndApps(pidfd, "", &known, quiet); verdict != proof.GiveUp {
+		t.Errorf("the verdict is %v, but the process lives", verdict)
 	}
 }

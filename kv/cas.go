@@ -34,10 +34,40 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	if w.Record.App != nil && !w.Alt && w.ID != "" {
-		return s.writeBatched(ctx, w.Record.Key.String(), value, w.Expect, w.ID)
+	switch key, other := w.Record.Key.String(), s.through(w.Alt); {
+	case other.nc != s.records.nc:
+		return s.writeBothWays(ctx, other, key, value, w.Expect, cmp.Or(w.ID, uuid.NewString()))
+	case w.Record.App != nil && !w.Alt && w.ID != "":
+		return s.writeBatched(ctx, key, value, w.Expect, w.ID)
+	default:
+		return s.write(ctx, s.records, key, value, &w.Expect, w.ID)
 	}
-	return s.write(ctx, s.through(w.Alt), w.Record.Key.String(), value, &w.Expect, w.ID)
+}
+
+// writeBothWays sends a write through the usual server and through another one, because either may be the server that
+// hangs. It repeats the write on each way until one of them shows the outcome. The store applies it at most once.
+func (s *Store) writeBothWays(ctx context.Context, other stream, key string, value []byte, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
+	type result struct {
+		rev     policy.Revision
+		outcome policy.Outcome
+		err     error
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	defer cancel()
+	results := make(chan result, 2)
+	for _, via := range []stream{other, s.records} {
+		go func() {
+			for {
+				rev, outcome, err := s.write(ctx, via, key, value, &expect, id)
+				if outcome != policy.OutcomeUnknown || pause(ctx, retryPause) != nil {
+					results <- result{rev, outcome, err}
+					return
+				}
+			}
+		}()
+	}
+	r := <-results
+	return r.rev, r.outcome, r.err
 }
 
 // CASKey is like CAS, for any key and any value.

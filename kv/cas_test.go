@@ -80,33 +80,31 @@ func TestTheLargestValueCanBeReadBack(t *testing.T) {
 	}
 }
 
-func TestWriteCanUseTheAlternateConnection(t *testing.T) {
+// A write with Alt must work if either of its two servers hangs, and be applied only once if both work.
+func TestWriteGoesThroughTwoServers(t *testing.T) {
 	servers := startCluster(t, 3)
-	other := connect(t, servers[1:])
-	asked := 0
-	s := open(t, connect(t, servers), func(o *kv.Options) {
-		o.Alternate = func() *nats.Conn {
-			if asked++; asked == 1 {
-				return nil // there is no alternate connection yet, so the store uses the main one
-			}
-			return other
-		}
-	})
-	viaOther := open(t, other)
-	await(t, "a route from the other server to the new bucket", func() bool {
-		_, err := viaOther.Probe(t.Context())
+	first, second := connect(t, servers), connect(t, servers[1:])
+	open(t, first)
+	await(t, "a route from the second server to the new bucket", func() bool {
+		_, err := kv.Assume(second, kv.Options{Cluster: "test"}).Probe(t.Context())
 		return err == nil
 	})
-	for i := range 2 {
-		before := other.Stats().OutMsgs
-		w := appWrite("app", 1, 0, fmt.Sprint(i))
-		w.Alt = true
-		_, outcome, err := s.CAS(t.Context(), w)
-		if want := []policy.Outcome{policy.OutcomeOK, policy.OutcomeRefused}[i]; outcome != want {
-			t.Fatalf("write %d: %v, %v, expected %v", i, outcome, err, want)
-		}
-		if used := other.Stats().OutMsgs > before; used != (i == 1) {
-			t.Errorf("write %d used the other connection: %v", i, used)
+	silent := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
+	if _, err := silent.SubscribeSync("$KV.>"); err != nil { // so writes get no answer at all
+		t.Fatal(err)
+	}
+	for app, ways := range map[policy.App][2]*nats.Conn{
+		"both": {first, second}, "usual": {first, silent}, "alternate": {silent, second}, "noalternate": {first, nil},
+	} {
+		s := kv.Assume(ways[0], kv.Options{Cluster: "test", Alternate: func() *nats.Conn { return ways[1] }})
+		for i, want := range []policy.Outcome{policy.OutcomeOK, policy.OutcomeRefused} {
+			w := appWrite(app, 1, 0, fmt.Sprint(app, i))
+			w.Alt = true
+			rev, outcome, err := s.CAS(t.Context(), w)
+			stored, _ := kv.Assume(first, kv.Options{Cluster: "test"}).Read(t.Context(), policy.AppKey(app))
+			if outcome != want || outcome == policy.OutcomeOK && rev != stored.Rev {
+				t.Errorf("%s, write %d: %v at %d, %v; stored at %d", app, i, outcome, rev, err, stored.Rev)
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -90,15 +91,13 @@ func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 		{"empty", []string{`{}`}, "", policy.OutcomeUnknown, 0, kv.ErrNoAnswer, 1},
 		{"by another stream", []string{`{"stream":"OTHER","seq":7}`}, "", policy.OutcomeUnknown, 0, kv.ErrNoAnswer, 1},
 	}
-	usual := connect(t, []*server.Server{startServer(t)})
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			alt := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
-			s := open(t, usual, func(o *kv.Options) { o.Alternate = func() *nats.Conn { return alt } })
-			writes := script(t, alt, "$KV.regent_test.app.app", tt.write...)
-			script(t, alt, "$JS.API.STREAM.MSG.GET.KV_regent_test", tt.read)
+			nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
+			s := kv.Assume(nc, kv.Options{Cluster: "test", Attempt: 200 * time.Millisecond})
+			writes := script(t, nc, "$KV.regent_test.app.app", tt.write...)
+			script(t, nc, "$JS.API.STREAM.MSG.GET.KV_regent_test", tt.read)
 			w := appWrite("app", 1, 3, "mine")
-			w.Alt = true
 			ctx, cancel := context.WithTimeout(t.Context(), attempt)
 			defer cancel()
 			rev, outcome, err := s.CAS(ctx, w)

@@ -308,7 +308,7 @@ type Write struct {
 	Record Record // Rev is ignored
 	Expect Revision
 	ID     string // message id: the store applies a repeated request only once, and answers it again
-	Alt    bool   // send the write through another server than usual
+	Alt    bool   // also send the write through another server than usual
 }
 
 // Outcome is what the node knows about a Write.

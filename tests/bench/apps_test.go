@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-const appCount = 1000
+const appCount, commandCount = 1000, 300
 
 func appNames(count int) (names []string) {
 	for i := range count {
@@ -43,8 +43,8 @@ func TestManyCommands(t *testing.T) {
 	if *runs <= 0 {
 		t.Skip("SKIPPED: needs all processors for itself: make bench-quick")
 	}
-	boot, failover := newLab(t, "cmd/regent", "tests/bench/stamp").failOverMany(processApp, 300, false)
-	t.Logf("300 commands run %v after the boot, and %v after the kill", boot, failover)
+	boot, failover := newLab(t, "cmd/regent", "tests/bench/stamp").failOverMany(processApp, commandCount, false)
+	t.Logf("%d commands run %v after the boot, and %v after the kill", commandCount, boot, failover)
 }
 
 // failOverMany boots a cluster with many apps, and kills the node that runs them.

@@ -30,7 +30,7 @@ func measures(t *testing.T) {
 }
 
 // comparison is one row of the main table.
-type comparison struct{ what, unit, peer string }
+type comparison struct{ what, unit, peer, goal string }
 
 // suite measures regent and its peer for some rows. The results have one series for each row.
 type suite struct {
@@ -39,17 +39,17 @@ type suite struct {
 }
 
 var suites = []suite{
-	{[]comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang"}}, failovers(processApp)},
-	{[]comparison{{"the same for an app inside the node", "ms", "Erlang"}}, failovers(goApp)},
-	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock"}}, stops},
+	{[]comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang", "ratio 1.0"}}, failovers(processApp)},
+	{[]comparison{{"the same for an app inside the node", "ms", "Erlang", "ratio 1.2"}}, failovers(goApp)},
+	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", "ratio 1.0"}}, stops},
 	{[]comparison{
-		{"first boot of three nodes, until they work", "ms", "Erlang"},
-		{"idle node, CPU", "% of a core", "etcd"},
-		{"idle node with its warden, resident memory", "MB", "etcd"},
+		{"first boot of three nodes, until they work", "ms", "Erlang", "900"},
+		{"idle node, CPU", "% of a core", "etcd", "2.5"},
+		{"idle node with its warden, resident memory", "MB", "etcd", "44"},
 	}, bootAndIdle},
 	{[]comparison{
-		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang"},
-		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang"},
+		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", "500"},
+		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", "500"},
 	}, manyApps},
 }
 
@@ -67,13 +67,19 @@ func newFullLab(t *testing.T) *lab {
 func TestCompare(t *testing.T) {
 	measures(t)
 	b := newFullLab(t)
-	tab := &table{page: "benchmarks.md", name: "peers", head: []string{"what", "unit", "regent", "peer", "the peer's figure", "ratio"}}
+	tab := &table{page: "benchmarks.md", name: "peers", head: []string{"what", "unit", "goal", "regent", "peer", "the peer's figure", "ratio"}}
 	for _, s := range suites {
 		ours, theirs := s.measure(b, *runs)
 		for i, c := range s.rows {
-			tab.add(t, c.what, c.unit, ours[i].String(), c.peer, theirs[i].String(), fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median()))
+			tab.add(t, c.what, c.unit, c.goal, ours[i].String(), c.peer, theirs[i].String(), fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median()))
 		}
 	}
+	var manyCommands series
+	for range few(*runs) {
+		_, failover := b.failOverMany(processApp, commandCount, false)
+		manyCommands = append(manyCommands, millis(failover))
+	}
+	b.note(fmt.Sprintf("kill -9 of the owner of %d commands, until all run again", commandCount), "ms", manyCommands)
 	b.note("floor: start of a process", "ms", inMS(b.spawns(3**runs)))
 	b.note("floor: one synced write to a file", "ms", inMS(b.syncedWrites(3**runs)))
 	b.note("a node starts a command, with a waiting helper", "ms", inMS(commandStarts(t, *runs, true)))
@@ -175,7 +181,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		if i == 0 {
 			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
 			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
-			b.note("idle node with its warden, resident memory if the program file counts once", "MB", costs[0].shared)
+			b.note("idle node with its warden, resident memory, with their shared pages counted once", "MB", costs[0].shared)
 			b.note("idle node with its warden, memory without the pages of files", "MB", costs[0].private)
 			b.note("the same for etcd", "MB", costs[1].private)
 			b.note("idle node of Erlang, CPU", "% of a core", costs[2].cpu)

@@ -37,6 +37,18 @@ func storeRows() []row {
 			r.heal()
 			r.rest()
 		}},
+		// From the second time on, the owner's second connection may lead to the server that hangs.
+		{name: "hiccups", what: "the same six times, for 2 s each", do: func(r *run) {
+			for range 6 {
+				r.leaderFails(syscall.SIGSTOP)
+				r.stays(2 * time.Second)
+				send(syscall.SIGCONT, r.nodes[r.victim].pid())
+				r.stays(time.Second)
+				r.calm()
+			}
+			r.heal()
+			r.rest()
+		}},
 		{name: "past-leader", short: true, what: "the store's leader is cut off, and a client with newer data writes to it", do: func(r *run) {
 			leader := r.meta()
 			r.led(leader, true)

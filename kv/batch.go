@@ -125,7 +125,7 @@ func (s *Store) sendBatch(writes []*batched) (policy.Revision, error) {
 	ack, err := jetstreamext.PublishMsgBatch(writes[len(writes)-1].ctx, js, messages, jetstreamext.BatchFlowControl{AckFirst: false})
 	refusal, refused := errors.AsType[*jetstream.APIError](err)
 	switch {
-	case refused && !isAny(apiErrors[refusal.ErrorCode], ErrNoAnswer, ErrNoQuorum):
+	case refused && !isAny(apiErrors[refusal.ErrorCode], ErrNoAnswer, ErrNoQuorum), errors.Is(err, nats.ErrMaxPayload):
 		return 0, nil
 	case err != nil:
 		return 0, fmt.Errorf("%w (%w)", ErrNoAnswer, err)

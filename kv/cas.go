@@ -17,7 +17,7 @@ import (
 
 const (
 	writeMax   = 5 * time.Second       // limits a write if its context has no earlier deadline
-	busyPause  = 5 * time.Millisecond  // pause before a retry while another write of the key is in progress
+	busyPause  = 5 * time.Millisecond  // first pause while another write of the key is in progress; it doubles
 	stalePause = 20 * time.Millisecond // pause after an out-of-date leader has refused a write
 	probeKey   = "probe"
 )
@@ -59,7 +59,7 @@ func (s *Store) writeBothWays(ctx context.Context, other stream, key string, val
 		go func() {
 			for {
 				rev, outcome, err := s.write(ctx, via, key, value, &expect, id)
-				if outcome != policy.OutcomeUnknown || pause(ctx, retryPause) != nil {
+				if outcome != policy.OutcomeUnknown || isAny(err, ErrNoSpace, ErrTooLarge, ErrRejected) || pause(ctx, retryPause) != nil {
 					results <- result{rev, outcome, err}
 					return
 				}
@@ -112,12 +112,12 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 	defer cancel()
 	id = cmp.Or(id, uuid.NewString())
 	msg := s.message(key, value, expect, id)
-	for {
+	for busy := busyPause; ; busy = min(2*busy, retryPause) {
 		seq, err := via.publish(ctx, msg)
 		if err == nil {
 			return policy.Revision(seq), policy.OutcomeOK, nil
 		}
-		wait := busyPause
+		wait := busy
 		if errors.Is(err, errConflict) && expect != nil {
 			// A refusal alone proves nothing. A stream with one replica refuses the retry of a write that
 			// succeeded. A leader that was cut off may refuse a write that the new leader applies.

@@ -85,7 +85,7 @@ func TestStatusReportsALaggingReplica(t *testing.T) {
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
 	out.WriteString(statusText(d, noColours))
-	if !strings.Contains(out.String(), "\nthis node's copy of the records is incomplete: KV_regent_default: stream catching up\n") {
+	if !strings.Contains(out.String(), "\nthis node's copy of the records is incomplete: KV_regent_default: stream catching up. That is normal") {
 		t.Errorf("it says\n%s", &out)
 	}
 }

@@ -111,7 +111,7 @@ func (h *history) add(e audit.Event, log bool) {
 	if room {
 		h.waiting++
 		h.toStore <- &e
-		if e.Type == audit.AppStopped || e.Type == audit.AppExited {
+		if e.Type == audit.AppStopped || e.Type == audit.AppExited || e.Type == audit.AppStartFailed {
 			h.hasEnd.Store(true)
 		}
 		trySend(h.toJournal, &e)

@@ -87,7 +87,7 @@ func (h *history) checkSuccession(x, y *instance) {
 			name, a.Node, a.Epoch, name, b.Node, b.Epoch)
 	default:
 		h.report.Unjudged++
-		h.gap(1, "instances whose end is not recorded. If their node is down, it adds the missing events at its next start")
+		h.gap(1, "instances whose end is not recorded. If their node is down, it adds its last events at its next start")
 	}
 }
 

@@ -97,12 +97,12 @@ func (c *Config) Commands() (n int) {
 	return n
 }
 
-// The default lease leaves little time to kill commands: see policy.Lease.WithCommands.
+// A short lease leaves little time to kill commands: see policy.Lease.WithCommands.
 func (d *decoder) warnAboutManyCommands(c *Config) {
 	const many = 50
-	if c.Lease == 0 && c.Commands() > many {
+	if c.Lease < 10*time.Second && c.Commands() > many {
 		first := slices.IndexFunc(c.Apps, func(a App) bool { return len(a.Command) > 0 })
-		w := d.warnf(d.entryAt[entryID{"apps", string(c.Apps[first].Name)}], "the default lease may be too short to kill %d commands at once", c.Commands())
+		w := d.warnf(cmp.Or(c.at.lease, d.entryAt[entryID{"apps", string(c.Apps[first].Name)}]), "the lease may be too short to kill %d commands at once", c.Commands())
 		w.Hint = "set lease: 10s on all nodes, or lease: 20s with an external NATS"
 	}
 }

@@ -45,7 +45,7 @@ func TestManyCommandsNeedALease(t *testing.T) {
 		}
 		return "apps:\n" + text
 	}
-	for text, want := range map[string]bool{apps(50): false, apps(51): true, "lease: 10s\n" + apps(51): false} {
+	for text, want := range map[string]bool{apps(50): false, apps(51): true, "lease: 5s\n" + apps(51): true, "lease: 10s\n" + apps(51): false} {
 		if got := fmt.Sprint(yamlConfig(t, text).Warnings); strings.Contains(got, "to kill 51 commands") != want {
 			t.Errorf("%d lines: warnings %s", strings.Count(text, "\n"), got)
 		}

@@ -177,7 +177,7 @@ func (d *Document) Notices() (lines []string) {
 		}
 	}
 	if q.OK && q.Behind != "" {
-		lines = append(lines, "this node's copy of the records is incomplete: "+OneLine(q.Behind))
+		lines = append(lines, "this node's copy of the records is incomplete: "+OneLine(q.Behind)+". That is normal for some seconds after an election or a restart. If it lasts, run: regent doctor")
 	}
 	return lines
 }

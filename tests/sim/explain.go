@@ -52,6 +52,12 @@ func (w *World) wrongExplanation(how rest) string {
 	return ""
 }
 
+// onlyOrderSaysStop reports whether the app's record was destroyed before any node could carry out a stop.
+func (w *World) onlyOrderSaysStop(app policy.App) bool {
+	order := w.store.register(policy.Key{Kind: policy.KeyRun, Name: string(w.Knobs.headOf(app))}).asOf(w.now).Order
+	return w.store.register(policy.AppKey(app)).asOf(w.now).App == nil && order.Is(policy.OrderStop)
+}
+
 func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i int) string {
 	switch {
 	case (r != nil) != (said.State == status.AppRunning):
@@ -63,7 +69,7 @@ func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i in
 	case said.Cause == status.CauseAfter && w.awaits(i):
 	case !slices.Contains(causesOfRest[r != nil], said.Cause):
 		return "that would pass"
-	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name):
+	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name) && !w.onlyOrderSaysStop(said.Name):
 		return "it was not stopped"
 	case said.Cause == status.CauseNobody && len(st.Candidates) > 0:
 		return fmt.Sprintf("%v could", st.Candidates)

@@ -73,7 +73,7 @@ func TestTeeth(t *testing.T) {
 	}
 }
 
-// TestTeethFit checks that each edit still matches exactly one place in the source.
+// TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
 	for _, tt := range slices.Concat(teeth, packageTeeth, singletonTeeth) {
 		files, err := tt.apply("../..")
@@ -83,7 +83,20 @@ func TestTeethFit(t *testing.T) {
 		if len(files) == 0 {
 			t.Errorf("%s changes nothing", tt.name)
 		}
+		if tt.pkg != "" && !hasTest(filepath.Join("../..", tt.pkg), tt.by) {
+			t.Errorf("%s: %s has no test %s", tt.name, tt.pkg, tt.by)
+		}
 	}
+}
+
+// hasTest reports whether a pattern for "go test -run" matches a test in dir.
+func hasTest(dir, pattern string) bool {
+	top, _, _ := strings.Cut(pattern, "/")
+	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return regexp.MustCompile(`func (` + strings.TrimSuffix(top, "$") + `)`).Match(text)
+	})
 }
 
 // apply returns the changed text of each file.
@@ -546,7 +559,7 @@ var packageTeeth = []tooth{
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
 	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
-		{fileProve, "\treturn g.gone(&t)\n", "\treturn g.gone(&t) || true\n"},
+		{fileProve, "|| g.gone(&t))\n", "|| g.gone(&t)) || true\n"},
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
 	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
@@ -684,7 +697,7 @@ var packageTeeth = []tooth{
 	{name: "recovery: a new record begins below the floor", by: `I3`, edits: []edit{
 		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
 	}},
-	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestOnlyAMajorityOfLostDisksIsKeptOut", edits: []edit{
+	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestEmptyVoterJoinsOnlyBesideAMajorityWithData", edits: []edit{
 		{"policy/voters/disks.go", "|| !slices.Contains(lost, other)", "|| true"},
 	}},
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{

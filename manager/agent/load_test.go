@@ -102,11 +102,16 @@ func TestLargeFailoverKeepsTheLeaseAndDelaysNoDependant(t *testing.T) {
 		slow.write = 5 * time.Millisecond
 		slow.mu.Unlock()
 		n1.stop()
-		time.Sleep(time.Second)
-		if !slices.Contains(n2.Status().Instances, "app0001") {
-			r.t.Error("an app waits for unrelated claims")
+		time.Sleep(15 * time.Second)
+		began := map[policy.App]time.Time{}
+		n2.apps.mu.Lock()
+		for _, i := range n2.apps.all {
+			began[i.told.App] = i.begin
 		}
-		time.Sleep(10 * time.Second)
+		n2.apps.mu.Unlock()
+		if lag := began["app0001"].Sub(began["app0000"]); lag < 0 || lag > time.Second {
+			r.t.Errorf("an app has started %v after the app that it needs", lag)
+		}
 		if slices.Contains(n2.events.types(), "fenced") || !allRun(n2.Status()) {
 			r.t.Error("the new owner has lost its lease, or does not run all apps")
 		}

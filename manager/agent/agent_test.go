@@ -193,6 +193,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
 		time.Sleep(burstMax)
+		synctest.Wait()
 		lines := n.events.lines
 		last := lines[len(lines)-1]
 		if st := n.Stats(); last.Detail != "after" || last.Lost != st.EventsLost || st.EventsWaiting != 0 {

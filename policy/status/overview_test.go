@@ -63,6 +63,17 @@ func TestProblemsComeFirst(t *testing.T) {
 	}
 }
 
+// The cause is CauseStore as soon as the node notices that it can't read the records.
+func TestRowWarnsThatARunningAppWillBeKilled(t *testing.T) {
+	for _, cause := range []Cause{CauseBest, CauseStore} {
+		d := shop()
+		d.Quorum.OK, d.Quorum.Up, d.Apps, d.Apps[0].Cause = false, d.Quorum.Voters[:1], d.Apps[:1], cause
+		if notes := fmt.Sprint(d.Rows(time.Time{})[0].Notes); !strings.Contains(notes, doomedWords) {
+			t.Errorf("%s: %s", cause, notes)
+		}
+	}
+}
+
 func TestAllIsWellOnlyIfNoRowNeedsAttention(t *testing.T) {
 	for name, change := range map[string]func(*App){
 		"well":               func(*App) {},

@@ -294,10 +294,10 @@ func WaitsForLocalCopy(n node.Name) string {
 func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause], "unknown")
 	switch {
-	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0:
-		return d.Quorum.Problem()
 	case d.isDoomed(a):
 		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
+	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0:
+		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, OneLine(strings.Join(d.Waiting, "; ")))
 	case a.orderRule(d) != "":

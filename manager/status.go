@@ -74,14 +74,11 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if r.plan.external {
 		quorum.Mode = status.External
 	}
-	s, begun := r.sources.Load(), clock{}.Now()
+	s := r.sources.Load()
 	if s == nil {
 		return status.Document{Quorum: quorum}
 	}
-	q, err := s.store.quorum(ctx)                               // after an error, q.OK is false
-	if errors.Is(err, kv.ErrNoAnswer) && r.renewsSince(begun) { // on a busy machine, one question may time out
-		q, _ = s.store.quorum(ctx)
-	}
+	q := r.askForQuorum(ctx, s)
 	quorum.OK, quorum.Leader = q.OK, q.Leader
 	if q.OK || r.plan.external { // without a quorum, the store's count may be from before a change of the voters
 		quorum.Servers = cmp.Or(q.Servers, quorum.Servers)
@@ -91,7 +88,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	st := r.agent.Status()
 	if !r.plan.external {
 		quorum.Voters, quorum.GivenUp = r.roster.get().Current(), r.roster.get().GivenUp
-		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
+		quorum.Up = s.reachable(quorum.Voters, st)
 		if lost, answered := r.roster.lostDisks(); len(lost) > 0 && !quorum.OK {
 			quorum.LostDisks, quorum.Up = lost, answered
 		}
@@ -107,13 +104,30 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	return doc
 }
 
-// reaches reports whether a voter is up. This needs no leader: a voter looks at its connections to the
-// other voters, and any other node at their heartbeats.
-func (s *statusSources) reaches(voter node.Name, st *machine.Status) bool {
-	if server := s.seat.server.Load(); server != nil {
-		return voter == st.Node || slices.Contains(server.Peers(), string(voter))
+// askForQuorum asks the store's leader about the quorum. The store changes its leader after most moves of apps, and
+// on a busy machine one question may time out. So the node asks again for a moment, unless something else is wrong.
+func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum {
+	const retryFor, retryPause = time.Second, 10 * time.Millisecond
+	begun, voters := time.Now(), r.roster.get().Current()
+	for {
+		q, err := s.store.quorum(ctx)
+		noLeader := errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum)
+		tooFew := !r.plan.external && len(s.reachable(voters, r.agent.Status())) <= len(voters)/2
+		if !noLeader || tooFew || !r.canWrite() || time.Since(begun) > retryFor || !bus.Sleep(ctx, retryPause) {
+			return q
+		}
 	}
-	return slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == voter && n.State.Alive() })
+}
+
+// reachable returns the voters that are up. This needs no leader: a voter looks at its connections to the
+// other voters, and any other node at their heartbeats.
+func (s *statusSources) reachable(voters []node.Name, st *machine.Status) []node.Name {
+	return slices.DeleteFunc(slices.Clone(voters), func(voter node.Name) bool {
+		if server := s.seat.server.Load(); server != nil {
+			return voter != st.Node && !slices.Contains(server.Peers(), string(voter))
+		}
+		return !slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == voter && n.State.Alive() })
+	})
 }
 
 // awaitFirstStatus waits for the state machine of a node that has just booted. Until its first step,
@@ -193,12 +207,6 @@ func (r *reporter) Unready() (why []string) {
 func (r *reporter) canWrite() bool {
 	fence, lease := r.agent.Fence(), r.plan.lease
 	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
-}
-
-// renewsSince reports whether the store has acknowledged a renewal that was due at most one interval before the given time.
-func (r *reporter) renewsSince(t machine.Instant) bool {
-	fence, lease := r.agent.Fence(), r.plan.lease
-	return fence > 0 && fence.Sub(t) > lease.Fence()-lease.Renew
 }
 
 // watchStatus logs what the node waits for, and shows its session in the metadata of the service.

@@ -47,7 +47,7 @@ func TestTopInTmux(t *testing.T) {
 	press(`Move web to node3@lxw\?.*web stops on node1@lxw`, "j", "Enter")
 	press(`> +web +running +node3@lxw.*Move web to node3@lxw: done`, "y")
 	press(`Drain node3@lxw\?.*web would move to node1@lxw`, "d")
-	// "done" can appear before the picture shows the moves. A preview from that picture would be refused as outdated.
+	// "done" can appear before the picture shows the moves. The next preview needs them.
 	press(`drained: node3@lxw.*mailer +running +node[12]@lxw.*web +running +node1@lxw.*Drain node3@lxw: done`, "y")
 	press(`Undrain node3@lxw\?`, "Tab", "d")
 	press(`All is well.*Undrain node3@lxw: done`, "y")

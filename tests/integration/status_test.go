@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/manager"
 )
@@ -47,4 +49,32 @@ apps:
 	nodes[1].kill()
 	says(2, `web should run, but there is no quorum`, "status --check")
 	says(0, `(?s)\nno quorum: 1 of 3 voters is up, 2 are needed. Start node1@lxw or node2@lxw\n\n.*web +blocked \(no quorum\)`, "status")
+}
+
+// The store gets another leader after most moves of apps. That is no loss of the quorum.
+func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...)
+	for _, n := range three {
+		m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+	}
+	m.until("the app runs", clients["node1@lxw"], runsWhere("node1@lxw", ""))
+	c := m.client(clients["node1@lxw"])
+	store := c.store()
+	for i := range 10 {
+		var change sync.WaitGroup
+		change.Go(func() { _ = store.StepDown(t.Context(), three[1+i%2]) })
+		time.Sleep(time.Duration(i%5) * 500 * time.Microsecond) // so the question meets each phase of the change
+		asked := time.Now()
+		doc, err := c.svc.Status(t.Context(), "node1@lxw")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !doc.Quorum.OK && time.Since(asked) < time.Second { // a change can fail, and a real election takes longer
+			t.Fatalf("change %d: %s", i, doc.Quorum.Problem())
+		}
+		change.Wait()
+		c.until("the store has a leader", func() bool { q, _ := store.Quorum(t.Context()); return q.OK })
+	}
 }

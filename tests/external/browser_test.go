@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -95,11 +96,15 @@ func (b *browser) text(selector string) string {
 // sees waits until the text of an element matches. It never reloads the page.
 func (b *browser) sees(selector, pattern string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(patience); !regexp.MustCompile(pattern).MatchString(b.text(selector)); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			b.t.Fatalf("%s does not show %q, but: %s", selector, pattern, b.text(selector))
+	var seen []string
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		text := b.text(selector)
+		if regexp.MustCompile(pattern).MatchString(text) {
+			return
 		}
+		seen = slices.Compact(append(seen, text))
 	}
+	b.t.Fatalf("%s does not show %q. It has shown:\n%s", selector, pattern, strings.Join(seen, "\n"))
 }
 
 // click clicks the link or button with this text inside an element, and waits for the next page.

@@ -111,6 +111,7 @@ func (m *Machine) decideAbout(a *app) {
 	if a.Spec != nil {
 		m.decideApp(a)
 	}
+	a.crashes.next = m.nextAttempt(a)
 	a.waits, m.agenda.due = m.agenda.waitsUntil != 0, earlier(m.agenda.due, m.agenda.waitsUntil)
 }
 

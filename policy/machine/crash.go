@@ -20,6 +20,7 @@ type crashes struct {
 	lastRun  InstanceID // the instance that the field last describes
 	down     bool       // no instance has started here since the last exit, and no start or stop command has come
 	restarts int
+	next     attempt
 	upSince  Instant // when the app came up on any node; 0: it is down, or has no crashes to forget
 }
 

@@ -21,22 +21,35 @@ type CrashReport struct {
 
 func (m *Machine) crashReport(a *app) CrashReport {
 	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.isCrashLoop(), Restarts: a.crashes.restarts}
-	var next Instant
+	if next := m.nextAttempt(a); next.at > m.now {
+		r.Next = next.wall
+	}
+	return r
+}
+
+// attempt is the end of a pause after a crash or a failed start.
+type attempt struct {
+	at   Instant
+	wall policy.Time // computed only once, so that a step of the wall clock does not change the report
+}
+
+func (m *Machine) nextAttempt(a *app) attempt {
+	var at Instant
 	switch {
 	case !a.started || !a.permitted || a.run != nil:
 	case a.failed != "":
 		if a.Spec != nil || a.retriesLocally() {
-			next = a.tryAgain
+			at = a.tryAgain
 		}
 	case a.Spec == nil:
-		next = a.restartAt
+		at = a.restartAt
 	case a.claim != nil && a.claim.state == claimRestarting:
-		next = a.claim.restart
+		at = a.claim.restart
 	}
-	if next > m.now {
-		r.Next = m.cfg.Wall() + policy.Time(next.Sub(m.now).Milliseconds())
+	if at == a.crashes.next.at {
+		return a.crashes.next
 	}
-	return r
+	return attempt{at, m.wallAt(at)}
 }
 
 // addCrashes adds the reports of all nodes to the status of an app, and detects the state "backoff".

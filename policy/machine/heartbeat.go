@@ -286,9 +286,6 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 		ab.Began, ab.PID = a.run.beganWall, a.run.pid
 	}
 	ab.Crashes, ab.Failback = m.crashReport(a), a.failback
-	if told := a.told.Crashes.Next; told != 0 && ab.Crashes.Next.Sub(told).Abs() < 10*time.Millisecond { // two clocks round differently
-		ab.Crashes.Next = told
-	}
 	if a.started {
 		ab.Type = a.restartType
 	}

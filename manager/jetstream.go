@@ -90,9 +90,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 			deliver(policy.View{Lost: err.Error()})
 		}
 	}
-	// A server without a leader answers nothing, so a request that comes too early would wait for its whole timeout.
-	for begun := time.Now(); !opts.Current() && time.Since(begun) < firstLeaderMax && agent.Sleep(ctx, 5*time.Millisecond); {
-	}
+	s.awaitLeader(ctx)
 	b, err := kv.Open(ctx, s.nc, opts)
 	if err != nil {
 		return err
@@ -117,6 +115,15 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	b.AwaitCopies(ctx)
 	s.opened.Store(b)
 	return nil
+}
+
+// awaitLeader spares the first request its whole timeout: a server without a leader answers nothing.
+func (s *store) awaitLeader(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstLeaderMax)
+	defer cancel()
+	for !s.opts.Current() && ctx.Err() == nil {
+		agent.Sleep(ctx, 5*time.Millisecond)
+	}
 }
 
 func (s *store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {

@@ -140,7 +140,6 @@ type certifier struct {
 const (
 	wardenRetry  = 500 * time.Millisecond // pause between attempts to connect or to write to the history
 	certifyRetry = 10 * time.Millisecond  // pause between attempts to write the proof; short, because a failover is waiting
-	claimsFirst  = 30 * time.Millisecond  // after a death, the voters should first work for the failover, and only then for wardens
 
 	// Each attempt may take twice as long as the one before. The first is short: if the node has led the store, nobody answers it.
 	certifyMin, certifyMax = 50 * time.Millisecond, 400 * time.Millisecond
@@ -177,7 +176,7 @@ func (c *certifier) avoidOwnServer() {
 
 func (c *certifier) connect(ctx context.Context) (err error) {
 	name := string(c.watched.Node)
-	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden", RedialPause: claimsFirst}); err != nil {
+	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden", RedialPause: policy.FailoverHeadStart}); err != nil {
 		return err
 	}
 	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream})
@@ -233,7 +232,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 		}
 	}
 	// The nodes report the death too, but perhaps no other node runs.
-	time.Sleep(claimsFirst)
+	time.Sleep(policy.FailoverHeadStart)
 	for _, event := range audit.ReportDeath(c.written.Node, c.written.Death) {
 		_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
 			_, err := kv.BindHistory(c.store).Append(ctx, event)

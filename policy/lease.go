@@ -32,6 +32,9 @@ const (
 // have ever read. Without this limit, one damaged record could make them wait for years.
 const TTLMax = 10 * time.Minute
 
+// FailoverHeadStart is how long other work waits after a death, because the failover needs the disks and processors first.
+const FailoverHeadStart = 50 * time.Millisecond
+
 // Lease holds the durations that belong to one node's lease.
 type Lease struct {
 	TTL       time.Duration // other nodes may end a session that was not renewed for this long

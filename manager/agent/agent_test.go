@@ -148,26 +148,26 @@ func TestHistoryWaitsForTheEndOfABurst(t *testing.T) {
 		time.Sleep(time.Second)
 		before := len(n.events.types())
 		noteFor := func(d time.Duration) (stored int) {
-			for begun := time.Now(); time.Since(begun) < d; time.Sleep(burstGap / 2) {
+			for begun := time.Now(); time.Since(begun) < d; time.Sleep(audit.BurstGap / 2) {
 				n.Note(audit.Event{Type: audit.Config})
 			}
 			return len(n.events.types()) - before
 		}
-		if stored := noteFor(burstMax / 2); stored > 0 {
+		if stored := noteFor(audit.BurstMax / 2); stored > 0 {
 			r.t.Errorf("%d events were stored during a short burst", stored)
 		}
-		if noteFor(burstMax) == 0 {
+		if noteFor(audit.BurstMax) == 0 {
 			r.t.Error("no event was stored during a long burst")
 		}
-		time.Sleep(burstMax)
+		time.Sleep(audit.BurstMax)
 		before = len(n.events.types())
-		if n.Note(audit.Event{Type: audit.AppStopped}); noteFor(2*burstGap) == 0 {
+		if n.Note(audit.Event{Type: audit.AppStopped}); noteFor(2*audit.BurstGap) == 0 {
 			r.t.Error("the end of an instance waits for the end of a burst")
 		}
-		time.Sleep(burstMax)
+		time.Sleep(audit.BurstMax)
 		n.Note(audit.Event{Type: audit.Config})
-		if time.Sleep(2 * burstGap); n.Stats().EventsWaiting > 0 {
-			r.t.Errorf("a single event still waits after %v", 2*burstGap)
+		if time.Sleep(2 * audit.BurstGap); n.Stats().EventsWaiting > 0 {
+			r.t.Errorf("a single event still waits after %v", 2*audit.BurstGap)
 		}
 	})
 }
@@ -192,7 +192,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		n.events.mu.Unlock()
 		time.Sleep(time.Minute)
 		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
-		time.Sleep(burstMax)
+		time.Sleep(audit.BurstMax)
 		synctest.Wait()
 		lines := n.events.lines
 		last := lines[len(lines)-1]

@@ -25,8 +25,6 @@ import (
 const (
 	historyMax     = 16384                  // events that wait for the store: enough for hours of an outage, or the failover of 4000 apps
 	appendTogether = 128                    // events in one attempt
-	burstGap       = 15 * time.Millisecond  // a burst of events has ended after this time without an event
-	burstMax       = 500 * time.Millisecond // the longest wait for the end of a burst
 	logMax         = 8192                   // events that wait for the log
 	appendMax      = time.Second            // timeout of one attempt to store an event
 	appendRetry    = 200 * time.Millisecond // pause between two attempts
@@ -188,7 +186,7 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 		pause := backlog && !h.closed
 		h.mu.Unlock()
 		if pause { // leave most of the time to the leases and claims
-			time.Sleep(burstGap)
+			time.Sleep(audit.BurstGap)
 		}
 	}
 	if h.waiting > 0 {
@@ -197,24 +195,21 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 	}
 }
 
-// awaitEndOfBurst lets a failover go first. Its writes need the same disks and processors as the history. The end of an
-// instance can't wait that long: if this machine dies, nothing else shows that the next instance began later.
 func (h *history) awaitEndOfBurst() {
-	for begun, waiting, calm := time.Now(), len(h.toStore), 0; time.Since(begun) < burstMax; {
-		time.Sleep(burstGap)
-		if calm++; len(h.toStore) != waiting {
-			waiting, calm = len(h.toStore), 0
-		}
-		if h.hasEnd.Swap(false) || calm > min(waiting/10, 3) { // with many apps, the events of one burst are further apart
-			return
-		}
+	begun, burst := time.Now(), audit.Burst{Waiting: len(h.toStore)}
+	for over := false; !over; over = burst.IsOver(time.Since(begun), len(h.toStore), h.hasEnd.Swap(false)) {
+		time.Sleep(audit.BurstGap)
 	}
 }
 
 func (h *history) writeJournal(j *Journal) {
 	broken := false
 	for e := range h.toJournal {
-		err := j.write(e)
+		events := []*audit.Event{e}
+		for len(h.toJournal) > 0 && len(events) < appendTogether {
+			events = append(events, <-h.toJournal)
+		}
+		err := j.write(events...)
 		if err != nil && !broken {
 			h.log.Warn("can't keep the history on disk", "err", err)
 		}
@@ -291,24 +286,29 @@ func (j *Journal) replay(store func(...audit.Event) bool) {
 	_ = os.Remove(j.oldPath) // if the file stays, the next run repeats events, which does no harm
 }
 
-// write adds an event to the journal. A nil event removes all events of this run.
-func (j *Journal) write(e *audit.Event) error {
-	if e == nil {
-		j.size = 0
-		return j.file.Truncate(0)
+// write adds events to the journal. A nil event removes all earlier events of this run.
+func (j *Journal) write(events ...*audit.Event) (err error) {
+	var lines []byte
+	var left, death bool
+	for _, e := range events {
+		if e == nil {
+			lines, j.size, err = nil, 0, j.file.Truncate(0)
+		} else if line, invalid := e.MarshalJSON(); invalid == nil && j.size+len(lines) <= journalMax {
+			lines = append(append(lines, line...), '\n')
+			left, death = left || e.Type == audit.NodeLeft, death || e.Type == audit.NodeDown
+		}
 	}
-	line, err := json.Marshal(e)
-	if err != nil || j.size > journalMax {
+	if len(lines) == 0 {
 		return err
 	}
-	n, err := j.file.Write(append(line, '\n'))
+	n, writeErr := j.file.Write(lines)
 	j.size += n
-	if err == nil && e.Type == audit.NodeLeft {
-		err = j.file.Sync()
-	} else if e.Type == audit.NodeDown { // a failover needs the disk first
-		time.AfterFunc(2*burstGap, func() { _ = j.file.Sync() })
+	if left && writeErr == nil {
+		writeErr = j.file.Sync()
+	} else if death {
+		time.AfterFunc(policy.FailoverHeadStart, func() { _ = j.file.Sync() })
 	}
-	return err
+	return cmp.Or(err, writeErr)
 }
 
 // Close closes the file.

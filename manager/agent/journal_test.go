@@ -48,14 +48,11 @@ func TestJournalDropsEventsOnceStored(t *testing.T) {
 	if err := j.write(event(1, audit.Claimed)); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.write(nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := j.write(event(2, audit.Fenced)); err != nil {
+	if err := j.write(event(2, audit.Claimed), nil, event(3, audit.Fenced)); err != nil {
 		t.Fatal(err)
 	}
 	j.Close()
-	if left := journalIn(t, dir).old; len(left) != 1 || left[0].N != 2 {
+	if left := journalIn(t, dir).old; len(left) != 1 || left[0].N != 3 {
 		t.Errorf("left %+v", left)
 	}
 }

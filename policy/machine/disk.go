@@ -91,14 +91,10 @@ func (d *disk) trust(id policy.Identity) {
 // note writes the app's epochs to disk at once.
 func (d *disk) note(a *app) { d.changed = d.putEpochs(a) || d.changed || d.soon != 0 }
 
-// seenDelay is how long an epoch that this node has only seen waits for the disk. No start needs that write, and
-// a failover needs the disk first.
-const seenDelay = 50 * time.Millisecond
-
-// noteSoon is like note, but the write may wait for seenDelay.
+// noteSoon is like note, for an epoch that this node has only seen. No start needs that write, so it waits a moment.
 func (m *Machine) noteSoon(a *app) {
 	if m.disk.putEpochs(a) && m.disk.soon == 0 {
-		m.disk.soon = m.now.Add(seenDelay)
+		m.disk.soon = m.now.Add(policy.FailoverHeadStart)
 		m.markDirty()
 	}
 }

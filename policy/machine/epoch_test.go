@@ -113,7 +113,7 @@ func TestClaimIsAboveTheFloorOfTheBucket(t *testing.T) {
 // An epoch that this node has only seen must reach the disk too, but not during the failover of another node.
 func TestSeenEpochReachesTheDiskSoon(t *testing.T) {
 	for name, then := range map[string]func(*rig){
-		"after a short time":  func(r *rig) { r.pass(seenDelay) },
+		"after a short time":  func(r *rig) { r.pass(policy.FailoverHeadStart) },
 		"when the node stops": func(r *rig) { r.call(VerbShutdown) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -196,6 +196,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		c := b.cluster(processApp, "lease: 10s\n"+oneApp, "bench")
 		b.note("idle node with `lease: 10s`, CPU", "% of a core", idleCosts(b.t, c.withWardens())[0].cpu)
 		c.end()
+		b.t.Run("servers", b.idleServers)
 	}
 	return ours, theirs
 }

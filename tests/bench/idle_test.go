@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/tests/embeddedtest"
 )
 
 const (
@@ -105,4 +108,19 @@ func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
 		}
 	}
 	return sum
+}
+
+// idleServers measures three embedded servers that hold the records and the history, without any node.
+func (b *lab) idleServers(t *testing.T) {
+	c := embeddedtest.StartCluster(t, 3)
+	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
+	if err == nil {
+		_, err = kv.OpenHistory(t.Context(), store)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cost := idleCosts(t, [][]int{{c.PID(0)}, {c.PID(1)}, {c.PID(2)}})[0]
+	b.note("floor: the idle NATS server of a voter alone, CPU", "% of a core", cost.cpu)
+	b.note("floor: the same, resident memory", "MB", cost.resident)
 }

@@ -111,6 +111,9 @@ func (c *Cluster) Options(i int) embedded.Options {
 // Name returns the server name of member i.
 func (c *Cluster) Name(i int) string { return c.members[i].config.Name }
 
+// PID returns the process ID of member i.
+func (c *Cluster) PID(i int) int { return c.running(i).cmd.Process.Pid }
+
 // Log returns everything that member i has logged since its first start.
 func (c *Cluster) Log(i int) string { return c.members[i].log.String() }
 

@@ -7,12 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/trace"
-	"slices"
 	"time"
 
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -28,12 +25,12 @@ func traceSlowFailovers(ctx context.Context, a *agent.Agent, dir string, log *sl
 	var saved uint64 // Status.SlowFailovers at the last trace
 	var savedOnce bool
 	for range a.Statuses(ctx) {
-		if recorder == nil && failsOver(a.Status()) && agent.Sleep(ctx, traceAfter) && failsOver(a.Status()) {
+		if recorder == nil && a.Status().FailsOver && agent.Sleep(ctx, traceAfter) && a.Status().FailsOver {
 			recorder = trace.NewFlightRecorder(trace.FlightRecorderConfig{MinAge: 15 * time.Second, MaxBytes: 8 << 20})
 			_ = recorder.Start() // fails if the program has a recorder of its own
 		}
 		st := a.Status()
-		ended := !failsOver(st)
+		ended := !st.FailsOver
 		// Save at the first slow app, because the failover may never end. Save again at its end, for the later apps.
 		if path := filepath.Join(dir, traceFile); st.SlowFailovers > saved && recorder != nil && recorder.Enabled() && (ended || !savedOnce) {
 			if err := saveTrace(recorder, path); err != nil {
@@ -53,15 +50,6 @@ func traceSlowFailovers(ctx context.Context, a *agent.Agent, dir string, log *sl
 	if recorder != nil {
 		recorder.Stop()
 	}
-}
-
-// failsOver reports whether this node may be about to start an app in place of another node.
-func failsOver(st *machine.Status) bool {
-	return st.Launching || slices.ContainsFunc(st.Apps, func(a status.App) bool {
-		_, starts := slices.BinarySearch(st.Instances, a.Name)
-		listed := slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == st.Node })
-		return a.State == status.AppFailingOver && a.TimeoutMS != nil && listed || a.State == status.AppStarting && a.Node == st.Node && !starts
-	})
 }
 
 func saveTrace(recorder *trace.FlightRecorder, path string) error {

@@ -33,7 +33,7 @@ type Status struct {
 	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
 	ProofsIgnored uint64
-	Launching     bool   // the program of an app that fails over to this node does not run yet
+	FailsOver     bool   // this node may be about to start an app in place of another node
 	SlowFailovers uint64 // how many failovers to this node were slower than forecast
 }
 
@@ -69,7 +69,7 @@ func (m *Machine) status(cache *statusCache) Status {
 	}
 	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
 	cache.update(m)
-	s.Apps, s.Instances, s.Launching, s.Pauses = cache.apps, cache.instances, cache.launching, m.pauses()
+	s.Apps, s.Instances, s.FailsOver, s.Pauses = cache.apps, cache.instances, cache.failsOver, m.pauses()
 	for i := range s.Nodes {
 		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
 		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {

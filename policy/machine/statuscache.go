@@ -75,7 +75,7 @@ type statusCache struct {
 
 	apps      []status.App
 	instances []policy.App
-	launching bool
+	failsOver bool
 	running   map[node.Name][]policy.App
 }
 
@@ -96,10 +96,10 @@ func (c *statusCache) update(m *Machine) {
 		}
 		if a.run != nil {
 			next.instances = append(next.instances, a.App)
-			next.launching = next.launching || a.failover.ordered != 0
 		}
 		if next.described[i] != nil {
 			next.apps = append(next.apps, *next.described[i])
+			next.failsOver = next.failsOver || m.mayFailOverHere(a, next.described[i])
 		}
 	}
 	m.addGroups(next.apps)

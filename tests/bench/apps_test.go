@@ -67,9 +67,12 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 		})
 	}
 	if time.Sleep(settle); measureIdle {
-		cost := idleCosts(b.t, c.withWardens())[0]
-		b.note(fmt.Sprintf("idle node with %d apps, CPU", count), "% of a core", cost.cpu)
-		b.note(fmt.Sprintf("idle node with %d apps and its warden, resident memory", count), "MB", cost.resident)
+		one := b.regent(k) // the speed of a machine varies by more than the apps cost
+		costs := idleCosts(b.t, c.withWardens(), one.withWardens())
+		one.end()
+		b.note(fmt.Sprintf("idle node with %d apps, CPU", count), "% of a core", costs[0].cpu)
+		b.note("idle node with one app at the same time, CPU", "% of a core", costs[1].cpu)
+		b.note(fmt.Sprintf("idle node with %d apps and its warden, resident memory", count), "MB", costs[0].resident)
 	}
 	begin = time.Now()
 	_ = c.nodes[0].cmd.Process.Kill()

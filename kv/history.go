@@ -128,8 +128,8 @@ func (h *History) message(e audit.Event) (*nats.Msg, error) {
 	return msg, nil
 }
 
-// AppendAll adds events in their order. It sends them all before it waits for an answer. After an error, some of them
-// may be stored.
+// AppendAll adds events in their order. It sends them all before it waits for an answer, unless one reports a death.
+// After an error, some of them may be stored.
 func (h *History) AppendAll(ctx context.Context, events ...audit.Event) error {
 	if len(events) == 1 || slices.ContainsFunc(events, func(e audit.Event) bool { return e.ReportsDeath() }) {
 		for _, e := range events {

@@ -172,6 +172,24 @@ func TestHistoryWaitsForTheEndOfABurst(t *testing.T) {
 	})
 }
 
+func TestEventsOfAFailoverReachADistantStore(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n := r.boot("n1@h")
+		n.events.mu.Lock()
+		n.events.roundTrip = 600 * time.Millisecond
+		n.events.mu.Unlock()
+		for _, e := range audit.ReportDeath("n2@h", policy.Death{Session: "s", Proof: policy.ProofWarden}) {
+			n.Note(e)
+		}
+		for range 2 * appendTogether {
+			n.Note(audit.Event{Type: audit.Claimed})
+		}
+		if time.Sleep(15 * time.Second); n.Stats().EventsWaiting > 0 {
+			r.t.Errorf("%d events still wait", n.Stats().EventsWaiting)
+		}
+	})
+}
+
 func TestHistoryIsBounded(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.DiscardHandler) })

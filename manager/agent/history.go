@@ -26,7 +26,8 @@ const (
 	historyMax     = 16384                  // events that wait for the store: enough for hours of an outage, or the failover of 4000 apps
 	appendTogether = 128                    // events in one attempt
 	logMax         = 8192                   // events that wait for the log
-	appendMax      = time.Second            // timeout of one attempt to store an event
+	appendMin      = time.Second            // timeout of the first attempt to store events
+	appendMax      = 3 * time.Second        // later attempts get more time, because the store may be far away
 	appendRetry    = 200 * time.Millisecond // pause between two attempts
 	textMax        = 4 << 10                // bytes of a text from an app or a client: it must fit into a NATS message
 )
@@ -126,13 +127,14 @@ func (h *history) add(e audit.Event, log bool) {
 func (h *history) start(appendEvents func(context.Context, ...audit.Event) error, j *Journal) (flush func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	store := func(events ...audit.Event) bool { // retries until ctx ends
-		for ; ctx.Err() == nil; Sleep(ctx, appendRetry) {
-			attempt, cancel := context.WithTimeout(ctx, appendMax)
+		for timeout := appendMin; ctx.Err() == nil; Sleep(ctx, appendRetry) {
+			attempt, cancel := context.WithTimeout(ctx, timeout)
 			err := appendEvents(attempt, events...)
 			cancel()
 			if err == nil {
 				return true
 			}
+			timeout = min(timeout+appendMin/2, appendMax)
 		}
 		return false
 	}
@@ -175,7 +177,7 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 		for len(events) < appendTogether && len(h.toStore) > 0 {
 			events = append(events, *<-h.toStore)
 		}
-		stored := store(events...)
+		stored := storeInParts(store, events)
 		h.mu.Lock()
 		if !stored {
 			h.lost += uint64(len(events))
@@ -193,6 +195,21 @@ func (h *history) writeStore(store func(...audit.Event) bool) {
 		// This is normal when all nodes stop: the last ones have no quorum.
 		h.log.Info("the last events are not in the history yet: the node adds them after its next start", "events", h.waiting)
 	}
+}
+
+// storeInParts stores each report of a death alone, because the store must first look for an earlier report.
+func storeInParts(store func(...audit.Event) bool, events []audit.Event) bool {
+	for len(events) > 0 {
+		n := slices.IndexFunc(events, func(e audit.Event) bool { return e.ReportsDeath() })
+		if n < 0 {
+			n = len(events)
+		}
+		if n = max(n, 1); !store(events[:n]...) {
+			return false
+		}
+		events = events[n:]
+	}
+	return true
 }
 
 func (h *history) awaitEndOfBurst() {

@@ -231,9 +231,20 @@ type fakeHistory struct {
 	ids    map[string]bool
 	down   bool // if true, requests get no answer
 	refuse int  // number of attempts that fail immediately
+
+	roundTrip time.Duration
 }
 
 func (l *fakeHistory) Append(ctx context.Context, events ...audit.Event) error {
+	l.mu.Lock()
+	wait := l.roundTrip
+	l.mu.Unlock()
+	if slices.ContainsFunc(events, func(e audit.Event) bool { return e.ReportsDeath() }) { // as kv.History.AppendAll
+		wait *= time.Duration(len(events) + 1)
+	}
+	if wait > 0 && !Sleep(ctx, wait) {
+		return context.Cause(ctx)
+	}
 	for _, e := range events {
 		if err := l.appendOne(ctx, e); err != nil {
 			return err

@@ -70,7 +70,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 	}
 }
 
-// awaitsFirstLeader reports whether this server belongs to a new cluster that has not had a leader yet.
+// awaitsFirstLeader reports whether this server has never had a leader. Its cluster is new, or its disk is empty.
 func (s *Server) awaitsFirstLeader() bool {
 	meta := lookupRaftNode(s.nats, metaGroup)
 	if meta == nil || s.voters.Load().only {

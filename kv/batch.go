@@ -23,7 +23,7 @@ import (
 const (
 	batchMax      = 256
 	batchBytesMax = 256 << 10 // a renewal waits for at most one batch of each node
-	aloneMax      = 32        // how many writes of a refused batch are under way at once
+	aloneMax      = 32        // how many writes of apps are under way at once without a batch
 )
 
 type batcher struct {
@@ -71,14 +71,24 @@ func (s *Store) writeBatched(ctx context.Context, key string, value []byte, expe
 	case r.err != nil:
 		return 0, policy.OutcomeUnknown, wrap(r.err, "write %s", key)
 	}
-	select {
-	case b.alone <- struct{}{}:
-		defer func() { <-b.alone }()
-	case <-ctx.Done():
+	if !b.awaitTurn(ctx) {
 		return 0, policy.OutcomeUnknown, wrap(ErrNoAnswer, "write %s", key)
 	}
+	defer b.endTurn()
 	return s.write(ctx, s.records, key, value, &expect, id)
 }
+
+// awaitTurn waits until a write may go out without a batch. It returns false if ctx ends first.
+func (b *batcher) awaitTurn(ctx context.Context) bool {
+	select {
+	case b.alone <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (b *batcher) endTurn() { <-b.alone }
 
 // sendWaiting sends batches until no write waits.
 func (s *Store) sendWaiting() {

@@ -36,6 +36,12 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	}
 	switch key, other := w.Record.Key.String(), s.through(w.Alt); {
 	case other.nc != s.records.nc:
+		if w.Record.App != nil { // hundreds of single claims would delay the renewals of all nodes
+			if !s.batcher.awaitTurn(ctx) {
+				return 0, policy.OutcomeUnknown, wrap(ErrNoAnswer, "write %s", key)
+			}
+			defer s.batcher.endTurn()
+		}
 		return s.writeBothWays(ctx, other, key, value, w.Expect, cmp.Or(w.ID, uuid.NewString()))
 	case w.Record.App != nil && !w.Alt && w.ID != "":
 		return s.writeBatched(ctx, key, value, w.Expect, w.ID)

@@ -113,7 +113,7 @@ func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum
 		q, err := s.store.quorum(ctx)
 		noLeader := errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum)
 		tooFew := !r.plan.external && len(s.reachable(voters, r.agent.Status())) <= len(voters)/2
-		if !noLeader || tooFew || !r.canWrite() || time.Since(begun) > retryFor || !bus.Sleep(ctx, retryPause) {
+		if !noLeader || tooFew || !r.canWrite() && !r.opts.Hidden || time.Since(begun) > retryFor || !bus.Sleep(ctx, retryPause) {
 			return q
 		}
 	}

@@ -66,7 +66,7 @@ func (m *Machine) mayClaim(a *app) bool {
 		return true
 	case m.heldOn(a) != "":
 		return m.heldOn(a) == m.cfg.Self
-	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfBetter(a):
+	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfOthers(a):
 		return false
 	}
 	best := m.placeAndCount(a)

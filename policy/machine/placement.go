@@ -162,14 +162,18 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 	return why == ""
 }
 
-// awaitsLeaseOfBetter reports whether this node has just got its lease, and a better node is up and lacks only that.
-// When the quorum returns, all nodes register at once. The app must not go to the node that happens to be first.
-func (m *Machine) awaitsLeaseOfBetter(a *app) bool {
+// awaitsLeaseOfOthers reports whether this node has just got its lease, and an equal or better node is about to get one.
+// When the quorum returns, all nodes register at once. The node that happens to be first must not take all apps.
+func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 	registers := func(n node.Name) bool {
-		if !a.Spec.Better(n, m.cfg.Self) && (n != a.rec.Owner.Node || a.Spec.Better(m.cfg.Self, n)) || m.candidate(a, n) {
+		if a.Spec.Better(m.cfg.Self, n) || m.candidate(a, n) {
 			return false
 		}
-		why, _ := m.whyUnable(a, n, status.StandingNoSession, status.StandingNoRecords)
+		lacks := []status.Standing{status.StandingNoSession, status.StandingNoRecords}
+		if !m.reportOf(a, n).hasSession { // a node that has just booted has not read the start commands yet
+			lacks = append(lacks, status.StandingUnstarted)
+		}
+		why, _ := m.whyUnable(a, n, lacks...)
 		return why == ""
 	}
 	until := m.session.began.Add(m.cfg.Lease.TTL / 2)

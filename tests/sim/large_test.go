@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -105,4 +106,27 @@ func TestLargeCluster(t *testing.T) {
 		w.verify()
 	})
 	t.Logf("%+v", w.Stats)
+}
+
+// When the quorum returns, the nodes get their leases one after the other. The first one must not take all free apps.
+func TestAppsSpreadWhenTheQuorumReturns(t *testing.T) {
+	const nodes, apps, lease = 5, 100, 10 * time.Second
+	for seed := range uint64(4) {
+		w := New(seed+1, slowDisks(nodes, apps, time.Millisecond, lease))
+		for _, a := range w.nodes {
+			w.boot(a)
+		}
+		w.runUntil(4 * lease)
+		w.round.outage = w.now + 2*lease
+		w.crash(w.nodes[0])
+		w.crash(w.nodes[1])
+		w.runUntil(w.now + 5*lease)
+		load := map[node.Name]int{}
+		for _, r := range w.allRuns() {
+			load[r.node.name]++
+		}
+		if most := slices.Max(slices.Collect(maps.Values(load))); most > 40 || len(w.allRuns()) != apps || w.check.Err() != nil {
+			t.Errorf("seed %d: %v, %v", seed+1, load, w.check.Err())
+		}
+	}
 }

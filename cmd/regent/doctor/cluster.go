@@ -211,6 +211,10 @@ func files(d *status.Document) (checks []Check) {
 }
 
 func apps(d *status.Document) (checks []Check) {
+	const listedMax = 10 // with more lines about apps, the line about the quorum would scroll away
+	if down := slices.DeleteFunc(slices.Clone(d.Apps), func(a status.App) bool { return !d.Lacks(&a) }); !d.Quorum.OK && len(down) > listedMax {
+		return []Check{failed("apps", "fix the quorum first. To list the apps, run: regent status", "%d apps should run, but don't, and there is no quorum", len(down))}
+	}
 	for i := range d.Apps {
 		a := &d.Apps[i]
 		name, hint := "app "+string(a.Name), "for the next step, run: regent why "+string(a.Name)

@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -173,5 +175,12 @@ func TestOlderNodeIsSkipped(t *testing.T) {
 	got := Machines(&status.Document{}, Examine(t.Context(), call, []node.Name{"old@h", "dead@h"}))
 	if len(got) != 2 || got[0].Result != Skipped || got[1].Result != Warning || got[1].Detail != "dead@h is down" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestManyAppsWithoutAQuorumGetOneLine(t *testing.T) {
+	d := &status.Document{Apps: slices.Repeat([]status.App{{Name: "web", State: status.AppBlocked, Cause: status.CauseStore}}, 100)}
+	if checks := apps(d); len(checks) != 1 || !strings.Contains(fmt.Sprint(checks), "100 apps should run") {
+		t.Errorf("%d checks, the first is %+v", len(checks), checks[0])
 	}
 }

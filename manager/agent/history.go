@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -240,6 +241,9 @@ const (
 	journalMax = 8 << 20              // bytes
 )
 
+// The type is a part of the event's subject. The store would never accept an event with a damaged type.
+var isType = regexp.MustCompile(`^\w+$`)
+
 // Journal keeps events on disk until the store has them. So the next run of a node can add them to
 // the history if this run is killed, or stops without a quorum. Only the end of a node is synced.
 type Journal struct {
@@ -273,7 +277,7 @@ func (j *Journal) load(path string) (lines []byte) {
 	text, _ := io.ReadAll(io.LimitReader(f, 2*journalMax))
 	for line := range bytes.SplitSeq(text, []byte("\n")) {
 		var e audit.Event
-		if json.Unmarshal(line, &e) == nil && e.Process != "" && e.N != 0 {
+		if json.Unmarshal(line, &e) == nil && e.Process != "" && e.N != 0 && isType.MatchString(string(e.Type)) {
 			j.old = append(j.old, e)
 			lines = fmt.Appendf(lines, "%s\n", line)
 		}

@@ -61,7 +61,7 @@ func TestJournalDropsEventsOnceStored(t *testing.T) {
 func TestJournalSkipsDamagedLines(t *testing.T) {
 	dir := t.TempDir()
 	whole := `{"schema":1,"type":"fenced","life":"l","n":1}`
-	text := "garbage\n{}\n" + whole + "\n" + strings.Repeat("x", 100) + "\n" + whole[:20]
+	text := "garbage\n{}\n" + strings.Replace(whole, "fenced", "fen ed", 1) + "\n" + whole + "\n" + strings.Repeat("x", 100) + "\n" + whole[:20]
 	if err := os.WriteFile(filepath.Join(dir, journalNow), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

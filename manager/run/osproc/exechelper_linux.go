@@ -168,6 +168,7 @@ func (c *child) execute(call execCall) error {
 	args, env := strings.Join(call.args, separator), strings.Join(call.env, separator)
 	ids, _ := json.Marshal(call.ids)
 	limits, _ := json.Marshal(call.limits)
+	_ = c.process.Signal(syscall.SIGCONT) // somebody may have stopped the idle helper
 	// If the helper is dead, both calls fail and the answer is empty.
 	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids, limits)
 	answer, _ := io.ReadAll(c.socket)

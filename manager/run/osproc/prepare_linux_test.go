@@ -66,13 +66,17 @@ func TestPreparationWithoutAStartRunsNothing(t *testing.T) {
 	}
 }
 
-func TestStartReplacesAPreparedHelperThatHasDied(t *testing.T) {
-	p := prepare(t)
-	if err := syscall.Kill(p.helper, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
+func TestStartWorksIfThePreparedHelperIsDeadOrStopped(t *testing.T) {
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
+		t.Run(signal.String(), func(t *testing.T) {
+			p := prepare(t)
+			if err := syscall.Kill(p.helper, signal); err != nil {
+				t.Fatal(err)
+			}
+			if e := p.run(t).Result(); !e.Normal || p.text() == "" {
+				t.Errorf("%+v, output %q", e, p.text())
+			}
+			p.wantNothingLeft(t)
+		})
 	}
-	if e := p.run(t).Result(); !e.Normal || p.text() == "" {
-		t.Errorf("%+v, output %q", e, p.text())
-	}
-	p.wantNothingLeft(t)
 }

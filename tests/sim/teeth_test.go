@@ -250,14 +250,14 @@ var teeth = []tooth{
 	{name: "a member restarts while later ones still run", by: `G1`, edits: []edit{
 		{inMachine + "together.go", " == nil && m.turnToStop(a)", " == nil"},
 	}},
-	{name: "no self-fence", by: `machine|I4`, edits: []edit{
+	{name: "no self-fence", by: `machine|I4`, also: `why|rest`, edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
 	}},
 	{name: "expiry counts from the first sight of the session", by: `I8`, edits: []edit{
 		{inMachine + "member.go", "\tmb.unchangedSince = m.now\n\tm.noteLease", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.unchangedSince = m.now\n\t}\n\tm.noteLease"},
 		{inMachine + "failover.go", "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
 	}},
-	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, edits: []edit{
+	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, also: `why|rest`, edits: []edit{
 		{inMachine + "failover.go", "policy.Record{Node: &rec}, mb.rev)\n", "policy.Record{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
@@ -401,7 +401,7 @@ var teeth = []tooth{
 	{name: "certified, whatever session is there", by: `S4|I4`, edits: []edit{
 		{fileProof, "rec == nil || rec.Process != l.Process ||", "rec == nil ||"},
 	}},
-	{name: "a proof of death is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
+	{name: "a proof of death is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, also: `why|rest`, edits: []edit{
 		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Process != in.Process {", "rec == nil {"},
 		{inMachine + "failover.go", "\tif mb.isUp() && mb.process == in.Process {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.process == in.Process {\n"},
 	}},
@@ -620,7 +620,7 @@ var packageTeeth = []tooth{
 		{inMachine + "giveup.go", "m.takesOver(a) && a.caller(VerbTakeover) == nil", "false"},
 	}},
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
-		{inMachine + "placement.go", "!undone && !m.failedOn(a, n) ||", "true ||"},
+		{inMachine + "placement.go", "!undone && !m.failedOn(a, n) ||", "undone || true ||"},
 	}},
 	{name: "starts: an exit before ready makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitAfterAnEarlyExit", edits: []edit{
 		{inMachine + "placement.go", "last.Crashes.Down && !last.Started", "false && last.Started"},

@@ -47,6 +47,8 @@ type reporter struct {
 	log     *slog.Logger
 	sources atomic.Pointer[statusSources] // nil until the node is connected
 
+	noLeaderAt atomic.Pointer[time.Time] // when the last status found no leader; nil: it found one
+
 	mu       sync.Mutex // held while the shared status is built
 	recent   status.Document
 	recentAt time.Time
@@ -105,15 +107,21 @@ func (r *reporter) status(ctx context.Context) status.Document {
 }
 
 // askForQuorum asks the store's leader about the quorum. The store changes its leader after most moves of apps, and
-// on a busy machine one question may time out. So the node asks again for a moment, unless something else is wrong.
+// on a busy machine one question may time out. So the node asks again for a moment, unless it knows of an outage.
 func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum {
-	const retryFor, retryPause = time.Second, 10 * time.Millisecond
-	begun, voters := time.Now(), r.roster.get().Current()
-	for {
+	const retryFor, retryPause, outageLasts = time.Second, 10 * time.Millisecond, 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, retryFor)
+	defer cancel()
+	last, voters := r.noLeaderAt.Load(), r.roster.get().Current()
+	for inOutage := last != nil && time.Since(*last) < outageLasts; ; {
 		q, err := s.store.quorum(ctx)
-		noLeader := errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum)
+		if !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
+			r.noLeaderAt.Store(nil)
+			return q
+		}
 		tooFew := !r.plan.external && len(s.reachable(voters, r.agent.Status())) <= len(voters)/2
-		if !noLeader || tooFew || !r.canWrite() && !r.opts.Hidden || time.Since(begun) > retryFor || !bus.Sleep(ctx, retryPause) {
+		if inOutage || tooFew || !bus.Sleep(ctx, retryPause) {
+			r.noLeaderAt.Store(new(time.Now()))
 			return q
 		}
 	}

@@ -75,6 +75,9 @@ func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
 			t.Fatalf("change %d: %s", i, doc.Quorum.Problem())
 		}
 		change.Wait()
-		c.until("the store has a leader", func() bool { q, _ := store.Quorum(t.Context()); return q.OK })
+		c.until("the store has a leader", func() bool {
+			doc, err := c.svc.Status(t.Context(), "node1@lxw")
+			return err == nil && doc.Quorum.OK
+		})
 	}
 }

@@ -43,7 +43,7 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 			defer s.batcher.endTurn()
 		}
 		return s.writeBothWays(ctx, other, key, value, w.Expect, cmp.Or(w.ID, uuid.NewString()))
-	case w.Record.App != nil && !w.Alt && w.ID != "":
+	case w.Record.App != nil && w.ID != "":
 		return s.writeBatched(ctx, key, value, w.Expect, w.ID)
 	default:
 		return s.write(ctx, s.records, key, value, &w.Expect, w.ID)

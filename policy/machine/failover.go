@@ -49,7 +49,7 @@ type silence struct {
 	session policy.Session // the silent owner's session; empty: the owner sends heartbeats, or there is no owner
 	since   Instant
 	held    bool           // see noteHeldFailover
-	awaited bool           // the app has waited for a dependency
+	awaited bool           // the app has waited for a dependency, or for the leases of other nodes
 	atStart policy.Session // the owner's session, if it was already silent when the app was started or permitted here
 }
 

@@ -31,7 +31,7 @@ type failoverTimes struct {
 func (m *Machine) noteHeldFailover(a *app) {
 	a.silence.held = a.silence.held || !a.listed(m.cfg.Self) || a.Spec.Timeout == policy.Infinite ||
 		!a.started || !a.permitted || a.failed != "" || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil
-	a.silence.awaited = a.silence.awaited || !a.silence.held && m.awaitedApp(a) != nil
+	a.silence.awaited = a.silence.awaited || !a.silence.held && (m.awaitedApp(a) != nil || m.awaitsLeaseOfOthers(a))
 }
 
 // timeFailover is called for each claim. A claim without an answer is sent again, even if it has arrived.

@@ -3,8 +3,6 @@ package kv_test
 import (
 	"context"
 	"fmt"
-	"net"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,58 +10,15 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/port"
 )
-
-// far starts a proxy that accepts one connection and forwards its data with a delay.
-func far(t *testing.T, to string, delay time.Duration) (url string) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	type piece struct {
-		due  time.Time
-		data []byte
-	}
-	pass := func(dst, src net.Conn) {
-		pieces := make(chan piece, 10_000)
-		go func() {
-			for p := range pieces {
-				time.Sleep(time.Until(p.due))
-				_, _ = dst.Write(p.data)
-			}
-			_ = dst.Close()
-		}()
-		defer close(pieces)
-		for {
-			b := make([]byte, 64<<10)
-			n, err := src.Read(b)
-			if err != nil {
-				return
-			}
-			pieces <- piece{time.Now().Add(delay), b[:n]}
-		}
-	}
-	go func() {
-		near, err := l.Accept()
-		if err != nil {
-			return
-		}
-		if there, err := net.Dial("tcp", to); err == nil {
-			go pass(near, there)
-			pass(there, near)
-		}
-	}()
-	return "nats://" + l.Addr().String()
-}
 
 // A distant node gets a snapshot, although the records change several times during each round trip.
 func TestSnapshotLoadsDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t)
 	near := open(t, connect(t, []*server.Server{srv}))
-	nc, err := nats.Connect(far(t, strings.TrimPrefix(srv.ClientURL(), "nats://"), 20*time.Millisecond))
+	nc, err := nats.Connect(port.Far(t, srv.Addr().String(), 40*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}

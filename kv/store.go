@@ -50,6 +50,8 @@ type Options struct {
 	// Attempt limits one request to the JetStream API. 0: 400 ms. During an election servers do not
 	// answer at all, so many short attempts succeed sooner than a long one.
 	Attempt time.Duration
+	// AttemptMax is the limit if the link to the server is slow. 0: the same as Attempt.
+	AttemptMax time.Duration
 
 	// Changes, if set, delivers the messages that the bucket republishes. Otherwise Watch subscribes to them.
 	Changes <-chan *nats.Msg
@@ -79,7 +81,7 @@ type Store struct {
 
 func newStore(nc *nats.Conn, opts Options) *Store {
 	s := &Store{opts: opts, batcher: batcher{alone: make(chan struct{}, aloneMax)}}
-	client := stream{nc: nc, api: cmp.Or(opts.APIPrefix, "$JS.API"), attempt: cmp.Or(opts.Attempt, 400*time.Millisecond)}
+	client := stream{nc: nc, api: cmp.Or(opts.APIPrefix, "$JS.API"), attempt: cmp.Or(opts.Attempt, 400*time.Millisecond), attemptMax: opts.AttemptMax}
 	s.records, s.events = client, client
 	s.records.name, s.events.name = "KV_"+s.Bucket(), HistoryStream(opts.Cluster)
 	s.prefix = "$KV." + s.Bucket() + "."

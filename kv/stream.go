@@ -19,10 +19,11 @@ import (
 // stream is a client of one JetStream stream. Every request is one message and one answer, from the
 // stream's leader. The client library is not used, because it retries and may ask any replica.
 type stream struct {
-	nc      *nats.Conn
-	name    string
-	api     string        // "$JS.API", or the prefix of a domain
-	attempt time.Duration // see Options.Attempt
+	nc   *nats.Conn
+	name string
+	api  string // "$JS.API", or the prefix of a domain
+
+	attempt, attemptMax time.Duration // see Options
 }
 
 // request sends msg and decodes the answer into resp, which may be nil. It returns errNoSubscriber
@@ -34,6 +35,9 @@ func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, errNoSubsc
 	reply, err := s.nc.RequestMsgWithContext(ctx, msg)
 	if err == nil {
 		return decodeReply(reply.Data, resp)
+	}
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) && errors.Is(err, context.Canceled) { // see limitAttempt
+		err = context.DeadlineExceeded
 	}
 	class := ErrDisconnected
 	switch last := s.nc.LastError(); {
@@ -75,7 +79,7 @@ func (s stream) call(ctx context.Context, verb string, req, resp any) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.attempt)
+	ctx, cancel := s.limitAttempt(ctx)
 	defer cancel()
 	err = s.request(ctx, &nats.Msg{Subject: s.api + "." + verb, Data: body}, resp, ErrNoJetStream)
 	switch { // operators read these errors, so name the verb only if the error itself explains nothing
@@ -85,6 +89,24 @@ func (s stream) call(ctx context.Context, verb string, req, resp any) error {
 		return wrap(err, "%s", verb)
 	}
 	return err
+}
+
+// limitAttempt returns the context for one request. On a slow link, the answer may still be under way when the usual time is over.
+// So the request also waits for the answer to a ping: a server sends that answer after all earlier ones, even during an election.
+func (s stream) limitAttempt(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithTimeout(ctx, max(s.attempt, s.attemptMax))
+	if s.attemptMax <= s.attempt {
+		return ctx, cancel
+	}
+	ctx, expire := context.WithCancelCause(ctx)
+	late := time.AfterFunc(s.attempt, func() {
+		defer expire(context.DeadlineExceeded)
+		const delivery = 10 * time.Millisecond // the client hands over a pong sooner than an answer
+		if s.nc.FlushWithContext(ctx) == nil {
+			_ = pause(ctx, delivery)
+		}
+	})
+	return ctx, func() { late.Stop(); cancel() }
 }
 
 // object is the JSON body of a request to the JetStream API.

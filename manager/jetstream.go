@@ -159,8 +159,6 @@ func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
 	if err != nil {
 		return kv.Quorum{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
-	defer cancel()
 	return b.Quorum(ctx)
 }
 

@@ -279,7 +279,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	login = login.WithCookie(n.cookies.authority, cred.Cluster)
 	o := kv.Options{
 		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.memory.Identity, Recreate: true,
-		OwnAccount: !n.plan.external, Voters: n.roster.replicas, APIPrefix: login.JetStream,
+		OwnAccount: !n.plan.external, Voters: n.roster.replicas, APIPrefix: login.JetStream, AttemptMax: n.plan.lease.Request,
 		Warn: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
 	if n.seat.server.Load() != nil {

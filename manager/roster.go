@@ -35,6 +35,7 @@ const (
 	rosterFile  = "voters.json"
 	serverDir   = "nats"
 	askPeerMax  = time.Second      // for a connection to another node, and its answer
+	askFarMax   = 5 * time.Second  // the same for a node that is no voter, and gets no answer sooner: it may be far away
 	searchEvery = 2 * time.Second  // while the node lacks a session or a voter
 	formerEvery = 15 * time.Second // while the voter that was once the only one has no seat
 	searchMax   = 8                // addresses from the configuration that one repeated search tries
@@ -171,7 +172,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 // search asks all voters for a newer roster. It also tries random addresses of the configuration; others says how many.
 // It reports whether the server of a voter has answered.
 func (r *roster) search(ctx context.Context, others int) (reached bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
+	ctx, cancel := context.WithTimeout(ctx, askFarMax)
 	defer cancel()
 	known := r.urls()
 	urls := slices.Clone(known)
@@ -199,11 +200,15 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			results <- result{from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a}
 		}()
 	}
-	for range urls {
+	usualTime, late := time.After(askPeerMax), false
+	for open := len(urls); open > 0 && !(late && (reached || r.seated())); {
 		select {
 		case <-ctx.Done():
 			return reached, nil
+		case <-usualTime:
+			late = true
 		case found := <-results:
+			open--
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
 				return true, err
 			}
@@ -256,17 +261,17 @@ func (r *roster) tellFormerVoters(ctx context.Context, a *agent.Agent) {
 			}
 		}
 		var telling sync.WaitGroup
+		ctx, cancel := context.WithTimeout(ctx, askPeerMax)
 		for _, former := range r.get().Unaware(up) {
 			telling.Go(func() { _, _, _ = r.askAt(ctx, "tls://"+r.config.Override(config.Address(former)).Client) })
 		}
 		telling.Wait()
+		cancel()
 	}
 }
 
 // askAt asks the server at a URL for its roster. The name is empty if it has not answered. The error is that of the connection.
 func (r *roster) askAt(ctx context.Context, url string) (from node.Name, a answer, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, askPeerMax)
-	defer cancel()
 	conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
 	if err != nil {
 		return "", a, err

@@ -1,0 +1,23 @@
+//go:build linux
+
+package integration
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/tests/port"
+)
+
+// The node must find its voter, read the records and claim the app, although each answer takes longer than the usual timeout.
+func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	const config = "lease: 20s\nservers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper
+	voter := m.configure("near.yaml", config, "node1@lxw")["node1@lxw"]
+	m.write("far.yaml", strings.Replace(m.read("near.yaml"), voter, port.Far(t, voter, 420*time.Millisecond), 1))
+	m.begin("node", "--sname", "node1@lxw", "--config", "near.yaml", "--data", "data1", "--new-cluster")
+	m.begin("node", "--sname", "node2@lxw", "--config", "far.yaml", "--data", "data2", "--start", "myapp")
+	m.until("the app runs", voter, runsWhere("node2@lxw", ""))
+}

@@ -234,7 +234,10 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			}
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
-			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort, Checks: app.Checks}
+			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: g.killGrace, Abort: a.opts.Abort, Checks: app.Checks}
+			if r.Abort == nil {
+				r.Abort = a.abort
+			}
 			r.Cleanup = addCleanup(func(line string) { a.log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
 				r.Prepare = logins.forGo
@@ -242,6 +245,14 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			a.runners[app.Name] = r
 		}
 	}
+}
+
+// abort ends this process, because an app in Go has not returned. The log may block, so the node waits only a moment for it.
+func (a *apps) abort(reason string) {
+	const logMax = 20 * time.Millisecond
+	time.AfterFunc(logMax, func() { os.Exit(1) })
+	a.log.Error("the node ends its process: "+reason, "hint", "the app must return sooner. A longer lease gives it more time")
+	os.Exit(1)
 }
 
 // print writes a line of an app to the node's own log.

@@ -99,7 +99,7 @@ type Options struct {
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)
 	// Abort ends the program. The node calls it when an app in Go does not return although the node
-	// has lost the right to run it. nil: os.Exit(1).
+	// has lost the right to run it. nil: the node logs the reason, and calls os.Exit(1).
 	Abort func(reason string)
 }
 
@@ -212,7 +212,7 @@ func newPlan(o *Options) (p plan, err error) {
 	if p.lease, err = c.Timing(p.external); err != nil {
 		return p, err
 	}
-	p.lease = p.lease.WithCommands(c.Commands())
+	p.lease = p.lease.WithApps(c.Commands() + len(o.Apps))
 	if !p.external {
 		err = p.guessVoters(c, self)
 	}

@@ -55,10 +55,11 @@ const groupsDir = "groups"
 type guard struct {
 	samehost.Prover
 
-	id     policy.Nonce
-	groups *samehost.Groups
-	warden *warden.Client      // nil: no warden
-	timer  *samehost.KillTimer // nil: no kernel timer
+	id        policy.Nonce
+	killGrace time.Duration
+	groups    *samehost.Groups
+	warden    *warden.Client      // nil: no warden
+	timer     *samehost.KillTimer // nil: no kernel timer
 }
 
 // startGuard creates the groups file and the kernel timer, and starts the warden. The login says how the
@@ -68,7 +69,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, groups: groups}
+	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, killGrace: lease.KillGrace(), groups: groups}
 	var cleanupsOf string
 	if lease.Cleanup > 0 {
 		cleanupsOf = groups.Path()
@@ -179,11 +180,16 @@ func (c *certifier) connect(ctx context.Context) (err error) {
 	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden", RedialPause: policy.FailoverHeadStart}); err != nil {
 		return err
 	}
-	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream})
+	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream, AttemptMax: c.patienceMax()})
 	if err != nil {
 		c.conn.Close()
 	}
 	return err
+}
+
+// patienceMax grows with the lease, because a node with a long lease may be far from the store.
+func (c *certifier) patienceMax() time.Duration {
+	return max(certifyMax, policy.NewLease(c.watched.TTL, 0).Request)
 }
 
 // Renew implements warden.Certifier.
@@ -261,7 +267,7 @@ func (c *certifier) retry(ctx context.Context, pause time.Duration, warning stri
 // record no longer shows this run as alive. It is safe to repeat after an unanswered write: the next
 // read shows whether that write has arrived, and only one write can replace a given revision.
 func (c *certifier) markDead(ctx context.Context, read func(context.Context, policy.Key) (policy.Record, error)) error {
-	c.patience = min(max(2*c.patience, certifyMin), certifyMax)
+	c.patience = min(max(2*c.patience, certifyMin), c.patienceMax())
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
 	record, err := read(ctx, policy.NodeKey(c.watched.Node))

@@ -72,18 +72,21 @@ func (l Lease) WithCleanup(cleanup time.Duration) Lease {
 
 const (
 	killMin  = 200 * time.Millisecond
-	killEach = 5 * time.Millisecond // to kill one more command on a busy machine, and to see that it is gone
+	killEach = 5 * time.Millisecond // to kill one more app on a busy machine, and to see that it is gone
 )
 
-// WithCommands reserves time to kill commands, as far as the lease has time to spare. Without that time, the warden
+// WithApps reserves time to kill n apps, as far as the lease has time to spare. Without that time, the warden
 // kills the node while the node is still killing its apps. A long lease suggests a busy machine, so it reserves more.
-func (l Lease) WithCommands(n int) Lease {
+func (l Lease) WithApps(n int) Lease {
 	spare := l.Fence() - (l.Renew + 2*l.Request + l.KVOutage)
 	if wanted := max(time.Duration(n)*killEach-l.Kill/2, min((l.TTL-EmbeddedTTL)/10, time.Second)); n > 0 {
 		l.Kill += max(min(wanted, spare/2), 0)
 	}
 	return l
 }
+
+// KillGrace is how long a killed app in Go may take to return. The rest of Lease.Kill is for ending the process.
+func (l Lease) KillGrace() time.Duration { return l.Kill - 150*time.Millisecond }
 
 // ShortestLease returns the shortest valid lease that is a multiple of 0.1 s. If there is none, the
 // result is above TTLMax.
@@ -122,7 +125,7 @@ func (l Lease) Fence() time.Duration {
 	return (l.TTL-l.Reset)*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
 }
 
-// LongestFence is the Fence of a node with the same lease, but without cleanups and with few commands.
+// LongestFence is the Fence of a node with the same lease, but without cleanups and with few apps.
 func (l Lease) LongestFence() time.Duration { return l.Fence() + l.Cleanup + max(l.Kill-killMin, 0) }
 
 // Suspicion is how long a node may be silent before others suspect it: three heartbeats.

@@ -252,7 +252,7 @@ func TestUnreadableTimeBecomesUnknown(t *testing.T) {
 func TestManyCommandsGetTimeToBeKilled(t *testing.T) {
 	for _, ttl := range []time.Duration{EmbeddedTTL, 10 * time.Second} {
 		l := NewLease(ttl, EmbeddedKVOutage)
-		if many := l.WithCommands(200); (l.WithCommands(20) == l) != (ttl == EmbeddedTTL) || many.Kill <= l.Kill || many.Validate() != nil {
+		if many := l.WithApps(200); (l.WithApps(20) == l) != (ttl == EmbeddedTTL) || many.Kill <= l.Kill || many.Validate() != nil {
 			t.Errorf("lease %v: %+v with 200 commands: %v", ttl, many, many.Validate())
 		}
 	}

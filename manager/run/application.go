@@ -47,13 +47,13 @@ type Includer interface {
 
 // PrepStopper is an Application that prepares for its stop (OTP: Module:prep_stop/1). The node calls
 // PrepStop before it cancels the app's context, also if Run has returned by itself. ctx ends with the
-// stop timeout or a kill. PrepStop must then return within KillGrace.
+// stop timeout or a kill. PrepStop must then return at once: see KillGrace.
 type PrepStopper interface {
 	PrepStop(ctx context.Context)
 }
 
 // Stopper is an Application that cleans up after Run has returned (OTP: Module:stop/1). ctx ends with
-// the stop timeout or a kill. Stop must then return within KillGrace. The node only reports an error
+// the stop timeout or a kill. Stop must then return at once: see KillGrace. The node only reports an error
 // from Stop.
 type Stopper interface {
 	Stop(ctx context.Context) error

@@ -13,9 +13,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// KillGrace is how long a killed app in Go may take to return. After that, the node ends its own
-// process. This wait and the exit together must fit into the time that the lease reserves for a kill
-// (200 ms by default).
+// KillGrace is how long a killed app in Go may take to return, if the lease has no more time to spare. After that,
+// the node ends its own process.
 const KillGrace = 50 * time.Millisecond
 
 // Go is the Runner of an app inside this process.
@@ -31,9 +30,10 @@ type Go struct {
 	Prepare func(ctx context.Context, s *Start) error
 	// Cleanup runs after each instance. It may be nil.
 	Cleanup Cleanup
+	// Grace is how long a killed app may take to return. 0 means KillGrace.
+	Grace time.Duration
 	// Abort must end this process at once and not return. It is called when a killed app has not
-	// returned within KillGrace. nil means os.Exit(1) without a message, because writing one could
-	// block.
+	// returned in time. nil means os.Exit(1).
 	Abort func(reason string)
 }
 
@@ -61,13 +61,14 @@ func (g Go) Start(s Start) *Instance {
 
 // abortIfStuck ends the process if a killed app does not return. Nothing else can end a goroutine.
 func (g Go) abortIfStuck(i *Instance, app policy.App) {
+	grace := cmp.Or(g.Grace, KillGrace)
 	select {
 	case <-i.Gone():
-	case <-time.After(KillGrace):
+	case <-time.After(grace):
 		if g.Abort == nil {
 			os.Exit(1)
 		}
-		g.Abort(fmt.Sprintf("app %q is still running %v after it was killed: %v", app, KillGrace, i.Killed()))
+		g.Abort(fmt.Sprintf("app %q is still running %v after it was killed: %v", app, grace, i.Killed()))
 	}
 }
 

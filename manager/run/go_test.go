@@ -265,6 +265,16 @@ func ignoring(until <-chan struct{}) func(context.Context) error {
 	return func(context.Context) error { <-until; return nil }
 }
 
+func TestALongerGraceLetsASlowAppReturn(t *testing.T) {
+	in(t, func(t *testing.T) {
+		slow := Func(func(ctx context.Context, _ Start) error { <-ctx.Done(); time.Sleep(10 * KillGrace); return nil })
+		i := Go{New: func() Application { return slow }, Grace: 11 * KillGrace, Abort: func(reason string) { t.Error(reason) }}.Start(Start{})
+		<-i.Started()
+		i.Kill(ErrFenced)
+		<-i.Done()
+	})
+}
+
 func TestKilledAppThatHangsAbortsTheProcess(t *testing.T) {
 	in(t, func(t *testing.T) {
 		until := make(chan struct{})

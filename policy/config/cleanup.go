@@ -97,7 +97,7 @@ func (c *Config) Commands() (n int) {
 	return n
 }
 
-// A short lease leaves little time to kill commands: see policy.Lease.WithCommands.
+// A short lease leaves little time to kill commands: see policy.Lease.WithApps.
 func (d *decoder) warnAboutManyCommands(c *Config) {
 	const many = 50
 	if c.Lease < 10*time.Second && c.Commands() > many {

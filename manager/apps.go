@@ -234,7 +234,7 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			}
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
-			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: g.killGrace, Abort: a.opts.Abort, Checks: app.Checks}
+			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.opts.Config.KillGrace(app.Name, g.lease), Abort: a.opts.Abort, Checks: app.Checks}
 			if r.Abort == nil {
 				r.Abort = a.abort
 			}

@@ -110,17 +110,17 @@ func (r *reporter) status(ctx context.Context) status.Document {
 // on a busy machine one question may time out. So the node asks again for a moment, unless it knows of an outage.
 func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum {
 	const retryFor, retryPause, outageLasts = time.Second, 10 * time.Millisecond, 5 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, retryFor)
+	asking, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
 	last, voters := r.noLeaderAt.Load(), r.roster.get().Current()
 	for inOutage := last != nil && time.Since(*last) < outageLasts; ; {
-		q, err := s.store.quorum(ctx)
-		if !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
+		q, err := s.store.quorum(asking)
+		if ctx.Err() != nil || !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
 			r.noLeaderAt.Store(nil)
 			return q
 		}
 		tooFew := !r.plan.external && len(s.reachable(voters, r.agent.Status())) <= len(voters)/2
-		if inOutage || tooFew || !bus.Sleep(ctx, retryPause) {
+		if inOutage || tooFew || !bus.Sleep(asking, retryPause) {
 			r.noLeaderAt.Store(new(time.Now()))
 			return q
 		}

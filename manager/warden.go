@@ -55,11 +55,11 @@ const groupsDir = "groups"
 type guard struct {
 	samehost.Prover
 
-	id        policy.Nonce
-	killGrace time.Duration
-	groups    *samehost.Groups
-	warden    *warden.Client      // nil: no warden
-	timer     *samehost.KillTimer // nil: no kernel timer
+	id     policy.Nonce
+	lease  policy.Lease
+	groups *samehost.Groups
+	warden *warden.Client      // nil: no warden
+	timer  *samehost.KillTimer // nil: no kernel timer
 }
 
 // startGuard creates the groups file and the kernel timer, and starts the warden. The login says how the
@@ -69,7 +69,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, killGrace: lease.KillGrace(), groups: groups}
+	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, lease: lease, groups: groups}
 	var cleanupsOf string
 	if lease.Cleanup > 0 {
 		cleanupsOf = groups.Path()

@@ -43,6 +43,15 @@ func (c *Config) CleanupTime(apps ...policy.App) (sum time.Duration) {
 	return sum
 }
 
+// KillGrace returns how long an app in Go may take to return after a kill. A long lease adds no time in a group
+// with cleanups, because a cleanup can't wait for a goroutine of a later member.
+func (c *Config) KillGrace(app policy.App, lease policy.Lease) time.Duration {
+	if c.CleanupTime(c.Together(app)...) > 0 {
+		lease = policy.NewLease(0, 0)
+	}
+	return lease.KillGrace()
+}
+
 // cleanupTime returns how long the cleanup may take. The app may be nil.
 func (a *App) cleanupTime() time.Duration {
 	if a == nil || len(a.Cleanup.Command) == 0 {

@@ -38,6 +38,14 @@ func TestCleanupIsPartOfTheLease(t *testing.T) {
 	}
 }
 
+func TestALongLeaseAddsNoGraceInAGroupWithCleanups(t *testing.T) {
+	c := yamlConfig(t, "lease: 10s\ndistributed: [{app: disk, nodes: [n@h]}, {app: alone, nodes: [n@h]}]\napps: {disk: {cleanup: [x]}, web: {with: [disk]}}")
+	l, _ := c.Timing(false)
+	if l = l.WithApps(3); c.KillGrace("alone", l) != 750*time.Millisecond || c.KillGrace("web", l) != 50*time.Millisecond {
+		t.Errorf("alone has %v, and web has %v", c.KillGrace("alone", l), c.KillGrace("web", l))
+	}
+}
+
 func TestManyCommandsNeedALease(t *testing.T) {
 	apps := func(n int) (text string) {
 		for i := range n {

@@ -68,6 +68,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 type apps struct {
 	opts    *Options   // a reload replaces it
 	output  func(Line) // Options.Output
+	abort   func(app policy.App, reason string)
 	log     *slog.Logger
 	dataDir string
 	logs    *applog.Logs
@@ -236,7 +237,7 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.opts.Config.KillGrace(app.Name, g.lease), Abort: a.opts.Abort, Checks: app.Checks}
 			if r.Abort == nil {
-				r.Abort = a.abort
+				r.Abort = func(reason string) { a.abort(app.Name, reason) }
 			}
 			r.Cleanup = addCleanup(func(line string) { a.log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
@@ -245,14 +246,6 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			a.runners[app.Name] = r
 		}
 	}
-}
-
-// abort ends this process, because an app in Go has not returned. The log may block, so the node waits only a moment for it.
-func (a *apps) abort(reason string) {
-	const logMax = 20 * time.Millisecond
-	time.AfterFunc(logMax, func() { os.Exit(1) })
-	a.log.Error("the node ends its process: "+reason, "hint", "the app must return sooner. A longer lease gives it more time")
-	os.Exit(1)
 }
 
 // print writes a line of an app to the node's own log.

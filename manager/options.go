@@ -98,8 +98,8 @@ type Options struct {
 	// Output is called with every line that an app's process prints. Calls for different apps may
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)
-	// Abort ends the program. The node calls it when an app in Go does not return although the node
-	// has lost the right to run it. nil: the node logs the reason, and calls os.Exit(1).
+	// Abort ends the program. The node calls it when an app in Go does not return after its stop timeout, or after
+	// the loss of the lease. nil: the node reports the app, stops its other apps if it still has its lease, and calls os.Exit(1).
 	Abort func(reason string)
 }
 

@@ -63,7 +63,7 @@ type statusSources struct {
 func (r *reporter) connected(b *bus.Bus, s *store, own *seat) {
 	r.sources.Store(&statusSources{b, s, own})
 	l := r.plan.lease
-	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
+	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kill_grace", l.KillGrace(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
 	if tick := r.opts.Config.NetTicktime; tick > 0 {
 		r.log.Info("net_ticktime affects only messages. The lease decides when apps fail over", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
 	}

@@ -1,0 +1,74 @@
+//go:build linux
+
+package integration
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// The node ends its process, so it runs in a copy of the test program.
+func TestHangingAppInGoLetsTheOtherAppsStopFirst(t *testing.T) {
+	if os.Getenv("HANGING_NODE") != "" {
+		runNodeWithHangingApp(t)
+		return
+	}
+	t.Parallel()
+	m := newHost(t)
+	m.configure("one.yaml", `lease: 20s
+distributed: [{app: hangs, nodes: [node1@lxw]}, {app: slow, nodes: [node1@lxw]}]
+apps: {hangs: {stop: {timeout: 100ms}}}`, "node1@lxw")
+	self, _ := os.Executable()
+	p := start(t, m.dir, append(m.env, "HANGING_NODE=1"), self, "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
+	<-p.done
+	if r := p.result(); r.code != 1 || !strings.Contains(r.out, "slow has finished") || !strings.Contains(r.errOut, `the node ends its process: app \"hangs\"`) {
+		t.Errorf("%+v", r)
+	}
+}
+
+func runNodeWithHangingApp(t *testing.T) {
+	c, err := manager.LoadConfig("one.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := manager.Options{
+		Name: "node1@lxw", Config: c, DataDir: "data", NewCluster: true, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Start: []manager.StartRequest{{App: "hangs"}, {App: "slow"}},
+	}
+	running := make(chan struct{}, 2)
+	app := func(end func()) func() manager.Application {
+		return func() manager.Application {
+			return manager.Func(func(ctx context.Context, _ manager.Start) error {
+				running <- struct{}{}
+				<-ctx.Done()
+				end()
+				return nil
+			})
+		}
+	}
+	o.Apps = map[string]func() manager.Application{
+		"hangs": app(func() { select {} }),
+		"slow":  app(func() { time.Sleep(500 * time.Millisecond); fmt.Println("slow has finished") }),
+	}
+	if o.Cookie, err = manager.NewCookie(testcookie.Of("hang")); err != nil {
+		t.Fatal(err)
+	}
+	n, err := manager.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		<-running
+		<-running
+		_ = n.StopApp(t.Context(), "hangs")
+	}()
+	t.Log(n.Run(t.Context()))
+}

@@ -179,7 +179,7 @@ func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revisio
 
 // Past calls a function for every stored revision of the app records, oldest first.
 func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error {
-	err := s.records.scan(ctx, s.prefix+string(policy.KeyApp)+".>", 0, 1, func(m message) error {
+	err := s.records.scan(ctx, s.prefix+string(policy.KeyApp)+".>", 0, snapshotReaders, func(m message) error {
 		if key, ok := keyOf(s.Key(m.Subject)); ok {
 			return each(m.record(key))
 		}

@@ -62,6 +62,9 @@ type Options struct {
 	Current   func() bool             // reports whether this node's own server knows the newest list of streams
 }
 
+// SlowLink is a good Options.AttemptMax for a client that has no lease.
+const SlowLink = 5 * time.Second
+
 // Store is the bucket of one cluster. Its methods are safe for concurrent use.
 type Store struct {
 	opts    Options

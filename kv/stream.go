@@ -225,8 +225,10 @@ func (s stream) after(ctx context.Context, subject string, seq policy.Revision) 
 // once, so that a distant client can catch up. The server could send many messages for one
 // request, but would keep them all in memory.
 func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, maxParallel int, each func(message) error) error {
-	for n := 1; ; n = min(2*n, maxParallel) {
+	for news := 0; ; {
+		n := min(max(2*news, 1), maxParallel) // where the messages are far apart, all requests find the same one
 		found, errs := make([]message, n), make([]error, n)
+		news = 0
 		var wg sync.WaitGroup
 		for i := range found {
 			wg.Go(func() { found[i], errs[i] = s.after(ctx, subject, seq+policy.Revision(i)) })
@@ -239,7 +241,7 @@ func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, m
 			if m.Seq <= seq {
 				continue // several requests have found this message
 			}
-			seq = m.Seq
+			seq, news = m.Seq, news+1
 			if err := each(m); err != nil {
 				return err
 			}

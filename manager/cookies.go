@@ -290,7 +290,7 @@ func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, ours polic
 		return err
 	}
 	defer conn.Close()
-	bucket, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: a.Cluster(), Node: self, APIPrefix: login.JetStream})
+	bucket, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: a.Cluster(), Node: self, APIPrefix: login.JetStream, AttemptMax: kv.SlowLink})
 	if err != nil {
 		return fmt.Errorf("%s: %w", addr, err)
 	}

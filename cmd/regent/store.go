@@ -11,7 +11,7 @@ import (
 )
 
 func (c *client) storeOptions() kv.Options {
-	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax}
+	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink}
 }
 
 // withStore opens the store and calls use(). It retries after a short outage.

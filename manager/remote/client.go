@@ -29,7 +29,7 @@ type Client struct {
 }
 
 func (c Client) storeOptions() kv.Options {
-	return kv.Options{Cluster: string(c.Service.Cluster), APIPrefix: c.APIPrefix, Attempt: service.AskMax}
+	return kv.Options{Cluster: string(c.Service.Cluster), APIPrefix: c.APIPrefix, Attempt: service.AskMax, AttemptMax: kv.SlowLink}
 }
 
 // Store returns the cluster's bucket. Only the cluster's own account can write to it.

@@ -16,8 +16,12 @@ func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
 	m := newHost(t)
 	const config = "lease: 20s\nservers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper
 	voter := m.configure("near.yaml", config, "node1@lxw")["node1@lxw"]
-	m.write("far.yaml", strings.Replace(m.read("near.yaml"), voter, port.Far(t, voter, 420*time.Millisecond), 1))
+	far := port.Far(t, voter, 420*time.Millisecond)
+	m.write("far.yaml", strings.Replace(m.read("near.yaml"), voter, far, 1))
 	m.begin("node", "--sname", "node1@lxw", "--config", "near.yaml", "--data", "data1", "--new-cluster")
 	m.begin("node", "--sname", "node2@lxw", "--config", "far.yaml", "--data", "data2", "--start", "myapp")
 	m.until("the app runs", voter, runsWhere("node2@lxw", ""))
+	if r := m.run("events", "--server", far); r.code != 0 || !strings.Contains(r.out, "node_up") {
+		t.Errorf("the history from far away: %+v", r)
+	}
 }

@@ -10,6 +10,8 @@ func (w *World) noteDeath(write *policy.Write, rev policy.Revision) {
 	l, key, rec := &w.history, write.Record.Key, write.Record.Node
 	if last, ok := l.lastEnd[key]; ok && last.Rev == write.Expect && last.buckets == w.Stats.Buckets {
 		l.survived[last.Death] = true
+	} else if ok && rev == last.Rev { // the store has lost the death, and uses its revision again
+		delete(l.lastEnd, key)
 	}
 	if rec == nil || rec.Death.Session == "" {
 		return

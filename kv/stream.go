@@ -226,7 +226,7 @@ func (s stream) after(ctx context.Context, subject string, seq policy.Revision) 
 // request, but would keep them all in memory.
 func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, maxParallel int, each func(message) error) error {
 	for news := 0; ; {
-		n := min(max(2*news, 1), maxParallel) // where the messages are far apart, all requests find the same one
+		n := min(max(4*news, 1), maxParallel) // where the messages are far apart, all requests find the same one
 		found, errs := make([]message, n), make([]error, n)
 		news = 0
 		var wg sync.WaitGroup

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -19,22 +20,28 @@ const (
 
 // aborter ends the process of a node.
 type aborter struct {
-	node  *Node
-	stuck atomic.Int64 // apps that have not returned
+	node   *Node
+	custom func(reason string) // Options.Abort
+	stuck  atomic.Int64        // apps that have not returned
 }
 
-// abort does not return. While the node has its lease, it first stops its other apps as at a shutdown.
-func (a *aborter) abort(app policy.App, reason string) {
+// abort ends the process. As long as the node still has the right to run the app, it first stops its other apps as at a shutdown.
+func (a *aborter) abort(app policy.App, reason error) {
+	if a.custom != nil {
+		a.custom(reason.Error())
+		return
+	}
 	n, begun := a.node, time.Now()
 	a.stuck.Add(1)
 	go func() {
-		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason})
+		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
 		n.agent.Shutdown(1)
 	}()
 	for {
 		time.Sleep(abortEvery)
 		othersGone := int64(len(n.agent.Status().Instances)) <= a.stuck.Load()
-		if waited := time.Since(begun); (clock{}).Now() >= n.agent.Fence() || waited > abortMax || waited > abortMin && othersGone {
+		fenced := errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence()
+		if waited := time.Since(begun); fenced || waited > abortMax || waited > abortMin && othersGone {
 			os.Exit(1)
 		}
 	}

@@ -68,7 +68,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 type apps struct {
 	opts    *Options   // a reload replaces it
 	output  func(Line) // Options.Output
-	abort   func(app policy.App, reason string)
+	abort   func(app policy.App, reason error)
 	log     *slog.Logger
 	dataDir string
 	logs    *applog.Logs
@@ -235,10 +235,8 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			}
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
-			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.opts.Config.KillGrace(app.Name, g.lease), Abort: a.opts.Abort, Checks: app.Checks}
-			if r.Abort == nil {
-				r.Abort = func(reason string) { a.abort(app.Name, reason) }
-			}
+			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.opts.Config.KillGrace(app.Name, g.lease), Checks: app.Checks}
+			r.Abort = func(reason error) { a.abort(app.Name, reason) }
 			r.Cleanup = addCleanup(func(line string) { a.log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
 				r.Prepare = logins.forGo

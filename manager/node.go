@@ -318,7 +318,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	if !n.plan.external {
 		n.appLogins = &appLogins{urls: n.seat.urls, authority: n.cookies.authority}
 	}
-	n.apps.abort = (&aborter{node: n}).abort
+	n.apps.abort = (&aborter{node: n, custom: n.opts.Abort}).abort
 	n.onClose(n.apps.prepare(n.guard, n.appLogins))
 	return nil
 }

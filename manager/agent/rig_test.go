@@ -338,7 +338,7 @@ func (a *apps) Start(s run.Start) *run.Instance {
 	a.mu.Unlock()
 	g := run.Go{
 		New: func() run.Application { return m }, StopTimeout: time.Second,
-		Abort: func(reason string) { a.rig.t.Error(reason) },
+		Abort: func(reason error) { a.rig.t.Error(reason) },
 	}
 	return g.Start(s)
 }

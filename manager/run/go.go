@@ -33,8 +33,8 @@ type Go struct {
 	// Grace is how long a killed app may take to return. 0 means KillGrace.
 	Grace time.Duration
 	// Abort must end this process at once and not return. It is called when a killed app has not
-	// returned in time. nil means os.Exit(1).
-	Abort func(reason string)
+	// returned in time. The reason wraps the cause of the kill. nil means os.Exit(1).
+	Abort func(reason error)
 }
 
 // Start implements Runner.
@@ -68,7 +68,7 @@ func (g Go) abortIfStuck(i *Instance, app policy.App) {
 		if g.Abort == nil {
 			os.Exit(1)
 		}
-		g.Abort(fmt.Sprintf("app %q is still running %v after it was killed: %v", app, grace, i.Killed()))
+		g.Abort(fmt.Errorf("app %q is still running %v after it was killed: %w", app, grace, i.Killed()))
 	}
 }
 

@@ -86,10 +86,10 @@ type abort struct {
 	reasons []string
 }
 
-func (b *abort) call(reason string) {
+func (b *abort) call(reason error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.reasons = append(b.reasons, reason)
+	b.reasons = append(b.reasons, reason.Error())
 }
 
 func (b *abort) count() int { b.mu.Lock(); defer b.mu.Unlock(); return len(b.reasons) }
@@ -268,7 +268,7 @@ func ignoring(until <-chan struct{}) func(context.Context) error {
 func TestALongerGraceLetsASlowAppReturn(t *testing.T) {
 	in(t, func(t *testing.T) {
 		slow := Func(func(ctx context.Context, _ Start) error { <-ctx.Done(); time.Sleep(10 * KillGrace); return nil })
-		i := Go{New: func() Application { return slow }, Grace: 11 * KillGrace, Abort: func(reason string) { t.Error(reason) }}.Start(Start{})
+		i := Go{New: func() Application { return slow }, Grace: 11 * KillGrace, Abort: func(reason error) { t.Error(reason) }}.Start(Start{})
 		<-i.Started()
 		i.Kill(ErrFenced)
 		<-i.Done()

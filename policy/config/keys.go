@@ -258,7 +258,7 @@ type Stop struct {
 func (s *Stop) keys() []key {
 	return []key{
 		{"signal", signal(&s.Signal), "Asks the app to stop."},
-		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app."},
+		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed/README.md)."},
 	}
 }
 

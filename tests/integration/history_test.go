@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
 )
@@ -102,5 +104,9 @@ const outlastingLease = "lease: 25s\n"
 func (m *host) awaitNoQuorum(client string) {
 	m.t.Helper()
 	m.until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
-	within(m.t, "the history has no leader", func() bool { return strings.Contains(m.run("events").errOut, "no quorum") })
+	nc := m.client(client).nc
+	within(m.t, "the history has no leader", func() bool { // "regent events" also says so if the old leader only answers late
+		info, err := nc.Request("$JS.API.STREAM.INFO."+kv.HistoryStream("default"), nil, 2*time.Second)
+		return err != nil || !strings.Contains(string(info.Data), `"leader":`)
+	})
 }

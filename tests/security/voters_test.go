@@ -28,7 +28,8 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
+	attacker{t: t, nc: js.Conn()}.ask("STREAM.CREATE.large", jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
+	stream, err := js.Stream(t.Context(), "large")
 	for i := 0; i < consumers && err == nil; i++ {
 		_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
 	}

@@ -63,6 +63,7 @@ func (s *store) Watch(ctx context.Context, deliver func(policy.View)) error {
 		if err := s.open(ctx, deliver); err != nil {
 			if ctx.Err() == nil {
 				s.fatal(err)
+				<-ctx.Done() // another attempt would create the bucket again, and the node's end could leave it behind
 			}
 			return err
 		}

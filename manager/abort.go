@@ -3,7 +3,8 @@ package manager
 import (
 	"errors"
 	"os"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -22,24 +23,25 @@ const (
 type aborter struct {
 	node   *Node
 	custom func(reason string) // Options.Abort
-	stuck  atomic.Int64        // apps that have not returned
+	stuck  sync.Map            // the keys are the apps that have not returned in time
 }
 
-// abort ends the process. As long as the node still has the right to run the app, it first stops its other apps as at a shutdown.
+// abort ends the process. If the app has only overrun its stop timeout, the node first stops its other apps as at a shutdown.
 func (a *aborter) abort(app policy.App, reason error) {
 	if a.custom != nil {
 		a.custom(reason.Error())
 		return
 	}
 	n, begun := a.node, time.Now()
-	a.stuck.Add(1)
+	a.stuck.Store(app, nil)
+	isOther := func(app policy.App) bool { _, stuck := a.stuck.Load(app); return !stuck }
 	go func() {
 		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
 		n.agent.Shutdown(1)
 	}()
 	for {
 		time.Sleep(abortEvery)
-		othersGone := int64(len(n.agent.Status().Instances)) <= a.stuck.Load()
+		othersGone := !slices.ContainsFunc(n.agent.Status().Instances, isOther)
 		fenced := errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence()
 		if waited := time.Since(begun); fenced || waited > abortMax || waited > abortMin && othersGone {
 			os.Exit(1)

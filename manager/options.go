@@ -98,8 +98,8 @@ type Options struct {
 	// Output is called with every line that an app's process prints. Calls for different apps may
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)
-	// Abort ends the program. The node calls it when an app in Go does not return after its stop timeout, or after
-	// the loss of the lease. nil: the node reports the app, stops its other apps if it still has its lease, and calls os.Exit(1).
+	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
+	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
 	Abort func(reason string)
 }
 

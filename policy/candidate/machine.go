@@ -111,7 +111,7 @@ func (m *Machine) apply(in Input) {
 		m.commandEnded(in)
 	case Stop:
 		if c := m.claim; c != nil && c.state == releasing {
-			c.giveUpAt = min(c.giveUpAt, m.now.Boot+2*m.Lease.Request)
+			c.giveUpAt = min(c.giveUpAt, m.releaseDeadline())
 		}
 		if m.stopping = true; in.Failure.Reason != "" {
 			m.endWith(in.Failure)

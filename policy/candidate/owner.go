@@ -147,10 +147,17 @@ func (m *Machine) commandEnded(e Ended) {
 // release gives up the claim. Nothing of it may run.
 func (m *Machine) release(result Result) {
 	c := m.claim
-	c.state, c.result, c.giveUpAt = releasing, result, m.now.Boot+2*m.Lease.Request
+	c.state, c.result, c.giveUpAt = releasing, result, m.releaseDeadline()
 	if c.unrecorded = m.Job.Once && result.Outcome.finishesJob(); c.unrecorded && !m.stopping {
 		c.giveUpAt = m.now.Boot + recordMax
 	}
+}
+
+// releaseDeadline returns until when an ending candidate tries to release its claim. Without the release, the next
+// owner waits for the lease. So even with a short lease, the candidate outlasts a short stall of the store's disk.
+func (m *Machine) releaseDeadline() time.Duration {
+	const stall = 2 * time.Second
+	return m.now.Boot + max(2*m.Lease.Request, stall)
 }
 
 func (m *Machine) sendRelease() {

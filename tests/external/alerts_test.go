@@ -184,17 +184,18 @@ func TestAlertRules(t *testing.T) {
 
 // setEpochBack writes an app's record by hand, as nobody should.
 func (s *shop) setEpochBack(app string) {
-	bucket, err := streams(s.t, s.holder(testcookie.Of("external"), "node3")).KeyValue(s.t.Context(), "regent_default")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	entry, err := bucket.Get(s.t.Context(), "app."+app)
-	if err == nil {
-		_, err = bucket.Put(s.t.Context(), "app."+app, regexp.MustCompile(`"(epoch|high)":\d+`).ReplaceAll(entry.Value(), []byte(`"$1":1`)))
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	js, ctx := streams(s.t, s.holder(testcookie.Of("external"), "node3")), s.t.Context()
+	within(s.t, patience, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
+		bucket, err := js.KeyValue(ctx, "regent_default")
+		if err != nil {
+			return false
+		}
+		entry, err := bucket.Get(ctx, "app."+app)
+		if err == nil {
+			_, err = bucket.Put(ctx, "app."+app, regexp.MustCompile(`"(epoch|high)":\d+`).ReplaceAll(entry.Value(), []byte(`"$1":1`)))
+		}
+		return err == nil
+	})
 }
 
 // checkDashboard checks that each panel has data for a healthy cluster.

@@ -292,18 +292,7 @@ func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
 // A server's greeting comes before TLS, so a stranger at a dead voter's address can write it.
 func TestAddressesFromAStrangerAreNotDialed(t *testing.T) {
 	listen := func(serve func(net.Conn)) string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = l.Close() })
-		go func() {
-			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				serve(conn)
-				_ = conn.Close()
-			}
-		}()
-		return l.Addr().String()
+		return port.Serve(t, func(conn net.Conn) { serve(conn); _ = conn.Close() })
 	}
 	var greeted, trapped atomic.Bool
 	trap := listen(func(net.Conn) { trapped.Store(true) })

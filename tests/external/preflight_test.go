@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/tests/port"
 )
 
 // ends starts a node against an unusable server. The node must print one line
@@ -203,21 +205,7 @@ var versionField = regexp.MustCompile(`"version":"[^"]*"`)
 // older returns an address at which the server reports an old version.
 func older(t *testing.T, s *server) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go relay(client, strings.TrimPrefix(s.url(""), "nats://"))
-		}
-	}()
-	return "nats://" + l.Addr().String()
+	return "nats://" + port.Serve(t, func(client net.Conn) { relay(client, strings.TrimPrefix(s.url(""), "nats://")) })
 }
 
 func relay(client net.Conn, to string) {

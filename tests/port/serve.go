@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Far starts a proxy that makes an address as distant as the given round trip. It returns the proxy's address.
-func Far(t testing.TB, to string, roundTrip time.Duration) string {
+// Serve listens until the test ends, and returns its address. It calls serve() for each connection, in a new goroutine.
+func Serve(t testing.TB, serve func(net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -15,16 +15,25 @@ func Far(t testing.TB, to string, roundTrip time.Duration) string {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
-		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
-			if there, err := net.Dial("tcp", to); err != nil {
-				_ = near.Close()
-			} else {
-				go copyLate(near, there, roundTrip/2)
-				go copyLate(there, near, roundTrip/2)
-			}
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go serve(conn)
 		}
 	}()
 	return l.Addr().String()
+}
+
+// Far starts a proxy that makes an address as distant as the given round trip. It returns the proxy's address.
+func Far(t testing.TB, to string, roundTrip time.Duration) string {
+	t.Helper()
+	return Serve(t, func(near net.Conn) {
+		there, err := net.Dial("tcp", to)
+		if err != nil {
+			_ = near.Close()
+			return
+		}
+		go copyLate(near, there, roundTrip/2)
+		copyLate(there, near, roundTrip/2)
+	})
 }
 
 func copyLate(dst, src net.Conn, delay time.Duration) {

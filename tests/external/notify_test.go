@@ -30,6 +30,7 @@ func (p *pager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	mode := p.mode
 	if mode == "picky" && n.Type != notice.Refused {
+		p.refused++
 		w.WriteHeader(http.StatusBadRequest)
 	} else if (mode == "" || mode == "picky") && err == nil {
 		p.received = append(p.received, n)
@@ -49,21 +50,24 @@ func (p *pager) set(mode string) {
 	p.mode, p.refused = mode, 0
 }
 
-func (p *pager) awaitRefusal(t *testing.T) {
+func (p *pager) awaitRefusals(t *testing.T, n int) {
 	t.Helper()
 	within(t, patience, "a sender tries", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.refused > 0
+		return p.refused >= n
 	})
 }
 
 // gets waits for the next notices, and fails if they are others. A star marks a possible duplicate.
+// With a question mark, the notice may have that mark or not.
 func (p *pager) gets(t *testing.T, want ...string) {
 	t.Helper()
 	var got []string
 	defer func() {
-		if !slices.Equal(got, want) {
+		if !slices.EqualFunc(got, want, func(got, want string) bool {
+			return got == strings.Replace(want, "?", "", 1) || got == strings.Replace(want, "?", "*", 1)
+		}) {
 			t.Fatalf("the receiver has got %q, want %q", got, want)
 		}
 	}()
@@ -106,22 +110,23 @@ func TestNotify(t *testing.T) {
 	p.set("down")
 	move("node1")
 	move("node3")
-	p.awaitRefusal(t)
+	p.awaitRefusals(t, 1)
 	first.terminate()
 	second.terminate()
 	move("node2")
 	p.set("")
 	first = send(webhook...)
-	p.gets(t, "takeover node1", "takeover node3", "takeover node2")
+	p.gets(t, "takeover? node1", "takeover node3", "takeover node2") // a sender may have ended in the middle of an attempt
 
 	p.set("picky")
 	move("node1")
 	p.gets(t, "refused node1")
+	p.awaitRefusals(t, 2) // the sender offers the event once more after the stand-in
 
 	// A sender dies while it waits for the answer.
 	p.set("hangs")
 	move("node3")
-	p.awaitRefusal(t)
+	p.awaitRefusals(t, 1)
 	first.kill()
 	p.set("")
 	send(webhook...)

@@ -13,11 +13,8 @@ import (
 
 // What happens if a killed app in Go does not return? Nothing can end a goroutine, so the node ends its whole process.
 
-const (
-	abortEvery = 20 * time.Millisecond  // also the time for the log and the journal, which may block
-	abortMin   = 200 * time.Millisecond // for the history
-	abortMax   = 5 * time.Second        // for the stop of the other apps
-)
+// abortEvery is also the time for the log and the journal, which may block.
+const abortEvery = 20 * time.Millisecond
 
 // aborter ends the process of a node.
 type aborter struct {
@@ -26,7 +23,7 @@ type aborter struct {
 	stuck  sync.Map            // the keys are the apps that have not returned in time
 }
 
-// abort ends the process. If the app has only overrun its stop timeout, the node first stops its other apps as at a shutdown.
+// abort ends the process. If the app has only overrun a timeout, the node first stops its other apps as at a shutdown.
 func (a *aborter) abort(app policy.App, reason error) {
 	if a.custom != nil {
 		a.custom(reason.Error())
@@ -41,9 +38,11 @@ func (a *aborter) abort(app policy.App, reason error) {
 	}()
 	for {
 		time.Sleep(abortEvery)
-		othersGone := !slices.ContainsFunc(n.agent.Status().Instances, isOther)
-		fenced := errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence()
-		if waited := time.Since(begun); fenced || waited > abortMax || waited > abortMin && othersGone {
+		if (policy.Abort{
+			Waited:    time.Since(begun),
+			Fenced:    errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence(),
+			OthersRun: slices.ContainsFunc(n.agent.Status().Instances, isOther),
+		}).Due() {
 			os.Exit(1)
 		}
 	}

@@ -85,8 +85,11 @@ func (l Lease) WithApps(n int) Lease {
 	return l
 }
 
+// KillGraceMin is the KillGrace of a lease that has no time to spare.
+const KillGraceMin = 50 * time.Millisecond
+
 // KillGrace is how long a killed app in Go may take to return. The rest of Lease.Kill is for ending the process.
-func (l Lease) KillGrace() time.Duration { return l.Kill - 150*time.Millisecond }
+func (l Lease) KillGrace() time.Duration { return KillGraceMin + l.Kill - killMin }
 
 // ShortestLease returns the shortest valid lease that is a multiple of 0.1 s. If there is none, the
 // result is above TTLMax.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -213,7 +214,9 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 			i.AllowCleanup()
 		}
 	case machine.KillApp:
-		if i := l.instances[a.Run]; i != nil {
+		if i := l.instances[a.Run]; i != nil && a.TooSlow {
+			i.KillSlowStart(errors.New(a.Cause))
+		} else if i != nil {
 			i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause))
 		}
 	case machine.SendHeartbeat:

@@ -15,7 +15,7 @@ import (
 
 // KillGrace is how long a killed app in Go may take to return, if the lease has no more time to spare. After that,
 // the node ends its own process.
-const KillGrace = 50 * time.Millisecond
+const KillGrace = policy.KillGraceMin
 
 // Go is the Runner of an app inside this process.
 type Go struct {

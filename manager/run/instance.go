@@ -131,6 +131,12 @@ func (i *Instance) Kill(cause error) {
 	i.AllowCleanup()
 }
 
+// KillSlowStart is like Kill, for a start that has taken too long. The node still has the right to run the app.
+func (i *Instance) KillSlowStart(cause error) {
+	i.kill(cause)
+	i.AllowCleanup()
+}
+
 func (i *Instance) kill(cause error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

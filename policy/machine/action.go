@@ -52,8 +52,9 @@ type (
 
 	// KillApp kills an instance at once. Exited or StartFailed follows.
 	KillApp struct {
-		Run   InstanceID
-		Cause string
+		Run     InstanceID
+		Cause   string
+		TooSlow bool // the start has taken too long; this node still has the right to run the app
 	}
 
 	// SendHeartbeat publishes a heartbeat. It needs no answer.

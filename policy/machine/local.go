@@ -45,7 +45,7 @@ func (m *Machine) decideLocal(a *app) {
 	case a.run != nil && a.run.restart != "":
 		m.stop(a, a.run.restart)
 	case m.startOverdue(a):
-		m.abortStart(a)
+		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.run == nil && a.pending != nil:
 		m.distribute(a)
 	}

@@ -24,11 +24,6 @@ func (m *Machine) startOverdue(a *app) bool {
 	return m.passed(a.run.began.Add(cmp.Or(a.StartLimit, startMax)))
 }
 
-func (m *Machine) abortStart(a *app) {
-	m.kill(a, a.startTooLong(a.run))
-	a.run.state = runTimedOut
-}
-
 func (a *app) startTooLong(r *run) string {
 	text := fmt.Sprintf("its start was not complete after %v (start_timeout)", cmp.Or(a.StartLimit, startMax))
 	if r.condition.Check != "" {

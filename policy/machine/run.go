@@ -173,7 +173,7 @@ func (m *Machine) supervise(a *app) {
 	case c == nil || c.nonce != a.run.nonce:
 		m.kill(a, "this node has lost its claim")
 	case m.startOverdue(a):
-		m.abortStart(a)
+		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.rec == nil || m.ownsByClaim(a):
 		if why := cmp.Or(m.groupStopReason(a), m.stopReason(a)); why != "" && m.turnToStop(a) {
 			m.stop(a, why)
@@ -220,16 +220,18 @@ func (m *Machine) stop(a *app, why string) {
 	m.do(StopApp{Run: a.run.id})
 }
 
-func (m *Machine) kill(a *app, why string) {
+func (m *Machine) kill(a *app, why string) { m.killAs(runKilled, a, why) }
+
+func (m *Machine) killAs(state runState, a *app, why string) {
 	if a.run == nil || a.run.state >= runKilled {
 		return
 	}
 	if !a.run.stopping() {
 		m.emitRun(a, a.run, audit.AppStopping, why)
 	}
-	a.run.state = runKilled
+	a.run.state = state
 	m.heartbeat.changed = true
-	m.do(KillApp{Run: a.run.id, Cause: why})
+	m.do(KillApp{Run: a.run.id, Cause: why, TooSlow: state == runTimedOut})
 }
 
 func (in Started) apply(m *Machine) {

@@ -17,24 +17,30 @@ import (
 
 // The node ends its process, so it runs in a copy of the test program.
 func TestHangingAppInGoLetsTheOtherAppsStopFirst(t *testing.T) {
-	if os.Getenv("HANGING_NODE") != "" {
-		runNodeWithHangingApp(t)
+	if when := os.Getenv("HANGING_NODE"); when != "" {
+		runNodeWithHangingApp(t, when)
 		return
 	}
 	t.Parallel()
-	m := newHost(t)
-	m.configure("one.yaml", `lease: 20s
-distributed: [{app: hangs, nodes: [node1@lxw]}, {app: slow, nodes: [node1@lxw]}]
-apps: {hangs: {stop: {timeout: 100ms}}}`, "node1@lxw")
 	self, _ := os.Executable()
-	p := start(t, m.dir, append(m.env, "HANGING_NODE=1"), self, "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
-	<-p.done
-	if r := p.result(); r.code != 1 || !strings.Contains(r.out, "slow has finished") || !strings.Contains(r.errOut, `the node ends its process: app \"hangs\"`) {
-		t.Errorf("%+v", r)
+	for _, when := range []string{"start", "stop"} {
+		m := newHost(t)
+		m.configure("one.yaml", `lease: 20s
+distributed: [{app: hangs, nodes: [node1@lxw]}, {app: slow, nodes: [node1@lxw]}]
+apps: {hangs: {start_timeout: 1s, stop: {timeout: 100ms}}}`, "node1@lxw")
+		p := start(t, m.dir, append(m.env, "HANGING_NODE="+when), self, "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
+		<-p.done
+		if r := p.result(); r.code != 1 || !strings.Contains(r.out, "slow has finished") || !strings.Contains(r.errOut, `the node ends its process: app \"hangs\"`) {
+			t.Errorf("the %s hangs: %+v", when, r)
+		}
 	}
 }
 
-func runNodeWithHangingApp(t *testing.T) {
+type hangingStart struct{ manager.Application }
+
+func (hangingStart) Start(context.Context, manager.Start) error { select {} }
+
+func runNodeWithHangingApp(t *testing.T, when string) {
 	c, err := manager.LoadConfig("one.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +63,9 @@ func runNodeWithHangingApp(t *testing.T) {
 	o.Apps = map[string]func() manager.Application{
 		"hangs": app(func() { select {} }),
 		"slow":  app(func() { time.Sleep(500 * time.Millisecond); fmt.Println("slow has finished") }),
+	}
+	if when == "start" {
+		o.Apps["hangs"] = func() manager.Application { return hangingStart{} }
 	}
 	if o.Cookie, err = manager.NewCookie(testcookie.Of("hang")); err != nil {
 		t.Fatal(err)

@@ -27,6 +27,8 @@ type agenda struct {
 	claims  int  // unanswered claims at the start of the round
 	nodes   bool // some member has changed set
 
+	takeovers int // see takeoverUnderWay
+
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
 
 	held      []*app
@@ -58,7 +60,7 @@ func (m *Machine) touch(a *app) {
 }
 
 func (m *Machine) enlist(a *app) {
-	if !a.onAgenda {
+	if a.queue.skippable = false; !a.onAgenda {
 		a.onAgenda, m.agenda.apps, m.agenda.sorted = true, append(m.agenda.apps, a), false
 	}
 }
@@ -67,7 +69,7 @@ func (m *Machine) touchAll() {
 	m.markDirty()
 	m.agenda.apps, m.agenda.sorted, m.agenda.held = append(m.agenda.apps[:0:0], m.apps...), true, nil
 	for _, a := range m.apps {
-		a.onAgenda = true
+		a.onAgenda, a.queue.skippable = true, false
 	}
 }
 
@@ -98,7 +100,7 @@ func (m *Machine) decideAgenda() {
 	}
 	if g.nodes {
 		for _, a := range m.apps {
-			if !a.onAgenda && a.rec != nil && m.hasChanged(a.rec.Owner) {
+			if a.queue.skippable = false; !a.onAgenda && a.rec != nil && m.hasChanged(a.rec.Owner) {
 				m.touch(a)
 			}
 		}
@@ -133,6 +135,9 @@ func (m *Machine) closeAgenda() {
 	busy := func(a *app) bool { return !m.atRest(a) }
 	notHeld := func(a *app) bool { return busy(a) && !m.isHeld(a) }
 	m.agenda.apps = slices.DeleteFunc(m.agenda.apps, func(a *app) bool {
+		if a.queue.skippable {
+			return false
+		}
 		m.noteDecided(a)
 		a.onAgenda = m.dirty || busy(a) || slices.ContainsFunc(m.group(a), busy)
 		if a.onAgenda && !m.dirty && !slices.ContainsFunc(m.groupOrSelf(a), notHeld) {
@@ -160,9 +165,14 @@ func (m *Machine) isHeld(a *app) bool {
 	return a.Spec != nil && (m.pauseOf(a) != nil || a.failback.At != 0) && m.isSettled(a, true)
 }
 
+// hasCommands reports whether this node still works on a command or on a reload that concerns the app.
+func (m *Machine) hasCommands(a *app) bool {
+	return len(a.callers) > 0 || a.intent != nil || a.order != orderNone || a.take == takeCommand ||
+		a.pending != nil || m.storesPermit(a) || m.announces(a) != (a.announced > 0)
+}
+
 func (m *Machine) isSettled(a *app, held bool) bool {
-	if a.throttled || a.req != nil || len(a.callers) > 0 || a.intent != nil || a.order != orderNone || a.take == takeCommand ||
-		a.pending != nil || m.storesPermit(a) || m.announces(a) != (a.announced > 0) {
+	if a.queue.reason == forRoom || a.req != nil || m.hasCommands(a) {
 		return false
 	}
 	runsToo := func(mb *member, ab *AppHeartbeat) bool { return a.isSecondInstance(mb, ab) && mb.isUp() }
@@ -189,7 +199,7 @@ func (m *Machine) runsOnFirstChoice(a *app) bool {
 	return slices.Contains(a.Spec.Groups[0], m.liveOwner(a))
 }
 
-// CheckRest decides again about each app that is not on the agenda. It returns an error if that changes anything, or if
+// CheckRest decides again about each app that a round would skip. It returns an error if that changes anything, or if
 // the heartbeats or the status have missed a change. It is slow.
 func (m *Machine) CheckRest() error {
 	if m.dirty || m.phase == PhaseLeft {
@@ -197,13 +207,13 @@ func (m *Machine) CheckRest() error {
 	}
 	defer func(at, due Instant) { m.wakeAt, m.agenda.due = at, due }(m.wakeAt, m.agenda.due)
 	for _, a := range m.apps {
-		if a.onAgenda {
+		if a.onAgenda && !m.staysQueued(a) {
 			continue
 		}
 		before := a.clone()
 		m.decidePermit(a)
 		m.decideAbout(a)
-		if a.waits, a.throttled = before.waits, false; len(m.actions) > 0 || m.dirty || !reflect.DeepEqual(before, a) {
+		if a.waits, a.queue = before.waits, before.queue; len(m.actions) > 0 || m.dirty || !reflect.DeepEqual(before, a) {
 			return fmt.Errorf("%w: %s was not at rest: actions %+v, %s", ErrInvariant, a.App, m.actions, difference(*before, *a))
 		}
 		if now := m.appHeartbeat(a); !a.untold && now != a.told {

@@ -44,8 +44,8 @@ type app struct {
 	onAgenda        bool
 	waits           bool   // its last decision has waited for a time
 	vanished        string // see ProgramsChecked
-	throttled       bool   // its last decision could not write
-	untold, unshown bool   // it was decided since the last heartbeat; since the last status
+	queue           queue
+	untold, unshown bool // it was decided since the last heartbeat; since the last status
 }
 
 // clone returns a copy that shares nothing that the machine changes in place.
@@ -87,21 +87,31 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claims = 0
+	m.agenda.claims, m.agenda.takeovers = 0, 0
 	for _, a := range m.agenda.apps {
 		if a.req != nil && a.req.op == OpClaim {
 			m.agenda.claims++
 		}
+		if m.takeoverUnderWay(a) {
+			m.agenda.takeovers++
+		}
 	}
 	for _, a := range m.agenda.apps {
+		if m.staysQueued(a) {
+			m.skip(a)
+			continue
+		}
+		dirty := m.dirty
+		m.dirty = false
 		m.decideAbout(a)
 		m.noteDecided(a)
+		a.queue.skippable, m.dirty = !m.dirty && m.onlyQueues(a), m.dirty || dirty
 	}
 }
 
 func (m *Machine) decideAbout(a *app) {
 	m.agenda.waitsUntil = 0
-	a.throttled = false
+	a.queue = queue{}
 	m.forgetCrashes(a)
 	m.reportEarlierCleanupFailure(a)
 	m.followOrder(a)
@@ -136,6 +146,9 @@ func (m *Machine) decideApp(a *app) {
 	if a.req == nil && m.passed(a.notBefore) {
 		m.decideWrite(a)
 	}
+	if a.req != nil && !a.req.resolving {
+		a.queue.reason = forAnswer
+	}
 }
 
 // decideWrite sends at most one write of the app's record.
@@ -145,7 +158,7 @@ func (m *Machine) decideWrite(a *app) {
 		m.reassert(a)
 	case !m.mayWriteApps():
 	case m.throttle.full() && !m.onlyWatches(a):
-		a.throttled = true
+		a.queue.reason = forRoom
 	case m.orderIsDue(a):
 		m.carryOutOrder(a)
 	case rec == nil:

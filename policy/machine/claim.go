@@ -70,7 +70,11 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	}
 	best := m.placeAndCount(a)
-	return best == m.cfg.Self || m.equalDoesNotClaim(a, best)
+	if a.Spec.Better(best, m.cfg.Self) {
+		a.queue = queue{reason: forBetterNode, node: best}
+		return false
+	}
+	return best == m.cfg.Self || m.equalDoesNotClaim(a)
 }
 
 // freeByRecord reports whether the app's record is trustworthy and does not reserve the app for another node.

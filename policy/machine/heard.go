@@ -75,7 +75,10 @@ func (in Heard) apply(m *Machine) {
 			m.askForFull(mb)
 		}
 	default:
-		mb.behindAt = cmp.Or(mb.behindAt, m.now)
+		if mb.behindAt == 0 {
+			mb.behindAt = m.now
+			m.touchNode(mb)
+		}
 		m.askForFull(mb)
 	}
 }

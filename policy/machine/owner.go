@@ -13,6 +13,9 @@ import (
 // claimsFirst is how many unanswered claims make a node postpone the news that an app runs.
 const claimsFirst = 8
 
+// claimsGoFirst reports whether apps that don't run yet need the store more urgently than those that do.
+func (m *Machine) claimsGoFirst() bool { return m.agenda.claims > claimsFirst }
+
 // decideOwned decides what this node, the owner, writes to the app's record next.
 func (m *Machine) decideOwned(a *app) {
 	if !m.ownsByClaim(a) {
@@ -22,7 +25,8 @@ func (m *Machine) decideOwned(a *app) {
 	a.take = takeNone
 	rec, c := a.rec, a.claim
 	switch up := a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a); {
-	case up && m.agenda.claims > claimsFirst: // apps that don't run yet need the store more urgently
+	case up && m.claimsGoFirst():
+		a.queue.reason = forClaims
 	case up:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()

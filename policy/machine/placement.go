@@ -30,10 +30,16 @@ func (m *Machine) countWeights() weights {
 // placeAndCount returns the node that should get the app, and adds the app to that node's load.
 func (m *Machine) placeAndCount(a *app) node.Name { return m.place(a, &m.loads) }
 
-func (m *Machine) place(a *app, loads *weights) node.Name {
-	if *loads == nil { // most rounds never need the count
+// countOnce fills loads at its first use, because most rounds never need the count.
+func (m *Machine) countOnce(loads *weights) weights {
+	if *loads == nil {
 		*loads = m.countWeights()
 	}
+	return *loads
+}
+
+func (m *Machine) place(a *app, loads *weights) node.Name {
+	m.countOnce(loads)
 	var candidates []node.Name
 	for _, equals := range a.Spec.Groups {
 		for _, n := range equals {
@@ -85,10 +91,7 @@ type yielding struct {
 
 // equalDoesNotClaim reports whether this node has waited long enough for the claim of an equal
 // node. Two nodes that count the apps differently would otherwise wait for each other for ever.
-func (m *Machine) equalDoesNotClaim(a *app, best node.Name) bool {
-	if a.Spec.Better(best, m.cfg.Self) {
-		return false
-	}
+func (m *Machine) equalDoesNotClaim(a *app) bool {
 	if a.yielding.rev != a.rev {
 		a.yielding = yielding{rev: a.rev, since: m.now}
 	}

@@ -133,6 +133,16 @@ func (m *Machine) decideTakeover(a *app) {
 	}
 }
 
+// takeoversMax is how many apps a node takes over by priority at once. Each app is down from its stop until this node has
+// claimed it. Without a limit, the messages about all these moves could fill a narrow link, and delay the claims.
+const takeoversMax = 16
+
+// takeoverUnderWay reports whether this node has asked for the app, and has not got it yet. An app that needs longer than
+// a lease to stop does not count.
+func (m *Machine) takeoverUnderWay(a *app) bool {
+	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.basisPassed(a.since.Add(m.cfg.Lease.TTL))
+}
+
 // awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
 // lease. This node may then wrongly take itself for the best. The wait ends after one lease.
 func (m *Machine) awaitsBetter(a *app) bool {
@@ -236,10 +246,11 @@ func (m *Machine) relist(a *app, s *policy.Spec) {
 // has no right to the app yet.
 func (m *Machine) ask(a *app) {
 	next, command := a.rec.Next, a.take == takeCommand
-	if m.live(next) && !command && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node)) {
+	if !command && (m.agenda.takeovers >= takeoversMax || m.live(next) && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node))) {
 		return
 	}
 	a.askedInSpec = a.specVersion
+	m.agenda.takeovers++
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command

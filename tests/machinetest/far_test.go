@@ -104,3 +104,49 @@ func TestLinkBecomesSlowWhenTheFailoverBegins(t *testing.T) {
 		t.Errorf("only %d apps run", running)
 	}
 }
+
+// failback returns a cluster whose 50 apps run on n2, just after the better node n1 has booted.
+func failback(t *testing.T) (c *cluster, n1, n2 *testNode) {
+	c = farStandby(t, 50, true)
+	n1, n2 = c.node("n1"), c.node("n2")
+	n2.far.rtt = 0
+	n1.kill()
+	c.run(2 * c.lease.TTL)
+	n1.boot()
+	return c, n1, n2
+}
+
+func TestFailbackStopsFewAppsAtOnce(t *testing.T) {
+	c, n1, n2 := failback(t)
+	n1.far.rtt = slowLink
+	for range 600 {
+		if c.run(slowLink / 10); len(n1.runIDs())+len(n2.runIDs()) < 50-16 {
+			t.Fatalf("only %d and %d apps run", len(n1.runIDs()), len(n2.runIDs()))
+		}
+	}
+	if len(n1.runIDs()) != 50 {
+		t.Errorf("only %d apps have moved back", len(n1.runIDs()))
+	}
+}
+
+func TestAppsThatStopSlowlyDoNotBlockAFailback(t *testing.T) {
+	c, n1, n2 := failback(t)
+	n2.slowStop = 10 * c.lease.TTL
+	if c.run(n2.slowStop + 5*c.lease.TTL); len(n1.runIDs()) != 50 {
+		t.Errorf("only %d apps have moved back", len(n1.runIDs()))
+	}
+}
+
+// The third node has left the apps to the second. No record of an app changes when the second dies.
+func TestBetterNodeDiesBeforeItClaims(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2", "n3"))))
+	c.bootAll()
+	c.run(2 * c.lease.TTL)
+	c.node("n2").lose = 1000
+	c.node("n1").kill()
+	c.run(3 * c.lease.TTL)
+	c.node("n2").kill()
+	if c.run(3 * c.lease.TTL); len(c.node("n3").runIDs()) != 1 {
+		c.failWithTrace("n3 does not run the app")
+	}
+}

@@ -540,6 +540,9 @@ var packageTeeth = []tooth{
 	{name: "package machine: only witnesses name epochs after a rollback", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
 		{inMachine + "agenda.go", "now.setBack || m.isWitness()", "m.isWitness()"},
 	}},
+	{name: "package machine: a queued app misses the death of the better node", pkg: "tests/machinetest", by: "TestBetterNodeDiesBeforeItClaims", edits: []edit{
+		{inMachine + "agenda.go", "a.queue.skippable = false; !a.onAgenda && a.rec != nil", "!a.onAgenda && a.rec != nil"},
+	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},

@@ -187,8 +187,18 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
 	heard := &voters.Heard{At: time.Now(), Disks: map[node.Name]string{}}
-	defer r.heard.Store(heard)
+	late := map[string]node.Name{} // by URL: the voters that have neither answered nor refused the connection
+	for _, s := range r.seats(r.get()) {
+		late["tls://"+s.Client] = s.Node
+	}
+	defer func() {
+		for _, n := range late {
+			heard.NoteLate(n, r.lastHeard())
+		}
+		r.heard.Store(heard)
+	}()
 	type result struct {
+		url     string
 		from    node.Name // empty: there was no answer
 		reached bool
 		answer
@@ -197,18 +207,20 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 	for _, url := range urls {
 		go func() {
 			from, a, err := r.askAt(ctx, url)
-			results <- result{from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a}
+			results <- result{url, from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a}
 		}()
 	}
-	usualTime, late := time.After(askPeerMax), false
-	for open := len(urls); open > 0 && !(late && (reached || r.seated())); {
+	usualTime, overdue := time.After(askPeerMax), false
+	for open := len(urls); open > 0 && !(overdue && (reached || r.seated())); {
 		select {
 		case <-ctx.Done():
 			return reached, nil
 		case <-usualTime:
-			late = true
+			overdue = true
 		case found := <-results:
-			open--
+			if open--; found.from != "" || !found.reached {
+				delete(late, found.url)
+			}
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {
 				return true, err
 			}

@@ -54,4 +54,13 @@ type Heard struct {
 	At         time.Time // when the search began
 	Disks      map[node.Name]string
 	WithQuorum []node.Name // the servers that see a leader
+	late       []node.Name
+}
+
+// NoteLate is for a server whose answer has not come in time. Its disk from the search before still counts, but only
+// once. On a busy machine, one late answer does not mean that the voter is down.
+func (h *Heard) NoteLate(n node.Name, before Heard) {
+	if disk, answered := before.Disks[n]; answered && !slices.Contains(before.late, n) {
+		h.Disks[n], h.late = disk, append(h.late, n)
+	}
 }

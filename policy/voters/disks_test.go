@@ -30,3 +30,14 @@ func TestEmptyVoterJoinsOnlyBesideAMajorityWithData(t *testing.T) {
 		}
 	}
 }
+
+func TestLateVoterKeepsItsDiskForOneSearch(t *testing.T) {
+	before := Heard{Disks: map[node.Name]string{"a@h": "disk"}}
+	for _, want := range []string{"disk", "", ""} {
+		now := Heard{Disks: map[node.Name]string{}}
+		if now.NoteLate("a@h", before); now.Disks["a@h"] != want {
+			t.Errorf("the disk is %q, want %q", now.Disks["a@h"], want)
+		}
+		before = now
+	}
+}

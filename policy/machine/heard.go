@@ -112,6 +112,9 @@ func (m *Machine) askForFull(mb *member) {
 // learnDetails takes a full heartbeat, or the changes of the next edition.
 func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	old := &mb.heartbeat
+	if !b.Full {
+		b.Config = cmp.Or(b.Config, old.Config)
+	}
 	if !mb.known || mb.behindAt != 0 || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
 		m.touchNode(mb)
 	}

@@ -36,7 +36,7 @@ type Heartbeat struct {
 	Seq     policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to this revision
 
 	Full    bool `json:"full,omitempty"`    // the heartbeat has all details
-	Changes bool `json:"changes,omitempty"` // it has all details, but only the apps that differ from the previous edition
+	Changes bool `json:"changes,omitempty"` // it has all details, but the apps and Config only if they differ from the previous edition
 	Direct  bool `json:"direct,omitempty"`  // it goes only to some nodes
 	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
 
@@ -185,6 +185,7 @@ func (m *Machine) sendHeartbeat() {
 	b := &m.heartbeat
 	first, details, apps := b.told.Edition == 0, m.details(), m.changedApps()
 	news := first || len(apps) > 0 || !reflect.DeepEqual(details, b.told)
+	sameConfig := details.Config.Equal(b.told.Config)
 	if news {
 		b.told = details
 		b.told.Edition++
@@ -204,6 +205,9 @@ func (m *Machine) sendHeartbeat() {
 	case news:
 		out = b.told
 		out.Changes, out.Apps = true, apps
+		if sameConfig { // it has a hash for each app
+			out.Config = nil
+		}
 	}
 	m.send(out, nil)
 	b.changed, b.due = false, m.now.Add(m.cfg.Lease.Heartbeat)

@@ -52,3 +52,31 @@ func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 		t.Errorf("the last change waits for %v", wait)
 	}
 }
+
+// The hashes of 100 apps are many times as large as the news about one app.
+func TestChangesCarryTheFilesOnlyIfTheyDiffer(t *testing.T) {
+	r, other := newRig(t, as(n1)), newRig(t, as(n2), config(func(c *Config) { c.Process = "other" }))
+	tell := func(in Input) (config *policy.Files) {
+		r.now = r.now.Add(r.lease().Heartbeat)
+		for _, a := range r.m.Step(r.now, in) {
+			if send, ok := a.(SendHeartbeat); ok {
+				other.step(Heard{Heartbeat: send.Heartbeat})
+				config = send.Heartbeat.Config
+			}
+		}
+		return config
+	}
+	r.m.sendFullTo(r.m.member(n2), false)
+	tell(Tick{})
+	files := policy.Files{Hashes: map[string]string{"apps.myapp": "1"}}
+	if !tell(FilesRead{Files: files}).Equal(&files) {
+		t.Fatal("the heartbeat lacks the new hashes")
+	}
+	edition := r.m.heartbeat.told.Edition
+	if tell(Command{ID: 1, Verb: VerbPermit, App: r.spec.App}) != nil || r.m.heartbeat.told.Edition == edition {
+		t.Error("want a new edition without the hashes")
+	}
+	if known := other.m.member(r.m.cfg.Self).heartbeat; known.Edition == edition || !known.Config.Equal(&files) {
+		t.Errorf("the other node knows %+v", known)
+	}
+}

@@ -74,8 +74,10 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
 RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/run$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
+# "make race QUICK=1" also leaves these out. CI does so to stay within its time.
+RACE_SLOWEST = /tests/security$$|/cmd/regent$$
 race: ## the tests with the race detector, in a shorter form
-	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)')
+	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)$(if $(QUICK),|$(RACE_SLOWEST))')
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 

@@ -87,14 +87,15 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claims, m.agenda.takeovers = 0, 0
+	m.agenda.claims, m.agenda.takeovers, m.agenda.moving = 0, 0, false
 	for _, a := range m.agenda.apps {
 		if a.req != nil && a.req.op == OpClaim {
 			m.agenda.claims++
 		}
 		if m.takeoverUnderWay(a) {
-			m.agenda.takeovers++
+			m.agenda.takeovers += len(m.groupOrSelf(a))
 		}
+		m.agenda.moving = m.agenda.moving || m.agenda.takeovers > 0 || a.rec != nil && m.live(a.rec.Next)
 	}
 	for _, a := range m.agenda.apps {
 		if m.staysQueued(a) {

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -137,6 +138,11 @@ func (m *Machine) decideTakeover(a *app) {
 // claimed it. Without a limit, the messages about all these moves could fill a narrow link, and delay the claims.
 const takeoversMax = 16
 
+// awaitsOtherTakeovers reports whether the app must wait for its turn. It need not if a person waits for it.
+func (m *Machine) awaitsOtherTakeovers(a *app) bool {
+	return m.agenda.takeovers >= takeoversMax && !slices.ContainsFunc(a.callers, func(c *call) bool { return !c.AtBoot })
+}
+
 // takeoverUnderWay reports whether this node has asked for the app, and has not got it yet. An app that needs longer than
 // a lease to stop does not count.
 func (m *Machine) takeoverUnderWay(a *app) bool {
@@ -194,7 +200,7 @@ func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.
 // over much later, when the best node goes down. The wait gives nodes of equal priority time to divide
 // the apps among themselves.
 func (m *Machine) expireReturn(a *app, wants bool) {
-	if wants || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) || !a.respecified() { // the last check is slow
+	if wants || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) || !a.respecified() || m.returnIsOpen(a) { // the last checks are slow
 		a.passedOver = 0
 		return
 	}
@@ -202,6 +208,13 @@ func (m *Machine) expireReturn(a *app, wants bool) {
 	if m.passed(a.passedOver.Add(equalsWait)) {
 		a.noTakeoverIn, a.passedOver = m.session.id, 0
 	}
+}
+
+// returnIsOpen reports whether this node may still be chosen to take the app over. Other moves change the loads of equal
+// nodes, and the app may wait for a dependency, a pause or its setting "failback".
+func (m *Machine) returnIsOpen(a *app) bool {
+	hasRight := a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) && (!a.respecified() || m.hasReturned(a)) && m.candidate(a, m.cfg.Self)
+	return hasRight && a.Spec.Takeover == policy.Exclusive && (m.agenda.moving || m.awaitedApp(a) != nil || m.returnIsHeld(a))
 }
 
 // noteReturn lets this node take the app over from a worse node, as if this node had just come back. It
@@ -228,7 +241,7 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 // relist gives the app a new specification. That alone is no reason for this node to take the app over. A
 // takeover that the node already wanted continues.
 func (m *Machine) relist(a *app, s *policy.Spec) {
-	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTakeover(a)
+	takes := a.rec != nil && !a.rec.Owner.Empty() && (m.wantsTakeover(a) || m.returnIsOpen(a))
 	wasListed := a.listed(m.cfg.Self)
 	a.setSpec(s)
 	a.noTakeoverIn = m.session.id
@@ -246,11 +259,11 @@ func (m *Machine) relist(a *app, s *policy.Spec) {
 // has no right to the app yet.
 func (m *Machine) ask(a *app) {
 	next, command := a.rec.Next, a.take == takeCommand
-	if !command && (m.agenda.takeovers >= takeoversMax || m.live(next) && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node))) {
+	if !command && (m.awaitsOtherTakeovers(a) || m.live(next) && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node))) {
 		return
 	}
 	a.askedInSpec = a.specVersion
-	m.agenda.takeovers++
+	m.agenda.takeovers += len(m.groupOrSelf(a))
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command

@@ -1,7 +1,6 @@
 package machinetest
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -16,11 +15,7 @@ const slowLink = 500 * time.Millisecond
 
 // farStandby returns a cluster whose apps run on n1. Their standby n2 has a slow link. On the same host, n2 can prove n1's death.
 func farStandby(t *testing.T, count int, sameHost bool) *cluster {
-	var apps []machine.AppConfig
-	for i := range count {
-		apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), "n1", "n2"))))
-	}
-	c := clusterWith(t, apps...)
+	c := clusterWith(t, numberedApps(count, "n1", "n2")...)
 	c.lease = policy.NewLease(10*time.Second, policy.EmbeddedKVOutage)
 	if sameHost {
 		c.node("n1").host = c.node("n2").host

@@ -1,0 +1,139 @@
+package machinetest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// Many apps move back in waves. These tests check that the last wave is treated like the first.
+
+func numberedApps(count int, list ...string) (apps []machine.AppConfig) {
+	for i := range count {
+		apps = append(apps, startedAtBoot(distributedApp(specOf(policy.App(fmt.Sprint("a", 100+i)), list...))))
+	}
+	return apps
+}
+
+func (c *cluster) runsByNode() (counts []int) {
+	for _, n := range c.nodes {
+		counts = append(counts, len(n.runIDs()))
+	}
+	return counts
+}
+
+// applyNewTimeout changes the specification of all apps, but not their lists.
+func (c *cluster) applyNewTimeout() {
+	var specs []policy.Spec
+	for _, a := range c.apps {
+		s := *a.Spec
+		s.Timeout = policy.Timeout(time.Second)
+		specs = append(specs, s)
+	}
+	c.applyAt("n3", specs...)
+	c.run(3 * time.Second)
+	for _, n := range c.nodes {
+		n.files = specs
+	}
+}
+
+// withoutEqualNodes returns a cluster whose apps all run on n3, because the better nodes n1 and n2 are down.
+func withoutEqualNodes(t *testing.T, apps []machine.AppConfig) (c *cluster, n1, n2, n3 *testNode) {
+	c = clusterWith(t, apps...)
+	c.muted = true
+	c.bootAll()
+	n1, n2, n3 = c.nodes[0], c.nodes[1], c.nodes[2]
+	n1.kill()
+	n2.kill()
+	c.run(6 * time.Second)
+	return c, n1, n2, n3
+}
+
+func TestEqualNodesTakeAllAppsBackAfterAnApply(t *testing.T) {
+	withAndWithout(t, "moves under way", func(t *testing.T, underWay bool) {
+		c, n1, n2, n3 := withoutEqualNodes(t, numberedApps(70, "n1+n2", "n3"))
+		n3.slowStop = 2 * time.Second
+		if !underWay {
+			c.applyNewTimeout()
+		}
+		n1.boot()
+		n2.boot()
+		if c.run(time.Second); underWay {
+			c.applyNewTimeout()
+		}
+		if c.run(15 * time.Second); len(n3.runIDs()) > 0 {
+			t.Errorf("the nodes run %v apps", c.runsByNode())
+		}
+	})
+}
+
+func TestEqualNodesShareHeldAppsAfterAnApply(t *testing.T) {
+	apps := numberedApps(4, "n1+n2", "n3")
+	for _, a := range apps {
+		a.Spec.Failback.Delay = policy.Duration(5 * time.Second)
+	}
+	c, n1, n2, n3 := withoutEqualNodes(t, apps)
+	c.applyNewTimeout()
+	n3.slowStop = 200 * time.Millisecond
+	n1.boot()
+	n2.boot()
+	if c.run(20 * time.Second); !slices.Equal(c.runsByNode(), []int{2, 2, 0}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestAppMovesBackAfterItsSlowDependency(t *testing.T) {
+	apps := numberedApps(20, "n1", "n2")
+	apps[19].After = []policy.App{"a100"}
+	c := clusterWith(t, apps...)
+	c.bootAll()
+	c.order("n3", drain("n1"), "ok")
+	c.applyNewTimeout()
+	c.node("n1").slowStart = 1500 * time.Millisecond
+	c.node("n3").call(undrain("n1"))
+	if c.run(20 * time.Second); len(c.node("n2").runIDs()) > 0 {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestPermitDoesNotWaitForOtherMoves(t *testing.T) {
+	c := clusterWith(t, numberedApps(60, "n1", "n2")...)
+	c.muted = true
+	c.bootAll()
+	n1, permit := c.node("n1"), machine.Command{Verb: machine.VerbPermit, App: "a159"}
+	n1.call(permit)
+	c.order("n3", drain("n1"), "ok")
+	c.node("n2").slowStop = 2500 * time.Millisecond
+	c.node("n3").call(undrain("n1"))
+	c.run(100 * time.Millisecond)
+	permit.Permitted = true
+	n1.call(permit)
+	if c.run(4 * time.Second); fmt.Sprint(c.hosts("a159")) != "[n1]" {
+		t.Errorf("the app runs on %v", c.hosts("a159"))
+	}
+}
+
+func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {
+	apps := numberedApps(32, "n1+n2", "n3")
+	for group := range slices.Chunk(apps, 4) {
+		for _, a := range group {
+			a.Spec.Together = []policy.App{group[0].App, group[1].App, group[2].App, group[3].App}
+		}
+	}
+	c, n1, _, n3 := withoutEqualNodes(t, apps)
+	n3.slowStop = 400 * time.Millisecond
+	n1.boot()
+	for range 200 {
+		c.run(50 * time.Millisecond)
+		if runs := c.runsByNode(); runs[0]+runs[2] < 12 {
+			t.Fatalf("the nodes run %v apps", runs)
+		}
+	}
+	if len(n1.runIDs()) != len(apps) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}

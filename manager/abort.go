@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 )
 
 // What happens if a killed app in Go does not return? Nothing can end a goroutine, so the node ends its whole process.
@@ -34,6 +35,7 @@ func (a *aborter) abort(app policy.App, reason error) {
 	isOther := func(app policy.App) bool { _, stuck := a.stuck.Load(app); return !stuck }
 	go func() {
 		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
+		n.agent.Post(machine.Hangs{App: app})
 		n.agent.Shutdown(1)
 	}()
 	for {

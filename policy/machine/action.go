@@ -116,6 +116,7 @@ const (
 	OpStopWant  Op = "stop"
 	OpStartWant Op = "start"
 	OpMarkEnded Op = "mark ended"
+	OpMarkHang  Op = "mark hang"
 	OpReassert  Op = "rule 6 re-assert" // "regent why" of older versions looks for this text
 	OpRecreate  Op = "recreate"
 	OpPermit    Op = "persist permission"

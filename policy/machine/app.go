@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -130,6 +131,7 @@ func (m *Machine) decideApp(a *app) {
 	a.firstStart.waits, a.firstStart.node = false, "" // mayClaim may set them again
 	m.followHead(a)
 	m.reconsider(a)
+	m.noteSlowStart(a)
 	m.supervise(a)
 	m.watchOwner(a)
 	m.doubtSecondInstances(a)
@@ -238,6 +240,8 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		}
 	case OpReassert:
 		m.reasserted(a, r)
+	case OpMarkHang:
+		cmp.Or(a.claim, &claim{}).hanging = ""
 	case OpMarkEnded:
 		m.appEndsNode(a)
 	}

@@ -42,6 +42,7 @@ func (m *Machine) decideClose() {
 	}
 	if m.anyRun() {
 		m.passOnEnded()
+		m.markHangs()
 		return
 	}
 	c := &m.closing

@@ -168,24 +168,31 @@ func (m *Machine) hasEndedAllItsNodes(a *app) bool {
 	return !slices.ContainsFunc(a.Spec.Nodes(), untried)
 }
 
-// markEnded notes in the record that this app makes this node exit. If it did so to another node
-// within endedWindow, the app stays stopped.
+// markEnded notes in the record that this app makes this node exit.
 func (m *Machine) markEnded(a *app) {
-	now := m.cfg.Wall()
-	again := slices.ContainsFunc(a.rec.Ended, func(e policy.EndedNode) bool {
-		return e.Node != m.cfg.Self && recent(e, now)
-	})
 	end := a.claim.end
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
-		rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
-		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: end.duringStart()})
-		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.text())
-		if again {
+		if m.hasEndedAnotherNode(rec) {
 			m.releaseInto(a, rec)
-			rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
-			rec.Error = fmt.Sprintf("the app ended two nodes within ten minutes; the second was %s: %s", m.cfg.Self, end.text())
 		}
+		m.noteEnded(rec, end.duringStart(), end.text())
 	})
+}
+
+func (m *Machine) hasEndedAnotherNode(rec *policy.AppRecord) bool {
+	return slices.ContainsFunc(rec.Ended, func(e policy.EndedNode) bool { return e.Node != m.cfg.Self && recent(e, m.cfg.Wall()) })
+}
+
+// noteEnded adds this node's exit to rec. If the app has ended another node within endedWindow, the app stays stopped.
+func (m *Machine) noteEnded(rec *policy.AppRecord, duringStart bool, why string) {
+	now := m.cfg.Wall()
+	rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
+	rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: duringStart})
+	rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, why)
+	if m.hasEndedAnotherNode(rec) {
+		rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
+		rec.Error = "the app ended two nodes within ten minutes; the second was " + rec.Error
+	}
 }
 
 // appEndsNode stops this node after an app has ended, as the app's restart type demands.

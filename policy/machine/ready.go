@@ -16,6 +16,16 @@ import (
 // startMax limits the start of a distributed app that has no StartLimit.
 const startMax = 5 * time.Minute
 
+// slowStart is how long the status may show a restart as "running", for an app without checks and without a StartLimit.
+// Such a start usually takes no time, and is not worth two heartbeats.
+const slowStart = time.Second
+
+func (m *Machine) noteSlowStart(a *app) {
+	if r := a.run; r != nil && !r.up && !r.slow && m.passed(r.began.Add(slowStart)) {
+		r.slow, m.heartbeat.changed = true, true
+	}
+}
+
 // startOverdue reports whether the app's instance should be up by now, and is not.
 func (m *Machine) startOverdue(a *app) bool {
 	if a.run == nil || a.run.up || a.run.goneAt != 0 || a.run.stopping() || a.Spec == nil && a.StartLimit == 0 {
@@ -65,7 +75,7 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 	if a.run == nil {
 		return false, c
 	}
-	return a.StartLimit > 0 && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), a.run.condition
+	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), a.run.condition
 }
 
 func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condition) {

@@ -24,6 +24,7 @@ type run struct {
 	goneAt    Instant // since when only its cleanup is left; 0: its processes may be alive
 	detached  bool    // its cleanup no longer needs this process
 	restart   string  // why the instance must stop and start again; empty: no restart is due
+	slow      bool    // its start has lasted longer than slowStart
 	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 	beganWall policy.Time // began by the wall clock, for display
@@ -244,7 +245,7 @@ func (in Started) apply(m *Machine) {
 	if a.StartLimit > 0 {
 		a.crashes.paused += m.now.Sub(a.run.began) // otherwise slow starts would hide a crash loop
 	}
-	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 || in.PID != 0 // only heartbeats tell of local apps and restarts
+	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 || a.run.slow || in.PID != 0 // only heartbeats tell of local apps and restarts
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
 		a.claim.progress = startCompleted
 	}

@@ -543,6 +543,12 @@ var packageTeeth = []tooth{
 	{name: "package machine: a queued app misses the death of the better node", pkg: "tests/machinetest", by: "TestBetterNodeDiesBeforeItClaims", edits: []edit{
 		{inMachine + "agenda.go", "a.queue.skippable = false; !a.onAgenda && a.rec != nil", "!a.onAgenda && a.rec != nil"},
 	}},
+	{name: "package machine: a hanging start is not noted", pkg: "tests/machinetest", by: "TestHangingStartEndsEachNodeAtMostOnce", edits: []edit{
+		{inMachine + "exit.go", "m.markHangs()", ""},
+	}},
+	{name: "package machine: a slow restart is not noted", pkg: "tests/machinetest", by: "TestSlowRestartShowsAsStarting", edits: []edit{
+		{inMachine + "app.go", "m.noteSlowStart(a)", ""},
+	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},

@@ -1,0 +1,32 @@
+package machine
+
+import "github.com/regent/regent/policy"
+
+// What if an app in Go hangs in its start, and ignores the kill? The node must then end its process. The app would do the
+// same to the next node, until the quorum is lost. So the node first writes its exit into the app's record, as it does for
+// a permanent app (see noteEnded).
+
+// Hangs says that a killed app in Go has not returned. The caller then shuts the node down, and soon ends its process.
+type Hangs struct{ App policy.App }
+
+func (in Hangs) apply(m *Machine) {
+	a := m.appOf[in.App]
+	if a == nil || a.run == nil || a.run.up {
+		return
+	}
+	if head := m.head(a); head.claim != nil {
+		head.claim.hanging = a.App
+		m.touch(head)
+	}
+}
+
+// markHangs runs while the node closes. This node stays the owner, because the instance is still alive.
+func (m *Machine) markHangs() {
+	for _, a := range m.apps {
+		if m.ownsByClaim(a) && a.claim.hanging != "" && a.req == nil && m.session.valid(m.now) && m.passed(a.notBefore) {
+			m.write(a, OpMarkHang, func(rec *policy.AppRecord) {
+				m.noteEnded(rec, true, "the start of "+string(a.claim.hanging)+" hangs, and ignores its context")
+			})
+		}
+	}
+}

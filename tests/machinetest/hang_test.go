@@ -1,0 +1,60 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// hang ends the node as an app in Go does that ignores the kill after its start_timeout.
+func (n *testNode) hang(app policy.App) {
+	n.slowStop = time.Hour
+	n.step(machine.Hangs{App: app})
+	n.call(machine.Command{Verb: machine.VerbShutdown})
+	n.c.run(200 * time.Millisecond)
+	n.kill()
+}
+
+func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2", "n3"))))
+	c.bootAll()
+	for _, n := range c.nodes {
+		n.slowStart = time.Hour
+	}
+	c.node("n1").call(machine.Command{Verb: machine.VerbRestart, App: "web"})
+	var ended []string
+	for range 40 {
+		c.supervise(2 * time.Second)
+		for _, n := range c.nodes {
+			if n.m != nil && len(n.runIDs()) > 0 {
+				n.hang("web")
+				ended = append(ended, n.name.Base())
+			}
+		}
+	}
+	if len(ended) < 2 || len(ended) > len(c.nodes) {
+		t.Errorf("the app has ended the nodes %v", ended)
+	}
+	if rec := c.records[policy.AppKey("web")].App; rec.Want != policy.WantStopped || !strings.Contains(rec.Error, "the start of web hangs") {
+		t.Errorf("the record is %+v", rec)
+	}
+}
+
+func TestSlowRestartShowsAsStarting(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2"))))
+	c.bootAll()
+	c.node("n1").slowStart = 4 * time.Second
+	c.node("n1").call(machine.Command{Verb: machine.VerbRestart, App: "web"})
+	for _, want := range []status.AppState{status.AppStarting, status.AppRunning} {
+		c.run(3 * time.Second)
+		for _, n := range c.nodes {
+			if got := n.m.Status().Apps[0].State; got != want {
+				t.Errorf("%s shows the app as %s, want %s", n.name, got, want)
+			}
+		}
+	}
+}

@@ -38,7 +38,7 @@ func newTakeover() *cobra.Command {
 the app moves to the best of the other nodes that can run it.
 
 The app stays there until you move it again or the node goes down. The app also moves back if
-it is started again on an earlier node of its list, for example when that node restarts.`,
+it is started again on the best node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp
   regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
 		Args:    arguments("APP"),

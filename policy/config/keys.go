@@ -208,7 +208,7 @@ func (a *App) keys() []key {
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
 		{"ready", readyCheck(&a.Checks.Ready), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
-		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`."},
+		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes."},
 		{"health", healthCheck(&a.Checks.Health), "This check finds an app that hangs."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},

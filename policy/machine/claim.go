@@ -26,7 +26,8 @@ type claim struct {
 	ended      Instant    // when its last instance ended
 	mustReread bool       // the instance ended while the mirror was lost: read the record before a restart
 	hanging    policy.App // this app or member of its group hangs, and the record does not say so yet: see Hangs
-	restart    Instant    // in claimRestarting: when the pause is over
+	hungFor    time.Duration
+	restart    Instant // in claimRestarting: when the pause is over
 }
 
 // claimState says whether an instance may start under a claim.

@@ -15,7 +15,7 @@ func (in Hangs) apply(m *Machine) {
 		return
 	}
 	if head := m.head(a); head.claim != nil {
-		head.claim.hanging = a.App
+		head.claim.hanging, head.claim.hungFor = a.App, m.now.Sub(a.run.began)
 		m.touch(head)
 	}
 }
@@ -25,6 +25,9 @@ func (m *Machine) markHangs() {
 	for _, a := range m.apps {
 		if m.ownsByClaim(a) && a.claim.hanging != "" && a.req == nil && m.session.valid(m.now) && m.passed(a.notBefore) {
 			m.write(a, OpMarkHang, func(rec *policy.AppRecord) {
+				for i, e := range rec.Ended { // the time of the hang does not count: it may be longer than endedWindow
+					rec.Ended[i].At = e.At.Add(a.claim.hungFor)
+				}
 				m.noteEnded(rec, true, "the start of "+string(a.claim.hanging)+" hangs, and ignores its context")
 			})
 		}

@@ -151,11 +151,14 @@ func recent(e policy.EndedNode, now policy.Time) bool {
 	return max(now-e.At, e.At-now) < endedWindow
 }
 
+// hasEndedNodes reports whether the app was stopped because it made nodes exit.
+func (a *app) hasEndedNodes() bool { return a.isStopped() && len(a.rec.Ended) > 1 && a.rec.Error != "" }
+
 // hasEndedAllItsNodes reports whether the app was stopped because it made nodes exit, and no node is left
 // that it has not ended within endedWindow. A supervisor boots those nodes again, and their --start must
 // not go on ending them.
 func (m *Machine) hasEndedAllItsNodes(a *app) bool {
-	if !a.isStopped() || len(a.rec.Ended) < 2 || a.rec.Error == "" {
+	if !a.hasEndedNodes() {
 		return false
 	}
 	now := m.cfg.Wall()

@@ -139,7 +139,7 @@ func (m *Machine) requestStart(a *app) {
 	}
 	// Starting a stopped app normally clears its error and the list of nodes that it made exit. But if
 	// the app was stopped because of such exits, --start keeps the list, so that other nodes try first.
-	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
+	afresh := a.isStopped() && (a.intent != nil || !a.hasEndedNodes())
 	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
 		if afresh && a.order == orderStartAgain {

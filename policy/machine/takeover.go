@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -16,6 +17,7 @@ type takeover struct {
 	noTakeoverIn policy.Session  // the session in which Spec changed; during it, this node takes nothing over by priority
 	failback     status.Failback // when this node will ask for the app; empty: it does not wait
 	passedOver   Instant         // when this node, after its return, found that another node is the best; 0: never
+	leftOver     policy.Nonce    // the owner's claim, if an equal node was the best and has not taken the app
 }
 
 // takeIntent is this node's reason to take the app over.
@@ -125,9 +127,9 @@ func (m *Machine) decideTakeover(a *app) {
 	m.expireReturn(a, wants)
 	m.announceFailback(a, wants)
 	switch {
-	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
+	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self) && !(a.rec.Pinned && m.mayReturn(a)):
 		a.take = takeNone // the start or permit here moved nothing, and must not override later commands
-	case !wants, m.returnIsHeld(a), a.take != takeCommand && m.awaitsBetter(a):
+	case !wants, m.returnIsHeld(a), a.take != takeCommand && (m.awaitsBetter(a) || m.dependencyMovesFirst(a)):
 	case m.awaitsHeartbeats(a): // the owner would stop the app, and this node could not claim it yet
 	case m.reserveEpoch(a):
 		m.ask(a)
@@ -174,16 +176,14 @@ func (m *Machine) wantsTakeover(a *app) bool {
 		return true
 	case a.failed != "": // the owner may only be silent for a moment
 		return false
-	case a.Spec.Takeover != policy.Exclusive || !a.Spec.Better(m.cfg.Self, rec.Owner.Node):
-		return false
-	case a.respecified() && !m.hasReturned(a) || rec.Pinned && a.take != takeOnStart:
+	case !m.ranksAboveOwner(a):
 		return false
 	}
 	best := m.place(a, &m.takeoverLoads)
 	if m.returnIsHeld(a) { // an equal node does not count the app here, and both must agree about other takeovers
 		m.takeoverLoads[best]--
 	}
-	return best == m.cfg.Self
+	return best == m.cfg.Self || a.leftOver != "" && a.leftOver == rec.Owner.Nonce && !a.Spec.Better(best, m.cfg.Self)
 }
 
 func (m *Machine) takesOverNow(a *app) bool { return m.wantsTakeover(a) && !m.returnIsHeld(a) }
@@ -198,23 +198,54 @@ func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.
 // expireReturn limits how long a node that has come back may take the app over. If the node is not
 // chosen within equalsWait, hasReturned becomes false. Without this limit, the node would take the app
 // over much later, when the best node goes down. The wait gives nodes of equal priority time to divide
-// the apps among themselves.
+// the apps among themselves. An equal node that has not come back takes no share, so its share is left over for this node.
 func (m *Machine) expireReturn(a *app, wants bool) {
-	if wants || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) || !a.respecified() || m.returnIsOpen(a) { // the last checks are slow
+	pinned := a.rec.Pinned && a.take == takeOnStart
+	if wants || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) || !pinned && !a.respecified() || m.returnIsOpen(a) { // the last checks are slow
 		a.passedOver = 0
 		return
 	}
-	a.passedOver = cmp.Or(a.passedOver, m.now)
-	if m.passed(a.passedOver.Add(equalsWait)) {
-		a.noTakeoverIn, a.passedOver = m.session.id, 0
+	if a.passedOver = cmp.Or(a.passedOver, m.now); !m.passed(a.passedOver.Add(equalsWait)) {
+		return
 	}
+	if a.passedOver = 0; m.mayReturn(a) && a.leftOver != a.rec.Owner.Nonce {
+		a.leftOver = a.rec.Owner.Nonce
+		m.markDirty()
+	} else {
+		a.noTakeoverIn = m.session.id
+	}
+}
+
+// mayReturn reports whether this node has the right to take the app over by priority, and no better node could run it.
+func (m *Machine) mayReturn(a *app) bool {
+	outranks := func(n node.Name) bool { return a.Spec.Better(n, m.cfg.Self) && m.candidate(a, n) }
+	return m.ranksAboveOwner(a) && a.failed == "" && m.candidate(a, m.cfg.Self) && !slices.ContainsFunc(a.Spec.Nodes(), outranks)
+}
+
+// ranksAboveOwner reports whether this node is better than the owner, and whether that counts for this app.
+func (m *Machine) ranksAboveOwner(a *app) bool {
+	if a.Spec.Takeover != policy.Exclusive || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) {
+		return false
+	}
+	return (!a.respecified() || m.hasReturned(a)) && (!a.rec.Pinned || a.take == takeOnStart)
 }
 
 // returnIsOpen reports whether this node may still be chosen to take the app over. Other moves change the loads of equal
 // nodes, and the app may wait for a dependency, a pause or its setting "failback".
 func (m *Machine) returnIsOpen(a *app) bool {
-	hasRight := a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) && (!a.respecified() || m.hasReturned(a)) && m.candidate(a, m.cfg.Self)
-	return hasRight && a.Spec.Takeover == policy.Exclusive && (m.agenda.moving || m.awaitedApp(a) != nil || m.returnIsHeld(a))
+	return m.mayReturn(a) && (m.agenda.moving || m.awaitedApp(a) != nil || m.returnIsHeld(a))
+}
+
+// dependencyMovesFirst reports whether an app that this app needs is about to move back too. If both stopped together,
+// this app would be down until the other one runs again.
+func (m *Machine) dependencyMovesFirst(a *app) bool {
+	return slices.ContainsFunc(m.needs(a), func(b *app) bool {
+		if b = m.head(b); b == a || b.Spec == nil || !m.isRunning(b) || !m.mayReturn(b) || m.returnIsHeld(b) {
+			return false
+		}
+		awaited := m.awaitedApp(b)
+		return awaited == nil || m.isRunning(awaited) || awaited.rec != nil && m.live(awaited.rec.Next) // otherwise it may wait for ever
+	})
 }
 
 // noteReturn lets this node take the app over from a worse node, as if this node had just come back. It

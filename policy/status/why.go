@@ -68,7 +68,8 @@ func (d *Document) Explain(a *App) Why {
 	if a.NextAttempt != 0 {
 		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
-	if w.Condition = a.ConditionLines(); a.Singleton && a.State == AppFailed {
+	notLastExit := a.Cause == CauseEnded && a.Error != "" && (a.LastExit == nil || !strings.Contains(a.Error, a.LastExit.Reason))
+	if w.Condition = a.ConditionLines(); a.Singleton && a.State == AppFailed || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	for _, c := range a.Candidates {

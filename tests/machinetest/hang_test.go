@@ -13,6 +13,7 @@ import (
 // hang ends the node as an app in Go does that ignores the kill after its start_timeout.
 func (n *testNode) hang(app policy.App) {
 	n.slowStop = time.Hour
+	n.c.run(11 * time.Minute) // longer than the ten minutes of the rule
 	n.step(machine.Hangs{App: app})
 	n.call(machine.Command{Verb: machine.VerbShutdown})
 	n.c.run(200 * time.Millisecond)
@@ -21,13 +22,14 @@ func (n *testNode) hang(app policy.App) {
 
 func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2", "n3"))))
+	c.muted, c.apps[0].StartLimit = true, time.Hour
 	c.bootAll()
 	for _, n := range c.nodes {
 		n.slowStart = time.Hour
 	}
 	c.node("n1").call(machine.Command{Verb: machine.VerbRestart, App: "web"})
 	var ended []string
-	for range 40 {
+	for i := 0; i < 40 && len(ended) <= len(c.nodes); i++ {
 		c.supervise(2 * time.Second)
 		for _, n := range c.nodes {
 			if n.m != nil && len(n.runIDs()) > 0 {
@@ -41,6 +43,9 @@ func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 	}
 	if rec := c.records[policy.AppKey("web")].App; rec.Want != policy.WantStopped || !strings.Contains(rec.Error, "the start of web hangs") {
 		t.Errorf("the record is %+v", rec)
+	}
+	if s := c.node("n1").m.Status().Apps[0]; s.Cause != status.CauseEnded || !strings.Contains(s.Error, "ended two nodes") {
+		t.Errorf("the status is %+v", s)
 	}
 }
 

@@ -137,3 +137,48 @@ func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
 	}
 }
+
+func TestOneOfTwoEqualNodesTakesAllAppsBack(t *testing.T) {
+	withAndWithout(t, "a takeover command", func(t *testing.T, command bool) {
+		c := clusterWith(t, numberedApps(6, "n3", "n1+n2")...)
+		if command {
+			c.apps = numberedApps(6, "n1+n2", "n3")
+		}
+		c.bootAll()
+		var specs []policy.Spec
+		for _, a := range c.apps {
+			if specs = append(specs, specOf(a.App, "n1+n2", "n3")); command {
+				c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: a.App})
+			}
+		}
+		if !command {
+			c.applyAt("n3", specs...)
+		}
+		if c.run(10 * time.Second); !slices.Equal(c.runsByNode(), []int{0, 0, 6}) {
+			t.Fatalf("the nodes run %v apps", c.runsByNode())
+		}
+		c.node("n2").files = specs
+		c.node("n2").reboot()
+		if c.run(20 * time.Second); !slices.Equal(c.runsByNode(), []int{0, 6, 0}) {
+			t.Errorf("the nodes run %v apps", c.runsByNode())
+		}
+	})
+}
+
+func TestAppsKeepRunningWhileTheirDependencyMovesBack(t *testing.T) {
+	apps := numberedApps(6, "n1+n2", "n3")
+	apps[0].After, apps[1].After = []policy.App{"a101"}, []policy.App{"a103"}
+	apps[2].After, apps[4].After, apps[5].After = apps[1].After, apps[1].After, apps[1].After
+	c, n1, _, n3 := withoutEqualNodes(t, apps)
+	n3.slowStops = map[policy.App]time.Duration{"a103": 5 * time.Second}
+	n1.slowStarts = n3.slowStops
+	n1.boot()
+	for range 40 {
+		if c.run(500 * time.Millisecond); len(n1.runIDs())+len(n3.runIDs()) < 5 {
+			t.Fatalf("the nodes run %v apps", c.runsByNode())
+		}
+	}
+	if len(n1.runIDs()) != 6 {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}

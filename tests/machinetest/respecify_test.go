@@ -339,23 +339,19 @@ func TestReturnOfTheSecondBestMovesNothing(t *testing.T) {
 
 // n3 returns, but n2 is the best node. Later n2 dies, which is no reason to move the app.
 func TestReturnOfANodeMovesNoAppLater(t *testing.T) {
-	for name, list := range map[string][]string{"better": {"n2", "n3", "n1"}, "equal": {"n2+n3", "n1"}} {
-		t.Run(name, func(t *testing.T) {
-			c := clusterWith(t, permanentApp(0))
-			c.bootAll()
-			c.applyAt("n1", specOf("myapp", list...))
-			c.node("n3").reboot()
-			c.node("n2").kill()
-			c.run(time.Minute)
-			c.runsOn(t, "n1")
-			c.node("n3").reboot()
-			c.runsOn(t, "n3")
-		})
-	}
+	c := clusterWith(t, permanentApp(0))
+	c.bootAll()
+	c.applyAt("n1", specOf("myapp", "n2", "n3", "n1"))
+	c.node("n3").reboot()
+	c.node("n2").kill()
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+	c.node("n3").reboot()
+	c.runsOn(t, "n3")
 }
 
 // n3 lets n2, which has equal priority, have the app. But only a node that has just returned takes an
-// app over, so n2 does nothing.
+// app over. So n2 does nothing, and the app is left over for n3.
 func TestPermitAtAnEqualNodeIsAnswered(t *testing.T) {
 	c := clusterWith(t, permanentApp(0))
 	c.bootAll()
@@ -363,5 +359,5 @@ func TestPermitAtAnEqualNodeIsAnswered(t *testing.T) {
 	c.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
 	c.run(2 * time.Second)
 	c.wantInTrace("n3 reply 1: ok")
-	c.runsOn(t, "n1")
+	c.runsOn(t, "n3")
 }

@@ -347,7 +347,7 @@ var teeth = []tooth{
 		{"policy/specrecord.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
-		{inMachine + "takeover.go", "a.respecified() && !m.hasReturned(a) || ", ""},
+		{inMachine + "takeover.go", "(!a.respecified() || m.hasReturned(a)) && ", ""},
 	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
 		{inMachine + "alarm.go", "return seen || ", "return true || seen || "},
@@ -623,7 +623,7 @@ var packageTeeth = []tooth{
 		{inMachine + "takeover.go", "m.expireReturn(a, wants)", ""},
 	}},
 	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{
-		{inMachine + "takeover.go", "a.take != takeCommand && m.awaitsBetter(a)", "false"},
+		{inMachine + "takeover.go", "m.awaitsBetter(a) || ", ""},
 	}},
 	{name: "after a cut: a takeover without its caller", pkg: "tests/machinetest", by: "TestTakeoverIsNotRepeatedWithoutItsCaller", edits: []edit{
 		{inMachine + "giveup.go", "m.takesOver(a) && a.caller(VerbTakeover) == nil", "false"},

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -96,7 +95,7 @@ func (m *Machine) decideApps() {
 		if m.takeoverUnderWay(a) {
 			m.agenda.takeovers += len(m.groupOrSelf(a))
 		}
-		m.agenda.moving = m.agenda.moving || m.agenda.takeovers > 0 || a.rec != nil && m.live(a.rec.Next)
+		m.agenda.moving = m.agenda.moving || m.agenda.takeovers > 0 || a.rec != nil && m.live(a.rec.Next) && !m.stopsSlowly(a)
 	}
 	for _, a := range m.agenda.apps {
 		if m.staysQueued(a) {
@@ -240,8 +239,6 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		}
 	case OpReassert:
 		m.reasserted(a, r)
-	case OpMarkHang:
-		cmp.Or(a.claim, &claim{}).hanging = ""
 	case OpMarkEnded:
 		m.appEndsNode(a)
 	}

@@ -22,11 +22,10 @@ type claim struct {
 
 	state      claimState
 	progress   startProgress
-	end        *runEnd    // how its last instance ended; nil while the next one runs
-	ended      Instant    // when its last instance ended
-	mustReread bool       // the instance ended while the mirror was lost: read the record before a restart
-	hanging    policy.App // this app or member of its group hangs, and the record does not say so yet: see Hangs
-	hungFor    time.Duration
+	end        *runEnd // how its last instance ended; nil while the next one runs
+	ended      Instant // when its last instance ended
+	mustReread bool    // the instance ended while the mirror was lost: read the record before a restart
+	hang       *hang   // see Hangs
 	restart    Instant // in claimRestarting: when the pause is over
 }
 

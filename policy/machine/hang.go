@@ -1,6 +1,11 @@
 package machine
 
-import "github.com/regent/regent/policy"
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
 
 // What if an app in Go hangs in its start, and ignores the kill? The node must then end its process. The app would do the
 // same to the next node, until the quorum is lost. So the node first writes its exit into the app's record, as it does for
@@ -9,13 +14,20 @@ import "github.com/regent/regent/policy"
 // Hangs says that a killed app in Go has not returned. The caller then shuts the node down, and soon ends its process.
 type Hangs struct{ App policy.App }
 
+// hang is a start that hangs, of an app or of a member of its group.
+type hang struct {
+	app    policy.App
+	at     policy.Time
+	lasted time.Duration
+}
+
 func (in Hangs) apply(m *Machine) {
 	a := m.appOf[in.App]
 	if a == nil || a.run == nil || a.run.up {
 		return
 	}
-	if head := m.head(a); head.claim != nil {
-		head.claim.hanging, head.claim.hungFor = a.App, m.now.Sub(a.run.began)
+	if head := m.head(a); head.claim != nil && head.claim.hang == nil {
+		head.claim.hang = &hang{a.App, m.cfg.Wall(), m.now.Sub(a.run.began)}
 		m.touch(head)
 	}
 }
@@ -23,13 +35,19 @@ func (in Hangs) apply(m *Machine) {
 // markHangs runs while the node closes. This node stays the owner, because the instance is still alive.
 func (m *Machine) markHangs() {
 	for _, a := range m.apps {
-		if m.ownsByClaim(a) && a.claim.hanging != "" && a.req == nil && m.session.valid(m.now) && m.passed(a.notBefore) {
-			m.write(a, OpMarkHang, func(rec *policy.AppRecord) {
-				for i, e := range rec.Ended { // the time of the hang does not count: it may be longer than endedWindow
-					rec.Ended[i].At = e.At.Add(a.claim.hungFor)
-				}
-				m.noteEnded(rec, true, "the start of "+string(a.claim.hanging)+" hangs, and ignores its context")
-			})
+		if !m.ownsByClaim(a) || a.claim.hang == nil || a.req != nil || !m.session.valid(m.now) {
+			continue
 		}
+		h := a.claim.hang
+		noted := func(e policy.EndedNode) bool { return e.Node == m.cfg.Self && e.At >= h.at }
+		if slices.ContainsFunc(a.rec.Ended, noted) || !m.passed(a.notBefore) {
+			continue
+		}
+		m.write(a, OpMarkHang, func(rec *policy.AppRecord) {
+			for i, e := range rec.Ended { // the time of the hang does not count: it may be longer than endedWindow
+				rec.Ended[i].At = e.At.Add(h.lasted)
+			}
+			m.noteEnded(rec, true, "the start of "+string(h.app)+" hangs, and ignores its context")
+		})
 	}
 }

@@ -145,11 +145,13 @@ func (m *Machine) awaitsOtherTakeovers(a *app) bool {
 	return m.agenda.takeovers >= takeoversMax && !slices.ContainsFunc(a.callers, func(c *call) bool { return !c.AtBoot })
 }
 
-// takeoverUnderWay reports whether this node has asked for the app, and has not got it yet. An app that needs longer than
-// a lease to stop does not count.
+// takeoverUnderWay reports whether this node has asked for the app, and has not got it yet.
 func (m *Machine) takeoverUnderWay(a *app) bool {
-	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.basisPassed(a.since.Add(m.cfg.Lease.TTL))
+	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.stopsSlowly(a)
 }
+
+// stopsSlowly reports whether a takeover has made no progress for a lease. Other apps then don't wait for it.
+func (m *Machine) stopsSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
 
 // awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
 // lease. This node may then wrongly take itself for the best. The wait ends after one lease.
@@ -180,7 +182,7 @@ func (m *Machine) wantsTakeover(a *app) bool {
 		return false
 	}
 	best := m.place(a, &m.takeoverLoads)
-	if m.returnIsHeld(a) { // an equal node does not count the app here, and both must agree about other takeovers
+	if m.returnIsHeld(a) || m.dependencyMovesFirst(a) { // an equal node does not count the app here, and both must agree about other takeovers
 		m.takeoverLoads[best]--
 	}
 	return best == m.cfg.Self || a.leftOver != "" && a.leftOver == rec.Owner.Nonce && !a.Spec.Better(best, m.cfg.Self)
@@ -272,7 +274,7 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 // relist gives the app a new specification. That alone is no reason for this node to take the app over. A
 // takeover that the node already wanted continues.
 func (m *Machine) relist(a *app, s *policy.Spec) {
-	takes := a.rec != nil && !a.rec.Owner.Empty() && (m.wantsTakeover(a) || m.returnIsOpen(a))
+	takes := a.rec != nil && !a.rec.Owner.Empty() && (m.wantsTakeover(a) || m.mayReturn(a))
 	wasListed := a.listed(m.cfg.Self)
 	a.setSpec(s)
 	a.noTakeoverIn = m.session.id

@@ -182,3 +182,17 @@ func TestAppsKeepRunningWhileTheirDependencyMovesBack(t *testing.T) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
 	}
 }
+
+// Each equal node has its own app that waits for the dependency. If it counted that app, each would choose the other.
+func TestEqualNodesAgreeAboutADependency(t *testing.T) {
+	apps := numberedApps(3, "n1+n2", "n3")
+	for i, first := range []string{"n1", "n2"} {
+		apps[i].Spec.Groups, apps[i].After = groupsOf([]string{first, "n3"}), []policy.App{"a102"}
+	}
+	c, n1, n2, n3 := withoutEqualNodes(t, apps)
+	n1.boot()
+	n2.boot()
+	if c.run(20 * time.Second); len(n3.runIDs()) > 0 {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}

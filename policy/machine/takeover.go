@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -242,12 +243,26 @@ func (m *Machine) returnIsOpen(a *app) bool {
 // this app would be down until the other one runs again.
 func (m *Machine) dependencyMovesFirst(a *app) bool {
 	return slices.ContainsFunc(m.needs(a), func(b *app) bool {
-		if b = m.head(b); b == a || b.Spec == nil || !m.isRunning(b) || !m.mayReturn(b) || m.returnIsHeld(b) {
+		if b = m.head(b); b.Spec == nil || !m.isRunning(b) || !m.movesBackSoon(b) {
 			return false
 		}
-		awaited := m.awaitedApp(b)
-		return awaited == nil || m.isRunning(awaited) || awaited.rec != nil && m.live(awaited.rec.Next) // otherwise it may wait for ever
+		awaited := m.awaitedApp(b) // if no node has that one, b may wait for ever
+		return awaited == nil || awaited.rec != nil && (m.live(awaited.rec.Owner) || m.live(awaited.rec.Next))
 	})
+}
+
+// movesBackSoon reports whether this node or another one is about to ask for the app. Only the other node knows whether
+// it has a right to an app that a command has placed, or whose list has changed.
+func (m *Machine) movesBackSoon(a *app) bool {
+	if m.mayReturn(a) && !m.returnIsHeld(a) {
+		return true
+	}
+	if a.Spec.Takeover != policy.Exclusive || a.rec.Pinned || a.respecified() || m.pauseOf(a) != nil {
+		return false
+	}
+	best := m.chosen(a, nil)
+	waits := m.reportOf(a, best).Failback.At.Sub(m.cfg.Wall()) > time.Second
+	return best != m.cfg.Self && a.Spec.Better(best, a.rec.Owner.Node) && !waits
 }
 
 // noteReturn lets this node take the app over from a worse node, as if this node had just come back. It

@@ -196,3 +196,32 @@ func TestEqualNodesAgreeAboutADependency(t *testing.T) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
 	}
 }
+
+// The first app starts slowly, and the second stops slowly. The second has another first node than the third.
+func TestChainOfDependenciesMovesBackInOrder(t *testing.T) {
+	withAndWithout(t, "two first nodes", func(t *testing.T, two bool) {
+		apps := numberedApps(3, "n1", "n2", "n3")
+		apps[1].After, apps[2].After = []policy.App{"a100"}, []policy.App{"a101"}
+		if two {
+			apps[1].Spec.Groups = groupsOf([]string{"n2", "n1", "n3"})
+		}
+		c, n1, n2, n3 := withoutEqualNodes(t, apps)
+		c.order("n3", pause, "ok")
+		n1.boot()
+		n2.boot()
+		c.run(5 * time.Second)
+		n1.slowStarts, n3.slowStops = map[policy.App]time.Duration{"a100": 2 * time.Second}, map[policy.App]time.Duration{"a101": 2 * time.Second}
+		if !two {
+			n3.slowStops["a102"] = 3 * time.Second
+		}
+		n3.call(resume)
+		for range 40 {
+			if c.run(250 * time.Millisecond); len(c.hosts("a102")) == 0 {
+				t.Fatal("the last app is down")
+			}
+		}
+		if len(n3.runIDs()) > 0 {
+			t.Errorf("the nodes run %v apps", c.runsByNode())
+		}
+	})
+}

@@ -218,7 +218,8 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 		case <-usualTime:
 			overdue = true
 		case found := <-results:
-			if open--; found.from != "" || !found.reached {
+			open--
+			if found.from != "" || !found.reached {
 				delete(late, found.url)
 			}
 			if err := r.conflict(found.Roster, found.Quorum); err != nil {

@@ -61,7 +61,8 @@ func (m *Machine) touch(a *app) {
 }
 
 func (m *Machine) enlist(a *app) {
-	if a.queue.skippable = false; !a.onAgenda {
+	a.queue.skippable = false
+	if !a.onAgenda {
 		a.onAgenda, m.agenda.apps, m.agenda.sorted = true, append(m.agenda.apps, a), false
 	}
 }
@@ -101,7 +102,8 @@ func (m *Machine) decideAgenda() {
 	}
 	if g.nodes {
 		for _, a := range m.apps {
-			if a.queue.skippable = false; !a.onAgenda && a.rec != nil && m.hasChanged(a.rec.Owner) {
+			a.queue.skippable = false // the better node may have gone
+			if !a.onAgenda && a.rec != nil && m.hasChanged(a.rec.Owner) {
 				m.touch(a)
 			}
 		}

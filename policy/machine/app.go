@@ -102,7 +102,7 @@ func (m *Machine) decideApps() {
 			m.skip(a)
 			continue
 		}
-		dirty := m.dirty
+		dirty := m.dirty // find out whether this decision changes anything
 		m.dirty = false
 		m.decideAbout(a)
 		m.noteDecided(a)

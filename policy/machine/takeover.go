@@ -208,10 +208,12 @@ func (m *Machine) expireReturn(a *app, wants bool) {
 		a.passedOver = 0
 		return
 	}
-	if a.passedOver = cmp.Or(a.passedOver, m.now); !m.passed(a.passedOver.Add(equalsWait)) {
+	a.passedOver = cmp.Or(a.passedOver, m.now)
+	if !m.passed(a.passedOver.Add(equalsWait)) {
 		return
 	}
-	if a.passedOver = 0; m.mayReturn(a) && a.leftOver != a.rec.Owner.Nonce {
+	a.passedOver = 0
+	if m.mayReturn(a) && a.leftOver != a.rec.Owner.Nonce {
 		a.leftOver = a.rec.Owner.Nonce
 		m.markDirty()
 	} else {

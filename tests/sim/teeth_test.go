@@ -541,7 +541,7 @@ var packageTeeth = []tooth{
 		{inMachine + "agenda.go", "now.setBack || m.isWitness()", "m.isWitness()"},
 	}},
 	{name: "package machine: a queued app misses the death of the better node", pkg: "tests/machinetest", by: "TestBetterNodeDiesBeforeItClaims", edits: []edit{
-		{inMachine + "agenda.go", "a.queue.skippable = false; !a.onAgenda && a.rec != nil", "!a.onAgenda && a.rec != nil"},
+		{inMachine + "agenda.go", "a.queue.skippable = false // the better node", "// the better node"},
 	}},
 	{name: "package machine: a hanging start is not noted", pkg: "tests/machinetest", by: "TestHangingStartEndsEachNodeAtMostOnce", edits: []edit{
 		{inMachine + "exit.go", "m.markHangs()", ""},

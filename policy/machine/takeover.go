@@ -248,8 +248,8 @@ func (m *Machine) dependencyMovesFirst(a *app) bool {
 		if b = m.head(b); b.Spec == nil || !m.isRunning(b) || !m.movesBackSoon(b) {
 			return false
 		}
-		awaited := m.awaitedApp(b) // if no node has that one, b may wait for ever
-		return awaited == nil || awaited.rec != nil && (m.live(awaited.rec.Owner) || m.live(awaited.rec.Next))
+		awaited := m.awaitedApp(b) // unless that one makes progress, b may wait for ever
+		return awaited == nil || awaited.rec != nil && (m.live(awaited.rec.Owner) || m.live(awaited.rec.Next)) && !m.stopsSlowly(awaited)
 	})
 }
 
@@ -263,7 +263,7 @@ func (m *Machine) movesBackSoon(a *app) bool {
 		return false
 	}
 	best := m.chosen(a, nil)
-	waits := m.reportOf(a, best).Failback.At.Sub(m.cfg.Wall()) > time.Second
+	waits := m.nextFailback(a).At.Sub(m.cfg.Wall()) > time.Second
 	return best != m.cfg.Self && a.Spec.Better(best, a.rec.Owner.Node) && !waits
 }
 

@@ -225,3 +225,14 @@ func TestChainOfDependenciesMovesBackInOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestHangingRootOfAChainHoldsUpOnlyTheNextApp(t *testing.T) {
+	apps := numberedApps(3, "n1+n2", "n3")
+	apps[1].After, apps[2].After = []policy.App{"a100"}, []policy.App{"a101"}
+	c, n1, _, _ := withoutEqualNodes(t, apps)
+	n1.slowStarts = map[policy.App]time.Duration{"a100": time.Hour}
+	n1.boot()
+	if c.run(20 * time.Second); fmt.Sprint(c.hosts("a101"), c.hosts("a102")) != "[n3] [n1]" {
+		t.Errorf("the apps run on %v and %v", c.hosts("a101"), c.hosts("a102"))
+	}
+}

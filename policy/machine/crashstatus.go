@@ -81,7 +81,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 			s.State = status.AppBackoff
 		}
 	case s.State == status.AppStopped && down && (s.Local() || s.Cause == status.CauseStopped),
-		s.State == status.AppStopped && s.Cause == status.CauseStopped && a.hasEndedNodes() && !m.isOrderedToStop(a): // these nodes have forgotten it
+		s.State == status.AppStopped && s.Cause == status.CauseStopped && a.hasEndedNodes() && !m.isOrderedToStop(a): // a node that exits loses its crash reports
 		s.Cause = status.CauseEnded
 	}
 	if s.State == status.AppStopped && down && m.startUndoneOn(a, s.LastExit.Node) && !a.hasErlangDefaults() {

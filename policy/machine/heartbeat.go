@@ -36,7 +36,7 @@ type Heartbeat struct {
 	Seq     policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to this revision
 
 	Full    bool `json:"full,omitempty"`    // the heartbeat has all details
-	Changes bool `json:"changes,omitempty"` // it has all details, but the apps and Config only if they differ from the previous edition
+	Changes bool `json:"changes,omitempty"` // like Full, but without the apps and the Config that are as in the previous edition
 	Direct  bool `json:"direct,omitempty"`  // it goes only to some nodes
 	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
 
@@ -205,7 +205,7 @@ func (m *Machine) sendHeartbeat() {
 	case news:
 		out = b.told
 		out.Changes, out.Apps = true, apps
-		if sameConfig { // it has a hash for each app
+		if sameConfig { // Config is large: it has a hash for each app
 			out.Config = nil
 		}
 	}

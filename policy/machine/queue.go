@@ -28,7 +28,8 @@ func (m *Machine) onlyQueues(a *app) bool {
 		(a.run == nil && a.claim == nil || a.run.works())
 }
 
-// staysQueued reports whether a new decision about the app would change nothing.
+// staysQueued reports whether a new decision about the app would change nothing. An app that waits for a better node
+// is decided again while the throttle is full, because it then waits for room.
 func (m *Machine) staysQueued(a *app) bool {
 	if !a.queue.skippable {
 		return false

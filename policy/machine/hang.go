@@ -47,7 +47,11 @@ func (m *Machine) markHangs() {
 			for i, e := range rec.Ended { // the time of the hang does not count: it may be longer than endedWindow
 				rec.Ended[i].At = e.At.Add(h.lasted)
 			}
+			again := slices.ContainsFunc(rec.Ended, func(e policy.EndedNode) bool { return e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) })
 			m.noteEnded(rec, true, "the start of "+string(h.app)+" hangs, and ignores its context")
+			if again && rec.Want == policy.WantRun { // the app has not moved on, for example because its list has only this node
+				stopInto(rec, "the app ended one node twice within ten minutes; that was ")
+			}
 		})
 	}
 }

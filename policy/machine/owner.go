@@ -166,7 +166,8 @@ func (m *Machine) hasEndedAllItsNodes(a *app) bool {
 		ended := func(e policy.EndedNode) bool {
 			return e.Node == n && recent(e, now) && !m.passed(m.now.Add((e.At + endedWindow).Sub(now)))
 		}
-		return !slices.ContainsFunc(a.rec.Ended, ended) && m.candidate(a, n)
+		mayGetIt := a.Spec.Timeout != policy.Infinite || n == m.cfg.Self
+		return !slices.ContainsFunc(a.rec.Ended, ended) && m.candidate(a, n) && mayGetIt
 	}
 	return !slices.ContainsFunc(a.Spec.Nodes(), untried)
 }
@@ -193,9 +194,13 @@ func (m *Machine) noteEnded(rec *policy.AppRecord, duringStart bool, why string)
 	rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: duringStart})
 	rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, why)
 	if m.hasEndedAnotherNode(rec) {
-		rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
-		rec.Error = "the app ended two nodes within ten minutes; the second was " + rec.Error
+		stopInto(rec, "the app ended two nodes within ten minutes; the second was ")
 	}
+}
+
+// stopInto stops the app in rec, and puts the reason before the error.
+func stopInto(rec *policy.AppRecord, reason string) {
+	rec.Want, rec.First, rec.Next, rec.Error = policy.WantStopped, policy.FirstNone, policy.Slot{}, reason+rec.Error
 }
 
 // appEndsNode stops this node after an app has ended, as the app's restart type demands.

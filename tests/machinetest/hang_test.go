@@ -20,6 +20,20 @@ func (n *testNode) hang(app policy.App) {
 	n.kill()
 }
 
+// hangWhereItRuns lets each start of the app hang, and boots the ended nodes again. It returns those nodes.
+func (c *cluster) hangWhereItRuns(app policy.App, limit int) (ended []string) {
+	for i := 0; i < 40 && len(ended) < limit; i++ {
+		c.supervise(2 * time.Second)
+		for _, n := range c.nodes {
+			if n.m != nil && len(n.runIDs()) > 0 {
+				n.hang(app)
+				ended = append(ended, n.name.Base())
+			}
+		}
+	}
+	return ended
+}
+
 func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2", "n3"))))
 	c.muted, c.apps[0].StartLimit = true, time.Hour
@@ -28,16 +42,7 @@ func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 		n.slowStart = time.Hour
 	}
 	c.node("n1").call(machine.Command{Verb: machine.VerbRestart, App: "web"})
-	var ended []string
-	for i := 0; i < 40 && len(ended) <= len(c.nodes); i++ {
-		c.supervise(2 * time.Second)
-		for _, n := range c.nodes {
-			if n.m != nil && len(n.runIDs()) > 0 {
-				n.hang("web")
-				ended = append(ended, n.name.Base())
-			}
-		}
-	}
+	ended := c.hangWhereItRuns("web", len(c.nodes)+1)
 	if len(ended) < 2 || len(ended) > len(c.nodes) {
 		t.Errorf("the app has ended the nodes %v", ended)
 	}
@@ -47,6 +52,30 @@ func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 	if s := c.node("n1").m.Status().Apps[0]; s.Cause != status.CauseEnded || !strings.Contains(s.Error, "ended two nodes") {
 		t.Errorf("the status is %+v", s)
 	}
+}
+
+func TestHangingStartOfAnAppThatCannotMoveEndsItsNodeOnlyTwice(t *testing.T) {
+	withAndWithout(t, "other nodes", func(t *testing.T, others bool) {
+		spec := specOf("web", "n1")
+		if others {
+			spec = specOf("web", "n1", "n2")
+			spec.Timeout = policy.Infinite
+		}
+		c := clusterWith(t, startedAtBoot(distributedApp(spec)))
+		c.muted, c.apps[0].StartLimit = true, time.Hour
+		c.bootAll()
+		for _, n := range c.nodes {
+			n.slowStart = time.Hour
+		}
+		c.node("n1").call(machine.Command{Verb: machine.VerbRestart, App: "web"})
+		ended := c.hangWhereItRuns("web", 5)
+		if len(ended) < 2 || len(ended) > 1+len(spec.Nodes()) {
+			t.Errorf("the app has ended the nodes %v", ended)
+		}
+		if s := c.node("n3").m.Status().Apps[0]; s.Cause != status.CauseEnded || !strings.Contains(s.Error, "the start of web hangs") {
+			t.Errorf("the status is %+v", s)
+		}
+	})
 }
 
 func TestSlowRestartShowsAsStarting(t *testing.T) {

@@ -231,6 +231,13 @@ func (w *World) stopApp(a *simNode, id machine.InstanceID) {
 		d = r.knobs.StopMax + w.killTime(r)
 		if r.id%2 == 0 { // the instance was killed earlier, but hangs for a while
 			w.tell(a, d/2, machine.Stuck{Run: id, PID: int(r.id)})
+		} else if !r.up { // an app in Go hangs in its start, so its node ends itself
+			w.tell(a, d/4, machine.Hangs{App: r.app})
+			w.after(d/4, func() {
+				if a.pid == r.pid && w.round.faults {
+					w.shutdown(a)
+				}
+			})
 		}
 	}
 	w.plan(r, d, endStopped)

@@ -27,8 +27,7 @@ type agenda struct {
 	claims  int  // unanswered claims at the start of the round
 	nodes   bool // some member has changed set
 
-	takeovers int  // how many apps this node is taking over: see takeoverUnderWay
-	moving    bool // some node has asked for some app
+	takeovers int // how many apps this node is taking over: see takeoverUnderWay
 
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
 

@@ -87,7 +87,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claims, m.agenda.takeovers, m.agenda.moving = 0, 0, false
+	m.agenda.claims, m.agenda.takeovers = 0, 0
 	for _, a := range m.agenda.apps {
 		if a.req != nil && a.req.op == OpClaim {
 			m.agenda.claims++
@@ -95,7 +95,6 @@ func (m *Machine) decideApps() {
 		if m.takeoverUnderWay(a) {
 			m.agenda.takeovers += len(m.groupOrSelf(a))
 		}
-		m.agenda.moving = m.agenda.moving || m.agenda.takeovers > 0 || a.rec != nil && m.live(a.rec.Next) && !m.stopsSlowly(a)
 	}
 	for _, a := range m.agenda.apps {
 		if m.staysQueued(a) {

@@ -73,6 +73,7 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
 	listed := a.listed(owner)
+	stays := better && a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
 	switch {
 	case a.startedAgain():
 		return status.CauseRestarted
@@ -90,9 +91,9 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseNever
 	case better && a.Spec.Takeover != policy.Exclusive:
 		return status.CauseNewer
-	case better && rec.Pinned:
+	case stays && rec.Pinned:
 		return status.CausePinned
-	case better && a.respecified():
+	case stays:
 		return status.CauseChanged
 	case better && m.pauseOf(a) != nil:
 		return status.CausePaused

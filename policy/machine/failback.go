@@ -1,20 +1,139 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 // When does an app move back to a better node? At once, unless a pause (pause.go) or the app's setting
 // "failback" holds it. The better node decides, and its heartbeats tell the others how long it waits.
+// judgeTakeover puts the rules of this file together.
 
-// returnIsHeld reports whether this node must not ask for the app yet, although it wants the app.
-func (m *Machine) returnIsHeld(a *app) bool {
-	if a.take == takeCommand {
-		return false
+// failbackNodes returns the nodes that have the right to take the app from its owner by priority. They are better than
+// the owner, and no candidate is better than they are. All nodes come to the same result, because they use heartbeats
+// and records.
+func (m *Machine) failbackNodes(a *app) (nodes []node.Name) {
+	if a.Spec.Takeover != policy.Exclusive {
+		return nil
 	}
+	for _, equals := range a.Spec.Groups {
+		if !a.Spec.Better(equals[0], a.rec.Owner.Node) {
+			return nil
+		}
+		if nodes = slices.DeleteFunc(slices.Clone(equals), func(n node.Name) bool { return !m.candidate(a, n) }); len(nodes) > 0 {
+			break
+		}
+	}
+	return slices.DeleteFunc(nodes, func(n node.Name) bool {
+		return m.failedOn(a, n) || a.staysUntilReturn() && !m.hasReturned(a, n) // a failed node is a candidate while the owner is silent
+	})
+}
+
+func (m *Machine) mayTakeBack(a *app) bool { return slices.Contains(m.failbackNodes(a), m.cfg.Self) }
+
+// readyFailbackNodes returns those failbackNodes that nothing holds back. Another node counts as ready shortly before
+// its wait ends. So equal nodes that have returned together still share the apps.
+func (m *Machine) readyFailbackNodes(a *app) []node.Name {
+	if m.pauseOf(a) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(m.failbackNodes(a), func(n node.Name) bool {
+		if n == m.cfg.Self {
+			return m.failbackIsHeld(a)
+		}
+		at := m.reportOf(a, n).Failback.At
+		return at != 0 && at.Sub(m.cfg.Wall()) > equalsWait
+	})
+}
+
+// chooseForFailback returns the ready node with the fewest apps, and adds the app to that node's load. If such a node
+// has already asked for the app, it keeps it.
+func (m *Machine) chooseForFailback(a *app) node.Name {
+	ready := m.readyFailbackNodes(a)
+	if asked := m.askingNode(a); slices.Contains(ready, asked) {
+		return asked
+	}
+	if m.takeoverLoads == nil {
+		m.takeoverLoads = m.countWeightsAfterTakeovers()
+	}
+	n := a.Spec.Choose(ready, m.takeoverLoads, "")
+	m.takeoverLoads[n]++
+	return n
+}
+
+// countWeightsAfterTakeovers is like countWeights, but counts an app for the node that has asked for it.
+func (m *Machine) countWeightsAfterTakeovers() weights {
+	w := weights{}
+	for _, a := range m.apps {
+		if n := m.askingNode(m.head(a)); n != "" {
+			w[n]++
+		} else if a.rec != nil && m.live(a.rec.Owner) {
+			w[a.rec.Owner.Node]++
+		}
+	}
+	return w
+}
+
+// askingNode returns the node that has asked for the app, or "".
+func (m *Machine) askingNode(a *app) node.Name {
+	switch {
+	case a.req != nil && (a.req.op == OpAsk || a.req.op == OpClaim):
+		return m.cfg.Self
+	case a.rec != nil && m.live(a.rec.Next):
+		return a.rec.Next.Node
+	}
+	return ""
+}
+
+// movingDependency returns an app that this app needs, and that is about to move back too; or nil. If both stopped
+// together, this app would be down until the other one runs again.
+func (m *Machine) movingDependency(a *app) *app {
+	for _, needed := range m.needs(a) {
+		if b := m.head(needed); b.Spec != nil && m.isRunning(b) && len(m.readyFailbackNodes(b)) > 0 && !m.mayWaitForEver(b) {
+			return needed
+		}
+	}
+	return nil
+}
+
+// mayWaitForEver reports whether the app waits for a dependency that makes no progress.
+func (m *Machine) mayWaitForEver(a *app) bool {
+	b := m.awaitedApp(a)
+	return b != nil && (b.rec == nil || !m.live(b.rec.Owner) && !m.live(b.rec.Next) || m.stopsSlowly(b))
+}
+
+// takeoversMax is how many apps a node takes over by priority at once. Each app is down from its stop until this node has
+// claimed it. Without a limit, the messages about all these moves could fill a narrow link, and delay the claims.
+const takeoversMax = 16
+
+// awaitsOtherTakeovers reports whether the app must wait for its turn. It need not if a person waits for it.
+func (m *Machine) awaitsOtherTakeovers(a *app) bool {
+	return m.agenda.takeovers >= takeoversMax && !slices.ContainsFunc(a.callers, func(c *call) bool { return !c.AtBoot })
+}
+
+// takeoverUnderWay reports whether this node has asked for the app, and has not got it yet.
+func (m *Machine) takeoverUnderWay(a *app) bool {
+	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.stopsSlowly(a)
+}
+
+// stopsSlowly reports whether a takeover has made no progress for a lease. Other apps then don't wait for it.
+func (m *Machine) stopsSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
+
+// awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
+// lease. This node may then wrongly take itself for the best. The wait ends after one lease.
+func (m *Machine) awaitsBetter(a *app) bool {
+	unheard := func(mb *member) bool {
+		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveSession() != nil && (!mb.isUp() || !mb.known)
+	}
+	return m.anyMember(unheard) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL))
+}
+
+// failbackIsHeld reports whether a pause or the setting "failback" keeps this node from asking for the app.
+func (m *Machine) failbackIsHeld(a *app) bool {
 	wait, _ := m.failbackWait(a)
 	return !m.passed(m.now.Add(wait)) || m.pauseOf(a) != nil
 }
@@ -24,9 +143,9 @@ func (m *Machine) failbackWait(a *app) (time.Duration, string) {
 }
 
 // announceFailback tells the other nodes when this node will ask for the app.
-func (m *Machine) announceFailback(a *app, wants bool) {
+func (m *Machine) announceFailback(a *app, held bool) {
 	var next status.Failback
-	if wants && a.take != takeCommand {
+	if held {
 		if wait, setting := m.failbackWait(a); wait > 0 {
 			next = status.Failback{Node: m.cfg.Self, At: m.cfg.Wall().Add(wait), Setting: setting}
 		}

@@ -83,8 +83,9 @@ type AppHeartbeat struct {
 	PID     int                `json:"pid,omitempty"`     // the process of the live instance; only for display
 
 	Crashes  CrashReport     `json:"crashes,omitzero"`
-	Failback status.Failback `json:"failback,omitzero"` // the node waits before it asks for the app
-	Unready  bool            `json:"unready,omitempty"` // an instance is alive, but its start is not complete
+	Failback status.Failback `json:"failback,omitzero"`  // the node waits before it asks for the app
+	Returned bool            `json:"returned,omitempty"` // see hasReturned
+	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
 	policy.Condition
 }
 
@@ -289,7 +290,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if a.run != nil {
 		ab.Began, ab.PID = a.run.beganWall, a.run.pid
 	}
-	ab.Crashes, ab.Failback = m.crashReport(a), a.failback
+	ab.Crashes, ab.Failback, ab.Returned = m.crashReport(a), a.failback, m.tellsReturn(a)
 	if a.started {
 		ab.Type = a.restartType
 	}

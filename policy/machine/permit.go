@@ -80,7 +80,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	case a.permitted && m.owns(a):
 		return m.isRunning(a), nil
 	case a.permitted:
-		return !m.candidate(a, m.cfg.Self) || m.isRunning(a) && !m.takesOverNow(a) || m.awaitsReturn(a), nil
+		return !m.candidate(a, m.cfg.Self) || m.isRunning(a) && !m.takesOverSoon(a) || m.awaitsReturn(a), nil
 	case a.run != nil || m.owns(a):
 		return false, nil
 	}

@@ -28,18 +28,7 @@ func (m *Machine) countWeights() weights {
 }
 
 // placeAndCount returns the node that should get the app, and adds the app to that node's load.
-func (m *Machine) placeAndCount(a *app) node.Name { return m.place(a, &m.loads) }
-
-// countOnce fills loads at its first use, because most rounds never need the count.
-func (m *Machine) countOnce(loads *weights) weights {
-	if *loads == nil {
-		*loads = m.countWeights()
-	}
-	return *loads
-}
-
-func (m *Machine) place(a *app, loads *weights) node.Name {
-	m.countOnce(loads)
+func (m *Machine) placeAndCount(a *app) node.Name {
 	var candidates []node.Name
 	for _, equals := range a.Spec.Groups {
 		for _, n := range equals {
@@ -51,9 +40,17 @@ func (m *Machine) place(a *app, loads *weights) node.Name {
 			break
 		}
 	}
-	n := a.Spec.Choose(m.skipFailed(a, candidates), *loads, "") // no owner: the app is free, or leaves its owner
-	(*loads)[n]++
+	n := a.Spec.Choose(m.skipFailed(a, candidates), m.roundLoads(), "") // no owner: the app is free, or leaves its owner
+	m.loads[n]++
 	return n
+}
+
+// roundLoads counts the loads at their first use in a round, because most rounds never need them.
+func (m *Machine) roundLoads() weights {
+	if m.loads == nil {
+		m.loads = m.countWeights()
+	}
+	return m.loads
 }
 
 // skipFailed makes a failed app try the rest of its node list before it returns to a node where it has

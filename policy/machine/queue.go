@@ -48,6 +48,6 @@ func (m *Machine) staysQueued(a *app) bool {
 // skip adds a skipped app to the load of its better node, as a decision would.
 func (m *Machine) skip(a *app) {
 	if a.queue.reason == forBetterNode {
-		m.countOnce(&m.loads)[a.queue.node]++
+		m.roundLoads()[a.queue.node]++
 	}
 }

@@ -201,7 +201,7 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		return fail(standby, &Refusal{RefuseStopped, string(a.App)})
 	case m.isRunning(a):
-		return m.owns(a) || !m.takesOverNow(a), nil
+		return m.owns(a) || !m.takesOverSoon(a), nil
 	case m.nobodyPermitted(a) || m.awaitsReturn(a):
 		return true, nil
 	case !c.AtBoot && !(a.listed(m.cfg.Self) && m.runnable(a)) && m.failedEverywhere(a, c):

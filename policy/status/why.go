@@ -226,7 +226,7 @@ var causeWords = map[Cause]string{
 		"The new list takes effect at the next failover, or when a better node returns",
 	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
 	CauseFailback:  "{app} moves back to a better node later, because of its setting failback",
-	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
+	CauseHandOver:  "{next} has asked for {app}, so the app moves there now",
 	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
 	CauseRestarted: "{app} was stopped and started again: the old copy stops first",
 	CauseTogether:  "the app runs on the same node as the other apps of its group",
@@ -305,6 +305,8 @@ func (a *App) rule(d *Document) string {
 		return OneLine(a.orderRule(d))
 	case a.Cause == CauseNobody && a.drainedNode() != "":
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
+	case a.Cause == CauseHandOver && a.Next == "":
+		words = "a better node can run {app}, and is about to ask for it. A node takes many apps back a few at a time"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords):

@@ -69,6 +69,9 @@ func document(line string) status.Document {
 		if c.Standing == status.StandingRuns {
 			a.Node, a.State, a.Epoch, a.StartType = c.Node, status.AppRunning, 1, policy.StartNormal
 		}
+		if c.Standing == status.StandingBetter && a.Cause == status.CauseHandOver {
+			a.Next = c.Node
+		}
 		a.Candidates = append(a.Candidates, c)
 	}
 	return status.Document{Apps: []status.App{a}}

@@ -236,3 +236,65 @@ func TestHangingRootOfAChainHoldsUpOnlyTheNextApp(t *testing.T) {
 		t.Errorf("the apps run on %v and %v", c.hosts("a101"), c.hosts("a102"))
 	}
 }
+
+// Only n2 knows that it has returned. Its heartbeats must tell n1, or n1 would take the first app at the same time.
+func TestAppWaitsForADependencyThatReturnsToAnotherNode(t *testing.T) {
+	apps := numberedApps(2, "n1", "n3")
+	apps[0].After, apps[1].Spec.Groups = []policy.App{"a101"}, groupsOf([]string{"n2", "n3"})
+	c, n1, n2, n3 := withoutEqualNodes(t, apps)
+	c.applyNewTimeout()
+	c.order("n3", pause, "ok")
+	n1.boot()
+	n2.boot()
+	c.run(5 * time.Second)
+	n3.slowStops = map[policy.App]time.Duration{"a101": 2 * time.Second}
+	n3.call(resume)
+	for range 40 {
+		if c.run(250 * time.Millisecond); len(c.hosts("a100")) == 0 {
+			t.Fatal("the app is down while its dependency moves")
+		}
+	}
+	if !slices.Equal(c.runsByNode(), []int{1, 1, 0}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestEqualNodeThatMustWaitHoldsNoAppBack(t *testing.T) {
+	apps := numberedApps(3, "n1+n2", "n3")
+	for _, a := range apps {
+		a.Spec.Failback.HealthyFor = policy.Duration(time.Minute)
+	}
+	c, n1, n2, _ := withoutEqualNodes(t, apps)
+	n2.boot()
+	c.run(50 * time.Second)
+	n1.boot()
+	if c.run(20 * time.Second); !slices.Equal(c.runsByNode(), []int{0, 3, 0}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+// One app is held on both equal nodes. The next one needs it, and must not wait for it.
+func TestHeldDependencyOfEqualNodesHoldsNoAppBack(t *testing.T) {
+	apps := numberedApps(3, "n1+n2", "n3")
+	apps[0].Spec.Groups, apps[2].Spec.Groups = groupsOf([]string{"n1", "n3"}), groupsOf([]string{"n2", "n3"})
+	apps[1].Spec.Failback.Delay, apps[2].After = policy.Duration(time.Hour), []policy.App{"a101"}
+	c, n1, n2, _ := withoutEqualNodes(t, apps)
+	n1.boot()
+	n2.boot()
+	if c.run(20 * time.Second); !slices.Equal(c.runsByNode(), []int{1, 1, 1}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestEqualNodesShareManyWavesEvenly(t *testing.T) {
+	c, n1, n2, n3 := withoutEqualNodes(t, numberedApps(80, "n1+n2", "n3"))
+	c.order("n3", pause, "ok")
+	n1.boot()
+	n2.boot()
+	c.run(5 * time.Second)
+	n3.slowStop = 300 * time.Millisecond
+	n3.call(resume)
+	if c.run(20 * time.Second); !slices.Equal(c.runsByNode(), []int{40, 40, 0}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}

@@ -347,7 +347,7 @@ var teeth = []tooth{
 		{"policy/specrecord.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
-		{inMachine + "takeover.go", "(!a.respecified() || m.hasReturned(a)) && ", ""},
+		{inMachine + "return.go", "(!a.respecified() || a.noTakeoverIn != m.session.id) && ", ""},
 	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
 		{inMachine + "alarm.go", "return seen || ", "return true || seen || "},
@@ -614,16 +614,16 @@ var packageTeeth = []tooth{
 		{inMachine + "takeover.go", "a.intent != nil && m.takesOver(a)", "false"},
 	}},
 	{name: "second move: an earlier start undoes a takeover", pkg: "tests/machinetest", by: "TestTakeoverOverrulesAnEarlierStart", edits: []edit{
-		{inMachine + "takeover.go", "if asks || claims {", "if asks && claims {"},
+		{inMachine + "return.go", "if asks || claims {", "if asks && claims {"},
 	}},
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
 		{inMachine + "claim.go", "c.spec = a.askedInSpec", "_ = a.askedInSpec"},
 	}},
 	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnOfANodeMovesNoAppLater", edits: []edit{
-		{inMachine + "takeover.go", "m.expireReturn(a, wants)", ""},
+		{inMachine + "takeover.go", "m.expireReturn(a, verdict == hasNoRight)", ""},
 	}},
 	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{
-		{inMachine + "takeover.go", "m.awaitsBetter(a) || ", ""},
+		{inMachine + "takeover.go", "a.take != takeCommand && m.awaitsBetter(a):", "false:"},
 	}},
 	{name: "after a cut: a takeover without its caller", pkg: "tests/machinetest", by: "TestTakeoverIsNotRepeatedWithoutItsCaller", edits: []edit{
 		{inMachine + "giveup.go", "m.takesOver(a) && a.caller(VerbTakeover) == nil", "false"},

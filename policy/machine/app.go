@@ -140,8 +140,8 @@ func (m *Machine) decideApp(a *app) {
 	if a.run == nil && a.req == nil && a.rec != nil && !m.ownsByClaim(a) {
 		a.claim = nil // the answer to the write that ended the claim may have been lost
 	}
-	if !m.isRunning(a) || m.owns(a) {
-		m.announceFailback(a, false)
+	if a.rec == nil || !m.live(a.rec.Owner) || m.owns(a) {
+		m.announceFailback(a, hasNoRight)
 	}
 	m.startOwned(a)
 	if a.req == nil && m.passed(a.notBefore) {

@@ -45,8 +45,8 @@ func (m *Machine) readyFailbackNodes(a *app) []node.Name {
 		if n == m.cfg.Self {
 			return m.failbackIsHeld(a)
 		}
-		at := m.reportOf(a, n).Failback.At
-		return at != 0 && at.Sub(m.cfg.Wall()) > equalsWait
+		r := m.reportOf(a, n)
+		return r.Stalled || r.Failback.At != 0 && r.Failback.At.Sub(m.cfg.Wall()).Abs() > equalsWait // in the past: the clocks differ
 	})
 }
 
@@ -103,7 +103,11 @@ func (m *Machine) movingDependency(a *app) *app {
 // mayWaitForEver reports whether the app waits for a dependency that makes no progress.
 func (m *Machine) mayWaitForEver(a *app) bool {
 	b := m.awaitedApp(a)
-	return b != nil && (b.rec == nil || !m.live(b.rec.Owner) && !m.live(b.rec.Next) || m.stopsSlowly(b))
+	if b == nil {
+		return false
+	}
+	b = m.head(b)
+	return b.rec == nil || !m.live(b.rec.Owner) && !m.live(b.rec.Next) || m.stopsSlowly(b)
 }
 
 // takeoversMax is how many apps a node takes over by priority at once. Each app is down from its stop until this node has
@@ -142,10 +146,14 @@ func (m *Machine) failbackWait(a *app) (time.Duration, string) {
 	return a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.session.began), m.now.Sub(m.past.troubleAt), a.rec.Failbacks)
 }
 
-// announceFailback tells the other nodes when this node will ask for the app.
-func (m *Machine) announceFailback(a *app, held bool) {
+// announceFailback tells the other nodes when this node will ask for the app, or that it may never do so. Their files
+// may not name the app's dependencies.
+func (m *Machine) announceFailback(a *app, verdict takeoverVerdict) {
+	if stalled := verdict == lacksDependency && m.mayWaitForEver(a); stalled != a.stalled {
+		a.stalled, m.heartbeat.changed = stalled, true
+	}
 	var next status.Failback
-	if held {
+	if verdict == isHeldBack {
 		if wait, setting := m.failbackWait(a); wait > 0 {
 			next = status.Failback{Node: m.cfg.Self, At: m.cfg.Wall().Add(wait), Setting: setting}
 		}

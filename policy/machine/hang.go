@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // What if an app in Go hangs in its start, and ignores the kill? The node must then end its process. The app would do the
 // same to the next node, until the quorum is lost. So the node first writes its exit into the app's record, as it does for
-// a permanent app (see noteEnded).
+// a permanent app (see noteEnded). An app that can't fail over stays stopped when it has ended the same node twice.
 
 // Hangs says that a killed app in Go has not returned. The caller then shuts the node down, and soon ends its process.
 type Hangs struct{ App policy.App }
@@ -49,9 +50,15 @@ func (m *Machine) markHangs() {
 			}
 			again := slices.ContainsFunc(rec.Ended, func(e policy.EndedNode) bool { return e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) })
 			m.noteEnded(rec, true, "the start of "+string(h.app)+" hangs, and ignores its context")
-			if again && rec.Want == policy.WantRun { // the app has not moved on, for example because its list has only this node
+			if again && !m.canFailOver(a) && rec.Want == policy.WantRun {
 				stopInto(rec, "the app ended one node twice within ten minutes; that was ")
 			}
 		})
 	}
+}
+
+// canFailOver reports whether another node would start the app after this node has exited.
+func (m *Machine) canFailOver(a *app) bool {
+	other := func(n node.Name) bool { return n != m.cfg.Self && m.candidate(a, n) }
+	return a.Spec.Timeout != policy.Infinite && slices.ContainsFunc(a.Spec.Nodes(), other)
 }

@@ -85,6 +85,7 @@ type AppHeartbeat struct {
 	Crashes  CrashReport     `json:"crashes,omitzero"`
 	Failback status.Failback `json:"failback,omitzero"`  // the node waits before it asks for the app
 	Returned bool            `json:"returned,omitempty"` // see hasReturned
+	Stalled  bool            `json:"stalled,omitempty"`  // see takeover.stalled
 	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
 	policy.Condition
 }
@@ -290,7 +291,8 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if a.run != nil {
 		ab.Began, ab.PID = a.run.beganWall, a.run.pid
 	}
-	ab.Crashes, ab.Failback, ab.Returned = m.crashReport(a), a.failback, m.tellsReturn(a)
+	ab.Crashes = m.crashReport(a)
+	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
 	if a.started {
 		ab.Type = a.restartType
 	}

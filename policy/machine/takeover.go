@@ -14,6 +14,7 @@ type takeover struct {
 	askedInSpec  string          // version of the specification when this node last asked for the app
 	noTakeoverIn policy.Session  // the session in which Spec changed; during it, this node takes nothing over by priority
 	failback     status.Failback // when this node will ask for the app; empty: it does not wait
+	stalled      bool            // this node wants the app, but waits for a dependency that makes no progress
 	passedOver   Instant         // when this node, after its return, found that it may not take the app; 0: never
 }
 
@@ -163,7 +164,7 @@ func (m *Machine) decideTakeover(a *app) {
 	}
 	verdict := m.judgeTakeover(a)
 	m.expireReturn(a, verdict == hasNoRight)
-	m.announceFailback(a, verdict == isHeldBack)
+	m.announceFailback(a, verdict)
 	switch {
 	case verdict == hasNoRight && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
 		a.take = takeNone // the start or permit here moved nothing, and must not override later commands

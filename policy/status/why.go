@@ -223,7 +223,7 @@ var causeWords = map[Cause]string{
 	CauseEqual:  "other nodes have the same priority, and apps don't move between them",
 	CausePinned: "a command moved {app} there, so it does not move back by itself. " + toMove,
 	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
-		"The new list takes effect at the next failover, or when a better node returns",
+		"The new list takes effect at the next failover, or when a better node restarts or is undrained",
 	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
 	CauseFailback:  "{app} moves back to a better node later, because of its setting failback",
 	CauseHandOver:  "{next} has asked for {app}, so the app moves there now",

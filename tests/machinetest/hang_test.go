@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -90,5 +91,51 @@ func TestSlowRestartShowsAsStarting(t *testing.T) {
 				t.Errorf("%s shows the app as %s, want %s", n.name, got, want)
 			}
 		}
+	}
+}
+
+func TestHangAfterACrashLeavesTheAppToTheNextNode(t *testing.T) {
+	a := startedAtBoot(distributedApp(specOf("a100", "n1", "n2", "n3")))
+	a.StartLimit = time.Hour
+	a.Type, a.Spec.Timeout = policy.Permanent, policy.Timeout(5*time.Second)
+	c := clusterWith(t, a)
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.crash("a100", false)
+	c.run(time.Second)
+	if n1.m != nil {
+		t.Fatal("the crash has not ended n1")
+	}
+	n1.slowStart = time.Hour
+	n1.boot()
+	c.run(4 * time.Second)
+	if fmt.Sprint(c.hosts("a100")) != "[n1]" {
+		t.Fatalf("at first, the app runs on %v", c.hosts("a100"))
+	}
+	n1.hang("a100")
+	c.run(2 * time.Second)
+	if c.run(60 * time.Second); fmt.Sprint(c.hosts("a100")) != "[n2]" { // n1 stays down
+		t.Errorf("the app runs on %v", c.hosts("a100"))
+	}
+}
+
+func TestSecondHangOnOneNodeLeavesTheAppToTheNextNode(t *testing.T) {
+	c := clusterWith(t, numberedApps(1, "n1", "n2", "n3")...)
+	c.apps[0].StartLimit = time.Hour
+	n1 := c.node("n1")
+	n1.slowStart = time.Hour
+	c.bootAll()
+	n1.hang("a100")
+	c.run(2 * time.Second)
+	n1.boot()
+	if c.run(60 * time.Second); fmt.Sprint(c.hosts("a100")) != "[n2]" {
+		t.Fatalf("at first, the app runs on %v", c.hosts("a100"))
+	}
+	n1.call(machine.Command{Verb: machine.VerbTakeover, App: "a100"})
+	c.run(3 * time.Second)
+	n1.hang("a100")
+	c.run(2 * time.Second)
+	if c.run(60 * time.Second); fmt.Sprint(c.hosts("a100")) != "[n2]" { // n1 stays down
+		t.Errorf("the app runs on %v", c.hosts("a100"))
 	}
 }

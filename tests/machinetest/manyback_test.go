@@ -298,3 +298,23 @@ func TestEqualNodesShareManyWavesEvenly(t *testing.T) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
 	}
 }
+
+func TestChainBehindAGroupMovesBackInOrder(t *testing.T) {
+	withAndWithout(t, "follower", func(t *testing.T, follower bool) {
+		apps := numberedApps(4, "n1", "n3")
+		apps[0].Spec.Together = []policy.App{"a100", "a101"}
+		apps[1].Spec.Together = apps[0].Spec.Together
+		apps[2].After, apps[3].After = []policy.App{"a100"}, []policy.App{"a102"}
+		if follower {
+			apps[2].After = []policy.App{"a101"}
+		}
+		c, n1, _, n3 := withoutEqualNodes(t, apps)
+		c.run(10 * time.Second)
+		n3.slowStops = map[policy.App]time.Duration{"a100": 500 * time.Millisecond, "a102": 20 * time.Second, "a103": time.Second}
+		n1.boot()
+		down := c.downFor(40*time.Second, func() bool { return len(c.hosts("a103")) > 0 })
+		if down > time.Second {
+			t.Errorf("a103 was down for %v; %v", down, c.runsByNode())
+		}
+	})
+}

@@ -300,7 +300,10 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 	if !n.running.Load() {
 		return Applied{}, ErrNotRunning
 	}
-	stored := cmp.Or(n.store.specification(ctx), n.plan.spec)
+	stored := n.store.specification(ctx)
+	if stored == nil { // for example, the store is electing a leader
+		stored = &policy.SpecRecord{Voters: n.plan.spec.Voters, Specs: n.View().Specs}
+	}
 	if now := n.roster.get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
 		return Applied{}, &machine.Refusal{Kind: machine.RefuseVoters, Reason: fmt.Sprintf(
 			"the running nodes have the voters %v, but the new configuration has %v. Write the present voters into servers, and try again. "+

@@ -100,6 +100,25 @@ func (m *Machine) movingDependency(a *app) *app {
 	return nil
 }
 
+// neededByMovingApps returns the dependencies of the apps that a node has asked for. They must not move back yet: such an
+// app is already stopping, and could not start until its dependency runs again.
+func (m *Machine) neededByMovingApps() (needed []*app) {
+	for _, a := range m.agenda.apps {
+		if len(a.After) == 0 && m.group(a) == nil {
+			continue
+		}
+		if asks := a.req != nil && a.req.op == OpAsk; !asks && (a.rec == nil || !m.live(a.rec.Next) || m.stopsSlowly(a)) {
+			continue
+		}
+		for _, b := range m.needs(a) {
+			if b = m.head(b); !slices.Contains(needed, b) {
+				needed = append(needed, b)
+			}
+		}
+	}
+	return needed
+}
+
 // mayWaitForEver reports whether the app waits for a dependency that makes no progress.
 func (m *Machine) mayWaitForEver(a *app) bool {
 	b := m.awaitedApp(a)

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -121,6 +122,7 @@ const (
 	isHeldBack                        // by a pause, or by the setting "failback"
 	lacksDependency                   // see awaitedApp
 	followsDependency                 // see movingDependency
+	awaitsDependant                   // an app that needs this one is moving: see neededByMovingApps
 	leavesToEqual                     // a node of equal priority has fewer apps
 	mayAsk
 )
@@ -142,6 +144,8 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 		return mayAsk
 	case m.movingDependency(a) != nil:
 		return followsDependency
+	case slices.Contains(m.agenda.needed, a):
+		return awaitsDependant
 	case m.chooseForFailback(a) != m.cfg.Self:
 		return leavesToEqual
 	}
@@ -151,7 +155,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 // takesOverSoon reports whether a start or permit command should wait until the app runs here.
 func (m *Machine) takesOverSoon(a *app) bool {
 	verdict := m.judgeTakeover(a)
-	return verdict == mayAsk || verdict == followsDependency
+	return verdict == mayAsk || verdict == followsDependency || verdict == awaitsDependant
 }
 
 // decideTakeover asks the live owner of an app to hand it over to this node: because this node is

@@ -619,6 +619,15 @@ var packageTeeth = []tooth{
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
 		{inMachine + "claim.go", "c.spec = a.askedInSpec", "_ = a.askedInSpec"},
 	}},
+	{name: "failback: a node does not tell its return", pkg: "tests/machinetest", by: "TestAppWaitsForADependencyThatReturnsToAnotherNode", edits: []edit{
+		{inMachine + "heartbeat.go", "m.tellsReturn(a)", "false"},
+	}},
+	{name: "failback: a node does not tell that it is stalled", pkg: "tests/machinetest", by: "TestAppDoesNotWaitForADependencyThatCannotMove", edits: []edit{
+		{inMachine + "failback.go", "r.Stalled || ", ""},
+	}},
+	{name: "failback: a dependency does not wait for a moving app", pkg: "tests/machinetest", by: "TestDependencyWaitsForAnAppThatIsAlreadyMoving", edits: []edit{
+		{inMachine + "app.go", "0, 0, m.neededByMovingApps()", "0, 0, nil"},
+	}},
 	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnOfANodeMovesNoAppLater", edits: []edit{
 		{inMachine + "takeover.go", "m.expireReturn(a, verdict == hasNoRight)", ""},
 	}},

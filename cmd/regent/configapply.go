@@ -22,7 +22,7 @@ func newConfigApply() *cobra.Command {
 		Short: "Change node lists, failover timeouts and rules in the whole cluster",
 		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
-  - for each distributed app: "takeover", "on_crash_loop", "start_phases" and "start_type"
+  - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases" and "start_type"
 Several files are merged. The command returns when every node that is up has the change.
 
 Running apps stay where they are. The new lists apply to the next start, failover or command,

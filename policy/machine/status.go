@@ -360,6 +360,8 @@ func (m *Machine) ownedState(a *app) status.AppState {
 	switch {
 	case m.isStoppingOn(a, a.rec.Owner.Node), a.startedAgain():
 		return status.AppStopping
+	case crashed && a.rec.Phase == policy.PhaseRunning && m.live(a.rec.Next): // it has stopped, and the owner is about to release it
+		return status.AppStopping
 	case a.rec.Phase == policy.PhaseStarting, crashed:
 		return status.AppStarting
 	}

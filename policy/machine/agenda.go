@@ -27,8 +27,8 @@ type agenda struct {
 	claims  int  // unanswered claims at the start of the round
 	nodes   bool // some member has changed set
 
-	takeovers int    // how many apps this node is taking over: see takeoverUnderWay
-	needed    []*app // see neededByMovingApps
+	takeovers int           // how many apps this node is taking over: see takeoverUnderWay
+	needed    map[*app]bool // see isNeededByMovingApp; nil until its first use in a round
 
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
 

@@ -100,23 +100,30 @@ func (m *Machine) movingDependency(a *app) *app {
 	return nil
 }
 
-// neededByMovingApps returns the dependencies of the apps that a node has asked for. They must not move back yet: such an
-// app is already stopping, and could not start until its dependency runs again.
-func (m *Machine) neededByMovingApps() (needed []*app) {
-	for _, a := range m.agenda.apps {
-		if len(a.After) == 0 && m.group(a) == nil {
-			continue
-		}
-		if asks := a.req != nil && a.req.op == OpAsk; !asks && (a.rec == nil || !m.live(a.rec.Next) || m.stopsSlowly(a)) {
-			continue
-		}
-		for _, b := range m.needs(a) {
-			if b = m.head(b); !slices.Contains(needed, b) {
-				needed = append(needed, b)
+// isNeededByMovingApp reports whether the app is a dependency of an app that is moving. It must not move back then,
+// because that app has already begun to stop, and can't start without it.
+func (m *Machine) isNeededByMovingApp(dependency *app) bool {
+	if m.agenda.needed == nil {
+		m.agenda.needed = map[*app]bool{}
+		for _, a := range m.apps {
+			if len(a.After) > 0 && m.isMoving(m.head(a)) {
+				for _, b := range m.needs(a) {
+					m.agenda.needed[m.head(b)] = true
+				}
 			}
 		}
 	}
-	return needed
+	return m.agenda.needed[dependency]
+}
+
+// isMoving reports whether a takeover of the app is under way, and makes progress. It lasts until the start is complete.
+func (m *Machine) isMoving(a *app) bool {
+	if a.req != nil && a.req.op == OpAsk {
+		return true
+	}
+	rec := a.rec
+	starts := rec != nil && rec.Phase == policy.PhaseStarting && rec.StartType == policy.StartTakeover && m.live(rec.Owner)
+	return (starts || rec != nil && m.live(rec.Next)) && !m.movesSlowly(a)
 }
 
 // mayWaitForEver reports whether the app waits for a dependency that makes no progress.
@@ -126,7 +133,7 @@ func (m *Machine) mayWaitForEver(a *app) bool {
 		return false
 	}
 	b = m.head(b)
-	return b.rec == nil || !m.live(b.rec.Owner) && !m.live(b.rec.Next) || m.stopsSlowly(b)
+	return b.rec == nil || !m.live(b.rec.Owner) && !m.live(b.rec.Next) || m.movesSlowly(b)
 }
 
 // takeoversMax is how many apps a node takes over by priority at once. Each app is down from its stop until this node has
@@ -140,11 +147,11 @@ func (m *Machine) awaitsOtherTakeovers(a *app) bool {
 
 // takeoverUnderWay reports whether this node has asked for the app, and has not got it yet.
 func (m *Machine) takeoverUnderWay(a *app) bool {
-	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.stopsSlowly(a)
+	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.movesSlowly(a)
 }
 
-// stopsSlowly reports whether a takeover has made no progress for a lease. Other apps then don't wait for it.
-func (m *Machine) stopsSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
+// movesSlowly reports whether a takeover has made no progress for a lease. Other apps then don't wait for it.
+func (m *Machine) movesSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
 
 // awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
 // lease. This node may then wrongly take itself for the best. The wait ends after one lease.

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -122,7 +121,7 @@ const (
 	isHeldBack                        // by a pause, or by the setting "failback"
 	lacksDependency                   // see awaitedApp
 	followsDependency                 // see movingDependency
-	awaitsDependant                   // an app that needs this one is moving: see neededByMovingApps
+	awaitsDependant                   // see isNeededByMovingApp
 	leavesToEqual                     // a node of equal priority has fewer apps
 	mayAsk
 )
@@ -144,7 +143,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 		return mayAsk
 	case m.movingDependency(a) != nil:
 		return followsDependency
-	case slices.Contains(m.agenda.needed, a):
+	case m.isNeededByMovingApp(a):
 		return awaitsDependant
 	case m.chooseForFailback(a) != m.cfg.Self:
 		return leavesToEqual

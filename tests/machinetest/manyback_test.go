@@ -324,14 +324,14 @@ func TestDependencyWaitsForAnAppThatIsAlreadyMoving(t *testing.T) {
 	apps := numberedApps(2, "n1", "n3")
 	apps[1].After, apps[1].Spec.Groups = []policy.App{"a100"}, groupsOf([]string{"n2", "n3"})
 	c, n1, n2, n3 := withoutEqualNodes(t, apps)
-	n3.slowStop, n1.slowStart = time.Second, 20*time.Second
+	n3.slowStop, n2.slowStart, n1.slowStart = time.Second, 3*time.Second, 20*time.Second
 	n2.boot()
 	c.run(500 * time.Millisecond)
 	n1.boot()
-	if down := c.downFor(40*time.Second, func() bool { return len(c.hosts("a101")) > 0 }); down > 2*time.Second {
-		t.Errorf("the app was down for %v", down)
+	if c.run(3 * time.Second); fmt.Sprint(c.hosts("a100"), c.hosts("a101")) != "[n3] [n2]" {
+		t.Errorf("during the start of the app, the apps run on %v and %v", c.hosts("a100"), c.hosts("a101"))
 	}
-	if !slices.Equal(c.runsByNode(), []int{1, 1, 0}) {
+	if c.run(30 * time.Second); !slices.Equal(c.runsByNode(), []int{1, 1, 0}) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
 	}
 }

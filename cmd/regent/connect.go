@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -170,7 +171,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	case t.namedServer() != "":
 		err = c.dialServers(ctx, t.login.At(t.namedServer()), user)
 	case err == nil:
-		err = c.dialServers(ctx, t.login.At(localURLs...), user)
+		err = c.dialLocal(ctx, localURLs, user)
 	}
 	if err != nil {
 		return nil, err
@@ -234,6 +235,28 @@ func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 	}
 	err = cmp.Or(err, fmt.Errorf("no node of cluster %q runs on this machine as this user", cluster))
 	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}
+}
+
+// dialLocal connects to the servers that the nodes on this machine use. A node that is not a voter turns to another
+// server when its own dies. The command then begins again with that server.
+func (c *client) dialLocal(ctx context.Context, urls []string, user cred.User) error {
+	attempt, cancel := context.WithCancel(ctx)
+	changed := make(chan []string, 1)
+	go func() {
+		for bus.Sleep(attempt, 100*time.Millisecond) {
+			if _, now, err := localNodes(c.cluster); err == nil && !slices.Equal(now, urls) {
+				changed <- now
+				cancel()
+				return
+			}
+		}
+	}()
+	err := c.dialServers(attempt, c.login.At(urls...), user)
+	cancel()
+	if err != nil && len(changed) > 0 {
+		return c.dialLocal(ctx, <-changed, user)
+	}
+	return err
 }
 
 // dialServers connects with the given login. If no login is set, it tries the cookie, and then connects

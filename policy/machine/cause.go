@@ -72,20 +72,19 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
-	listed := a.listed(owner)
 	stays := better && a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
 	switch {
 	case a.startedAgain():
 		return status.CauseRestarted
-	case listed && !m.candidate(a, owner):
+	case m.mustLeave(a, owner):
 		return status.CauseLeaving
 	case m.live(rec.Next):
 		return status.CauseHandOver
 	case rec.Phase == policy.PhaseStarting:
 		return status.CauseStarting
-	case !listed:
+	case !a.listed(owner):
 		return status.CauseChanged // the owner was in the list when it claimed the app
-	case better && m.nextFailback(a).At != 0 && m.pauseOf(a) == nil:
+	case better && m.nextFailback(a).At != 0: // before the pause: its end would not move the app
 		return status.CauseFailback
 	case better && a.Spec.Takeover == policy.Never:
 		return status.CauseNever

@@ -106,7 +106,7 @@ func (m *Machine) isNeededByMovingApp(dependency *app) bool {
 	if m.agenda.needed == nil {
 		m.agenda.needed = map[*app]bool{}
 		for _, a := range m.apps {
-			if len(a.After) > 0 && m.isMoving(m.head(a)) {
+			if len(a.After) > 0 && a.Spec != nil && m.isMoving(m.head(a)) {
 				for _, b := range m.needs(a) {
 					m.agenda.needed[m.head(b)] = true
 				}
@@ -116,14 +116,23 @@ func (m *Machine) isNeededByMovingApp(dependency *app) bool {
 	return m.agenda.needed[dependency]
 }
 
-// isMoving reports whether a takeover of the app is under way, and makes progress. It lasts until the start is complete.
+// isMoving reports whether the app is on its way to another node, and makes progress. A move lasts until the start is complete.
 func (m *Machine) isMoving(a *app) bool {
-	if a.req != nil && a.req.op == OpAsk {
+	switch rec := a.rec; {
+	case rec == nil || rec.Want != policy.WantRun:
+		return false
+	case a.req != nil && a.req.op == OpAsk:
 		return true
+	case m.live(rec.Next), rec.Owner.Empty(), rec.Phase == policy.PhaseStarting && m.live(rec.Owner):
+		return !m.movesSlowly(a)
 	}
-	rec := a.rec
-	starts := rec != nil && rec.Phase == policy.PhaseStarting && rec.StartType == policy.StartTakeover && m.live(rec.Owner)
-	return (starts || rec != nil && m.live(rec.Next)) && !m.movesSlowly(a)
+	owner := m.liveOwner(a) // after a drain, for example, the owner stops the app by itself
+	return m.mustLeave(a, owner) && a.stuckPID() == 0 && m.reportOf(a, owner).Stuck == 0
+}
+
+// mustLeave reports whether the owner is in the app's list, but can't run the app any longer.
+func (m *Machine) mustLeave(a *app, owner node.Name) bool {
+	return a.listed(owner) && !m.candidate(a, owner)
 }
 
 // mayWaitForEver reports whether the app waits for a dependency that makes no progress.
@@ -150,7 +159,7 @@ func (m *Machine) takeoverUnderWay(a *app) bool {
 	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.movesSlowly(a)
 }
 
-// movesSlowly reports whether a takeover has made no progress for a lease. Other apps then don't wait for it.
+// movesSlowly reports whether a move has made no progress for a lease. Other apps then don't wait for it.
 func (m *Machine) movesSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
 
 // awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a

@@ -114,8 +114,6 @@ func (m *Machine) noteHeldMoves() {
 			if what = "failover"; !a.rec.Owner.Empty() && !m.timeoutOver(a) {
 				continue
 			}
-		} else if m.nextFailback(a).At != 0 { // the app would not move without the pause either
-			continue
 		}
 		m.pauseOf(a).noteHeld(fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to))
 	}

@@ -31,7 +31,7 @@ func (m *Machine) tellsReturn(a *app) bool {
 		a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) && m.hasReturned(a, m.cfg.Self)
 }
 
-// expireReturn ends a return that has not given this node the right to the app within equalsWait. Otherwise the
+// expireReturn ends a return when this node has had no right to the app for equalsWait. Otherwise the
 // node would take the app much later, when a still better node goes down.
 func (m *Machine) expireReturn(a *app, noRight bool) {
 	if !noRight || !a.respecified() || a.noTakeoverIn == m.session.id || !m.candidate(a, m.cfg.Self) {

@@ -56,8 +56,12 @@ func (a *App) orderRule(d *Document) string {
 		return fmt.Sprintf("%s would move, but a pause holds it (%s). To end the pause, run: %s. To move only this app, run: regent takeover %[1]s",
 			a.Name, d.pauseOf(a).Details(d.Zone), ResumeCommand(d.pauseOf(a)))
 	case a.Cause == CauseFailback && f != nil:
-		return fmt.Sprintf("%s moves back to %s at %s, not earlier, because of failback.%s. To move it now, run: regent takeover %[1]s --to %[2]s",
-			a.Name, f.Node, d.TimeText(f.At), f.Setting)
+		alsoPaused := ""
+		if a.Paused {
+			alsoPaused = " A pause holds it too."
+		}
+		return fmt.Sprintf("%s moves back to %s at %s, not earlier, because of failback.%s.%s To move it now, run: regent takeover %[1]s --to %[2]s",
+			a.Name, f.Node, d.TimeText(f.At), f.Setting, alsoPaused)
 	}
 	return ""
 }

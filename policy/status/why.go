@@ -306,7 +306,7 @@ func (a *App) rule(d *Document) string {
 	case a.Cause == CauseNobody && a.drainedNode() != "":
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
 	case a.Cause == CauseHandOver && a.Next == "":
-		words = "a better node can run {app}, and is about to ask for it. A node takes many apps back a few at a time"
+		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords):

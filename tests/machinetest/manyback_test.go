@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // Many apps move back in waves. These tests check that the last wave is treated like the first.
@@ -333,5 +334,40 @@ func TestDependencyWaitsForAnAppThatIsAlreadyMoving(t *testing.T) {
 	}
 	if c.run(30 * time.Second); !slices.Equal(c.runsByNode(), []int{1, 1, 0}) {
 		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestDependencyWaitsForAnAppThatLeavesADrainedNode(t *testing.T) {
+	apps := numberedApps(2, "n1", "n3")
+	apps[1].After, apps[1].Spec.Groups = []policy.App{"a100"}, groupsOf([]string{"n2", "n3"})
+	c := clusterWith(t, apps...)
+	c.bootAll()
+	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
+	n1.kill()
+	c.run(10 * time.Second)
+	n2.slowStop, n1.slowStart = 2*time.Second, 20*time.Second
+	n3.call(drain("n2"))
+	c.run(500 * time.Millisecond)
+	n1.boot()
+	if down := c.downFor(40*time.Second, func() bool { return len(c.hosts("a101")) > 0 }); down > time.Second {
+		t.Errorf("the app was down for %v", down)
+	}
+	if !slices.Equal(c.runsByNode(), []int{1, 0, 1}) {
+		t.Errorf("the nodes run %v apps", c.runsByNode())
+	}
+}
+
+func TestPauseIsNotBlamedForAMoveThatFailbackHolds(t *testing.T) {
+	apps := numberedApps(1, "n1", "n3")
+	apps[0].Spec.Failback.Delay = policy.Duration(time.Minute)
+	c, n1, _, n3 := withoutEqualNodes(t, apps)
+	n1.boot()
+	c.run(5 * time.Second)
+	c.order("n3", pause, "ok")
+	for heldMoves, cause := range []status.Cause{status.CauseFailback, status.CausePaused} {
+		c.run(40 * time.Second)
+		if s := n3.m.Status(); s.Apps[0].Cause != cause || len(s.Pauses[0].HeldBack) != heldMoves {
+			t.Errorf("the cause is %s, and the pause has held back %v", s.Apps[0].Cause, s.Pauses[0].HeldBack)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -425,6 +426,40 @@ func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 	if code, _, errOut := c.regent(t, "permit", "myapp", "true"); code != 2 || !strings.HasPrefix(errOut, "regent: permit: several nodes run on this machine: node1@lxw, node2@lxw\n") {
 		t.Errorf("two nodes here: exit %d, %q", code, errOut)
 	}
+}
+
+// The node file first names a server that never answers. The node changes it while the command tries that server.
+func TestCommandFollowsTheLocalNodeToAnotherServer(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	t.Setenv("NATS_URL", "")
+	t.Setenv("REGENT_COOKIE", "a cookie of this test")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := func(url string) {
+		remove, err := nodefile.Write(nodefile.File{Node: "node1@lxw", Cluster: defaultCluster, URL: url})
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		t.Cleanup(remove)
+	}
+	name("nats://" + silent.Addr().String())
+	live, done := c.url, make(chan struct{})
+	go func() {
+		defer close(done)
+		if conn, err := silent.Accept(); err == nil {
+			t.Cleanup(func() { _ = conn.Close() })
+			name(live)
+		}
+	}()
+	c.url = "" // only the node file has the URL
+	if code, out, errOut := c.regent(t, "status"); code != 0 {
+		t.Errorf("exit %d, %q, %q", code, out, errOut)
+	}
+	_ = silent.Close()
+	<-done
 }
 
 // Without flags and NATS_URL, a command finds the cluster through the node file. The command then needs

@@ -123,8 +123,9 @@ func (s *Service) receiveKeepalive(m *nats.Msg) {
 
 // watchCaller cancels a request when its client has gone. Missing keepalives cancel the request only
 // while the node can't write to the store. If the node can write, the command is stored already, and a
-// slow network must not cancel the wait for the result.
-func (s *Service) watchCaller(ctx context.Context, id string, cancel context.CancelCauseFunc) {
+// slow network must not cancel the wait for the result. Nor do they cancel a restart: it begins at once,
+// and the client's next attempt would restart the app again.
+func (s *Service) watchCaller(ctx context.Context, verb, id string, cancel context.CancelCauseFunc) {
 	c := &caller{time.NewTimer(silenceMax), cancel}
 	s.callers.Store(id, c)
 	go func() {
@@ -135,7 +136,7 @@ func (s *Service) watchCaller(ctx context.Context, id string, cancel context.Can
 				return
 			case <-c.silence.C:
 				c.silence.Reset(keepaliveEvery)
-				if !s.opts.CanWrite() {
+				if verb != VerbRestart && !s.opts.CanWrite() {
 					cancel(errCallerGone)
 				}
 			}

@@ -273,7 +273,7 @@ func (s *Service) run(c Call, key jobKey) {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
 	if key.id != "" {
-		s.watchCaller(ctx, key.id, cancel)
+		s.watchCaller(ctx, c.Verb, key.id, cancel)
 	}
 	reply, err := s.opts.Handle(ctx, c)
 	if err != nil && s.ctx.Err() != nil {

@@ -614,6 +614,31 @@ func TestRepeatedRequestRunsOnce(t *testing.T) {
 	}
 }
 
+// Client.Call sends no keepalives. So a node that can't write gives up a stop, but it must finish a restart.
+func TestRestartOutlastsASilentCaller(t *testing.T) {
+	s := startServer(t)
+	entered, release := make(chan struct{}, 2), make(chan struct{})
+	serve(t, s, "a@h", handler(func(ctx context.Context, _ Call) (any, error) {
+		entered <- struct{}{}
+		select {
+		case <-release:
+		case <-ctx.Done():
+		}
+		return nil, context.Cause(ctx)
+	}), func(o *Options) { o.CanWrite = func() bool { return false } })
+	restarter, stopper, restarted := client(t, s), client(t, s), make(chan error, 1)
+	restarter.id, stopper.id = "one", "two"
+	go func() { restarted <- restarter.Call(patient(t), "a@h", Request{Verb: VerbRestart, App: "x"}, nil) }()
+	<-entered
+	if err := stopper.Call(patient(t), "a@h", Request{Verb: VerbStop, App: "x"}, nil); Code(err) != CodeUnavailable {
+		t.Errorf("the stop has ended with %v", err)
+	}
+	close(release)
+	if err := <-restarted; err != nil {
+		t.Errorf("the restart has ended with %v", err)
+	}
+}
+
 // A busy node refuses a request. The node must treat the retry as a new request, so that the history
 // records it.
 func TestRetryAfterBusyCountsAsFirstRequest(t *testing.T) {

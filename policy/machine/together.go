@@ -275,7 +275,9 @@ func (m *Machine) addGroups(all []status.App) {
 		switch owned := m.liveOwner(a) != ""; {
 		case s.State == status.AppRunning, s.State == status.AppStarting:
 			s.Cause = status.CauseTogether
-		case owned, a.newer, s.Cause == status.CauseEnded && head.State == status.AppStopped:
+		case owned, a.newer:
+		case s.Cause == status.CauseEnded && head.State == status.AppStopped:
+			s.State = head.State
 		case head.Node == "":
 			s.State, s.Cause, s.Error = head.State, head.Cause, head.Error
 			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt

@@ -33,7 +33,7 @@ func fullBeat() machine.Heartbeat {
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true, Stuck: 4242, Began: 1767366245123, PID: 4241},
-			{App: "second", Started: true, Failback: status.Failback{Node: "node1@lxw", At: 1767366245123, Setting: "window"}},
+			{App: "second", Started: true, Returned: true, Stalled: true, Failback: status.Failback{Node: "node1@lxw", At: 1767366245123, Setting: "window"}},
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 			{App: "slow", Unready: true, Condition: policy.Condition{StatusText: "loading", Check: "not ready"}},
 		},

@@ -88,7 +88,10 @@ func (c *cli) everything() {
 	c.shows([]string{"kv", "history", "regent_default", "app.myapp"}, `app\.myapp .* PUT .* \{"owner":"node1`)
 	c.shows([]string{"stream", "ls"}, `regent_default_events .* regent cluster default: history of transitions`)
 	c.shows([]string{"stream", "info", "KV_regent_default"}, `regent\.default\.kv\.>`)
-	c.shows([]string{"sub", "--stream", "regent_default_events", "--last-per-subject", "--wait", "2s", "regent.default.event.*.myapp"}, `"type":"app_started","app":"myapp"`)
+	within(c.t, 30*time.Second, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+		out := c.output("sub", "--stream", "regent_default_events", "--last-per-subject", "--wait", "2s", "regent.default.event.*.myapp")
+		return strings.Contains(out, `"type":"app_started","app":"myapp"`)
+	})
 	c.views()
 	c.shows([]string{"sub", "regent.default.hb.>", "--count", "1"}, `\{"v":1,"node":"node1@lxw",`)
 	c.messages()

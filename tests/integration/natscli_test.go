@@ -150,7 +150,11 @@ func (c *cli) ownership() {
 func (c *cli) events() {
 	c.t.Helper()
 	started := []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
-	out := c.run("sub", "--stream", "regent_default_events", "--last-per-subject", "--count", "5", "regent.default.event.*.myapp", "--wait", "2s")
+	var out string
+	within(c.t, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+		out = c.run("sub", "--stream", "regent_default_events", "--last-per-subject", "--count", "5", "regent.default.event.*.myapp", "--wait", "2s")
+		return strings.Contains(out, "app_started")
+	})
 	c.matches("sub --stream", out, started)
 	script, err := exec.LookPath("script")
 	if err != nil {

@@ -111,7 +111,7 @@ func (c *Command) prepare() error {
 // follow waits until a warden and its command are gone, and reports the end. Each warden starts one command.
 func (c *Command) follow(w *wardenProcess) {
 	var result *Result
-	started := false
+	mayHaveStarted := false
 	for in := json.NewDecoder(w.socket); result == nil; {
 		var r report
 		if in.Decode(&r) != nil {
@@ -120,8 +120,8 @@ func (c *Command) follow(w *wardenProcess) {
 		if result = r.Result; r.Suspended != 0 {
 			c.suspend(r.Suspended)
 		}
+		mayHaveStarted = mayHaveStarted || r.Starts
 		if r.StartedAt != 0 {
-			started = true
 			c.mu.Lock()
 			tell := c.tell
 			c.mu.Unlock()
@@ -137,7 +137,7 @@ func (c *Command) follow(w *wardenProcess) {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
 		result.At = min(samehost.Boottime(), deadline+wardenLate)
-		if !started { // another attempt would probably fail too
+		if !mayHaveStarted { // another attempt would probably fail too
 			result.Outcome, result.Text = "", "has not started, because its warden has ended"
 		}
 		killDescendants(c.inherited, func(pid int, _ unix.WaitStatus) {

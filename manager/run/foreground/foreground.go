@@ -90,6 +90,7 @@ type start struct {
 
 // report goes from the warden to the candidate.
 type report struct {
+	Starts    bool           `json:",omitempty"` // sent before the start, because the warden may be killed before it sends StartedAt
 	StartedAt time.Duration  `json:",omitempty"`
 	Suspended syscall.Signal `json:",omitempty"` // the terminal has stopped the command with this signal
 	Result    *Result        `json:",omitempty"` // all processes of the command are gone

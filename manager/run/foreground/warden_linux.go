@@ -100,6 +100,7 @@ func (w *warden) run() error {
 	}
 	w.start = *first.Start
 	w.setDeadline(first.Deadline)
+	_ = json.NewEncoder(w.socket).Encode(report{Starts: true})
 	result, started := w.startCommand()
 	if started {
 		signal.Ignore(unix.SIGTTOU, unix.SIGPIPE)

@@ -93,36 +93,45 @@ func TestCompare(t *testing.T) {
 const worseMax = 1.5
 
 // A busy machine only makes figures worse. So the test takes regent's best figure, and repeats a suite that looks bad.
+// It repeats that suite after all others, because a machine often stays slow for half a minute.
 func TestRatiosHaveNotBecomeWorse(t *testing.T) {
 	if !*quick {
 		t.Skip("SKIPPED: measures for a minute: make bench-quick")
 	}
 	b, recorded := newFullLab(t), (&table{page: "benchmarks.md", name: "peers"}).read(t)
+	var first []map[string]float64
 	for _, s := range suites {
-		worse := func(n int) map[string]bool {
-			bad := map[string]bool{}
-			ours, theirs := s.measure(b, n)
-			for i, c := range s.rows {
-				was, err := strconv.ParseFloat(recorded[c.what], 64)
-				if err != nil {
-					t.Fatalf("docs/benchmarks.md has no ratio for %q. Run: make bench", c.what)
-				}
-				ratio := ours[i].least() / theirs[i].median()
-				t.Logf("%s: %v %s, %s %v: ratio %.2f at best, recorded %.2f", c.what, ours[i], c.unit, c.peer, theirs[i], ratio, was)
-				if ratio > worseMax*was {
-					bad[c.what] = true
-				}
-			}
-			return bad
+		first = append(first, b.worseRatios(s, *runs, recorded))
+	}
+	for i, s := range suites {
+		if len(first[i]) == 0 {
+			continue
 		}
-		if first := worse(*runs); len(first) > 0 {
-			for what := range worse(2 * *runs) {
-				if first[what] {
-					t.Errorf("%s: more than 50 %% worse than recorded, twice in a row", what)
-				}
+		for what, ratio := range b.worseRatios(s, 3**runs, recorded) {
+			if earlier, wasWorse := first[i][what]; wasWorse {
+				t.Errorf("%s: the ratios %.2f and %.2f are both more than 50 %% above the recorded %s", what, earlier, ratio, recorded[what])
 			}
 		}
 	}
+}
+
+// worseRatios measures a suite, and returns the ratios that are too far above the recorded ones.
+func (b *lab) worseRatios(s suite, n int, recorded map[string]string) map[string]float64 {
+	syscall.Sync() // otherwise regent's synced writes would wait for the files of earlier work
+	worse := map[string]float64{}
+	ours, theirs := s.measure(b, n)
+	for i, c := range s.rows {
+		was, err := strconv.ParseFloat(recorded[c.what], 64)
+		if err != nil {
+			b.t.Fatalf("docs/benchmarks.md has no ratio for %q. Run: make bench", c.what)
+		}
+		ratio := ours[i].least() / theirs[i].median()
+		b.t.Logf("%s: %v %s, %s %v: ratio %.2f at best, recorded %.2f", c.what, ours[i], c.unit, c.peer, theirs[i], ratio, was)
+		if ratio > worseMax*was {
+			worse[c.what] = ratio
+		}
+	}
+	return worse
 }
 
 // few returns how often a suite repeats a slow measurement.

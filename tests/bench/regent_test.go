@@ -125,7 +125,7 @@ func (c *cluster) explain() {
 		}
 		text, _ := json.Marshal(d)
 		log, _ := os.ReadFile(c.logOf(n))
-		c.t.Logf("%s: status %s (%v), log:\n%s", n.name, text, err, log[max(0, len(log)-20_000):])
+		c.t.Logf("log of %s, with the status %s (%v):\n%s", n.name, text, err, log[max(0, len(log)-20_000):])
 	}
 }
 

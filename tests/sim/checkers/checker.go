@@ -259,7 +259,10 @@ func (c *Checker) base(w *policy.Write, h *held) {
 func (c *Checker) Applied(by PID, w *policy.Write, rev policy.Revision) {
 	stray := c.stray(w)
 	if h := c.records[w.Record.Key]; h != nil && h.odd {
-		c.forget(c.apps[policy.App(w.Record.Key.Name)])
+		c.forget(c.apps[policy.App(w.Record.Key.Name)], by)
+	}
+	if w.Record.App != nil {
+		c.leaveForgedEpoch(w.Record.App)
 	}
 	record := w.Record
 	record.Rev = rev
@@ -334,6 +337,9 @@ func (c *Checker) Corrupted(record policy.Record, back bool) {
 	c.seq = record.Rev
 	c.records[record.Key] = &held{record: record, told: map[PID]bool{}, odd: true, corrupted: !back}
 	a.breaks("somebody has written into its record")
+	if record.App != nil && record.App.High.Impossible(1) {
+		a.forged = true
+	}
 	if back {
 		was := a.record
 		a.record = *record.App
@@ -342,16 +348,37 @@ func (c *Checker) Corrupted(record policy.Record, back bool) {
 }
 
 // forget is called when a node bases a write on a value that was written from outside. Epochs that no
-// living node has read may then be used again.
-func (c *Checker) forget(a *app) {
+// living node has read may then be used again. So may epochs that are more than the gap ahead of the
+// writer, if no node with a lease has read them.
+func (c *Checker) forget(a *app, writer PID) {
 	var known policy.Epoch
+	skipped := c.processes[writer].read[a.name].high + policy.EpochGap
 	for i := range c.processes {
-		if l := &c.processes[i]; !l.over {
-			known = max(known, l.read[a.name].high)
+		l := &c.processes[i]
+		if high := l.read[a.name].high; !l.over && (high <= skipped || c.nodes[l.node].State == policy.SessionLive) {
+			known = max(known, high)
 		}
 	}
-	maps.DeleteFunc(a.allotted, func(e policy.Epoch, _ policy.Nonce) bool { return e > known })
-	a.record.High, a.started = min(a.record.High, known), min(a.started, known)
+	a.lowerTo(known)
+}
+
+func (a *app) lowerTo(high policy.Epoch) {
+	maps.DeleteFunc(a.allotted, func(e policy.Epoch, _ policy.Nonce) bool { return e > high })
+	a.record.High, a.started = min(a.record.High, high), min(a.started, high)
+}
+
+// leaveForgedEpoch lets the cluster return to normal epochs after it has continued from a forged one. The app must run nowhere.
+func (c *Checker) leaveForgedEpoch(now *policy.AppRecord) {
+	a := c.apps[now.App]
+	if !a.forged || !a.record.High.Impossible(max(now.High, 1)) ||
+		slices.ContainsFunc(c.instances, func(in instance) bool { return in.app == a.name && !in.frozen && !in.excused }) {
+		return
+	}
+	a.lowerTo(now.High)
+	maps.DeleteFunc(a.ranOn, func(_ node.Name, e policy.Epoch) bool { return e > now.High })
+	for _, l := range c.processes {
+		maps.DeleteFunc(l.read, func(name policy.App, e epochRead) bool { return name == a.name && e.high > now.High })
+	}
 }
 
 // nodeStray handles a write that replaces the wrong session record (see Checker.stray). The replaced

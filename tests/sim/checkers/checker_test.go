@@ -375,6 +375,42 @@ func TestExcusesAfterAStoreRollbackAreLimited(t *testing.T) {
 	})
 }
 
+func TestDamagedRecordExcusesALowerEpochInTwoCases(t *testing.T) {
+	damage := func(w *world, record policy.Record) {
+		w.rev++
+		record.Rev = w.rev
+		w.records[record.Key] = record
+		w.c.Corrupted(record, false)
+	}
+	recreate := func(w *world, l PID, high policy.Epoch) {
+		w.ok(l, machine.OpRecreate, policy.Record{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, High: high, Want: policy.WantRun}})
+	}
+	garbage := policy.Record{Key: policy.AppKey(red), Damaged: "garbage"}
+	both(t, "only a node without a lease has read the first repair", "I3", func(w *world, hasLease bool) {
+		a, b := w.boot(n1, short), w.boot(n2, short)
+		w.register(a, "s1")
+		w.register(b, "s2")
+		recreate(w, a, 12)
+		damage(w, garbage)
+		recreate(w, a, 13+policy.EpochGap)
+		w.sendRecords(a)
+		if !hasLease {
+			w.ok(a, machine.OpClose, w.node(a, "s1", policy.SessionClosed))
+		}
+		damage(w, garbage)
+		recreate(w, b, 1+policy.EpochGap)
+	})
+	both(t, "the cluster has continued from a forged epoch", "I3", func(w *world, runs bool) {
+		a, b := w.boot(n1, short), w.boot(n2, short)
+		w.register(b, "s2")
+		damage(w, policy.Record{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, High: 1 << 40}})
+		if run := w.run(a, "s1", 1<<40+1); !runs {
+			w.c.Gone(a, run, w.now)
+		}
+		recreate(w, b, policy.EpochGap)
+	})
+}
+
 func TestLostBucketExcusesOnlyUnknownLongerLeases(t *testing.T) {
 	long := lease(20 * time.Second)
 	beside := func(w *world, a PID, by func() PID) {

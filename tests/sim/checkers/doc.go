@@ -36,6 +36,9 @@
 //     loses a right by it is shaken from then on.
 //   - Epochs may be used again if the store has lost them. A node that has started an
 //     app by an epoch, or has read it, must still not use a lower one.
+//   - Epochs may fall after somebody has written into the record, in two cases. The record was damaged
+//     twice, and no node with a lease has read the first repair. Or the cluster has continued from a
+//     forged epoch, and the app runs nowhere.
 //   - bygone: an instance has an epoch from a lost bucket, and the new bucket begins with low
 //     epochs. Excused until the instance ends. On the disk of a node the epochs still
 //     grow.

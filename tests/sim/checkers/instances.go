@@ -21,6 +21,7 @@ type app struct {
 	ever     map[policy.Epoch]policy.Nonce // the process that got each epoch; survives the loss of the bucket
 	highest  policy.Epoch                  // the highest epoch in any record, kept when the bucket is lost
 	broken   string                        // why the app may have had two owners at once; empty if it never had
+	forged   bool                          // somebody has written an impossible epoch into the record
 }
 
 // right is a claim that a node has sent.

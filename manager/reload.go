@@ -122,9 +122,9 @@ func (r *reloader) checkRestart(name policy.App) error {
 
 // reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
 func (r *reloader) reload(ctx context.Context, c, from *Config) ([]Change, error) {
-	changes, await, err := r.apply(c, from)
+	changes, await, err := r.apply(ctx, c, from)
 	if err == nil {
-		err = await(ctx)
+		err = await()
 	}
 	if errors.Is(err, agent.ErrEnded) {
 		err = ErrNotRunning
@@ -132,7 +132,7 @@ func (r *reloader) reload(ctx context.Context, c, from *Config) ([]Change, error
 	return changes, err
 }
 
-func (r *reloader) apply(c, from *Config) (_ []Change, await func(context.Context) error, _ error) {
+func (r *reloader) apply(ctx context.Context, c, from *Config) (_ []Change, await func() error, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	plan, err := r.plan(c)
@@ -156,7 +156,7 @@ func (r *reloader) apply(c, from *Config) (_ []Change, await func(context.Contex
 		reload.Apps[i].CleanupError = r.apps.cleanupErrors[a.App]
 	}
 	r.record(plan.Changes)
-	await = r.agent.Reload(reload, agent.Definitions{Config: plan.Config, Runners: r.apps.runners, Cleanups: r.apps.cleanups})
+	await = r.agent.Reload(ctx, reload, agent.Definitions{Config: plan.Config, Runners: r.apps.runners, Cleanups: r.apps.cleanups})
 	r.tell(r.describe(c, nil))
 	return plan.Changes, await, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -46,7 +47,7 @@ func (h requestHandler) handle(ctx context.Context, call service.Call) (any, err
 	if record {
 		h.node.Note(event)
 	}
-	reply, err := h.do(ctx, call.Request, who)
+	reply, err := h.do(agent.WithEffectHook(ctx, call.TookEffect), call.Request, who)
 	if err != nil && record && call.Verb == service.VerbLogin { // no other event shows this failure
 		event.Who = nil
 		event.Detail = fmt.Sprintf("could not %s: %v. To check, run: regent cookie logins", event.Detail, err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -22,12 +23,13 @@ const (
 
 // job is the work for one request. Retries of the request share the job.
 type job struct {
-	state    jobState
-	lastUsed time.Time
-	replyTo  address // taken from the latest retry of the request
-	recorded bool    // see Call.First
-	reply    any
-	err      error
+	state     jobState
+	lastUsed  time.Time
+	replyTo   address     // taken from the latest retry of the request
+	recorded  bool        // see Call.First
+	effective atomic.Bool // see Call.TookEffect
+	reply     any
+	err       error
 }
 
 type jobState int
@@ -92,6 +94,10 @@ func (c Call) First() bool {
 	return first
 }
 
+// TookEffect tells the service that the request now only waits for its result. The service then keeps the
+// request if the client falls silent. Otherwise the client's next attempt would carry it out again.
+func (c Call) TookEffect() { c.job.effective.Store(true) }
+
 // NATS does not tell a node when a client ends. So a client sends "waits ID" to the node's ping
 // subject again and again, and "left ID" when it gives up.
 const (
@@ -123,9 +129,8 @@ func (s *Service) receiveKeepalive(m *nats.Msg) {
 
 // watchCaller cancels a request when its client has gone. Missing keepalives cancel the request only
 // while the node can't write to the store. If the node can write, the command is stored already, and a
-// slow network must not cancel the wait for the result. Nor do they cancel a restart: it begins at once,
-// and the client's next attempt would restart the app again.
-func (s *Service) watchCaller(ctx context.Context, verb, id string, cancel context.CancelCauseFunc) {
+// slow network must not cancel the wait for the result. Nor do they cancel a request that has taken effect.
+func (s *Service) watchCaller(ctx context.Context, j *job, id string, cancel context.CancelCauseFunc) {
 	c := &caller{time.NewTimer(silenceMax), cancel}
 	s.callers.Store(id, c)
 	go func() {
@@ -136,7 +141,7 @@ func (s *Service) watchCaller(ctx context.Context, verb, id string, cancel conte
 				return
 			case <-c.silence.C:
 				c.silence.Reset(keepaliveEvery)
-				if verb != VerbRestart && !s.opts.CanWrite() {
+				if !j.effective.Load() && !s.opts.CanWrite() {
 					cancel(errCallerGone)
 				}
 			}

@@ -253,6 +253,7 @@ func (s *Service) accept(verb string, m *nats.Msg, asker Asker) error {
 		return Errorf(CodeUnavailable, "busy: the node works on %d other %s requests", all, verb)
 	default:
 		j.state = jobRunning
+		j.effective.Store(false)
 		s.addRunning(key.quota, 1)
 		s.work.Go(func() { s.run(Call{request, asker, j}, key) })
 	}
@@ -273,7 +274,7 @@ func (s *Service) run(c Call, key jobKey) {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
 	if key.id != "" {
-		s.watchCaller(ctx, c.Verb, key.id, cancel)
+		s.watchCaller(ctx, c.job, key.id, cancel)
 	}
 	reply, err := s.opts.Handle(ctx, c)
 	if err != nil && s.ctx.Err() != nil {

@@ -614,11 +614,14 @@ func TestRepeatedRequestRunsOnce(t *testing.T) {
 	}
 }
 
-// Client.Call sends no keepalives. So a node that can't write gives up a stop, but it must finish a restart.
-func TestRestartOutlastsASilentCaller(t *testing.T) {
+// Client.Call sends no keepalives. So a node that can't write gives up a request, unless it has taken effect.
+func TestRequestThatTookEffectOutlastsASilentCaller(t *testing.T) {
 	s := startServer(t)
 	entered, release := make(chan struct{}, 2), make(chan struct{})
-	serve(t, s, "a@h", handler(func(ctx context.Context, _ Call) (any, error) {
+	serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
+		if c.Verb == VerbRestart {
+			c.TookEffect()
+		}
 		entered <- struct{}{}
 		select {
 		case <-release:

@@ -85,7 +85,7 @@ type Agent struct {
 
 	config atomic.Pointer[config.Config]
 
-	calls    sync.Map // machine.CallID → chan error
+	calls    sync.Map // machine.CallID → caller
 	lastCall atomic.Uint64
 
 	status   atomic.Pointer[machine.Status]
@@ -123,7 +123,21 @@ var ErrEnded = errors.New("the node has ended")
 // already. If the answer arrives at the same moment, Call returns the answer.
 func (a *Agent) Call(ctx context.Context, c machine.Command) error {
 	c.ID = machine.CallID(a.lastCall.Add(1))
-	return a.await(ctx, c.ID, a.send(c.ID, c))
+	return a.await(ctx, c.ID, a.send(ctx, c.ID, c))
+}
+
+type effectHookKey struct{}
+
+// WithEffectHook returns a context for Call and Reload. The node calls hook when the command has taken
+// effect and has no result yet. The hook must not block.
+func WithEffectHook(ctx context.Context, hook func()) context.Context {
+	return context.WithValue(ctx, effectHookKey{}, hook)
+}
+
+// caller waits for the answer to a command.
+type caller struct {
+	answer   chan error
+	onEffect func() // may be nil
 }
 
 // Config returns the configuration of the latest Reload, or else that of the Options.
@@ -143,19 +157,20 @@ type reload struct {
 }
 
 // Reload replaces the definitions of the apps. The returned function must be called: it waits like Call
-// until the apps have restarted. The end of its context does not undo the reload.
-func (a *Agent) Reload(r machine.Reload, d Definitions) (await func(context.Context) error) {
+// until the apps have restarted. The end of ctx does not undo the reload.
+func (a *Agent) Reload(ctx context.Context, r machine.Reload, d Definitions) (await func() error) {
 	c := machine.Command{ID: machine.CallID(a.lastCall.Add(1)), Verb: machine.VerbReload, Reload: &r}
 	a.config.Store(d.Config)
-	answer := a.send(c.ID, reload{c, d})
-	return func(ctx context.Context) error { return a.await(ctx, c.ID, answer) }
+	answer := a.send(ctx, c.ID, reload{c, d})
+	return func() error { return a.await(ctx, c.ID, answer) }
 }
 
-func (a *Agent) send(id machine.CallID, command machine.Input) <-chan error {
-	answer := make(chan error, 1)
-	a.calls.Store(id, answer)
+func (a *Agent) send(ctx context.Context, id machine.CallID, command machine.Input) <-chan error {
+	c := caller{answer: make(chan error, 1)}
+	c.onEffect, _ = ctx.Value(effectHookKey{}).(func())
+	a.calls.Store(id, c)
 	a.Post(command)
-	return answer
+	return c.answer
 }
 
 func (a *Agent) await(ctx context.Context, id machine.CallID, answer <-chan error) error {

@@ -282,7 +282,7 @@ func TestAbandonedCallDoesNotBlockTheLoop(t *testing.T) {
 		n := r.boot("n1@h")
 		n.await(r.t, "up", func(s *machine.Status) bool { return s.Session != "" })
 		answer := make(chan error, 1)
-		n.calls.Store(machine.CallID(77), answer)
+		n.calls.Store(machine.CallID(77), caller{answer: answer})
 		for range 3 {
 			n.Post(machine.Command{ID: 77, Verb: machine.VerbLoad, App: myapp})
 			n.Post(machine.Command{ID: 78, Verb: machine.VerbLoad, App: myapp})
@@ -315,8 +315,8 @@ func TestCallReturnsAnswerSentJustBeforeExit(t *testing.T) {
 		n := &Agent{inbox: newInbox(), done: make(chan struct{})}
 		go func() {
 			for {
-				if answer, ok := n.calls.Load(machine.CallID(1)); ok {
-					answer.(chan error) <- nil
+				if c, ok := n.calls.Load(machine.CallID(1)); ok {
+					c.(caller).answer <- nil
 					close(n.done)
 					return
 				}

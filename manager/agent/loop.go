@@ -228,8 +228,12 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		if a.Err != nil {
 			err = a.Err
 		}
-		if caller, waits := l.calls.LoadAndDelete(a.ID); waits {
-			l.answers[caller.(chan error)] = err
+		if c, waits := l.calls.LoadAndDelete(a.ID); waits {
+			l.answers[c.(caller).answer] = err
+		}
+	case machine.TookEffect:
+		if c, waits := l.calls.Load(a.ID); waits && c.(caller).onEffect != nil {
+			c.(caller).onEffect()
 		}
 	case machine.Emit:
 		l.Note(a.Event)

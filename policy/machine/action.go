@@ -72,6 +72,10 @@ type (
 		Err *Refusal
 	}
 
+	// TookEffect says that a Command has taken effect, and now only waits for the result. Giving the
+	// command again would carry it out twice. TookEffect comes at most once, and before the Reply.
+	TookEffect struct{ ID CallID }
+
 	// Emit adds an event to the history. It needs no answer, and nothing waits for it.
 	Emit struct{ Event audit.Event }
 
@@ -93,6 +97,7 @@ func (KillApp) action()       {}
 func (SendHeartbeat) action() {}
 func (Prove) action()         {}
 func (Reply) action()         {}
+func (TookEffect) action()    {}
 func (Emit) action()          {}
 func (ExitNode) action()      {}
 

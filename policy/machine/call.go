@@ -18,6 +18,8 @@ type call struct {
 	app  *app     // nil: the command is not about one app
 	at   Instant  // when the command was given, or the barrier ended
 
+	tookEffect bool // the machine has sent TookEffect
+
 	restarts   []*app          // reload: the apps that have not started again yet
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
 	failedOn   []node.Name     // start: the nodes where the app was seen to fail
@@ -160,6 +162,8 @@ func (m *Machine) decideCalls() {
 			m.finish(c, err)
 		} else if m.missesResult(c) {
 			m.finish(c, &Refusal{RefuseGivenUp, "the records could not be read in time, so the result is unknown"})
+		} else if !c.tookEffect && m.hasTakenEffect(c) {
+			c.tookEffect, m.answers = true, append(m.answers, TookEffect{c.ID})
 		}
 	}
 }

@@ -111,6 +111,29 @@ func notWritten(why string, unanswered bool) *Refusal {
 	return &Refusal{RefuseGivenUp, why}
 }
 
+// hasTakenEffect reports whether it is too late to undo a command.
+func (m *Machine) hasTakenEffect(c *call) bool {
+	switch a := c.app; {
+	case c.writtenRev > 0, c.Verb == VerbReload:
+		return true
+	case a == nil || c.order.Verb != "" || c.deferred:
+		return false
+	}
+	return !m.hasUnwrittenIntent(c) && !c.awaitsLocalStart() && !m.awaitsPersist(c)
+}
+
+func (m *Machine) hasUnwrittenIntent(c *call) bool {
+	return m.unwritten(c.app) && (c.app.intent.verb == c.Verb || c.Verb == VerbTakeover)
+}
+
+func (c *call) awaitsLocalStart() bool {
+	return c.Verb == VerbStart && c.app.Spec == nil && c.app.run == nil && c.app.boot != bootHolds
+}
+
+func (m *Machine) awaitsPersist(c *call) bool {
+	return c.Verb == VerbPermit && m.unstoredPermit(c.app) != nil
+}
+
 // apply handles a caller that has stopped waiting. The node undoes the command, unless the command is
 // already in the store or another caller waits for the same command.
 func (in Cancel) apply(m *Machine) {
@@ -128,15 +151,15 @@ func (in Cancel) apply(m *Machine) {
 	case a == nil:
 		m.dropChange(c, notWritten(callerLeft, m.spec.hasOpenWrite()))
 	case a.caller(c.Verb) != nil:
-	case m.unwritten(a) && a.intent.verb == c.Verb:
+	case m.hasUnwrittenIntent(c) && a.intent.verb == c.Verb:
 		m.giveUp(a, callerLeft)
-	case c.Verb == VerbTakeover && m.unwritten(a):
+	case m.hasUnwrittenIntent(c):
 		a.take = min(a.take, takeOnStart) // a start has replaced the cancelled command's intent
-	case c.Verb == VerbStart && a.Spec == nil && a.run == nil && a.boot != bootHolds:
+	case c.awaitsLocalStart():
 		a.started = false
 		m.markChanged()
 		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "start given up: " + callerLeft})
-	case c.Verb == VerbPermit && m.unstoredPermit(a) != nil:
+	case m.awaitsPersist(c):
 		m.giveUpPersist(a)
 		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "the permission lasts only until this node restarts: " + callerLeft})
 	}

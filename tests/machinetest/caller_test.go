@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -42,6 +43,32 @@ func TestCutOffNodeDropsACommandWhoseCallerLeft(t *testing.T) {
 			t.Errorf("stored: %+v", rec.Nodes)
 		}
 	})
+}
+
+// The node keeps a command that has taken effect if its caller falls silent. It must not keep any other command.
+func TestNodeSaysWhenACommandHasTakenEffect(t *testing.T) {
+	for _, x := range []struct {
+		on          string
+		command     machine.Command
+		needsQuorum bool
+	}{
+		{"n3", machine.Command{Verb: machine.VerbDrain, Node: "n1@h"}, true},
+		{"n3", machine.Command{Verb: machine.VerbStop, App: "myapp", Cluster: true}, true},
+		{"n3", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, true},
+		{"n1", machine.Command{Verb: machine.VerbPermit, App: "myapp", Persist: true}, true},
+		{"n1", machine.Command{Verb: machine.VerbRestart, App: "myapp"}, false},
+	} {
+		for _, cut := range []bool{false, true} {
+			c := threeNodes(t, often, "n1", "n2", "n3")
+			n := c.node(x.on)
+			c.node("n1").slowStop, n.cut, n.effective = time.Second, cut, nil
+			n.call(x.command)
+			c.run(500 * time.Millisecond)
+			if want := !cut || !x.needsQuorum; slices.Equal(n.effective, []machine.CallID{machine.CallID(n.calls)}) != want {
+				t.Errorf("%s, cut off: %v: the calls %v have taken effect", x.command.Verb, cut, n.effective)
+			}
+		}
+	}
 }
 
 // A node that has lost its view of the records reads the record first. Only then may it answer that

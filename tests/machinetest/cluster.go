@@ -47,20 +47,21 @@ type cluster struct {
 }
 
 type testNode struct {
-	c       *cluster
-	name    node.Name
-	m       *machine.Machine // nil while the node is down
-	memory  machine.Memory
-	host    policy.Host
-	process policy.Nonce
-	runs    map[machine.InstanceID]*testRun
-	exit    *machine.ExitNode
-	calls   int
-	hidden  bool
-	denied  bool          // the node boots without permission to run the app
-	sync    *policy.Sync  // this node's barrier settings; nil means the cluster's settings
-	files   []policy.Spec // the config files for the node's next boot; nil means the cluster's files
-	old     bool          // runs an older version, which must not touch the app records of newer nodes
+	c         *cluster
+	name      node.Name
+	m         *machine.Machine // nil while the node is down
+	memory    machine.Memory
+	host      policy.Host
+	process   policy.Nonce
+	runs      map[machine.InstanceID]*testRun
+	exit      *machine.ExitNode
+	calls     int
+	effective []machine.CallID // the calls that have taken effect while their callers waited
+	hidden    bool
+	denied    bool          // the node boots without permission to run the app
+	sync      *policy.Sync  // this node's barrier settings; nil means the cluster's settings
+	files     []policy.Spec // the config files for the node's next boot; nil means the cluster's files
+	old       bool          // runs an older version, which must not touch the app records of newer nodes
 
 	cut            bool // cut off from everything, the store included
 	steps          int
@@ -308,6 +309,8 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.Reply:
 		c.tell("%s reply %d: %v", n.name.Base(), a.ID, errText(a.Err))
 		c.saw(Seen{What: SeenReply, Node: n.name, Call: a.ID, Err: a.Err})
+	case machine.TookEffect:
+		n.effective = append(n.effective, a.ID)
 	case machine.Emit:
 		if !a.Event.ReportsDeath() || c.deaths.First(a.Event) { // the store keeps only the first report
 			c.tell("%s %s", n.name.Base(), eventText(a.Event))

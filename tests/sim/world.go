@@ -398,6 +398,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.prove(a, act.Record)
 	case machine.Reply:
 		w.replied(a, act)
+	case machine.TookEffect: // simulated callers don't repeat their commands
 	case machine.Emit:
 		w.emitted(a, act.Event)
 	case machine.ExitNode:

@@ -216,20 +216,14 @@ func quorumText(q *status.Quorum) string {
 	return fmt.Sprintf("quorum ok (%s, %s, leader %s)", servers, q.Mode, q.Leader)
 }
 
-// runningText lists the apps of a node. If they are many, it names only the first ones.
-func runningText(apps []policy.App) string {
-	const shownMax = 12
-	if len(apps) <= shownMax {
-		return status.Join(apps, " ")
-	}
-	return fmt.Sprintf("%s and %d more", status.Join(apps[:shownMax], " "), len(apps)-shownMax)
-}
+// runningShownMax is how many apps the row of a node names. The table of apps has them all.
+const runningShownMax = 12
 
 func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 	var rows [][]string
 	var tones []status.Tone
 	for _, n := range nodes {
-		rows = append(rows, []string{string(n.Name), n.StateText(), ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), runningText(n.Running)})
+		rows = append(rows, []string{string(n.Name), n.StateText(), ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.JoinFirst(n.Running, runningShownMax, " ")})
 		tones = append(tones, n.Tone())
 	}
 	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)

@@ -218,7 +218,7 @@ func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app pol
 	case app != "" && len(nodes) > 0:
 		what = fmt.Sprintf("%s to finish the command for %s", status.Join(nodes, ", "), app)
 	case len(nodes) > 0:
-		what = "an answer from " + status.Join(nodes, ", ")
+		what = status.Join(nodes, ", ") + " to finish the command"
 	default:
 		what = "the cluster"
 	}

@@ -133,14 +133,4 @@ func (d *Document) warnOfFailedReload() {
 }
 
 // listOf joins the first few names.
-func listOf[T ~string](names []T) string {
-	const shownMax = 8
-	var shown []string
-	for _, n := range names[:min(len(names), shownMax)] {
-		shown = append(shown, string(n))
-	}
-	if len(names) > shownMax {
-		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), len(names)-shownMax)
-	}
-	return strings.Join(shown, ", ")
-}
+func listOf[T ~string](names []T) string { return JoinFirst(names, 8, ", ") }

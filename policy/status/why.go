@@ -439,3 +439,11 @@ func Join[T ~string](names []T, separator string) string {
 	}
 	return strings.Join(out, separator)
 }
+
+// JoinFirst joins the first n names, and says how many more there are.
+func JoinFirst[T ~string](names []T, n int, separator string) string {
+	if len(names) <= n {
+		return Join(names, separator)
+	}
+	return fmt.Sprintf("%s and %d more", Join(names[:n], separator), len(names)-n)
+}

@@ -131,7 +131,11 @@ func needsStart(a, dependency *app) *Refusal {
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call
 // it only if awaitedApp is not nil.
 func (m *Machine) refuseEarlyTakeover(a *app) *Refusal {
-	return refuse(RefuseNotRunning, "%s starts only after %s, which does not run. See: regent why %[2]s", a.App, m.awaitedApp(a).App)
+	b, state := m.awaitedApp(a), "does not run"
+	if head := m.head(b); head.Spec != nil && m.isMoving(head) && (m.live(head.rec.Owner) || m.live(head.rec.Next)) {
+		state = "is starting or moving. Try again when it runs"
+	}
+	return refuse(RefuseNotRunning, "%s starts only after %s, which %s. See: regent why %[2]s", a.App, b.App, state)
 }
 
 // warnOfEarlyStarts warns of each app in --start whose dependency is not started. Unlike a start command,

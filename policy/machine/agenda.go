@@ -29,6 +29,7 @@ type agenda struct {
 
 	takeovers int           // how many apps this node is taking over: see takeoverUnderWay
 	needed    map[*app]bool // see isNeededByMovingApp; nil until its first use in a round
+	urgent    map[*app]bool // see isAwaitedByPerson; the same
 
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
 

@@ -87,7 +87,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps makes the decisions for the apps on the agenda, in name order. The order matters: an app that is
 // placed on a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
-	m.agenda.claims, m.agenda.takeovers, m.agenda.needed = 0, 0, nil
+	m.agenda.claims, m.agenda.takeovers, m.agenda.needed, m.agenda.urgent = 0, 0, nil, nil
 	for _, a := range m.agenda.apps {
 		if a.req != nil && a.req.op == OpClaim {
 			m.agenda.claims++

@@ -151,7 +151,29 @@ const takeoversMax = 16
 
 // awaitsOtherTakeovers reports whether the app must wait for its turn. It need not if a person waits for it.
 func (m *Machine) awaitsOtherTakeovers(a *app) bool {
-	return m.agenda.takeovers >= takeoversMax && !slices.ContainsFunc(a.callers, func(c *call) bool { return !c.AtBoot })
+	return m.agenda.takeovers >= takeoversMax && !m.isAwaitedByPerson(a)
+}
+
+// isAwaitedByPerson reports whether a command waits for the app, or for an app that can move only after it.
+func (m *Machine) isAwaitedByPerson(a *app) bool {
+	if m.agenda.urgent == nil {
+		m.agenda.urgent = map[*app]bool{}
+		for _, b := range m.agenda.apps {
+			if slices.ContainsFunc(b.callers, func(c *call) bool { return !c.AtBoot }) {
+				m.markUrgent(b)
+			}
+		}
+	}
+	return m.agenda.urgent[a]
+}
+
+func (m *Machine) markUrgent(a *app) {
+	if !m.agenda.urgent[a] {
+		m.agenda.urgent[a] = true
+		for _, b := range m.needs(a) {
+			m.markUrgent(m.head(b))
+		}
+	}
 }
 
 // takeoverUnderWay reports whether this node has asked for the app, and has not got it yet.

@@ -71,7 +71,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 		return true, &Refusal{RefuseGivenUp, "its permissions were " + policy.ByNewer + ". The permission lasts until this node restarts"}
 	case b != nil:
 		return false, nil
-	case !a.started, a.run == nil && !m.owns(a) && m.awaitedApp(a) != nil:
+	case !a.started, a.run == nil && !m.owns(a) && m.mayWaitForEver(a):
 		return true, nil
 	case a.Spec == nil:
 		return (a.run != nil) == a.permitted || a.failed != "" || m.isDrained(m.cfg.Self) && a.run == nil || m.awaitsReset(a) || m.notAdmittedInTime(c), nil

@@ -154,7 +154,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 // takesOverSoon reports whether a start or permit command should wait until the app runs here.
 func (m *Machine) takesOverSoon(a *app) bool {
 	verdict := m.judgeTakeover(a)
-	return verdict == mayAsk || verdict == followsDependency || verdict == awaitsDependant
+	return verdict == mayAsk || verdict == followsDependency || verdict == awaitsDependant || verdict == lacksDependency && !m.mayWaitForEver(a)
 }
 
 // decideTakeover asks the live owner of an app to hand it over to this node: because this node is

@@ -102,20 +102,38 @@ func TestAppMovesBackAfterItsSlowDependency(t *testing.T) {
 }
 
 func TestPermitDoesNotWaitForOtherMoves(t *testing.T) {
-	c := clusterWith(t, numberedApps(60, "n1", "n2")...)
-	c.muted = true
+	withAndWithout(t, "dependencies", func(t *testing.T, depends bool) {
+		apps, moves := numberedApps(120, "n1", "n2"), time.Duration(1)
+		if depends {
+			apps[119].After, apps[118].After, moves = []policy.App{"a218"}, []policy.App{"a217"}, 3
+		}
+		c := clusterWith(t, apps...)
+		c.muted = true
+		c.bootAll()
+		n1, permit := c.node("n1"), machine.Command{Verb: machine.VerbPermit, App: "a219"}
+		n1.call(permit)
+		c.order("n3", drain("n1"), "ok")
+		c.node("n2").slowStop = 2500 * time.Millisecond
+		c.node("n3").call(undrain("n1"))
+		c.run(100 * time.Millisecond)
+		permit.Permitted = true
+		n1.call(permit)
+		if c.run(moves * 4 * time.Second); fmt.Sprint(c.hosts("a219")) != "[n1]" {
+			t.Errorf("the app runs on %v", c.hosts("a219"))
+		}
+	})
+}
+
+func TestTakeoverIsRefusedWhileANeededAppMoves(t *testing.T) {
+	apps := numberedApps(2, "n1", "n2")
+	apps[1].After = []policy.App{"a100"}
+	c := clusterWith(t, apps...)
 	c.bootAll()
-	n1, permit := c.node("n1"), machine.Command{Verb: machine.VerbPermit, App: "a159"}
-	n1.call(permit)
-	c.order("n3", drain("n1"), "ok")
-	c.node("n2").slowStop = 2500 * time.Millisecond
-	c.node("n3").call(undrain("n1"))
-	c.run(100 * time.Millisecond)
-	permit.Permitted = true
-	n1.call(permit)
-	if c.run(4 * time.Second); fmt.Sprint(c.hosts("a159")) != "[n1]" {
-		t.Errorf("the app runs on %v", c.hosts("a159"))
-	}
+	c.node("n1").slowStop = 2 * time.Second
+	c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "a100"})
+	c.run(500 * time.Millisecond)
+	c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "a101"})
+	c.wantTraced("a101 starts only after a100, which is starting or moving")
 }
 
 func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {

@@ -116,7 +116,8 @@ func startedText(doc *status.Document, app *status.App) string {
 	case a.Node == "":
 		return fmt.Sprintf("%s is started, but does not run now. See: regent why %[1]s", a.Name)
 	}
-	standbys := slices.DeleteFunc(slices.Clone(a.StartedOn), func(n node.Name) bool { return n == a.Node })
+	listed := slices.Concat(a.Nodes...)
+	standbys := slices.DeleteFunc(slices.Clone(a.StartedOn), func(n node.Name) bool { return n == a.Node || !slices.Contains(listed, n) })
 	return fmt.Sprintf("%s runs on %s; standbys: %s", a.Name, a.Node, cmp.Or(status.Join(standbys, ", "), "none"))
 }
 

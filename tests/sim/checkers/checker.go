@@ -262,7 +262,7 @@ func (c *Checker) Applied(by PID, w *policy.Write, rev policy.Revision) {
 		c.forget(c.apps[policy.App(w.Record.Key.Name)], by)
 	}
 	if w.Record.App != nil {
-		c.leaveForgedEpoch(w.Record.App)
+		c.leaveForgedEpoch(w.Record.App, by)
 	}
 	record := w.Record
 	record.Rev = rev
@@ -367,10 +367,12 @@ func (a *app) lowerTo(high policy.Epoch) {
 	a.record.High, a.started = min(a.record.High, high), min(a.started, high)
 }
 
-// leaveForgedEpoch lets the cluster return to normal epochs after it has continued from a forged one. The app must run nowhere.
-func (c *Checker) leaveForgedEpoch(now *policy.AppRecord) {
+// leaveForgedEpoch lets the cluster return to normal epochs after it has continued from a forged one. The app must run
+// nowhere, and the writer must never have run it with such an epoch.
+func (c *Checker) leaveForgedEpoch(now *policy.AppRecord, writer PID) {
 	a := c.apps[now.App]
-	if !a.forged || !a.record.High.Impossible(max(now.High, 1)) ||
+	if !a.forged || !a.record.High.Impossible(max(now.High, 1)) || now.High < policy.EpochGap ||
+		a.ranOn[c.processes[writer].node].Impossible(now.High) ||
 		slices.ContainsFunc(c.instances, func(in instance) bool { return in.app == a.name && !in.frozen && !in.excused }) {
 		return
 	}

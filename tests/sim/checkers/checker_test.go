@@ -409,6 +409,15 @@ func TestDamagedRecordExcusesALowerEpochInTwoCases(t *testing.T) {
 		}
 		recreate(w, b, policy.EpochGap)
 	})
+	both(t, "only a node that has not used the forged epoch may leave it", "I3", func(w *world, same bool) {
+		a, b := w.boot(n1, short), w.boot(n2, short)
+		w.register(b, "s2")
+		damage(w, policy.Record{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, High: 1 << 40}})
+		if w.c.Gone(a, w.run(a, "s1", 1<<40+1), w.now); same {
+			b = a
+		}
+		recreate(w, b, policy.EpochGap)
+	})
 }
 
 func TestLostBucketExcusesOnlyUnknownLongerLeases(t *testing.T) {

@@ -35,7 +35,7 @@ type job struct {
 type jobState int
 
 const (
-	jobOpen jobState = iota // new, or the last try has ended with CodeUnavailable
+	jobOpen jobState = iota // new, or the last try has ended with CodeUnavailable before it took effect
 	jobRunning
 	jobDone
 )
@@ -77,7 +77,7 @@ func (s *Service) finish(j *job, reply any, err error) address {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j.state, j.reply, j.err, j.lastUsed = jobDone, reply, err, time.Now()
-	if err != nil && errorOf(err).Code == CodeUnavailable {
+	if err != nil && errorOf(err).Code == CodeUnavailable && !j.effective.Load() {
 		j.state = jobOpen
 	}
 	if errors.Is(err, errCallerGone) {
@@ -95,7 +95,7 @@ func (c Call) First() bool {
 }
 
 // TookEffect tells the service that the request now only waits for its result. The service then keeps the
-// request if the client falls silent. Otherwise the client's next attempt would carry it out again.
+// request if the client falls silent, and never carries it out again.
 func (c Call) TookEffect() { c.job.effective.Store(true) }
 
 // NATS does not tell a node when a client ends. So a client sends "waits ID" to the node's ping

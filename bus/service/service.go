@@ -253,7 +253,6 @@ func (s *Service) accept(verb string, m *nats.Msg, asker Asker) error {
 		return Errorf(CodeUnavailable, "busy: the node works on %d other %s requests", all, verb)
 	default:
 		j.state = jobRunning
-		j.effective.Store(false)
 		s.addRunning(key.quota, 1)
 		s.work.Go(func() { s.run(Call{request, asker, j}, key) })
 	}

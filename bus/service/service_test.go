@@ -642,6 +642,24 @@ func TestRequestThatTookEffectOutlastsASilentCaller(t *testing.T) {
 	}
 }
 
+// The node has stored a drain, and then loses its quorum. A second drain could undo a later undrain.
+func TestRequestThatTookEffectIsNotRepeatedAfterALostQuorum(t *testing.T) {
+	s := startServer(t)
+	var times atomic.Int64
+	serve(t, s, "a@h", handler(func(_ context.Context, c Call) (any, error) {
+		times.Add(1)
+		c.TookEffect()
+		return nil, Errorf(CodeUnavailable, "stored, but no quorum")
+	}))
+	c := client(t, s)
+	c.id = "one"
+	for range 2 {
+		if err := c.Call(patient(t), "a@h", Request{Verb: VerbDrain, Node: "b@h"}, nil); Code(err) != CodeUnavailable || times.Load() != 1 {
+			t.Errorf("done %d times: %v", times.Load(), err)
+		}
+	}
+}
+
 // A busy node refuses a request. The node must treat the retry as a new request, so that the history
 // records it.
 func TestRetryAfterBusyCountsAsFirstRequest(t *testing.T) {

@@ -136,6 +136,33 @@ func TestTakeoverIsRefusedWhileANeededAppMoves(t *testing.T) {
 	c.wantTraced("a101 starts only after a100, which is starting or moving")
 }
 
+// The dependency starts slowly on its first node. If it moved at once, the failover would have to wait for it.
+func TestDependencyMovesBackAfterTheFailoverOfItsDependant(t *testing.T) {
+	withAndWithout(t, "a kill", func(t *testing.T, killed bool) {
+		apps := numberedApps(2, "n1", "n3")
+		apps[1].After, apps[1].Spec.Groups = []policy.App{"a100"}, groupsOf([]string{"n2", "n3"})
+		apps[1].Spec.Timeout = policy.Timeout(5 * time.Second)
+		c := clusterWith(t, apps...)
+		c.bootAll()
+		n1, n2 := c.nodes[0], c.nodes[1]
+		n1.kill()
+		c.run(10 * time.Second)
+		if n2.slowStop, n1.slowStart = 2*time.Second, 20*time.Second; killed {
+			n2.kill()
+		} else {
+			n2.call(machine.Command{Verb: machine.VerbShutdown})
+		}
+		c.run(time.Second)
+		n1.boot()
+		if down := c.downFor(40*time.Second, func() bool { return len(c.hosts("a101")) > 0 }); down > 7*time.Second {
+			t.Errorf("the dependant was down for %v", down)
+		}
+		if hosts := fmt.Sprint(c.hosts("a100")); hosts != "[n1]" {
+			t.Errorf("the dependency runs on %s", hosts)
+		}
+	})
+}
+
 func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {
 	apps := numberedApps(32, "n1+n2", "n3")
 	for group := range slices.Chunk(apps, 4) {

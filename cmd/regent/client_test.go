@@ -44,12 +44,17 @@ type cluster struct {
 
 func startCluster(t *testing.T, nodes ...node.Name) *cluster {
 	t.Helper()
+	return startClusterWithLimit(t, server.MAX_PAYLOAD_SIZE, nodes...)
+}
+
+func startClusterWithLimit(t *testing.T, payloadMax int32, nodes ...node.Name) *cluster {
+	t.Helper()
 	t.Cleanup(func() { goleak.VerifyNone(t) })
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
 	t.Setenv("REGENT_COOKIE_FILE", "")
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true})
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true, MaxPayload: payloadMax})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,11 +215,9 @@ func TestStatusOfALargeCluster(t *testing.T) {
 
 // If a node can't give the status, the command shows the node's reason.
 func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: with the race detector, the node compresses the reply for longer than a command waits")
-	}
-	c := startCluster(t, "node1@lxw")
-	random := make([]byte, 2<<20)
+	const payloadMax = 64 << 10 // small, so that even a busy machine compresses a larger reply before the command gives up
+	c := startClusterWithLimit(t, payloadMax, "node1@lxw")
+	random := make([]byte, 2*payloadMax)
 	_, _ = rand.Read(random) // never fails
 	for want, answer := range map[string]func(*status.Document) error{
 		"4: regent: status on node1@lxw: this login was revoked\n": func(*status.Document) error {

@@ -39,11 +39,14 @@ func (m *host) beginNode1(args ...string) *process {
 	return m.begin(append([]string{"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data"}, args...)...)
 }
 
-// running starts a one-node cluster and waits until it has quorum.
+// running starts a one-node cluster and waits until it has quorum and a state file.
 func (m *host) running(client string) *process {
 	m.t.Helper()
 	p := m.beginNode1()
-	m.until("node1 is up", client, func(d manager.ClusterStatus) bool { return d.Quorum.OK })
+	m.until("node1 is up", client, func(d manager.ClusterStatus) bool {
+		_, err := os.Stat(m.file("data/state.json"))
+		return d.Quorum.OK && err == nil
+	})
 	return p
 }
 

@@ -178,7 +178,8 @@ func stops(b *lab, n int) (ours, theirs []series) {
 func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 	ours, theirs = make([]series, 3), make([]series, 3)
 	var etcdBoots series // no good for a ratio: the first election of etcd begins after a random time
-	for i := range few(n) {
+	// One boot often takes twice as long as the next, so a few boots would say little.
+	for i := range max(n/2, 1) {
 		begin := time.Now()
 		c := b.regent(processApp)
 		ours[0] = append(ours[0], millis(c.stamps.after(0).at.Sub(begin)))

@@ -153,13 +153,15 @@ func (m *Machine) addAfter(a *app, s *status.App) {
 	s.After = a.After
 	due := s.Cause == status.CauseClaiming || s.Cause == status.CauseReserved || a.Spec == nil && s.State == status.AppStopped && len(s.StartedOn) > 0
 	switch b := m.awaitedApp(a); {
-	case b == nil && s.Cause == status.CauseHandOver && s.Next == "" && m.movingDependency(a) != nil:
-		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved. See: regent why %[1]s", m.movingDependency(a).App)
-	case b == nil:
-	case due:
+	case b != nil && due:
 		s.State, s.Cause, s.Error = status.AppWaiting, status.CauseAfter, fmt.Sprintf("waits until %s runs. See: regent why %[1]s", b.App)
-	case s.Cause == status.CauseHandOver && s.Next == "":
+	case s.Cause != status.CauseHandOver || s.Next != "":
+	case b != nil:
 		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node when %s runs. See: regent why %[1]s", b.App)
+	case m.movingDependency(a) != nil:
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved. See: regent why %[1]s", m.movingDependency(a).App)
+	case m.movingDependant(m.head(a)) != nil:
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved, because %[1]s needs it to start. See: regent why %[1]s", m.movingDependant(m.head(a)).App)
 	}
 }
 

@@ -28,7 +28,7 @@ type agenda struct {
 	nodes   bool // some member has changed set
 
 	takeovers int           // how many apps this node is taking over: see takeoverUnderWay
-	needed    map[*app]bool // see isNeededByMovingApp; nil until its first use in a round
+	needed    map[*app]*app // see movingDependant; nil until its first use in a round
 	urgent    map[*app]bool // see isAwaitedByPerson; the same
 
 	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none

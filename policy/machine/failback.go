@@ -100,15 +100,15 @@ func (m *Machine) movingDependency(a *app) *app {
 	return nil
 }
 
-// isNeededByMovingApp reports whether the app is a dependency of an app that is moving. It must not move back then,
+// movingDependant returns a moving app that needs this dependency, or nil. The dependency must not move back then,
 // because that app has already begun to stop, and can't start without it.
-func (m *Machine) isNeededByMovingApp(dependency *app) bool {
+func (m *Machine) movingDependant(dependency *app) *app {
 	if m.agenda.needed == nil {
-		m.agenda.needed = map[*app]bool{}
+		m.agenda.needed = map[*app]*app{}
 		for _, a := range m.apps {
 			if len(a.After) > 0 && a.Spec != nil && m.isMoving(m.head(a)) {
 				for _, b := range m.needs(a) {
-					m.agenda.needed[m.head(b)] = true
+					m.agenda.needed[m.head(b)] = a
 				}
 			}
 		}

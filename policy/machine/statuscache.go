@@ -51,6 +51,7 @@ func (m *Machine) copyWith(apps []*app) *Machine {
 	p, wall := *m, m.cfg.Wall()
 	p.cfg.Wall = func() policy.Time { return wall }
 	p.self, p.members, p.orders, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.orders), apps
+	p.agenda.needed = nil // it points to the machine's own apps
 	p.memberOf = make(map[node.Name]*member, len(p.members))
 	for _, mb := range p.members {
 		p.memberOf[mb.name], mb.said = mb, nil // the machine changes that list in place
@@ -89,11 +90,12 @@ func (c *statusCache) update(m *Machine) {
 	for i, a := range m.apps {
 		timed := a.onAgenda || a.Spec != nil && a.rec != nil && !a.isStopped() && m.liveOwner(a) == "" || m.localCopy(a) != ""
 		next.timed = next.timed || timed
-		if c.from == nil || c.from[i] != a || timed || len(a.After) > 0 || m.group(a) != nil {
+		if c.from == nil || c.from[i] != a || timed || len(a.After) > 0 || m.group(a) != nil || dependsOnOtherApps(c.described[i]) {
 			next.described[i] = m.describe(a, next.load)
 		} else if next.described[i] = c.described[i]; !sameLoad && c.described[i] != nil && c.described[i].Candidates != nil {
 			next.described[i] = m.reweigh(a, c.described[i], next.load)
 		}
+		next.timed = next.timed || dependsOnOtherApps(next.described[i])
 		if a.run != nil {
 			next.instances = append(next.instances, a.App)
 		}
@@ -113,6 +115,11 @@ func (c *statusCache) update(m *Machine) {
 		}
 	}
 	*c = next
+}
+
+// dependsOnOtherApps reports whether the description names, or may soon name, another app that this app waits for.
+func dependsOnOtherApps(s *status.App) bool {
+	return s != nil && (s.Cause == status.CauseHandOver || s.Cause == status.CauseAfter)
 }
 
 // reweigh describes the app again if one of its nodes has got or lost other apps.

@@ -121,7 +121,7 @@ const (
 	isHeldBack                        // by a pause, or by the setting "failback"
 	lacksDependency                   // see awaitedApp
 	followsDependency                 // see movingDependency
-	awaitsDependant                   // see isNeededByMovingApp
+	awaitsDependant                   // see movingDependant
 	leavesToEqual                     // a node of equal priority has fewer apps
 	mayAsk
 )
@@ -143,7 +143,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 		return mayAsk
 	case m.movingDependency(a) != nil:
 		return followsDependency
-	case m.isNeededByMovingApp(a):
+	case m.movingDependant(a) != nil:
 		return awaitsDependant
 	case m.chooseForFailback(a) != m.cfg.Self:
 		return leavesToEqual

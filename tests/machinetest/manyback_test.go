@@ -3,6 +3,7 @@ package machinetest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -154,8 +155,16 @@ func TestDependencyMovesBackAfterTheFailoverOfItsDependant(t *testing.T) {
 		}
 		c.run(time.Second)
 		n1.boot()
-		if down := c.downFor(40*time.Second, func() bool { return len(c.hosts("a101")) > 0 }); down > 7*time.Second {
+		explained := false
+		down := c.downFor(40*time.Second, func() bool {
+			explained = explained || strings.Contains(n1.m.Status().Apps[0].Error, "after a101 has moved")
+			return len(c.hosts("a101")) > 0
+		})
+		if down > 7*time.Second {
 			t.Errorf("the dependant was down for %v", down)
+		}
+		if !explained {
+			t.Error("the status did not say which app the dependency waits for")
 		}
 		if hosts := fmt.Sprint(c.hosts("a100")); hosts != "[n1]" {
 			t.Errorf("the dependency runs on %s", hosts)

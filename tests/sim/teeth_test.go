@@ -626,7 +626,7 @@ var packageTeeth = []tooth{
 		{inMachine + "failback.go", "r.Stalled || ", ""},
 	}},
 	{name: "failback: a dependency does not wait for a moving app", pkg: "tests/machinetest", by: "TestDependencyWaitsForAnAppThatIsAlreadyMoving", edits: []edit{
-		{inMachine + "takeover.go", "case m.isNeededByMovingApp(a):", "case false:"},
+		{inMachine + "takeover.go", "case m.movingDependant(a) != nil:", "case false:"},
 	}},
 	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnOfANodeMovesNoAppLater", edits: []edit{
 		{inMachine + "takeover.go", "m.expireReturn(a, verdict == hasNoRight)", ""},

@@ -121,12 +121,10 @@ func (m *Machine) isMoving(a *app) bool {
 	switch rec := a.rec; {
 	case rec == nil || rec.Want != policy.WantRun:
 		return false
-	case a.req != nil && a.req.op == OpAsk:
+	case a.req != nil && a.req.op == OpAsk, m.failsOverSoon(a):
 		return true
 	case m.live(rec.Next), rec.Owner.Empty(), rec.Phase == policy.PhaseStarting && m.live(rec.Owner):
 		return !m.movesSlowly(a)
-	case m.failsOverSoon(a):
-		return true
 	}
 	owner := m.liveOwner(a) // after a drain, for example, the owner stops the app by itself
 	return m.mustLeave(a, owner) && a.stuckPID() == 0 && m.reportOf(a, owner).Stuck == 0
@@ -135,7 +133,7 @@ func (m *Machine) isMoving(a *app) bool {
 // failsOverSoon reports whether the owner is silent, and another node is expected to claim the app. The
 // proof of the owner's death may need one lease, and the claim another.
 func (m *Machine) failsOverSoon(a *app) bool {
-	return a.silence.session != "" && a.Spec.Timeout != policy.Infinite && m.anyMayRun(a) &&
+	return a.silence.session != "" && a.Spec.Timeout != policy.Infinite && m.anyMayRun(a) && m.heldOn(a) == "" &&
 		!m.basisPassed(a.silence.since.Add(a.timeout()+2*m.cfg.Lease.TTL))
 }
 

@@ -172,6 +172,48 @@ func TestDependencyMovesBackAfterTheFailoverOfItsDependant(t *testing.T) {
 	})
 }
 
+// A better node asks for the dependant just after its owner's death. That move is slow, but the failover is still to come.
+func TestDependencyWaitsForTheFailoverOfADependantThatWasAskedFor(t *testing.T) {
+	apps := numberedApps(2, "n1", "n3")
+	apps[1].After, apps[1].Spec.Groups = []policy.App{"a100"}, groupsOf([]string{"n4", "n2", "n3"})
+	apps[1].Spec.Timeout = policy.Timeout(10 * time.Second)
+	c := newCluster(t, "n1@h", "n2@h", "n3@h", "n4@h")
+	c.apps = apps
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.kill()
+	c.order("n3", drain("n4"), "ok")
+	c.run(10 * time.Second)
+	n1.slowStart = 40 * time.Second
+	c.node("n2").kill()
+	c.run(time.Second)
+	c.node("n4").call(undrain("n4"))
+	c.run(4 * time.Second)
+	n1.boot()
+	if down := 5*time.Second + c.downFor(time.Minute, func() bool { return len(c.hosts("a101")) > 0 }); down > 12*time.Second {
+		t.Errorf("the dependant was down for %v", down)
+	}
+}
+
+func TestDependencyDoesNotWaitForAPausedFailover(t *testing.T) {
+	apps := numberedApps(2, "n1", "n3")
+	apps[1].After, apps[1].Spec.Groups = []policy.App{"a100"}, groupsOf([]string{"n2", "n3"})
+	apps[1].Spec.Timeout = policy.Timeout(5 * time.Minute)
+	c := clusterWith(t, apps...)
+	c.bootAll()
+	c.order("n3", drain("n1"), "ok")
+	pauseDependant := pause
+	pauseDependant.App = "a101"
+	c.order("n3", pauseDependant, "ok")
+	c.node("n2").kill()
+	c.run(time.Second)
+	c.node("n3").call(undrain("n1"))
+	c.run(10 * time.Second)
+	if hosts := fmt.Sprint(c.hosts("a100")); hosts != "[n1]" {
+		t.Errorf("the dependency runs on %s", hosts)
+	}
+}
+
 func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {
 	apps := numberedApps(32, "n1+n2", "n3")
 	for group := range slices.Chunk(apps, 4) {

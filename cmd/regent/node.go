@@ -170,14 +170,15 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
 	}
-	var announcing sync.WaitGroup
-	defer announcing.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	announcing.Go(func() { f.announce(ctx, n) })
-	announcing.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
+	background.Go(func() { f.announce(ctx, n) })
+	background.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
+	background.Go(func() { useOneCoreWhileIdle(ctx, samehost.CPUTime) })
 	defer time.AfterFunc(3*time.Second, samehost.Shrink).Stop() // by then the node has usually booted
-	announcing.Go(func() {
+	background.Go(func() {
 		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
 			f.Logger.Warn("can't report to systemd", "err", err)
 		}

@@ -21,6 +21,13 @@ func Boottime() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
+// CPUTime returns the CPU time that this process has used, or 0 if that is unknown.
+func CPUTime() time.Duration {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts)
+	return time.Duration(ts.Nano())
+}
+
 // ClockID identifies the clock that Boottime reads, or is empty if that is unknown. Times of two
 // processes are comparable if both have the same ClockID. A time namespace shifts the clock, so it
 // is part of the ID.

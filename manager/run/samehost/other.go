@@ -19,6 +19,9 @@ var processStart = time.Now()
 // while the machine sleeps.
 func Boottime() time.Duration { return time.Since(processStart) }
 
+// CPUTime returns 0: the time is unknown.
+func CPUTime() time.Duration { return 0 }
+
 // ReleaseProgramPages does nothing.
 func ReleaseProgramPages() {}
 

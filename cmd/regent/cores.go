@@ -1,0 +1,41 @@
+package main
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/regent/regent/bus"
+)
+
+const (
+	busyPercent = 15              // of one core; an idle voter needs about 3
+	idleAfter   = 2 * time.Second // since the node was last busy
+)
+
+// useOneCoreWhileIdle limits Go's scheduler to one core while the node has little to do, until ctx ends. With more
+// cores, each message wakes a second thread that finds no work. That costs an idle node a sixth of its CPU time.
+//
+// The limit affects the whole process. So package manager must not set it for a program that embeds a node.
+func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration) {
+	used := cpuTime()
+	if used == 0 || os.Getenv("GOMAXPROCS") != "" {
+		return
+	}
+	defer runtime.SetDefaultGOMAXPROCS()
+	checkedAt, busyAt, limited := time.Now(), time.Now(), false
+	for bus.SleepToBeat(ctx, 250*time.Millisecond) {
+		before, now := used, time.Now()
+		if used = cpuTime(); used-before > now.Sub(checkedAt)*busyPercent/100 {
+			busyAt = now
+		}
+		idle := now.Sub(busyAt) >= idleAfter
+		if idle && !limited {
+			runtime.GOMAXPROCS(1)
+		} else if !idle && limited {
+			runtime.SetDefaultGOMAXPROCS()
+		}
+		checkedAt, limited = now, idle
+	}
+}

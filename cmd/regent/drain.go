@@ -68,10 +68,10 @@ func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
 	if !doc.Quorum.OK {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
-	steps, stranded := doc.DrainSteps(r.Node, r.Force)
+	steps, cause := doc.DrainSteps(r.Node, r.Force)
 	err := printf(c.command, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
-	if err == nil && stranded != "" {
-		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", stranded))
+	if err == nil && cause != "" {
+		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
 	return err
 }

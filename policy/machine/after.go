@@ -131,11 +131,22 @@ func needsStart(a, dependency *app) *Refusal {
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call
 // it only if awaitedApp is not nil.
 func (m *Machine) refuseEarlyTakeover(a *app) *Refusal {
-	b, state := m.awaitedApp(a), "does not run"
-	if head := m.head(b); head.Spec != nil && m.isMoving(head) && (m.live(head.rec.Owner) || m.live(head.rec.Next)) {
+	b := m.awaitedApp(a)
+	return refuse(RefuseNotRunning, "%s. See: regent why %s", m.startsOnlyAfter(a, b, "does not run"), b.App)
+}
+
+// startsOnlyAfter says that the app needs a dependency, and what is wrong with it. If the dependency
+// is neither stopped nor on its way, the sentence ends with otherwise.
+func (m *Machine) startsOnlyAfter(a, dependency *app, otherwise string) string {
+	state := otherwise
+	switch b := m.head(dependency); {
+	case b.Spec == nil || b.rec == nil:
+	case b.isStopped():
+		state = "is stopped. Run first: regent start " + string(dependency.App)
+	case m.live(b.rec.Next) || m.live(b.rec.Owner) && (b.rec.Phase == policy.PhaseStarting || m.isMoving(b)):
 		state = "is starting or moving. Try again when it runs"
 	}
-	return refuse(RefuseNotRunning, "%s starts only after %s, which %s. See: regent why %[2]s", a.App, b.App, state)
+	return fmt.Sprintf("%s starts only after %s, which %s", a.App, dependency.App, state)
 }
 
 // warnOfEarlyStarts warns of each app in --start whose dependency is not started. Unlike a start command,

@@ -51,25 +51,28 @@ func (a *app) home() node.Name {
 }
 
 // canLeave reports whether the app and all its dependencies (see after.go) can run without node n.
-func (m *Machine) canLeave(a *app, n node.Name) bool {
+func (m *Machine) canLeave(a *app, n node.Name) bool { return m.cannotRunWithout(a, n) == nil }
+
+// cannotRunWithout returns the app itself or one of its dependencies, if that can't run without node n. Otherwise it returns nil.
+func (m *Machine) cannotRunWithout(a *app, n node.Name) *app {
 	toStart := []*app{a}
 	for i := 0; i < len(toStart); i++ {
 		if !m.hasOtherNode(toStart[i], n) {
-			return false
+			return toStart[i]
 		}
 		for _, b := range m.needs(toStart[i]) {
 			switch b = m.head(b); {
 			case b.isStopped():
-				return false
+				return b
 			case b.home() != n && m.isRunning(b) && !m.isDrained(b.home()): // it stays where it is
 			case b.home() != n && m.isTiedToItsNode(b):
-				return false
+				return b
 			case !slices.Contains(toStart, b):
 				toStart = append(toStart, b)
 			}
 		}
 	}
-	return true
+	return nil
 }
 
 // hasOtherNode reports whether another node than n can run the app, and is not drained.
@@ -100,18 +103,10 @@ func (m *Machine) isTiedToItsNode(a *app) bool {
 // refuseDrain refuses to drain the last node that can run an app.
 func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 	var stranded []policy.App
+	var first, obstacle *app
 	for _, a := range m.apps {
-		if force || a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped {
-			continue
-		}
-		owner := m.liveOwner(a)
-		staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
-		needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
-		// Refuse while a dependency is still starting, because it may never get ready. But if n is drained
-		// already, the dependency may just be moving away from n.
-		wouldWait := owner == n && !m.isDrained(n) && m.awaitedApp(a) != nil
-		if wouldWait || needsNode && !m.canLeave(a, n) {
-			stranded = append(stranded, a.App)
+		if b := m.drainObstacle(a, n); b != nil && !force {
+			stranded, first, obstacle = append(stranded, a.App), cmp.Or(first, a), cmp.Or(obstacle, b)
 		}
 	}
 	if len(stranded) == 0 {
@@ -121,8 +116,30 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 	if m.isDrained(n) {
 		text = "%[2]s is drained already, but no other node can run %[1]s"
 	}
-	return refuse(RefuseNowhere, "%s. To see why, run: regent why %s. To stop such apps, add --force",
-		fmt.Sprintf(text, status.Join(stranded, ", "), n), stranded[0])
+	text = fmt.Sprintf(text, status.JoinFirst(stranded, 10, ", "), n)
+	if obstacle != first {
+		text += ". " + m.startsOnlyAfter(first, obstacle, "is not ready, or can't run without "+string(n))
+	}
+	return refuse(RefuseNowhere, "%s. To see why, run: regent why %s. To stop such apps, add --force", text, obstacle.App)
+}
+
+// drainObstacle returns nil if a drain of node n would not stop the app. Otherwise it returns the cause: the app itself, or a dependency.
+func (m *Machine) drainObstacle(a *app, n node.Name) *app {
+	if a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped {
+		return nil
+	}
+	owner := m.liveOwner(a)
+	staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
+	needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
+	if b := m.cannotRunWithout(a, n); b != nil && needsNode {
+		return b
+	}
+	// Refuse while a dependency is still starting, because it may never get ready. But if n is drained
+	// already, the dependency may just be moving away from n.
+	if owner == n && !m.isDrained(n) {
+		return m.awaitedApp(a)
+	}
+	return nil
 }
 
 // noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.

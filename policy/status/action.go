@@ -254,9 +254,9 @@ func (d *Document) previewDrain(p *Preview, action Action) {
 	case n.Drain != nil:
 		p.Refusal = OneLine(n.Drain.Sentence(d.Zone))
 	default:
-		var stranded policy.App
-		if p.Steps, stranded = d.DrainSteps(action.Node, false); stranded != "" {
-			p.Refusal = fmt.Sprintf("no other node can run %s. To stop such apps, run: regent drain %s --force", stranded, action.Node)
+		var cause policy.App
+		if p.Steps, cause = d.DrainSteps(action.Node, false); cause != "" {
+			p.Refusal = fmt.Sprintf("some apps can't move. To see why, run: regent why %s. To stop such apps, run: regent drain %s --force", cause, action.Node)
 		}
 		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
 		if p.Apps = n.Running; d.QuorumLoss(action.Node) != "" {
@@ -278,30 +278,33 @@ func (a *App) prefers(n node.Name) bool {
 	return false
 }
 
-// DrainSteps says where each app of a node would go. If the drain would be refused, stranded is an app that can go nowhere.
-func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, stranded policy.App) {
+// DrainSteps says where each app of a node would go. If the drain would be refused, cause is an app that prevents it.
+func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause policy.App) {
 	var p Preview
 	successors := d.Successors(n)
-	for _, a := range d.Apps {
+	for i := range d.Apps {
+		a := &d.Apps[i]
 		switch next, moves := successors[a.Name]; {
 		case slices.Contains(a.RunningOn, n):
 			p.add("%s would stop on %s: it is a local app", a.Name, n)
 		case !moves:
 		case next != "" && len(successors) > len(a.group()):
-			p.add("%s would move to %s", a.Name, d.head(&a).orEquals(next, n))
+			p.add("%s would move to %s", a.Name, d.head(a).orEquals(next, n))
 		case next != "":
 			p.add("%s would move to %s", a.Name, next)
 		case force:
-			p.add("%s would stop: no other node can run it", a.Name)
+			reason, _ := d.whyStranded(a, n)
+			p.add("%s would stop: %s", a.Name, reason)
 		default:
-			p.add("%s can't move: no other node can run it", a.Name)
-			stranded = a.Name
+			reason, obstacle := d.whyStranded(a, n)
+			p.add("%s can't move: %s", a.Name, reason)
+			cause = obstacle
 		}
 	}
 	if len(p.Steps) == 0 {
 		p.add("no app runs on %s", n)
 	}
-	return p.Steps, stranded
+	return p.Steps, cause
 }
 
 // orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.

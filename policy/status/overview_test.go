@@ -105,7 +105,7 @@ func TestPreviews(t *testing.T) {
 		{Action{Verb: "start", App: "mail-out"}, false, "mail-out starts on n1@h"},
 		{Action{Verb: "restart", App: "mail-out"}, true, "does not run"},
 		{Action{Verb: "drain", Node: "n1@h"}, false, "db would move to n2@h\nweb would move to n2@h"},
-		{Action{Verb: "drain", Node: "n2@h"}, true, "no other node can run mail-in"},
+		{Action{Verb: "drain", Node: "n2@h"}, true, "mail-in can't move: no other node can run it"},
 		{Action{Verb: "undrain", Node: "n1@h"}, true, "is not drained"},
 		{Action{Verb: "pause"}, false, "stays down"},
 		{Action{Verb: "resume"}, true, "no such pause"},

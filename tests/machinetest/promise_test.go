@@ -70,8 +70,19 @@ func TestDrainKeepsAnAppWhoseDependencyIsNotReady(t *testing.T) {
 	c.node("n3").slowStart = time.Hour
 	c.node("n3").boot()
 	c.run(10 * time.Second)
-	c.order("n2", drain("n1"), "no other node can run myapp")
+	c.order("n2", drain("n1"), "myapp starts only after db, which is starting or moving. Try again when it runs. To see why, run: regent why db")
 	c.wantOn("n1")
+}
+
+func TestRefusedDrainNamesAStoppedDependency(t *testing.T) {
+	c := needing(t, startedAtBoot(distributedApp(specOf("db", "n3"))))
+	c.order("n3", machine.Command{Verb: machine.VerbStop, App: "db"}, "ok")
+	c.run(time.Second)
+	c.order("n2", drain("n1"), "myapp starts only after db, which is stopped. Run first: regent start db")
+	steps, cause := c.node("n2").document().DrainSteps("n1@h", false)
+	if want := "myapp can't move: it starts only after db, which does not run now (stopped)"; steps[0] != want || cause != "db" {
+		t.Errorf("the dry run says %q, because of %q", steps, cause)
+	}
 }
 
 func TestUndrainMovesAnAppBackAfterAConfigApply(t *testing.T) {

@@ -103,3 +103,29 @@ func TestClientHearsOthersWithoutARelay(t *testing.T) {
 		}
 	}
 }
+
+// Over a narrow link, the answer to a hello takes seconds. Each further hello would fill the link even more.
+func TestClientWaitsForASlowHello(t *testing.T) {
+	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
+	conn, voter := dial(t, s), dial(t, s).NATS()
+	hellos, err := voter.SubscribeSync(Cluster("c").hello("voter@h"))
+	if err != nil || voter.Flush() != nil {
+		t.Fatal("can't subscribe")
+	}
+	conn.access.Embedded = true
+	stop, err := New(conn, "c", "client@h", "p2").SubscribeHeartbeats(func(machine.Heartbeat) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	direct := func() bool { return s.GlobalAccount().Interest("regent.c.kv.x") > 0 }
+	eventually(t, "the client subscribes by itself", direct)
+	if n, _, _ := hellos.Pending(); n > 1 {
+		t.Fatalf("the client has sent %d hellos", n)
+	}
+	hello, err := hellos.NextMsg(20 * time.Second)
+	if err != nil || hello.Respond(fmt.Appendf(nil, `{"v":%d}`, wireVersion)) != nil {
+		t.Fatal("can't answer the hello")
+	}
+	eventually(t, "the client relies on the digests", func() bool { return !direct() })
+}

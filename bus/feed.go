@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	changesMax    = 8192 // changes of records that wait for their reader
-	helloMax      = 500 * time.Millisecond
-	digestSilence = time.Second     // a client asks its voter again after so long without a digest
-	askAgain      = 2 * time.Second // while the voter sends no digests: it may be booting, or older
+	changesMax    = 8192                    // changes of records that wait for their reader
+	helloSlow     = 1500 * time.Millisecond // then the client subscribes to the messages themselves, until the answer comes
+	helloMax      = 15 * time.Second        // the answer has 1 KB for each node. A client that asked again sooner could fill a narrow link
+	digestSilence = time.Second             // a client asks its voter again after so long without a digest
+	askAgain      = 2 * time.Second         // while the voter sends no digests: it may be booting, or older
 )
 
 // feed brings a node the heartbeats of all nodes and the changes of the records. It uses the digests of the voter
@@ -29,7 +30,6 @@ type feed struct {
 	reconnected chan nats.Status
 	stopDirect  func() // nil: the feed has no subscriptions of its own
 	slots       map[int]item
-	unanswered  int // hellos in a row. If somebody subscribes to all subjects, a missing relay causes only timeouts
 }
 
 // Changes has the messages that the bucket republishes, once SubscribeHeartbeats was called. If the channel is full, messages
@@ -48,7 +48,7 @@ func (b *Bus) startFeed(heard nats.MsgHandler) (stop func(), _ error) {
 	return inBackground(func(ctx context.Context) {
 		defer nc.RemoveStatusListener(f.reconnected)
 		for ctx.Err() == nil {
-			if err := f.follow(ctx); errors.Is(err, nats.ErrNoResponders) || f.unanswered >= 3 {
+			if err := f.follow(ctx); errors.Is(err, nats.ErrNoResponders) {
 				_ = f.subscribeDirectly() // fails only if the connection is closed
 				f.pause(ctx, askAgain)
 			} else {
@@ -110,10 +110,9 @@ func (f *feed) follow(ctx context.Context) error {
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	last, err := f.hello(ctx, voter)
-	if f.unanswered++; err != nil {
+	if err != nil {
 		return err
 	}
-	f.unanswered = 0
 	f.unsubscribe() // the digests continue where these subscriptions are, or earlier
 	for silence := time.NewTimer(digestSilence); ; {
 		select {
@@ -138,9 +137,7 @@ func (f *feed) follow(ctx context.Context) error {
 
 // hello fetches the slots of a voter. It returns the number of the last digest that they include.
 func (f *feed) hello(ctx context.Context, voter node.Name) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, helloMax)
-	defer cancel()
-	msg, err := f.conn.NATS().RequestWithContext(ctx, f.cluster.hello(voter), nil)
+	msg, err := f.askVoter(ctx, voter)
 	var d digest
 	if err != nil {
 		return 0, err
@@ -152,6 +149,30 @@ func (f *feed) hello(ctx context.Context, voter node.Name) (uint64, error) {
 		f.slots[it.Slot] = it
 	}
 	return d.N, nil
+}
+
+// askVoter sends one hello. A late answer has two possible causes: the link is slow, or the voter has no relay. NATS
+// reports a missing relay at once, unless somebody subscribes to all subjects.
+func (f *feed) askVoter(ctx context.Context, voter node.Name) (*nats.Msg, error) {
+	ctx, cancel := context.WithTimeout(ctx, helloMax)
+	defer cancel()
+	var answer *nats.Msg
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		answer, err = f.conn.NATS().RequestWithContext(ctx, f.cluster.hello(voter), nil)
+		done <- err
+	}()
+	for slow := time.After(helloSlow); ; {
+		select {
+		case err := <-done:
+			return answer, err
+		case <-f.reconnected:
+			return nil, nats.ErrDisconnected
+		case <-slow:
+			_ = f.subscribeDirectly() // fails only if the connection is closed
+		}
+	}
 }
 
 func (f *feed) unpack(items []item) (ok bool) {

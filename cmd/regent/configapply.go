@@ -85,7 +85,7 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 	}
 	var text strings.Builder
 	text.WriteString(cmp.Or(strings.Join(result.Changed, "\n"), unchanged) + "\napplied at " + status.Join(result.Nodes, ", ") + "\n")
-	for _, line := range result.NotApplied {
+	for _, line := range joinSimilar(result.NotApplied) {
 		text.WriteString("not applied: " + oneLine(line) + "\n")
 	}
 	return printResult(c.command, result, text.String())

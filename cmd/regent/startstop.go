@@ -140,5 +140,8 @@ func (c *client) stopInCluster(ctx context.Context, r service.Request) error {
 			warnf(c.command, "%s does not answer. If it is only cut off, its copy of %s runs until the node is back", n.Name, a.Name)
 		}
 	}
+	if warning := doc.Preview(status.Action{Verb: "stop", App: a.Name}).Warning; warning != "" {
+		warnf(c.command, "%s", warning)
+	}
 	return printf(c.command, "%s is stopped, and stays stopped when nodes restart. To start it, run: regent start %[1]s\n", a.Name)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/config"
@@ -41,12 +42,34 @@ func (c *client) unapplied(ctx context.Context, doc *status.Document, cfg *confi
 	lines := []string{}
 	for _, key := range slices.Sorted(maps.Keys(differing)) {
 		advice := cmp.Or(config.Advice(key), "Run: regent reload --all")
-		lines = append(lines, fmt.Sprintf("%s differs on %s. Each node takes this key from its own copy of the file. %s", key, status.Join(differing[key], ", "), advice))
+		lines = append(lines, fmt.Sprintf("%s"+differsOn+"%s. Each node takes this key from its own copy of the file. %s", key, status.Join(differing[key], ", "), advice))
 	}
 	if len(unknown) > 0 {
 		lines = append(lines, fmt.Sprintf("commands, environment, users and lease, which could not be compared with %s. If they have changed, run: regent reload --all", status.Join(unknown, ", ")))
 	}
 	return lines
+}
+
+const differsOn = " differs on "
+
+// joinSimilar shortens the result of unapplied, because one change in a file may affect hundreds of apps. Of the lines
+// that differ only in their key, it keeps the first three, and counts the others.
+func joinSimilar(lines []string) (short []string) {
+	const shownMax = 3
+	total, seen := map[string]int{}, map[string]int{}
+	for _, line := range lines {
+		_, rest, _ := strings.Cut(line, differsOn)
+		total[rest]++
+	}
+	for _, line := range lines {
+		_, rest, _ := strings.Cut(line, differsOn)
+		if seen[rest]++; seen[rest] <= shownMax || total[rest] == shownMax+1 {
+			short = append(short, line)
+		} else if seen[rest] == shownMax+1 {
+			short = append(short, fmt.Sprintf("the same for %d more keys. To list them, run: regent reload --all --dry-run", total[rest]-shownMax))
+		}
+	}
+	return short
 }
 
 // describedBy returns the name under which a differing key is reported, or "" if the file says nothing about the key on that node.

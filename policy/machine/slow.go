@@ -120,7 +120,7 @@ func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
 	steps := []step{
 		{t.frozen, "this node was frozen for %v, and may have noticed the death that much later"},
 		{t.deaf, "the store did not answer this node for %v, so the node may have noticed the death that much later"},
-		{t.proofLate, "the proof of the owner's death came %v late"},
+		{t.proofLate, "the proof of the owner's death came from the store %v late"},
 		{t.claimed.Sub(t.due), "this node waited %v for a better node or for the store before it claimed the app"},
 		{t.confirmed.Sub(t.claimed), "the store needed %v to confirm the claim"},
 		{t.ordered.Sub(t.confirmed), "this node needed %v to write the epoch to its disk"},

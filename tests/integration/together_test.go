@@ -57,4 +57,5 @@ apps:
 	says("stopped at node1@lxw", "stop", "vip", "--on", "node1@lxw")
 	bothAre(status.AppStopped, "")
 	says("worker runs on node1@lxw", "why", "worker")
+	says("these apps can't start or fail over: worker", "stop", "web")
 }

@@ -70,9 +70,9 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 		one := b.regent(k) // the speed of a machine varies by more than the apps cost
 		costs := idleCosts(b.t, c.withWardens(), one.withWardens())
 		one.end()
-		b.note(fmt.Sprintf("idle node with %d apps, CPU", count), "% of a core", costs[0].cpu)
-		b.note("idle node with one app at the same time, CPU", "% of a core", costs[1].cpu)
-		b.note(fmt.Sprintf("idle node with %d apps and its warden, resident memory", count), "MB", costs[0].resident)
+		b.note(fmt.Sprintf("node with %d apps", count), "% of a core", costs[0].cpu)
+		b.note("node with one app, measured at the same time", "% of a core", costs[1].cpu)
+		b.note(fmt.Sprintf("node with %d apps and its warden, resident", count), "MB", costs[0].resident)
 	}
 	begin = time.Now()
 	_ = c.nodes[0].cmd.Process.Kill()

@@ -43,13 +43,13 @@ var suites = []suite{
 	{[]comparison{{"the same for an app inside the node", "ms", "Erlang", "ratio 1.2"}}, failovers(goApp)},
 	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", "ratio 1.0"}}, stops},
 	{[]comparison{
-		{"first boot of three nodes, until they work", "ms", "Erlang", "900"},
-		{"idle node, CPU", "% of a core", "etcd", "2.5"},
-		{"idle node with its warden, resident memory", "MB", "etcd", "44"},
+		{"first boot of three nodes, until they work", "ms", "Erlang", "900 ms"},
+		{"idle node, CPU", "% of a core", "etcd", "2.5 %"},
+		{"idle node with its warden, resident memory", "MB", "etcd", "44 MB"},
 	}, bootAndIdle},
 	{[]comparison{
-		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", "500"},
-		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", "500"},
+		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", "500 ms"},
+		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", "500 ms"},
 	}, manyApps},
 }
 
@@ -82,10 +82,12 @@ func TestCompare(t *testing.T) {
 	b.note(fmt.Sprintf("kill -9 of the owner of %d commands, until all run again", commandCount), "ms", manyCommands)
 	b.note("floor: start of a process", "ms", inMS(b.spawns(3**runs)))
 	b.note("floor: one synced write to a file", "ms", inMS(b.syncedWrites(3**runs)))
-	b.note("a node starts a command, with a waiting helper", "ms", inMS(commandStarts(t, *runs, true)))
-	b.note("a node starts a command, without a waiting helper", "ms", inMS(commandStarts(t, *runs, false)))
+	b.note("a node starts a command in an idle helper process", "ms", inMS(commandStarts(t, *runs, true)))
+	b.note("a node starts a command in a new process", "ms", inMS(commandStarts(t, *runs, false)))
 	tab.write(t)
-	b.details.write(t)
+	for _, details := range b.details {
+		details.write(t)
+	}
 	(&table{page: "benchmarks.md", name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
 }
 
@@ -191,11 +193,11 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 		if i == 0 {
 			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
 			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
-			b.note("idle node with its warden, resident memory, with their shared pages counted once", "MB", costs[0].shared)
-			b.note("idle node with its warden, memory without the pages of files", "MB", costs[0].private)
-			b.note("the same for etcd", "MB", costs[1].private)
-			b.note("idle node of Erlang, CPU", "% of a core", costs[2].cpu)
-			b.note("idle node of Erlang, resident memory", "MB", costs[2].resident)
+			b.note("node and warden, resident, with their shared pages counted once", "MB", costs[0].shared)
+			b.note("node and warden, private memory", "MB", costs[0].private)
+			b.note("etcd, private memory", "MB", costs[1].private)
+			b.note("node of Erlang", "% of a core", costs[2].cpu)
+			b.note("node of Erlang, resident", "MB", costs[2].resident)
 		}
 		c.end()
 		e.end()
@@ -204,7 +206,7 @@ func bootAndIdle(b *lab, n int) (ours, theirs []series) {
 	b.note("first boot of three nodes of etcd", "ms", etcdBoots)
 	if !*quick {
 		c := b.cluster(processApp, "lease: 10s\n"+oneApp, "bench")
-		b.note("idle node with `lease: 10s`, CPU", "% of a core", idleCosts(b.t, c.withWardens())[0].cpu)
+		b.note("node with `lease: 10s`", "% of a core", idleCosts(b.t, c.withWardens())[0].cpu)
 		c.end()
 		b.t.Run("servers", b.idleServers)
 	}

@@ -121,6 +121,6 @@ func (b *lab) idleServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	cost := idleCosts(t, [][]int{{c.PID(0)}, {c.PID(1)}, {c.PID(2)}})[0]
-	b.note("floor: the idle NATS server of a voter alone, CPU", "% of a core", cost.cpu)
-	b.note("floor: the same, resident memory", "MB", cost.resident)
+	b.note("floor: the NATS server of a voter alone", "% of a core", cost.cpu)
+	b.note("floor: the NATS server of a voter alone, resident", "MB", cost.resident)
 }

@@ -20,13 +20,16 @@ import (
 type lab struct {
 	t       *testing.T
 	dir     string
-	details *table // the figures that have no peer
+	details map[string]*table // the figures that have no peer, by unit
 }
 
 func newLab(t *testing.T, programs ...string) *lab {
 	t.Helper()
 	leftover.RemoveAfter(t)
-	b := &lab{t, t.TempDir(), &table{page: "benchmarks.md", name: "details", head: []string{"what", "unit", "figure"}}}
+	b := &lab{t, t.TempDir(), map[string]*table{}}
+	for unit, name := range map[string]string{"ms": "times", "% of a core": "cpu", "MB": "memory"} {
+		b.details[unit] = &table{page: "benchmarks.md", name: name, head: []string{"what", unit}}
+	}
 	for _, program := range programs {
 		out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.dir, "github.com/regent/regent/"+program).CombinedOutput()
 		if err != nil {
@@ -46,7 +49,7 @@ func (b *lab) tempDir(name string) string {
 	return dir
 }
 
-func (b *lab) note(what, unit string, s series) { b.details.add(b.t, what, unit, s.String()) }
+func (b *lab) note(what, unit string, s series) { b.details[unit].add(b.t, what, s.String()) }
 
 // syncedWrites measures how long the disk needs for a small write.
 func (b *lab) syncedWrites(n int) (times []time.Duration) {

@@ -31,10 +31,10 @@ func TestRunCosts(t *testing.T) {
 		tab.add(t, what, unit, nodes.String(), nats.String(), goal)
 	}
 	row("start of `regent run`, until its command starts", "ms", nodes.starts, nats.starts, "150")
-	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers, "as between nodes")
-	tab.add(t, "the same between nodes, in the same run", "ms", between.String(), "", "")
+	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers, "as fast as a node")
+	tab.add(t, "for comparison: kill -9 of a node", "ms", between.String(), "", "")
 	row("standby, resident memory", "MB", nodes.resident, nats.resident, "25")
-	row("standby, memory without the pages of files", "MB", nodes.private, nats.private, "")
+	row("standby, private memory", "MB", nodes.private, nats.private, "")
 	row("standby, CPU", "% of a core", nodes.cpu, nats.cpu, "0")
 	tab.write(t)
 }

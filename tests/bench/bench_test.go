@@ -80,7 +80,7 @@ func TestCompare(t *testing.T) {
 		manyCommands = append(manyCommands, millis(failover))
 	}
 	b.note(fmt.Sprintf("kill -9 of the owner of %d commands, until all run again", commandCount), "ms", manyCommands)
-	b.note("floor: start of a process", "ms", inMS(b.spawns(3**runs)))
+	b.note("floor: start of a bare process, without regent", "ms", inMS(b.spawns(3**runs)))
 	b.note("floor: one synced write to a file", "ms", inMS(b.syncedWrites(3**runs)))
 	b.note("a node starts a command in an idle helper process", "ms", inMS(commandStarts(t, *runs, true)))
 	b.note("a node starts a command in a new process", "ms", inMS(commandStarts(t, *runs, false)))

@@ -29,6 +29,10 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 	if err != nil {
 		return Finished{}, err
 	}
+	// If the file system hangs, wait here. A wait between fork and exec would block Go's scheduler, and so the renewals of the lease.
+	if file, err := os.Open(path); err == nil {
+		closeAll(file)
+	}
 	return execCall{path: path, args: args, env: inherited(os.Environ()).list()}.once(ctx, outputMax)
 }
 

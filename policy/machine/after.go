@@ -48,6 +48,12 @@ func (m *Machine) awaitedApp(a *app) *app {
 	return nil
 }
 
+// waited names the dependency that the app has last waited for, while its record had this revision.
+type waited struct {
+	dependency policy.App
+	rev        policy.Revision
+}
+
 // runsOnUnheardNode reports whether the record says that the app runs and stays on a node whose heartbeats
 // don't arrive here. That node must have renewed its lease since, so only the link to it is broken. Other
 // nodes may hear that node, and would wait for ever if this node did not trust the record.

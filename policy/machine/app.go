@@ -34,6 +34,7 @@ type app struct {
 
 	silence    silence // how long the owner has been silent
 	failover   failoverTimes
+	waited     waited
 	firstStart firstStart
 	yielding   yielding
 	alarms     alarms

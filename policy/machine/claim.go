@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -22,11 +23,12 @@ type claim struct {
 
 	state      claimState
 	progress   startProgress
-	end        *runEnd // how its last instance ended; nil while the next one runs
-	ended      Instant // when its last instance ended
-	mustReread bool    // the instance ended while the mirror was lost: read the record before a restart
-	hang       *hang   // see Hangs
-	restart    Instant // in claimRestarting: when the pause is over
+	end        *runEnd    // how its last instance ended; nil while the next one runs
+	ended      Instant    // when its last instance ended
+	mustReread bool       // the instance ended while the mirror was lost: read the record before a restart
+	hang       *hang      // see Hangs
+	restart    Instant    // in claimRestarting: when the pause is over
+	waitedFor  policy.App // the dependency that has delayed the claim; only for the history
 }
 
 // claimState says whether an instance may start under a claim.
@@ -59,6 +61,7 @@ func (m *Machine) mayClaim(a *app) bool {
 	case m.follows(a):
 		return m.groupStopReason(a) == ""
 	case m.awaitedApp(a) != nil:
+		a.waited = waited{m.awaitedApp(a).App, a.rev}
 		return false
 	case !m.candidate(a, m.cfg.Self):
 		m.placeAndCount(a) // adds the app to the load of the chosen node
@@ -105,6 +108,9 @@ func (m *Machine) sendClaim(a *app) {
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
 	c.startType, c.from = m.startType(a)
+	if a.waited.rev == a.rev {
+		c.waitedFor = a.waited.dependency
+	}
 	m.timeFailover(a)
 	if m.mine(old.Next) && a.askedInSpec != "" {
 		c.spec = a.askedInSpec // a later change of the specification must not move the app again
@@ -169,8 +175,11 @@ func (m *Machine) emitClaim(a *app, r *request) {
 	if m.ended(old.Owner) {
 		event.Replaces = old.Owner.Session
 	}
+	if r.claim.waitedFor != "" {
+		event.Detail = fmt.Sprintf("it has waited until %s ran", r.claim.waitedFor)
+	}
 	m.emit(event)
-	event.Op, event.Sent, event.Replaces = "", 0, ""
+	event.Op, event.Sent, event.Replaces, event.Detail = "", 0, "", ""
 	switch {
 	case !old.Owner.Empty() && old.Owner.Node != m.cfg.Self && old.First == policy.FirstNone && !a.claim.countsAsStart:
 		event.Type = audit.Failover

@@ -132,3 +132,20 @@ func TestReloadForgetsOnlyTheFailureOfTheChangedMember(t *testing.T) {
 		c.wantOn(want)
 	}
 }
+
+func TestHistorySaysThatAClaimHasWaitedForADependency(t *testing.T) {
+	withAndWithout(t, "a dependency that moves too", func(t *testing.T, moves bool) {
+		db := specOf("db", "n3")
+		if moves {
+			db = specOf("db", "n1", "n3")
+		}
+		c := needing(t, startedAtBoot(distributedApp(db)))
+		c.node("n3").slowStart = 20 * time.Second
+		c.trace.Reset()
+		c.node("n1").kill()
+		c.run(time.Minute)
+		if trace := c.trace.String(); len(c.hosts("myapp")) != 1 || strings.Contains(trace, "it has waited until db ran") != moves {
+			t.Error(trace)
+		}
+	})
+}

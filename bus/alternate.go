@@ -1,43 +1,106 @@
 package bus
 
 import (
+	"slices"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go"
 )
 
-// alternate holds the connection that Conn.Alternate returns. It is dialed on first use.
-type alternate struct {
-	nc      atomic.Pointer[nats.Conn] // may be nil; nats.go allows Close on nil
-	dialing sync.Mutex                // locked while dialAlternate runs
+// alternatesMax is 2, because two of five voters may fail together. One of them may have the main connection, and the
+// other one an alternate connection.
+const alternatesMax = 2
+
+// alternatesIdleMax is how long unused alternate connections stay open. Their pings cost the voters CPU time.
+const alternatesIdleMax = time.Minute
+
+// alternates holds the connections that Conn.Alternate returns. They are dialed on first use.
+type alternates struct {
+	mu      sync.Mutex
+	conns   []*nats.Conn // the preferred one comes first; the list is replaced and never changed
+	idle    *time.Timer  // closes them; nil before their first use
+	dialing sync.Mutex   // locked while dialAlternates runs
+}
+
+func (a *alternates) list() []*nats.Conn {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.conns
+}
+
+func (a *alternates) noteUse() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.idle == nil {
+		a.idle = time.AfterFunc(alternatesIdleMax, a.closeAll)
+	}
+	a.idle.Reset(alternatesIdleMax)
+}
+
+// edit replaces the list. change() gets a copy, and must not block.
+func (a *alternates) edit(change func([]*nats.Conn) []*nats.Conn) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.conns = change(slices.Clone(a.conns))
+}
+
+// close closes some connections, and removes them from the list.
+func (a *alternates) close(conns ...*nats.Conn) {
+	a.edit(func(all []*nats.Conn) []*nats.Conn {
+		return slices.DeleteFunc(all, func(nc *nats.Conn) bool { return slices.Contains(conns, nc) })
+	})
+	for _, nc := range conns {
+		nc.Close()
+	}
 }
 
 // Alternate returns a second connection, to a different server. So a node can
-// still work when only the link to its first server is cut. Alternate never blocks: it returns nil
+// still work when only the link to its first server is cut. Alternate returns nil
 // while it connects in the background. Call it for each use, because the connection may be replaced.
 func (c *Conn) Alternate() *nats.Conn {
-	if nc := c.alternate.nc.Load(); c.atOtherServer(nc) {
-		return nc
+	c.alternates.noteUse()
+	for _, nc := range c.alternates.list() {
+		if c.atOtherServer(nc) {
+			return nc
+		}
 	}
-	if c.alternate.dialing.TryLock() {
-		go c.dialAlternate()
-	}
+	c.dialInBackground()
 	return nil
 }
 
-func (c *Conn) atOtherServer(nc *nats.Conn) bool {
-	return nc != nil && nc.IsConnected() && nc.ConnectedServerId() != c.NATS().ConnectedServerId()
+// AlternateFailed tells Alternate to prefer another server, because a request through this connection had no success.
+func (c *Conn) AlternateFailed(nc *nats.Conn) {
+	c.alternates.edit(func(all []*nats.Conn) []*nats.Conn {
+		if len(all) > 0 && all[0] == nc {
+			return append(all[1:], nc)
+		}
+		return all
+	})
+	c.dialInBackground()
 }
 
-// dialAlternate dials all other servers at the same time and keeps the first connection. One server
-// that doesn't answer must not delay the renewal of the lease.
-func (c *Conn) dialAlternate() {
-	defer c.alternate.dialing.Unlock()
+func (c *Conn) atOtherServer(nc *nats.Conn) bool {
+	return nc.IsConnected() && nc.ConnectedServerId() != c.NATS().ConnectedServerId()
+}
+
+func (c *Conn) dialInBackground() {
+	if c.alternates.dialing.TryLock() {
+		go c.dialAlternates()
+	}
+}
+
+// dialAlternates replaces the useless connections. It dials all other servers at the same time and keeps the
+// first that answer. One server that doesn't answer must not delay the renewal of the lease.
+func (c *Conn) dialAlternates() {
+	a := &c.alternates
+	defer a.dialing.Unlock()
+	a.close(slices.DeleteFunc(slices.Clone(a.list()), c.atOtherServer)...)
+	kept := a.list()
 	var attempts sync.WaitGroup
-	var found atomic.Bool
 	for _, addr := range c.Servers() {
-		if addr == c.NATS().ConnectedUrl() || c.ctx.Err() != nil {
+		uses := func(nc *nats.Conn) bool { return nc.ConnectedUrl() == addr }
+		if len(kept) >= alternatesMax || uses(c.NATS()) || slices.ContainsFunc(kept, uses) || c.ctx.Err() != nil {
 			continue
 		}
 		attempts.Go(func() {
@@ -46,12 +109,9 @@ func (c *Conn) dialAlternate() {
 				o.InProcessServer = nil
 				o.Name += " (alternate)"
 			})
-			switch {
-			case err != nil:
+			if err != nil {
 				c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
-			case c.atOtherServer(nc) && !found.Swap(true):
-				c.alternate.nc.Swap(nc).Close()
-			default:
+			} else if !c.atOtherServer(nc) || !a.add(nc, len(kept)) {
 				nc.Close()
 			}
 		})
@@ -59,9 +119,21 @@ func (c *Conn) dialAlternate() {
 	attempts.Wait()
 }
 
-// close waits for a running dialAlternate, which could otherwise leave a connection open.
-func (a *alternate) close() {
+// add puts a connection before the old ones, which may have failed. It refuses if the list is full, or has that server already.
+func (a *alternates) add(nc *nats.Conn, old int) (added bool) {
+	a.edit(func(all []*nats.Conn) []*nats.Conn {
+		sameServer := func(other *nats.Conn) bool { return other.ConnectedServerId() == nc.ConnectedServerId() }
+		if added = len(all) < alternatesMax && !slices.ContainsFunc(all, sameServer); added {
+			return slices.Insert(all, max(len(all)-old, 0), nc)
+		}
+		return all
+	})
+	return added
+}
+
+// closeAll waits for a running dialAlternates, which could otherwise leave a connection open.
+func (a *alternates) closeAll() {
 	a.dialing.Lock()
 	defer a.dialing.Unlock()
-	a.nc.Swap(nil).Close()
+	a.close(a.list()...)
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -75,7 +76,8 @@ type Conn struct {
 
 	keyless      atomic.Bool
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
-	alternate    alternate
+	alternates   alternates
+	wanted       atomic.Pointer[url.URL]  // the server for the next attempt to reconnect; nil: any
 	servers      atomic.Pointer[[]string] // see SetServers
 	greeting     atomic.Pointer[[]string] // the addresses in the latest greeting; see greetedConn
 }
@@ -208,6 +210,7 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	o.IgnoreAuthErrorAbort = true // a server that refuses us now may soon restart with our cookie
 	o.IgnoreDiscoveredServers = c.opts.Once
 	o.CustomReconnectDelayCB = c.afterAllServersFailed
+	o.ReconnectToServerCB = c.chooseServer
 	// The login key changes with the cookie, but nats.go has no callback to fetch a new key. So the
 	// dialer sets the key. This is safe: nats.go dials before it reads the key, and holds the
 	// connection's lock during both steps.
@@ -333,7 +336,30 @@ func (c *Conn) SetServers(urls []string) error {
 
 // Redial reconnects with the current cookie, and waits until that is done. Subscriptions are kept.
 func (c *Conn) Redial(ctx context.Context) error {
-	c.alternate.nc.Swap(nil).Close()
+	c.alternates.close(c.alternates.list()...)
+	return c.reconnect(ctx)
+}
+
+// MoveTo reconnects to one of the known servers, and waits until that is done. If that server does not answer, another one is used.
+func (c *Conn) MoveTo(ctx context.Context, server string) error {
+	wanted, err := url.Parse(server)
+	if err != nil {
+		return fmt.Errorf("reconnect: %w", err)
+	}
+	c.wanted.Store(wanted)
+	return c.reconnect(ctx)
+}
+
+// chooseServer returns nil to let nats.go choose.
+func (c *Conn) chooseServer(known []nats.Server, _ nats.ServerInfo) (*nats.Server, time.Duration) {
+	wanted := c.wanted.Swap(nil)
+	if i := slices.IndexFunc(known, func(s nats.Server) bool { return wanted != nil && s.URL.Host == wanted.Host }); i >= 0 {
+		return &known[i], 0
+	}
+	return nil, 0
+}
+
+func (c *Conn) reconnect(ctx context.Context) error {
 	nc := c.NATS()
 	changed := nc.StatusChanged(nats.CONNECTED, nats.CLOSED)
 	defer nc.RemoveStatusListener(changed)
@@ -351,10 +377,10 @@ func (c *Conn) Redial(ctx context.Context) error {
 	}
 }
 
-// Close closes the main and the alternate connection. It returns after the last callback.
+// Close closes the main and the alternate connections. It returns after the last callback.
 func (c *Conn) Close() {
 	c.cancel()
-	c.alternate.close()
+	c.alternates.closeAll()
 	c.NATS().Close()
 	<-c.closed
 }

@@ -273,6 +273,27 @@ func TestAlternateConnectionUsesAnotherServer(t *testing.T) {
 	eventually(t, "no alternate", func() bool { return c.Alternate() == nil })
 }
 
+func TestFailedAlternateIsReplacedAndMainConnectionCanFollow(t *testing.T) {
+	checkLeaks(t)
+	first := startServer(t)
+	urls := []string{first.ClientURL()}
+	for range 4 {
+		urls = append(urls, startServer(t).ClientURL())
+	}
+	c := dial(t, first, func(o *client) { o.Access = o.At(urls...) })
+	eventually(t, "an alternate connection", func() bool { return c.Alternate() != nil })
+	failed := c.Alternate()
+	eventually(t, "another alternate connection", func() bool {
+		c.AlternateFailed(failed)
+		return c.Alternate() != failed
+	})
+	for _, url := range []string{urls[3], urls[1], urls[4], urls[2]} {
+		if err := c.MoveTo(t.Context(), url); err != nil || c.NATS().ConnectedUrl() != url {
+			t.Errorf("connected to %s in place of %s: %v", c.NATS().ConnectedUrl(), url, err)
+		}
+	}
+}
+
 func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
 	for _, text := range []string{"User Authentication Expired", "User Authentication Revoked"} {
 		client, server := net.Pipe()

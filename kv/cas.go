@@ -73,6 +73,7 @@ func (s *Store) writeBothWays(ctx context.Context, other stream, key string, val
 		}()
 	}
 	r := <-results
+	s.noteFailure(other, r.err)
 	return r.rev, r.outcome, r.err
 }
 
@@ -107,6 +108,13 @@ func (s *Store) through(alt bool) stream {
 		via.nc = cmp.Or(s.opts.Alternate(), via.nc)
 	}
 	return via
+}
+
+// noteFailure lets the next request try a third server. The other server may have the same fault as the usual one.
+func (s *Store) noteFailure(via stream, err error) {
+	if err != nil && via.nc != s.records.nc && s.opts.AlternateFailed != nil {
+		s.opts.AlternateFailed(via.nc)
+	}
 }
 
 // write publishes value to key. The key's last revision must be *expect, unless that pointer is nil.
@@ -164,8 +172,9 @@ func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Record, error)
 
 // ReadVia is like Read. If alt is true, it asks through another server than usual.
 func (s *Store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
-	m, err := s.through(alt).last(ctx, s.prefix+key.String())
-	if err != nil {
+	via := s.through(alt)
+	m, err := via.last(ctx, s.prefix+key.String())
+	if s.noteFailure(via, err); err != nil {
 		return policy.Record{}, wrap(err, "read %s", key)
 	}
 	return m.record(key), nil

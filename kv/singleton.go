@@ -44,8 +44,9 @@ func (s *Store) ReadSingleton(ctx context.Context, name policy.App) (candidate.S
 }
 
 // Look carries out a candidate.Look. It fails with ErrNoBucket if the bucket or its identity is missing.
-func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) (l candidate.Looked, _ error) {
+func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) (l candidate.Looked, err error) {
 	via := s.through(look.Alt)
+	defer func() { s.noteFailure(via, err) }()
 	var record, config, identity message
 	var info *jetstream.StreamInfo
 	both := func(a, b func() error) error {
@@ -95,7 +96,10 @@ func (s *Store) WriteSingleton(ctx context.Context, w candidate.Write) (policy.R
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	return s.write(ctx, s.through(w.Alt), singletonKey(w.Record.Name), value, &w.Expect, "")
+	via := s.through(w.Alt)
+	rev, outcome, err := s.write(ctx, via, singletonKey(w.Record.Name), value, &w.Expect, "")
+	s.noteFailure(via, err)
+	return rev, outcome, err
 }
 
 // SubscribeSingleton calls changed() for each write of a singleton's record. Writes may be missed.

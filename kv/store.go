@@ -56,10 +56,11 @@ type Options struct {
 	// Changes, if set, delivers the messages that the bucket republishes. Otherwise Watch subscribes to them.
 	Changes <-chan *nats.Msg
 
-	Waiting   func(error)             // called each time Open has a new reason to wait
-	Warn      func(what, hint string) // called for settings that work, but should be changed
-	Alternate func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
-	Current   func() bool             // reports whether this node's own server knows the newest list of streams
+	Waiting         func(error)             // called each time Open has a new reason to wait
+	Warn            func(what, hint string) // called for settings that work, but should be changed
+	Alternate       func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
+	AlternateFailed func(*nats.Conn)        // may be nil; called if a request through such a connection has failed
+	Current         func() bool             // reports whether this node's own server knows the newest list of streams
 }
 
 // SlowLink is a good Options.AttemptMax for a client that has no lease.

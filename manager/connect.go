@@ -212,19 +212,3 @@ func probeVoters(ctx context.Context, r *roster, a *agent.Agent) *Exit {
 	}
 	return nil
 }
-
-// leaveCutOffServer connects the node to another server whenever its current server can't reach the
-// store. Without this, the node would still renew its lease through another server, but would see no
-// changes of the records. A connection inside this process stays where it is.
-func leaveCutOffServer(ctx context.Context, conn *connections, own *seat, a *agent.Agent, log *slog.Logger) {
-	for bus.SleepToBeat(ctx, time.Second) {
-		if !a.Status().Detour || conn.access.InProcess != nil && own.server.Load() != nil {
-			continue
-		}
-		log.Warn("the NATS server of this node can't reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
-		if err := conn.Redial(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("could not connect to another server", "err", err)
-		}
-		agent.Sleep(ctx, 9*time.Second)
-	}
-}

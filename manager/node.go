@@ -301,7 +301,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.conn.Close)
-	o.Alternate = n.conn.Alternate
+	o.Alternate, o.AlternateFailed = n.conn.Alternate, n.conn.AlternateFailed
 	n.store = &store{
 		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, roster: n.roster,
 		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
@@ -458,7 +458,8 @@ func (n *Node) startTasks(ctx context.Context) {
 	if n.voters != nil {
 		n.seat.watchCopy(ctx, n.store, func() { n.agent.Post(machine.DiskDoubted{}) })
 	}
-	tasks.Go(func() { leaveCutOffServer(ctx, n.conn, n.seat, n.agent, n.log) })
+	watch := serverWatch{n.conn, n.seat, n.agent, kv.Assume(n.conn.NATS(), n.store.opts), n.plan.lease, n.log}
+	tasks.Go(func() { watch.run(ctx) })
 	n.reporter.connected(n.bus, n.store, n.seat)
 	n.running.Store(true)
 	close(n.connected)

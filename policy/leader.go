@@ -21,6 +21,12 @@ func BetterLeader(leader node.Name, followers []node.Name, owned map[node.Name]i
 	return best, owned[best] < owned[leader]
 }
 
+// RenewalOverdue reports whether a renewal of the lease should have had its answer by now. untilKill is the time until
+// the node must kill its apps.
+func (l Lease) RenewalOverdue(untilKill time.Duration) bool {
+	return untilKill < l.Fence()-l.Renew-l.Request/2
+}
+
 // LeaderStuck reports whether a node whose lease renewals get no answer should ask for a new leader of
 // the store. untilKill is the time until the node must kill its apps. The result is false soon after an
 // election: the new leader is not the cause, and all leases would run out during a second election.

@@ -101,7 +101,8 @@ func (s *runStore) defaultLease() time.Duration {
 }
 
 func (s *runStore) options() campaign.Options {
-	o := kv.Options{Cluster: s.cluster, APIPrefix: s.apiPrefix, Alternate: s.conn.Alternate, Recreate: !s.onVoters()} // voters make their own bucket
+	o := kv.Options{Cluster: s.cluster, APIPrefix: s.apiPrefix, Recreate: !s.onVoters()} // voters make their own bucket
+	o.Alternate, o.AlternateFailed = s.conn.Alternate, s.conn.AlternateFailed
 	if s.cookieKeys != nil && !s.onVoters() {
 		o.Fingerprint, o.Accepted = s.cookieKeys.Fingerprint(), s.cookieKeys.Fingerprints()
 	}

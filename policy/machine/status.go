@@ -14,21 +14,21 @@ import (
 
 // Status is everything that a node reports. The caller may keep it, but must not change it.
 type Status struct {
-	Node      node.Name
-	Phase     NodePhase
-	Detour    bool     // this node's usual server can't reach the records, but another one can
-	Waiting   []string // what this node waits for, as readable text
-	Missing   []node.Name
-	Session   policy.Session
-	Fence     Instant       // when the apps of Session must be gone; 0 without a session
-	Trusted   bool          // this node may write to the bucket
-	Renewal   time.Duration // average time of the latest acknowledged renewals
-	Nodes     []status.Node
-	Apps      []status.App
-	Pauses    []status.Pause
-	Files     []status.FileProblem
-	Instances []policy.App  // the apps that have processes on this node, also while they start or stop
-	Specs     []policy.Spec // the specification in use, without the apps that were loaded at run time
+	Node         node.Name
+	Phase        NodePhase
+	DoubtsServer bool     // this node's usual server may be unable to reach the records
+	Waiting      []string // what this node waits for, as readable text
+	Missing      []node.Name
+	Session      policy.Session
+	Fence        Instant       // when the apps of Session must be gone; 0 without a session
+	Trusted      bool          // this node may write to the bucket
+	Renewal      time.Duration // average time of the latest acknowledged renewals
+	Nodes        []status.Node
+	Apps         []status.App
+	Pauses       []status.Pause
+	Files        []status.FileProblem
+	Instances    []policy.App  // the apps that have processes on this node, also while they start or stop
+	Specs        []policy.Spec // the specification in use, without the apps that were loaded at run time
 
 	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
@@ -56,7 +56,7 @@ func (m *Machine) Status() Status {
 
 func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
-		Node: m.cfg.Self, Phase: m.phase, Detour: m.session.viaOtherServer && m.cannotReadStore(), Waiting: m.waitingFor(), Missing: m.missing(),
+		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.session.viaOtherServer || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
 		ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}

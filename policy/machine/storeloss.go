@@ -94,6 +94,14 @@ func (m *Machine) cannotReadStore() bool {
 	return m.bucket.lost != "" && m.basisPassed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
 }
 
+// mayMissChanges reports whether this node renews its lease through another server, and its own server has not
+// delivered that renewal yet. That server may be cut off. The next change that it delivers makes the node decide again.
+func (m *Machine) mayMissChanges() bool {
+	behind := m.session.viaOtherServer && m.bucket.seq < m.session.ackedRev
+	m.bucket.watched = m.bucket.watched || behind
+	return behind
+}
+
 // newBucket forgets all records and revisions after the bucket was replaced or rolled back. The session
 // can't be renewed any more, so running distributed apps continue only until its deadline.
 func (m *Machine) newBucket(id policy.Identity) {

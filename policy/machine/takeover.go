@@ -173,6 +173,7 @@ func (m *Machine) decideTakeover(a *app) {
 		a.take = takeNone // the start or permit here moved nothing, and must not override later commands
 	case verdict != mayAsk:
 	case a.take != takeCommand && m.awaitsBetter(a):
+	case a.take != takeCommand && m.mayMissChanges(): // the owner would stop the app, and this node would not notice that
 	case m.awaitsHeartbeats(a): // the owner would stop the app, and this node could not claim it yet
 	case m.reserveEpoch(a):
 		m.ask(a)

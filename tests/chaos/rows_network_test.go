@@ -3,6 +3,13 @@
 package chaos
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
 	"time"
 )
 
@@ -70,7 +77,52 @@ func networkRows() []row {
 			r.heal()
 			r.rest(1)
 		}},
+		{name: "client", short: true, what: "the owner is no voter; its voter is cut off from the other voters, and the owner restarts", plan: onClient(3), do: func(r *run) {
+			voter := r.voterOf(4)
+			r.strike(func(*member) { r.must(r.net.part([]int{voter}, []int{1, 2, 3})) })
+			r.stays(lease.TTL)
+			send(syscall.SIGTERM, r.nodes[4].pid())
+			r.must(r.nodes[4].wait(patience))
+			r.boot(4) // it tries the same voter first
+			until(r.t, "the app runs again", func() bool { return len(r.rec.alive("one")) == 1 })
+			r.heal()
+			r.rest(4)
+		}},
+		{name: "client-two", what: "the owner is no voter; its voter and one more of five are cut off from the other voters", plan: onClient(5), do: func(r *run) {
+			voters := []int{1, 2, 3, 4, 5}
+			for _, second := range voters { // the owner has a spare connection to some of them
+				pair := []int{r.voterOf(6), second}
+				r.strike(func(*member) { r.must(r.net.part(pair, voters)) })
+				r.stays(2 * lease.TTL)
+				r.heal()
+				r.rest(6)
+			}
+		}},
 	}
+}
+
+// onClient returns a cluster of so many voters and one more node. Only that node may run the app.
+func onClient(voters int) plan {
+	var names []string
+	for i := range voters {
+		names = append(names, nodeName(i+1))
+	}
+	text := fmt.Sprintf("servers: [%s]\ndistributed: [{app: one, timeout: 0s, nodes: [%s]}]\n", strings.Join(names, ", "), nodeName(voters+1))
+	return plan{nodes: voters + 1, yaml: simply(text)}
+}
+
+// voterOf returns the number of the voter that a node has last connected to.
+func (r *run) voterOf(i int) int {
+	log, err := os.ReadFile(r.nodes[i].log)
+	r.must(err)
+	all := regexp.MustCompile(`"connected to NATS".* server=(\S+)`).FindAllSubmatch(log, -1)
+	return r.index(string(all[len(all)-1][1]))
+}
+
+// part cuts some hosts off from the others of a group. Hosts outside the group still reach them.
+func (w *network) part(some, group []int) error {
+	others := slices.DeleteFunc(slices.Clone(group), func(i int) bool { return slices.Contains(some, i) })
+	return errors.Join(w.cut(some, others), w.cut(others, some))
 }
 
 // host is the number of the host with the fault. other is the number of another host.

@@ -232,3 +232,24 @@ func TestOldFailureDoesNotHideAnUnreadableStore(t *testing.T) {
 		c.wantCopies(1)
 	})
 }
+
+// The node has not noticed yet that its server delivers no changes. If it asked for the app, it would miss the release.
+func TestNodeWithAnIsolatedServerTakesNoAppBack(t *testing.T) {
+	app := startedAtBoot(distributedApp(specOf("myapp", "n1", "n2")))
+	app.Spec.Failback.Delay = policy.Duration(10 * time.Second)
+	c := clusterWith(t, app)
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.kill()
+	c.run(10 * time.Second)
+	n1.boot()
+	c.run(8 * time.Second)
+	n1.serverIsolated = true
+	if down := c.downFor(5*time.Second, func() bool { return len(c.hosts("myapp")) > 0 }); down > 0 {
+		t.Errorf("the app was down for %v", down)
+	}
+	n1.serverIsolated = false
+	n1.snapshot()
+	c.run(time.Second)
+	c.wantOn("n1")
+}

@@ -628,6 +628,9 @@ var packageTeeth = []tooth{
 	{name: "failback: a dependency does not wait for a moving app", pkg: "tests/machinetest", by: "TestDependencyWaitsForAnAppThatIsAlreadyMoving", edits: []edit{
 		{inMachine + "takeover.go", "case m.movingDependant(a) != nil:", "case false:"},
 	}},
+	{name: "failback: a node asks while it may miss changes", pkg: "tests/machinetest", by: "TestNodeWithAnIsolatedServerTakesNoAppBack", edits: []edit{
+		{inMachine + "takeover.go", "a.take != takeCommand && m.mayMissChanges()", "false"},
+	}},
 	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnOfANodeMovesNoAppLater", edits: []edit{
 		{inMachine + "takeover.go", "m.expireReturn(a, verdict == hasNoRight)", ""},
 	}},

@@ -56,7 +56,7 @@ func (a *alternates) close(conns ...*nats.Conn) {
 }
 
 // Alternate returns a second connection, to a different server. So a node can
-// still work when only the link to its first server is cut. Alternate returns nil
+// still work when only the link to its first server is cut. Alternate never blocks: it returns nil
 // while it connects in the background. Call it for each use, because the connection may be replaced.
 func (c *Conn) Alternate() *nats.Conn {
 	c.alternates.noteUse()
@@ -81,7 +81,7 @@ func (c *Conn) AlternateFailed(nc *nats.Conn) {
 }
 
 func (c *Conn) atOtherServer(nc *nats.Conn) bool {
-	return nc.IsConnected() && nc.ConnectedServerId() != c.NATS().ConnectedServerId()
+	return nc.IsConnected() && nc.ConnectedServerId() != c.current.Load().id
 }
 
 func (c *Conn) dialInBackground() {
@@ -100,7 +100,7 @@ func (c *Conn) dialAlternates() {
 	var attempts sync.WaitGroup
 	for _, addr := range c.Servers() {
 		uses := func(nc *nats.Conn) bool { return nc.ConnectedUrl() == addr }
-		if len(kept) >= alternatesMax || uses(c.NATS()) || slices.ContainsFunc(kept, uses) || c.ctx.Err() != nil {
+		if len(kept) >= alternatesMax || addr == c.current.Load().url || slices.ContainsFunc(kept, uses) || c.ctx.Err() != nil {
 			continue
 		}
 		attempts.Go(func() {

@@ -77,9 +77,17 @@ type Conn struct {
 	keyless      atomic.Bool
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternates   alternates
-	wanted       atomic.Pointer[url.URL]  // the server for the next attempt to reconnect; nil: any
-	servers      atomic.Pointer[[]string] // see SetServers
-	greeting     atomic.Pointer[[]string] // the addresses in the latest greeting; see greetedConn
+	current      atomic.Pointer[serverInfo] // of the main connection; nats.go would block a question about it while it dials
+	wanted       atomic.Pointer[url.URL]    // the server for the next attempt to reconnect; nil: any
+	servers      atomic.Pointer[[]string]   // see SetServers
+	greeting     atomic.Pointer[[]string]   // the addresses in the latest greeting; see greetedConn
+}
+
+// serverInfo names a server. It is empty while there is no connection.
+type serverInfo struct{ id, url string }
+
+func serverOf(nc *nats.Conn) *serverInfo {
+	return &serverInfo{nc.ConnectedServerId(), nc.ConnectedUrl()}
 }
 
 // Dial tries all servers until one accepts the login, or ctx ends, or Options tell it to give up.
@@ -154,6 +162,7 @@ func (c *Conn) tryEachServer() error {
 	for _, addr := range urls {
 		nc, err := c.connectTo(addr, c.reconnectForever)
 		if err == nil {
+			c.current.Store(serverOf(nc))
 			c.nc.Store(nc)
 			if c.access.InProcess != nil {
 				return nil
@@ -223,11 +232,12 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	})
 	o.ConnectedCB = func(nc *nats.Conn) {
 		c.refusedSince.Store(nil)
+		c.current.Store(serverOf(nc))
 		c.log.Info("connected to NATS", "url", nc.ConnectedUrl(), "server", nc.ConnectedServerName())
 	}
 	o.ReconnectedCB = o.ConnectedCB
 	o.DisconnectedErrCB = func(nc *nats.Conn, err error) {
-		if !nc.IsClosed() {
+		if c.current.Store(&serverInfo{}); !nc.IsClosed() {
 			c.log.Warn("disconnected from NATS", "cause", err)
 		}
 	}

@@ -264,9 +264,7 @@ func TestAlternateConnectionUsesAnotherServer(t *testing.T) {
 	// The main connection moves to the alternate's server, so the alternate connection is useless now.
 	stopServer(a)
 	eventually(t, "primary on b", func() bool { return c.NATS().ConnectedServerId() == b.ID() })
-	if c.Alternate() != nil {
-		t.Error("alternate on the primary's server")
-	}
+	eventually(t, "no alternate on the primary's server", func() bool { return c.Alternate() == nil })
 	again := startServer(t, onPort(a))
 	eventually(t, "alternate on a", alternate(again))
 	stopServer(again)

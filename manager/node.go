@@ -458,7 +458,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	if n.voters != nil {
 		n.seat.watchCopy(ctx, n.store, func() { n.agent.Post(machine.DiskDoubted{}) })
 	}
-	watch := serverWatch{n.conn, n.seat, n.agent, kv.Assume(n.conn.NATS(), n.store.opts), n.plan.lease, n.log}
+	watch := serverWatch{n.Name(), n.conn, n.seat, n.agent, kv.Assume(n.conn.NATS(), n.store.opts), n.plan.lease, n.log}
 	tasks.Go(func() { watch.run(ctx) })
 	n.reporter.connected(n.bus, n.store, n.seat)
 	n.running.Store(true)

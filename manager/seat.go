@@ -38,6 +38,7 @@ type seat struct {
 	objection atomic.Value                  // a string: why no voter can join this server
 	dialed    atomic.Value                  // a string: the URL that InProcessConn has dialed last
 	dials     atomic.Int64
+	wanted    atomic.Pointer[string]    // the URL that InProcessConn dials next; nil: the next voter
 	nc        atomic.Pointer[nats.Conn] // nil until the node is connected
 
 	// Only the goroutine that calls apply uses these fields.
@@ -190,8 +191,12 @@ func (s *seat) InProcessConn() (net.Conn, error) {
 	}
 	urls := s.roster.urls()
 	url := urls[int(s.dials.Add(1))%min(len(urls), len(s.roster.get().Target()))]
+	if wanted := s.wanted.Swap(nil); wanted != nil {
+		url = *wanted
+	}
 	s.dialed.Store(url)
-	return net.DialTimeout("tcp", strings.TrimPrefix(url, "tls://"), 2*time.Second)
+	_, addr, _ := strings.Cut(url, "://")
+	return net.DialTimeout("tcp", addr, 2*time.Second)
 }
 
 // url returns a server for clients on this host, or "" while there is none.

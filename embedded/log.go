@@ -36,18 +36,19 @@ var Refusals = []RefusalCause{RefusedCertificate, RefusedLogin, RefusedSubject, 
 // serverLog writes nats-server's log to slog, and finds the refusals in it.
 type serverLog struct {
 	*slog.Logger
-	voters    []Peer
-	onRefusal func(RefusalCause) // may be nil
-	perHost   limit              // limits log lines about connections, which anybody on the network can cause
-	perFormat limit              // limits all other log lines
-	routeNews chan struct{}      // has a value if a route has opened or closed
-	fatal     atomic.Pointer[error]
-	stopping  atomic.Bool
+	voters     []Peer
+	onRefusal  func(RefusalCause) // may be nil
+	perHost    limit              // limits log lines about connections, which anybody on the network can cause
+	perFormat  limit              // limits all other log lines
+	routeNews  chan struct{}      // has a value if a route has opened or closed
+	truncating chan string        // raft groups that remove entries from their logs: see catchup.go
+	fatal      atomic.Pointer[error]
+	stopping   atomic.Bool
 }
 
 func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(RefusalCause)) *serverLog {
 	return &serverLog{
-		Logger: log, voters: voters, onRefusal: onRefusal, routeNews: make(chan struct{}, 1),
+		Logger: log, voters: voters, onRefusal: onRefusal, routeNews: make(chan struct{}, 1), truncating: make(chan string, 16),
 		perHost:   limit{most: 1, keys: 30, counts: map[string]*lineCount{}},
 		perFormat: limit{most: 10, keys: 1000, counts: map[string]*lineCount{}},
 	}
@@ -95,6 +96,7 @@ func (s *Server) ExpectStop() { s.log.stopping.Store(true) }
 
 var (
 	catchingUp     = regexp.MustCompile(`^RAFT \[.*\] Falling behind in health check`) // normal at a boot; the node reports a copy that stays behind
+	badCatchup     = regexp.MustCompile(`^RAFT \[\S+ - (\S+)\] Expected first catchup entry`)
 	stalled        = regexp.MustCompile(`^JetStream cluster stream '\S+ > (\S+)' has NO quorum`)
 	aboutConn      = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
 	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
@@ -113,6 +115,12 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	if conn != nil && conn[2] == "r" {
 		select {
 		case l.routeNews <- struct{}{}:
+		default:
+		}
+	}
+	if group := badCatchup.FindStringSubmatch(text); group != nil {
+		select {
+		case l.truncating <- group[1]:
 		default:
 		}
 	}

@@ -125,6 +125,7 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.background.Go(func() { s.watchPeers(ctx, timing) })
+	s.background.Go(func() { s.hastenTruncations(ctx) })
 	return nil
 }
 

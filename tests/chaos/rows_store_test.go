@@ -56,6 +56,17 @@ func storeRows() []row {
 			r.heal()
 			r.rest()
 		}},
+		{name: "busy-leader", what: "the store's leader is cut off, takes 25 writes that it can't confirm, and returns", do: func(r *run) {
+			leader := r.meta()
+			r.led(leader, true)
+			r.writesInVain(leader, 25)
+			r.heal()
+			r.calm()
+			if took := trace.Now().Sub(r.healed); took > 20*time.Second+r.lag.since(r.healed) {
+				r.fail("catch-up", "the former leader had a complete copy only after %v", took)
+			}
+			r.rest()
+		}},
 		{name: "kill-owner-leader", what: "kill -9: owner that leads the store", plan: rankedPlan, do: func(r *run) {
 			r.led(1, true)
 			r.kills(func(m *member) []int { return []int{m.pid()} })
@@ -297,4 +308,17 @@ func (r *run) shift(m *member, by time.Duration) {
 	path := filepath.Join(filepath.Dir(m.data), "shift")
 	r.must(os.WriteFile(path+".next", fmt.Appendf(nil, "%d", int64(by.Seconds())), 0o600))
 	r.must(os.Rename(path+".next", path))
+}
+
+// writesInVain cuts the leader off, and gives it writes. It returns when the other voters have a new leader.
+func (r *run) writesInVain(leader, count int) {
+	c := newClient(r.t, r.nodes[leader].host, r.urlsFrom(leader), "writer")
+	defer c.close()
+	r.strikeAt(leader, func(m *member) { r.must(r.net.isolate(m.host.i)) })
+	for i := range count {
+		ctx, cancel := context.WithTimeout(r.t.Context(), 20*time.Millisecond)
+		_, _, _ = c.store.CASKey(ctx, fmt.Sprint("vain-", i), nil, 0, "")
+		cancel()
+	}
+	time.Sleep(2 * lease.TTL) // the length of the fault
 }

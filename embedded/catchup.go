@@ -1,0 +1,70 @@
+package embedded
+
+import (
+	"context"
+	"reflect"
+	"sync"
+	"time"
+	"unsafe"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// A leader that is cut off keeps writes that no majority has confirmed. When it returns, it must remove them from its
+// log. nats-server 2.15 removes one entry, and then waits 2 s for a catch-up that nobody sends. So the voter may not
+// count for the quorum for half a minute, and a second fault in that time stops all apps.
+//
+// regent cancels that wait after each removed entry. nats-server often cancels a catch-up itself, and asks for a new
+// one with the leader's next message.
+
+const (
+	truncationEvery = 20 * time.Millisecond // how often the length of the log is read
+	truncationEnds  = 3 * time.Second       // after the last removed entry
+)
+
+//go:linkname cancelCatchup github.com/nats-io/nats-server/v2/server.(*raft).cancelCatchup
+func cancelCatchup(raft unsafe.Pointer)
+
+// hastenTruncations runs until ctx ends. The server's log names the raft groups that have this problem.
+func (s *Server) hastenTruncations(ctx context.Context) {
+	var busy sync.Map
+	var work sync.WaitGroup
+	defer work.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case group := <-s.log.truncating:
+			if _, known := busy.LoadOrStore(group, nil); !known {
+				work.Go(func() {
+					defer busy.Delete(group)
+					hastenTruncation(ctx, lookupRaftNode(s.nats, group))
+				})
+			}
+		}
+	}
+}
+
+func hastenTruncation(ctx context.Context, group server.RaftNode) {
+	lock, ok := group.(sync.Locker)
+	if !ok {
+		return
+	}
+	length, _, _ := group.Progress()
+	for shrunk, end := true, time.Now().Add(truncationEnds); time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(truncationEvery): // by then the server has read the rest of the failed catch-up
+		}
+		before := length
+		if length, _, _ = group.Progress(); shrunk && length == before { // a log that grows has a catch-up that works
+			lock.Lock()
+			cancelCatchup(reflect.ValueOf(group).UnsafePointer())
+			lock.Unlock()
+		}
+		if shrunk = length < before; shrunk {
+			end = time.Now().Add(truncationEnds)
+		}
+	}
+}

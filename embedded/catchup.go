@@ -38,6 +38,8 @@ func (s *Server) hastenTruncations(ctx context.Context) {
 			if _, known := busy.LoadOrStore(group, nil); !known {
 				work.Go(func() {
 					defer busy.Delete(group)
+					s.truncations.Add(1)
+					defer s.truncations.Add(-1)
 					hastenTruncation(ctx, lookupRaftNode(s.nats, group))
 				})
 			}
@@ -45,12 +47,13 @@ func (s *Server) hastenTruncations(ctx context.Context) {
 	}
 }
 
+// hastenTruncation returns when the log follows the leader again, or no longer shrinks.
 func hastenTruncation(ctx context.Context, group server.RaftNode) {
 	lock, ok := group.(sync.Locker)
 	if !ok {
 		return
 	}
-	length, _, _ := group.Progress()
+	length, committed, _ := group.Progress()
 	for shrunk, end := true, time.Now().Add(truncationEnds); time.Now().Before(end); {
 		select {
 		case <-ctx.Done():
@@ -58,7 +61,11 @@ func hastenTruncation(ctx context.Context, group server.RaftNode) {
 		case <-time.After(truncationEvery): // by then the server has read the rest of the failed catch-up
 		}
 		before := length
-		if length, _, _ = group.Progress(); shrunk && length == before { // a log that grows has a catch-up that works
+		var commit uint64
+		if length, commit, _ = group.Progress(); commit > committed {
+			return
+		}
+		if shrunk && length == before { // a log that grows has a catch-up that works
 			lock.Lock()
 			cancelCatchup(reflect.ValueOf(group).UnsafePointer())
 			lock.Unlock()

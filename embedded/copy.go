@@ -27,6 +27,9 @@ func (s *Server) WhyIncomplete() string {
 	if !s.nats.JetStreamEnabled() {
 		return "JetStream is off. Check that the disk has free space and is writable"
 	}
+	if s.truncations.Load() > 0 {
+		return "it removes writes that were never confirmed"
+	}
 	health := s.nats.Healthz(&server.HealthzOptions{Details: true})
 	for _, e := range health.Errors {
 		switch e.Type {

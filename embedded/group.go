@@ -217,7 +217,7 @@ func (s *Server) placement(item Item, replicas int, g assignedGroup) Placement {
 
 // Incomplete lists this server's incomplete copies, of all accounts. See WhyIncomplete.
 func (s *Server) Incomplete() (items []Item) {
-	if !s.Ready() {
+	if !s.Ready() || s.truncations.Load() > 0 {
 		return []Item{{}}
 	}
 	for _, e := range s.nats.Healthz(&server.HealthzOptions{Details: true}).Errors {

@@ -213,7 +213,8 @@ type nodeConns struct {
 }
 
 func (n *nodeConns) add(c *clientConn) error {
-	if name := c.ConnectionState().PeerCertificates[0].Subject.CommonName; name == n.self || !strings.Contains(name, "@") { // only names of nodes have an @
+	name, _, _ := strings.Cut(c.ConnectionState().PeerCertificates[0].Subject.CommonName, " (") // for example, "n1@a (requests)"
+	if name == n.self || !strings.Contains(name, "@") { // only names of nodes have an @
 		return nil
 	}
 	if n.open.Store(c, nil); n.refused.Load() {

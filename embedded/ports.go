@@ -213,8 +213,9 @@ type nodeConns struct {
 }
 
 func (n *nodeConns) add(c *clientConn) error {
-	name, _, _ := strings.Cut(c.ConnectionState().PeerCertificates[0].Subject.CommonName, " (") // for example, "n1@a (requests)"
-	if name == n.self || !strings.Contains(name, "@") { // only names of nodes have an @
+	// The certificate names the connection, for example "n1@a (requests)". Only names of nodes have an @.
+	name, _, _ := strings.Cut(c.ConnectionState().PeerCertificates[0].Subject.CommonName, " (")
+	if name == n.self || !strings.Contains(name, "@") {
 		return nil
 	}
 	if n.open.Store(c, nil); n.refused.Load() {

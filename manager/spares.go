@@ -18,7 +18,10 @@ import (
 
 // offers asks all nodes that are up. It returns the spares, and an error if a node prevents any change.
 func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []node.Name, err error) {
-	var up []node.Name
+	var up, unconnected []node.Name
+	if server := v.seat.server.Load(); server != nil {
+		unconnected = names(server.Missing()) // the status may still show a voter that has just died
+	}
 	st := v.agent.Status()
 	for _, n := range st.Nodes {
 		if n.State == status.NodeUp && !n.Hidden {
@@ -31,7 +34,7 @@ func (v *voterChanges) offers(ctx context.Context, r voters.Roster) (spares []no
 		// a.Spare comes from the files that the node booted with. "config apply" may have listed the node since then.
 		listed := slices.ContainsFunc(st.Specs, func(s policy.Spec) bool { return slices.Contains(s.Nodes(), n.Name) })
 		switch a, answered := answers[n.Name]; {
-		case !answered && slices.Contains(up, n.Name):
+		case !answered && slices.Contains(up, n.Name) && !slices.Contains(unconnected, n.Name):
 			err = fmt.Errorf("%s does not answer, or runs an older regent. Upgrade or stop that node first", n.Name)
 		case seated && a.Objection != "":
 			err = fmt.Errorf("no voter can join %s: %s", n.Name, a.Objection)

@@ -402,3 +402,19 @@ func TestServerSurvivesRemovalOfItsDataDir(t *testing.T) {
 	embeddedtest.Stop(t, s)
 	embeddedtest.Stop(t, embeddedtest.StartWith(t, o))
 }
+
+// A node that has become a voter while it ran has several connections to its own server, all through the port.
+func TestServerThatRefusesNodesAdmitsItsOwnNode(t *testing.T) {
+	s := embeddedtest.StartWith(t, embeddedtest.Options(t, "n1@test"))
+	s.RefuseNodes(true)
+	for name, admitted := range map[string]bool{"n1@test": true, "n1@test (requests)": true, "n2@test": false, "n2@test (requests)": false} {
+		login, err := s.Authority().Access(cred.Cluster).Options(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		nc, err := nats.Connect(s.ClientURL(), append(login, nats.Timeout(10*time.Second))...)
+		if nc.Close(); (err == nil) != admitted {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

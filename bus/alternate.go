@@ -19,7 +19,7 @@ const alternatesIdleMax = time.Minute
 type alternates struct {
 	mu      sync.Mutex
 	conns   []*nats.Conn // the preferred one comes first; the list is replaced and never changed
-	idle    *time.Timer  // closes them; nil before their first use
+	idle    *time.Timer  // closes the connections; nil before their first use
 	dialing sync.Mutex   // locked while dialAlternates runs
 }
 
@@ -119,7 +119,8 @@ func (c *Conn) dialAlternates() {
 	attempts.Wait()
 }
 
-// add puts a connection before the old ones, which may have failed. It refuses if the list is full, or has that server already.
+// add puts a new connection before the old ones, which may have failed. old is their number. add returns false if
+// the list is full, or has that server already.
 func (a *alternates) add(nc *nats.Conn, old int) (added bool) {
 	a.edit(func(all []*nats.Conn) []*nats.Conn {
 		sameServer := func(other *nats.Conn) bool { return other.ConnectedServerId() == nc.ConnectedServerId() }

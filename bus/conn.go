@@ -77,7 +77,7 @@ type Conn struct {
 	keyless      atomic.Bool
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternates   alternates
-	current      atomic.Pointer[serverInfo] // of the main connection; nats.go would block a question about it while it dials
+	current      atomic.Pointer[serverInfo] // the server of the main connection. It is a copy, because nats.go holds its lock while it dials
 	wanted       atomic.Pointer[url.URL]    // the server for the next attempt to reconnect; nil: any
 	servers      atomic.Pointer[[]string]   // see SetServers
 	greeting     atomic.Pointer[[]string]   // the addresses in the latest greeting; see greetedConn

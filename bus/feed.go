@@ -15,7 +15,7 @@ import (
 
 const (
 	changesMax    = 8192                    // changes of records that wait for their reader
-	helloSlow     = 1500 * time.Millisecond // then the client subscribes to the messages themselves, until the answer comes
+	helloSlow     = 1500 * time.Millisecond // after so long without an answer, the client also subscribes by itself
 	helloMax      = 15 * time.Second        // the answer has 1 KB for each node. A client that asked again sooner could fill a narrow link
 	digestSilence = time.Second             // a client asks its voter again after so long without a digest
 	askAgain      = 2 * time.Second         // while the voter sends no digests: it may be booting, or older

@@ -28,7 +28,7 @@ func (s *Server) WhyIncomplete() string {
 		return "JetStream is off. Check that the disk has free space and is writable"
 	}
 	if s.truncations.Load() > 0 {
-		return "it removes writes that were never confirmed"
+		return "the server removes writes that the other voters never confirmed"
 	}
 	health := s.nats.Healthz(&server.HealthzOptions{Details: true})
 	for _, e := range health.Errors {

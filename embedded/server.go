@@ -43,7 +43,7 @@ type Server struct {
 	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream
 
 	damagedLogs atomic.Pointer[[]string] // raft groups in which checkLogs has found damage
-	truncations atomic.Int64             // how many logs remove entries now. Meanwhile nats-server calls such a copy complete
+	truncations atomic.Int64             // how many raft logs remove entries now. nats-server wrongly reports their copies as complete
 	peers       atomic.Pointer[[]string] // see Peers
 	voters      atomic.Pointer[voterList]
 	companion   *server.Server // nil: not needed

@@ -48,7 +48,7 @@ func (w *serverWatch) hasDoubts() bool {
 }
 
 // betterServer returns the URL of a server that reads quickly while the node's own server reads nothing, or "". It
-// asks each twice. Otherwise the end of an election, or a store that is slow everywhere, could move hundreds of nodes.
+// asks both servers twice. Otherwise the end of an election, or a store that is slow everywhere, could move hundreds of nodes.
 func (w *serverWatch) betterServer(ctx context.Context) string {
 	if !w.isCutOff(ctx) || !w.canRead(ctx, true, w.lease.Request) || !w.isCutOff(ctx) {
 		return ""

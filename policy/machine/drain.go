@@ -102,10 +102,13 @@ func (m *Machine) isTiedToItsNode(a *app) bool {
 
 // refuseDrain refuses to drain the last node that can run an app.
 func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
+	if force {
+		return nil
+	}
 	var stranded []policy.App
 	var first, obstacle *app
 	for _, a := range m.apps {
-		if b := m.drainObstacle(a, n); b != nil && !force {
+		if b := m.drainObstacle(a, n); b != nil {
 			stranded, first, obstacle = append(stranded, a.App), cmp.Or(first, a), cmp.Or(obstacle, b)
 		}
 	}

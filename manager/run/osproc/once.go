@@ -30,6 +30,7 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 		return Finished{}, err
 	}
 	// If the file system hangs, wait here. A wait between fork and exec would block Go's scheduler, and so the renewals of the lease.
+	// This does not cover the interpreter of a script: the kernel opens that during the exec.
 	if file, err := os.Open(path); err == nil {
 		closeAll(file)
 	}

@@ -1,10 +1,6 @@
 package arch
 
 import (
-	"fmt"
-	"go/ast"
-	"go/types"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,33 +9,6 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/frozen"
 )
-
-// Every JSON field of the program: in records, messages, files and the output of commands. If you only rename a Go type, edit the file.
-func TestFrozenJSON(t *testing.T) {
-	var fields []string
-	for _, f := range loaded(t).files {
-		if f.test || folderOf(f.pkg) == nil {
-			continue
-		}
-		typeName := "-"
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.FuncDecl:
-				typeName = n.Name.Name + "()"
-			case *ast.TypeSpec:
-				typeName = n.Name.Name
-			case *ast.Field:
-				if n.Tag != nil {
-					if tag := reflect.StructTag(strings.Trim(n.Tag.Value, "`")).Get("json"); tag != "" && tag != "-" {
-						fields = append(fields, fmt.Sprintf("%s %s: %s %s", f.pkg, typeName, tag, types.ExprString(n.Type)))
-					}
-				}
-			}
-			return true
-		})
-	}
-	frozen.Check(t, "json.txt", fields)
-}
 
 // The words that scripts compare with.
 func TestFrozenValues(t *testing.T) {

@@ -1,0 +1,150 @@
+package rig
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// root is the directory of the module. It is read before a test can change the working directory.
+var root = func() string {
+	dir, _ := os.Getwd()
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+	}
+	return dir
+}()
+
+// Path returns the path of a file of the repository.
+func Path(name string) string { return filepath.Join(root, name) }
+
+// Prebuilt replaces the program that [Regent] would build. It is for machines without Go.
+var Prebuilt string
+
+// Regent returns the path of the program under test.
+func Regent(t testing.TB) string {
+	t.Helper()
+	if Prebuilt != "" {
+		return Prebuilt
+	}
+	return Build(t, "./cmd/regent")
+}
+
+// builds has one function for each program of this process. The function builds it once.
+var builds sync.Map
+
+// Build builds a package, such as "./cmd/regent", and returns the path of the program. The program
+// stays in bin/test, so that the tests of all packages share one run of the linker.
+func Build(t testing.TB, pkg string) string {
+	t.Helper()
+	program := Path(filepath.Join("bin/test", path.Base(strings.TrimSuffix(pkg, "/v2"))))
+	once, _ := builds.LoadOrStore(pkg, sync.OnceValue(func() error {
+		return errors.Join(dependOn(root, pkg), compile(root, pkg, program))
+	}))
+	Check(t, once.(func() error)())
+	return program
+}
+
+// BuildIn builds a package of the module in dir, with more flags for "go build". The program is
+// removed at the end of the test.
+func BuildIn(t testing.TB, dir, pkg string, flags ...string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), path.Base(filepath.Join(dir, pkg)))
+	Check(t, dependOn(dir, pkg), compile(dir, pkg, program, flags...))
+	return program
+}
+
+// compile leaves out the commit, so that the program has the version that the docs show.
+func compile(dir, pkg, program string, flags ...string) error {
+	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Create(program + ".lock") // the tests of other packages may build it, too
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	_, err = output(dir, "go", slices.Concat([]string{"build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", program}, flags, []string{pkg})...)
+	return err
+}
+
+// dependOn keeps "go test" from using a cached result after a change of the program. The cache
+// knows only the files and directories that the test itself has opened.
+func dependOn(dir, pkg string) error {
+	const sources = `{{if and .Module .Module.Main}}{{.Module.GoMod}}
+{{.Dir}}
+{{range .EmbedFiles}}{{$.Dir}}/{{.}}
+{{end}}{{end}}`
+	out, err := output(dir, "go", "list", "-buildvcs=false", "-deps", "-f", sources, pkg)
+	for name := range strings.Lines(out) {
+		if f, err := os.Open(strings.TrimSpace(name)); err == nil {
+			_ = f.Close()
+		}
+	}
+	return err
+}
+
+func output(dir, name string, args ...string) (string, error) {
+	var errOut strings.Builder
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Stderr = dir, &errOut
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%v: %w\n%s", cmd.Args, err, &errOut)
+	}
+	return string(out), nil
+}
+
+// Overlay returns the flag for [BuildIn] that replaces the contents of some source files.
+func Overlay(t testing.TB, files map[string]string) string {
+	t.Helper()
+	dir, replace := t.TempDir(), map[string]string{}
+	for name, text := range files {
+		replace[name] = filepath.Join(dir, fmt.Sprintf("%x", sha256.Sum256([]byte(name))))
+		Check(t, os.WriteFile(replace[name], []byte(text), 0o600))
+	}
+	table, err := json.Marshal(struct{ Replace map[string]string }{replace})
+	list := filepath.Join(dir, "overlay.json")
+	Check(t, err, os.WriteFile(list, table, 0o600))
+	return "-overlay=" + list
+}
+
+// Source returns a new directory with the files of a commit, or only with those below some paths.
+// It skips the test if git's history is missing, but not in CI.
+func Source(t testing.TB, commit string, paths ...string) string {
+	t.Helper()
+	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	_, err := output(root, "git", append([]string{"archive", "--output=" + archive, commit}, paths...)...)
+	if err != nil && os.Getenv("CI") == "" {
+		t.Skipf("SKIPPED: needs a clone with the whole history: %v", err)
+	}
+	Check(t, err)
+	_, err = output(dir, "tar", "-x", "-f", archive)
+	Check(t, err)
+	return dir
+}
+
+// Release returns the path of the program of an earlier commit.
+func Release(t testing.TB, commit string) string {
+	t.Helper()
+	program := Path(filepath.Join("bin/test", commit, "regent"))
+	dir := Source(t, commit)
+	once, _ := builds.LoadOrStore(commit, sync.OnceValue(func() error { return compile(dir, "./cmd/regent", program) }))
+	Check(t, once.(func() error)())
+	return program
+}

@@ -1,0 +1,41 @@
+package rig
+
+import (
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/tests/port"
+)
+
+// NATS runs a NATS server inside this process. It fills in a free port and a store directory, so a
+// second call with the same options restarts the server.
+func NATS(t testing.TB, o *server.Options) *server.Server {
+	t.Helper()
+	if o.Port == 0 {
+		o.Port = port.Free(t, 1)[0]
+	}
+	if o.StoreDir == "" {
+		o.StoreDir = t.TempDir()
+	}
+	o.Host, o.NoSigs, o.NoLog = "127.0.0.1", true, true
+	s, err := server.NewServer(o.Clone())
+	Check(t, err)
+	s.Start()
+	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
+	if !s.ReadyForConnections(Patience) {
+		t.Fatal("the NATS server does not start")
+	}
+	return s
+}
+
+// Connect connects to a NATS server. The connection outlasts restarts of the server.
+func Connect(t testing.TB, url string, opts ...nats.Option) *nats.Conn {
+	t.Helper()
+	nc, err := nats.Connect(url, append(opts, nats.Timeout(Patience), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)
+	Check(t, err)
+	t.Cleanup(nc.Close)
+	return nc
+}

@@ -9,6 +9,8 @@
 //
 // At the first start all voters must be up at the same time: nats-server counts the vote of an empty log
 // only if every voter votes. Afterwards a majority is enough. The same applies to each new stream.
+//
+// This package is not meant for users.
 package embedded
 
 import (

@@ -6,6 +6,8 @@
 //
 // While the connection is down, calls fail at once with [ErrDisconnected]. So a caller that retries
 // must pause between calls.
+//
+// This package is not meant for users.
 package kv
 
 import (

@@ -38,6 +38,8 @@
 //
 // This package joins the others: the protocol (policy/machine), the loop that runs it (manager/agent),
 // bus, kv, embedded and manager/run.
+//
+// This package is meant for users.
 package manager
 
 import (

@@ -2,6 +2,8 @@
 // and the lease.
 //
 // It has no clock, no state and no I/O. Package policy/machine applies its rules over time.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package policy
 
 import (

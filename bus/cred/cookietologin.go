@@ -1,5 +1,7 @@
 // Package cred makes and reads all credentials. [Access] says how to reach NATS and log in.
 //
+// This package is not meant for users, except for the names in the API of package manager.
+//
 // # How a cookie becomes a login
 //
 // Every process derives the same keys from the cookie and the cluster's name. So the cookie never

@@ -7,6 +7,8 @@
 // Messages from one process to another arrive in order and at most once. If a frame is lost, the
 // connection ends, and all links, monitors and calls over it end with [NoConnection]. The next
 // message makes a new connection. docs/embed/messaging.md has all guarantees and limits.
+//
+// This package is meant for users.
 package proc
 
 import (

@@ -3,6 +3,8 @@
 //
 // A request that blocks does not delay other requests. While the node is connected, it answers
 // every request that it has accepted, at the latest when the service stops.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package service
 
 import (

@@ -8,6 +8,8 @@
 //
 // The loop must kill the apps in time when the lease ends. So it never waits for the network, the
 // disk, the log or a reader of the status.
+//
+// This package is not meant for users.
 package agent
 
 import (

@@ -1,4 +1,6 @@
 // Package notify sends the events of a cluster to a receiver. policy/notice decides, and this package carries that out.
+//
+// This package is not meant for users.
 package notify
 
 import (

@@ -1,5 +1,7 @@
 // Package remote reads a cluster over NATS, and gives it commands. The commands of regent, the page in the browser,
 // "regent top" and "regent notify" all use it.
+//
+// This package is not meant for users.
 package remote
 
 import (

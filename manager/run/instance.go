@@ -2,6 +2,8 @@
 // runs apps inside this process, and package osproc runs commands.
 //
 // What ends the apps when the node itself is killed? See samehost/node_killed_linux.go.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package run
 
 import (

@@ -12,6 +12,8 @@
 //
 // On Linux the kernel does the kill, so it also works if the process is frozen. On other systems the process
 // exits by itself, which a frozen process can't do. docs/run.md has the details.
+//
+// This package is meant for users.
 package singleton
 
 import (

@@ -1,5 +1,7 @@
 // Package web serves HTTP: the page in the browser, /metrics for Prometheus, and /healthz and /readyz for the system
 // that supervises a node. Only the page needs a login.
+//
+// This package is not meant for users.
 package web
 
 import (

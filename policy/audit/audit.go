@@ -3,6 +3,8 @@
 //
 // Each node process numbers its events. So Check knows which events are missing, and draws no conclusions
 // from their absence. It does not see a process that nobody has recorded.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package audit
 
 import (

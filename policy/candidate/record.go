@@ -3,6 +3,8 @@
 //
 // Candidates need no configuration, no disk and no node. They share one record in the store, which is both
 // the lease and the claim. docs/dev/singleton.md has the rules, and says why they are safe.
+//
+// This package is not meant for users.
 package candidate
 
 import (

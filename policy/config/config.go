@@ -2,6 +2,8 @@
 //
 // keys.go has every key and says how to add one. docs/configuration.md explains the files to users.
 // This package does no I/O: the files come from a [Reader].
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package config
 
 import (

@@ -33,6 +33,8 @@
 //
 // The mirror is this node's copy of the records; it may be behind. A field named Process holds the ID
 // of one process of a node: a node that restarts gets a new ID.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package machine
 
 import (

@@ -1,4 +1,6 @@
 // Package node has the names of nodes, and their encoding for NATS subjects and keys of the store.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package node
 
 import (

@@ -2,6 +2,8 @@
 //
 // All processes with the same receiver share one Cursor in the store. A process claims an event by writing the cursor, and
 // only then sends the event. Without a quorum nobody can write, so each process reports the loss by itself.
+//
+// This package is not meant for users.
 package notice
 
 import (

@@ -1,5 +1,7 @@
 // Package proof decides what a warden kills, and when it may write a proof of death. The real warden
 // (manager/run/warden) and the simulation both use it.
+//
+// This package is not meant for users.
 package proof
 
 import (

@@ -2,6 +2,8 @@
 // answer of "regent why". The machine fills these types.
 //
 // Fields may be added, but never renamed or removed. Schema rises if a change breaks readers.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package status
 
 import (

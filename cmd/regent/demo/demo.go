@@ -3,6 +3,8 @@
 //
 // The demo checks each step from outside: in the log that the app writes, and in the app's record,
 // which it reads like any NATS client.
+//
+// This package is not meant for users.
 package demo
 
 import (

@@ -1,4 +1,6 @@
 // Package support packs the archive of "regent report", and keeps secrets out of it.
+//
+// This package is not meant for users.
 package support
 
 import (

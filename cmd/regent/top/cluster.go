@@ -1,4 +1,6 @@
 // Package top is the screen of "regent top". model.go answers keys, view.go draws, and this file talks to the cluster.
+//
+// This package is not meant for users.
 package top
 
 import (

@@ -2,6 +2,8 @@
 //
 // An app never waits for the files or the log. Each has a queue, and a full queue drops its oldest lines.
 // In the queues and in the files, a line is "TIME EPOCH STREAM TEXT".
+//
+// This package is not meant for users.
 package applog
 
 import (

@@ -11,6 +11,8 @@
 // Both processes adopt orphans. So they also find daemons that have left the process group, without a cgroup.
 //
 // The package works only on Linux.
+//
+// This package is not meant for users.
 package foreground
 
 import (

@@ -8,6 +8,8 @@
 // On Linux the group is recorded before the command is executed, so it never survives the node: see
 // samehost/node_killed_linux.go. On other systems nothing kills the command when the node dies. On
 // Windows only the first process is known, and every stop is a kill.
+//
+// This package is not meant for users, except for the names in the API of package manager.
 package osproc
 
 import (

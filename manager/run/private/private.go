@@ -4,6 +4,8 @@
 // file that another user can have written or put there.
 //
 // On Windows only the type of a file is checked, because its mode means nothing there.
+//
+// This package is not meant for users.
 package private
 
 import (

@@ -3,6 +3,8 @@
 // With such a proof, other nodes need not wait for the end of the node's lease.
 //
 // Only Linux has this proof. On other systems the lease alone decides.
+//
+// This package is not meant for users.
 package samehost
 
 import (

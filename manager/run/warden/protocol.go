@@ -7,6 +7,8 @@
 // with an empty line.
 //
 // Only Linux has wardens.
+//
+// This package is not meant for users.
 package warden
 
 import (

@@ -1,0 +1,34 @@
+package arch
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// No exported name may go away (see tests/api), but few are made for other programs. A reader must see which.
+func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
+	comments := map[string]string{}
+	for _, f := range loaded(t).files {
+		hidden := f.ast.Name.Name == "main" || slices.Contains(strings.Split(f.pkg, "/"), "internal")
+		if !f.test && !hidden && !matchesAny([]string{"tests/...", "examples/..."}, f.pkg) {
+			comments[f.pkg] += "\n" + f.ast.Doc.Text()
+		}
+	}
+	const yes, no = "This package is meant for users", "This package is not meant for users"
+	var forUsers []string
+	for _, pkg := range slices.Sorted(maps.Keys(comments)) {
+		text := strings.Join(strings.Fields(comments[pkg]), " ")
+		switch {
+		case strings.Contains(comments[pkg], "\n\nDeprecated: "):
+		case strings.Contains(text, yes) == strings.Contains(text, no):
+			t.Errorf("the comment of package %s must say either %q or %q", pkg, yes, no)
+		case strings.Contains(text, yes):
+			forUsers = append(forUsers, pkg)
+		}
+	}
+	if want := []string{"bus/proc", "manager", "manager/singleton"}; !slices.Equal(forUsers, want) {
+		t.Errorf("the packages for users are %q, want %q", forUsers, want)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -62,6 +63,24 @@ func looksRandom(value string) bool {
 	return randomForm.MatchString(value) && len(slices.Compact(letters)) >= cookieDistinctMin
 }
 
+// firstForm matches a cookie file of the first release: 256 bits in base64, without randomPrefix.
+var firstForm = regexp.MustCompile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]\n$`)
+
+// madeByFirstRelease reports whether the first release has generated a cookie file. A passphrase of that form
+// has too few different characters or too few letters of one case. So has one random cookie in 10,000.
+// A passphrase may still pass, so such a cookie does not count as random, and Derive stretches it.
+func madeByFirstRelease(file string) bool {
+	different, upper, lower := map[rune]bool{}, 0, 0
+	for _, c := range strings.TrimSpace(file) {
+		if different[c] = true; unicode.IsUpper(c) {
+			upper++
+		} else if unicode.IsLower(c) {
+			lower++
+		}
+	}
+	return firstForm.MatchString(file) && len(different) >= 22 && min(upper, lower) >= 6
+}
+
 // IsZero reports whether the cookie is unset.
 func (c Cookie) IsZero() bool { return c.value == nil }
 
@@ -73,7 +92,7 @@ func (c Cookie) Fingerprint(cluster string) string { return fingerprint(c.root(c
 func ReadCookie(path string, insecure bool) (c Cookie, err error) {
 	value, err := readSecret(path)
 	if err == nil {
-		c, err = NewCookie(string(value), insecure)
+		c, err = NewCookie(string(value), insecure || madeByFirstRelease(string(value)))
 	}
 	if err != nil {
 		return c, fmt.Errorf("cookie file %s: %w", path, withoutPath(err))

@@ -151,12 +151,17 @@ func TestLoadCookieRefusesBadFiles(t *testing.T) {
 		{write("writable", good, 0o620), ErrCookieReadable},
 		{write("empty", "\n", 0o400), ErrCookieEmpty},
 		{write("weak", "short\n", 0o400), ErrCookieWeak},
+		{write("words of that length", "the-quick-brown-fox-jumps-over-the-lazy-dog\n", 0o400), ErrCookieWeak},
+		{write("few characters", "AbAbAbAbAbAbAbCdCdCdCdCdCdCdEfEfEfEfEfEfEfA\n", 0o400), ErrCookieWeak},
 		{filepath.Join(dir, "missing", "cookie"), fs.ErrNotExist},
 	} {
 		_, err := LoadCookie(tc.path, false)
 		if !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.path) {
 			t.Errorf("%s: got %v, want %v with the path", tc.path, err, tc.want)
 		}
+	}
+	if _, err := LoadCookie(write("first release", "q3Zr8LxV0aNf-K2wYhB7tJc_Ue5mGdS9oPiC1vXkR4E\n", 0o400), false); err != nil {
+		t.Error(err)
 	}
 	if _, err := LoadCookie(dir, false); err == nil {
 		t.Error("a directory was read as a cookie")

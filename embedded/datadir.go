@@ -72,12 +72,20 @@ const (
 )
 
 // marker says which server a data directory belongs to. It is written before the server first
-// writes, and it never changes.
+// writes. Only the conversion of the first release's data changes it.
 type marker struct {
 	Format  int    `json:"format"`
 	Mode    string `json:"mode"`
 	Name    string `json:"name"`
 	Cluster string `json:"cluster"`
+
+	Identity string `json:"identity,omitempty"` // the accounts of the first release; see firstrelease.go
+}
+
+// fits reports whether a server with the wanted marker may use the data directory.
+func (m marker) fits(want marker) bool {
+	m.Identity = ""
+	return m == want
 }
 
 func (o *Options) marker() marker {
@@ -113,10 +121,10 @@ func (m marker) ensure(dir string) error {
 	switch err := json.Unmarshal(data, &found); {
 	case err != nil:
 		return fmt.Errorf("%w: %s is damaged: %w", ErrModeChanged, path, err)
-	case found.Format != m.Format:
+	case found.Format != m.Format && found.Identity == "":
 		return fmt.Errorf("%w: %s has format %d, this version writes %d. Run regent backup with the old version, then regent restore with this one",
 			ErrModeChanged, dir, found.Format, m.Format)
-	case found != m:
+	case !found.fits(m):
 		return fmt.Errorf("%w: %s holds the data of %s. A start as %s would lose that data. Run regent backup with the old configuration, then regent restore with an empty data directory",
 			ErrModeChanged, dir, found, m)
 	}

@@ -56,6 +56,7 @@ type Server struct {
 const startMax = 10 * time.Second
 
 // Start starts a voter and returns when its ports are open. Ready says when JetStream works too.
+// It converts the data of the first release, and waits with that while other voters run that release.
 // The errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken, or the server's own.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -68,6 +69,10 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	}
 	lock, err := LockDir(o.DataDir)
 	if err != nil {
+		return nil, err
+	}
+	if err := o.convertFirstRelease(ctx); err != nil {
+		_ = lock.Close()
 		return nil, err
 	}
 	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock, nodes: nodeConns{self: o.Name}}

@@ -136,7 +136,7 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	default:
 		r.What = "skipped: the cluster has this record already"
 		if key == policy.ConfigKey() {
-			r.Warning = specWarning(now.record(key).Config, decode(key, e.Revision, e.Value).Config)
+			r.Warning = specWarning(now.record(key).Config, e)
 		}
 	}
 	return value, r, err
@@ -158,9 +158,13 @@ func mergeOrder(now policy.Record, old *policy.Order) Restored {
 
 // specWarning returns a warning if the cluster's specification differs from the backup's. Restore
 // can't know which of the two is wanted.
-func specWarning(now, old *policy.SpecRecord) string {
+func specWarning(now *policy.SpecRecord, backup Entry) string {
+	old := decode(policy.ConfigKey(), backup.Revision, backup.Value).Config
 	if old == nil || now == nil {
 		return ""
+	}
+	if converted, ok := policy.FromFirstRelease(backup.Value, "", now.Effective()); ok {
+		old = converted
 	}
 	var other []string
 	for _, was := range old.Effective() {

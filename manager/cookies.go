@@ -75,6 +75,11 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 	}
 	defer c.forgetUnused()
 	given := CookieState{Use: c.learn(o.Cookie), Also: c.learn(o.Also)}
+	if c.memory.Use != "" && !slices.Contains(given.Accepted(), c.memory.Use) { // perhaps the first release has written the file
+		for first, present := range firstFingerprints(o) {
+			c.memory = c.memory.Renamed(first, present)
+		}
+	}
 	var ok bool
 	if c.state, ok = c.memory.Resume(given); !ok {
 		return nil, fmt.Errorf("%w: this node was started with %s, but the new cookie is %s", ErrCookieDropped, given.Use, c.memory.Use)
@@ -84,6 +89,18 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 	}
 	c.authority = cred.NewCurrentAuthority(c.authorityFor(c.state))
 	return c, nil
+}
+
+// firstFingerprints maps the first release's fingerprints of the node's cookies to the present ones. It is slow.
+func firstFingerprints(o *Options) map[string]string {
+	defer debug.FreeOSMemory()
+	all := map[string]string{}
+	for _, cookie := range []Cookie{o.Cookie, o.Also} {
+		if !cookie.IsZero() {
+			all[cookie.FirstFingerprint()] = cookie.Fingerprint(o.Cluster)
+		}
+	}
+	return all
 }
 
 func (c *cookies) current() CookieState {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/firstrelease"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/candidate"
@@ -42,6 +45,10 @@ type store struct {
 	roster *roster
 	opened atomic.Pointer[kv.Store]
 	swept  atomic.Bool // removeForeignStreams has succeeded since the boot
+
+	// These are needed for a bucket of the first release.
+	files             []policy.Spec // from this node's files
+	firstFingerprints func() map[string]string
 }
 
 var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open yet")
@@ -93,8 +100,18 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	}
 	s.awaitLeader(ctx)
 	b, err := kv.Open(ctx, s.nc, opts)
+	if errors.Is(err, kv.ErrOtherCookie) {
+		b, err = firstrelease.OpenBucket(ctx, s.nc, opts, slices.Collect(maps.Keys(s.firstFingerprints())), s.log)
+	}
+	if err == nil {
+		err = firstrelease.ConvertSpec(ctx, b, opts, s.files)
+	}
 	if err != nil {
 		return err
+	}
+	if opts.Remembered != "" && opts.Remembered != b.Identity() {
+		s.log.Warn("the bucket is not the one that this node has used before: earlier records and history are not in it, and epochs will jump",
+			"before", opts.Remembered, "now", b.Identity(), "hint", "is that not intended? Then stop the nodes, and check their data directories or their NATS account")
 	}
 	limited, cancel := context.WithTimeout(ctx, historyOpenMax)
 	defer cancel()

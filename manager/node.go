@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/firstrelease"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/samehost"
@@ -204,6 +205,9 @@ func (n *Node) openDisk(context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.dir.close)
+	if err := firstrelease.MoveGroups(n.dir.path, filepath.Join(n.dir.path, groupsDir)); err != nil {
+		return err
+	}
 	// Kill leftover apps before any other step can fail: other nodes may run them by now.
 	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.opts.Name, n.log); err != nil {
 		return err
@@ -297,6 +301,9 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 			n.end(forbidden)
 		}
 	})
+	if errors.Is(err, bus.ErrRefused) && o.Remembered != "" && (login.Embedded || login.UsesCookieKey()) {
+		n.log.Warn("this node has run before, but now its key is refused", "hint", firstrelease.KeyHint(n.plan.external))
+	}
 	if err != nil {
 		return err
 	}
@@ -304,6 +311,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	o.Alternate, o.AlternateFailed = n.conn.Alternate, n.conn.AlternateFailed
 	n.store = &store{
 		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, roster: n.roster,
+		files: n.plan.spec.Specs, firstFingerprints: func() map[string]string { return firstFingerprints(&n.opts) },
 		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
 	}
 	n.logins.bucket = n.store.bucket

@@ -34,8 +34,8 @@ var ranBy = map[string]string{
 	"examples/run/README.md":      "TestInstall in tests/install",
 	"examples/redis/README.md":    "TestExampleRedis in tests/chaos",
 	"examples/address/README.md":  "TestExampleAddress in tests/chaos",
-	"examples/embedded/README.md": "the example's own test builds and runs it",
-	"examples/fencing/README.md":  "the example's own test builds it, and runs these lines",
+	"examples/embedded/README.md": "tests/examples builds and runs it",
+	"examples/fencing/README.md":  "tests/examples builds it, and runs these lines",
 }
 
 // notRun are commands that no test runs, with the reasons.

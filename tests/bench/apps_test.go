@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const appCount, commandCount = 1000, 300
@@ -60,7 +62,7 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 	defer c.end()
 	boot = c.stamps.allRunOn("node1@lab", count).Sub(begin)
 	for _, n := range c.nodes[1:] { // the two survivors need complete copies of the records
-		until(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
+		rig.Await(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
 			time.Sleep(100 * time.Millisecond) // each status costs CPU
 			d, err := c.statusOf(n)
 			return err == nil && d.Quorum.OK && d.Quorum.Behind == "" && d.Quorum.Leader != "node1@lab"
@@ -91,7 +93,7 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 // allRunOn waits until the latest instance of every app has started on the node. It returns the last start.
 func (f stampFile) allRunOn(node string, count int) (last time.Time) {
 	f.t.Helper()
-	until(f.t, "all apps run on "+node, func() bool {
+	rig.Await(f.t, "all apps run on "+node, func() bool {
 		time.Sleep(100 * time.Millisecond) // the nodes need the CPU
 		there := map[string]bool{}
 		for _, s := range f.all() {

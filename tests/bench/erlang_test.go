@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -89,15 +90,14 @@ func (e *erlang) boot(n *node) {
 	n.cmd = exec.Command("erl", "-noinput", "-name", n.name, "-setcookie", "bench", "-pa", e.path("ebin"),
 		"-config", filepath.Join(e.dir, "bench"), "-kernel", "prevent_overlapping_partitions", "false", "-eval", eval)
 	n.cmd.Env, n.cmd.Dir = e.env, e.dir
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := n.cmd.Start(); err != nil {
+	if err := rig.Spawn(n.cmd); err != nil {
 		e.t.Fatal(err)
 	}
 }
 
 func (e *erlang) awaitReady() {
 	for _, n := range e.nodes {
-		until(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
+		rig.Await(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
 	}
 	time.Sleep(settle)
 }

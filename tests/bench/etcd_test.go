@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -37,7 +38,7 @@ func (b *lab) etcd() *etcd {
 		e.start("etcd", "--name", name, "--data-dir", filepath.Join(e.dir, name), "--initial-cluster", members,
 			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer)
 	}
-	until(b.t, "a write to etcd", func() bool {
+	rig.Await(b.t, "a write to etcd", func() bool {
 		resp, err := (&http.Client{Timeout: time.Second}).Post(e.urls[0]+"/v3/kv/put", "application/json", strings.NewReader(`{"key":"YQ==","value":"YQ=="}`))
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
@@ -48,8 +49,7 @@ func (b *lab) etcd() *etcd {
 func (e *etcd) start(args ...string) *node {
 	n := &node{cmd: exec.Command(args[0], args[1:]...)}
 	n.cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+strings.Join(e.urls, ","))
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := n.cmd.Start(); err != nil {
+	if err := rig.Spawn(n.cmd); err != nil {
 		e.t.Fatal(err)
 	}
 	e.nodes = append(e.nodes, n)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const (
@@ -56,7 +57,7 @@ func (c *cluster) withWardens() [][]int {
 	c.t.Helper()
 	pids := pidsOf(c.nodes)
 	for i := range pids {
-		until(c.t, "a warden", func() bool {
+		rig.Await(c.t, "a warden", func() bool {
 			pids[i] = append(pids[i], wardensOf(pids[i][0])...)
 			return len(pids[i]) > 1
 		})

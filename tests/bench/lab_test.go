@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/leftover"
 )
 
@@ -31,10 +32,7 @@ func newLab(t *testing.T, programs ...string) *lab {
 		b.details[unit] = &table{page: "benchmarks.md", name: name, head: []string{"what", unit}}
 	}
 	for _, program := range programs {
-		out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.dir, "github.com/regent/regent/"+program).CombinedOutput()
-		if err != nil {
-			t.Fatalf("build %s: %v\n%s", program, err, out)
-		}
+		rig.Check(t, os.Symlink(rig.Build(t, "./"+program), b.path(filepath.Base(program))))
 	}
 	return b
 }
@@ -120,20 +118,8 @@ func (f stampFile) last() stamp {
 func (f stampFile) after(n int) stamp {
 	f.t.Helper()
 	time.Sleep(50 * time.Millisecond) // reading the file would take the CPU from the nodes. The file has the exact time
-	until(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
+	rig.Await(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
 	return f.all()[n]
-}
-
-// patience is how long a test waits for something that must happen.
-const patience = 60 * time.Second
-
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
 }
 
 // node is a node's process, which can be killed and started again.

@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -77,7 +78,7 @@ func TestRunBesideOtherLocks(t *testing.T) {
 		}
 	}
 	for _, try := range tries {
-		until(t, try.tool.name+" runs a copy", func() bool { return len(pulses(try.old)) > 0 })
+		rig.Await(t, try.tool.name+" runs a copy", func() bool { return len(pulses(try.old)) > 0 })
 		try.next = start(try, try.tool.server)
 	}
 	// The tries of a row begin at different times between two renewals. No tool renews less often than three times a lease.
@@ -229,9 +230,7 @@ func (b *lab) kubernetes(etcd string) string {
 	if _, err := exec.LookPath("kube-apiserver"); err != nil {
 		b.t.Fatalf("%v. Get it from https://kubernetes.io/releases/download, or from conda-forge's package kubernetes-server", err)
 	}
-	if out, err := exec.Command("go", "build", "-C", "clientgo", "-trimpath", "-o", b.dir).CombinedOutput(); err != nil {
-		b.t.Fatalf("build clientgo: %v\n%s", err, out)
-	}
+	rig.Check(b.t, os.Symlink(rig.BuildIn(b.t, "clientgo", "."), b.path("clientgo")))
 	dir, secure := b.tempDir("kubernetes"), port.Free(b.t, 1)[0]
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err == nil {

@@ -21,20 +21,20 @@ import (
 	"github.com/regent/regent/kv"
 	nodename "github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
 // cluster has three nodes. A node that was killed is started again.
 type cluster struct {
 	*lab
-	nodes  []*node
-	env    []string
-	stamps stampFile
-	ports  []int
-	store  *kv.Store
-	conn   *bus.Conn
-	ends   []time.Duration // from each signal of measure() until the process was gone
+	nodes     []*node
+	env       []string
+	stamps    stampFile
+	addresses rig.Addresses
+	store     *kv.Store
+	conn      *bus.Conn
+	ends      []time.Duration // from each signal of measure() until the process was gone
 }
 
 var cookieText = testcookie.Of("bench")
@@ -53,13 +53,10 @@ const oneApp = "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node
 func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 	b.t.Helper()
 	dir := b.tempDir("regent")
-	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, ports: port.Free(b.t, 6)}
+	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, addresses: rig.NewAddresses(b.t, "node1@lab", "node2@lab", "node3@lab")}
 	c.env = append(os.Environ(), "HOME="+dir, "XDG_STATE_HOME="+dir, "XDG_RUNTIME_DIR="+dir)
 	var text strings.Builder
-	text.WriteString(config + "hosts: {lab: 127.0.0.1}\naddresses:\n")
-	for i := range 3 {
-		fmt.Fprintf(&text, "  node%d@lab: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n", i+1, c.ports[2*i], c.ports[2*i+1])
-	}
+	text.WriteString(config + "hosts: {lab: 127.0.0.1}\n" + c.addresses.YAML())
 	var starts []string
 	if k == processApp {
 		text.WriteString("apps:\n")
@@ -97,14 +94,13 @@ func (c *cluster) boot(n *node) {
 	c.t.Helper()
 	n.cmd = exec.Command(n.args[0], n.args[1:]...)
 	n.cmd.Env = c.env
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	log, err := os.OpenFile(c.logOf(n), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	defer func() { _ = log.Close() }()
 	n.cmd.Stdout, n.cmd.Stderr = log, log
-	if err := n.cmd.Start(); err != nil {
+	if err := rig.Spawn(n.cmd); err != nil {
 		c.t.Fatal(err)
 	}
 	_, _ = fmt.Fprintf(log, "%s: %s began, pid %d\n", time.Now().Format(time.RFC3339Nano), n.name, n.cmd.Process.Pid)
@@ -131,25 +127,17 @@ func (c *cluster) explain() {
 
 // login returns a login that tries one of the voters first.
 func (c *cluster) login(user cred.User, first int) cred.Access {
-	cookie, err := cred.NewCookie(cookieText, false)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	authority, err := cred.Derive(cookie, "default")
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	var urls []string
 	for i := range 3 {
-		urls = append(urls, fmt.Sprintf("tls://127.0.0.1:%d", c.ports[2*((first+i)%3)]))
+		urls = append(urls, "tls://"+c.addresses[c.nodes[(first+i)%3].name].Client)
 	}
-	return authority.Access(user).At(urls...)
+	return rig.Authority(c.t, cookieText).Access(user).At(urls...)
 }
 
 func (c *cluster) connect() {
 	c.t.Helper()
 	var err error
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), rig.Patience)
 	defer cancel()
 	if c.conn, err = bus.Dial(ctx, c.login(cred.Cluster, 0), bus.Options{Name: "bench"}); err != nil {
 		c.t.Fatal(err)
@@ -195,7 +183,7 @@ func (c *cluster) ownerIs(n *node) bool {
 // runs the app. If led is true, the owner's server must also lead the store.
 func (c *cluster) calm(led bool) (owner *node) {
 	c.t.Helper()
-	until(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
+	rig.Await(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
 		owner = nil
 		var leader string
 		for i, n := range c.nodes {
@@ -239,14 +227,14 @@ func (c *cluster) takeovers(n int) (times []time.Duration) {
 	for i := range n {
 		owner, before := c.calm(false), len(c.stamps.all())
 		to := c.nodes[(slices.Index(c.nodes, owner)+1+i%2)%len(c.nodes)]
-		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(c.t.Context(), rig.Patience)
 		begin := time.Now()
 		err := c.service().Call(ctx, nodename.Name(to.name), service.Request{Verb: service.VerbTakeover, App: "bench"}, nil)
 		if cancel(); err != nil {
 			c.t.Fatal(err)
 		}
 		times = append(times, c.stamps.after(before).at.Sub(begin))
-		until(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
+		rig.Await(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
 	}
 	return times
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestRunCosts measures the start, the failover and the standby of "regent run".
@@ -84,16 +85,7 @@ func (b *lab) runCosts(env []string) (r runCost) {
 
 // nats starts a server with JetStream, and returns its URL.
 func (b *lab) nats() string {
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, JetStream: true, StoreDir: b.tempDir("nats"), NoSigs: true})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	s.Start()
-	b.t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(patience) {
-		b.t.Fatal("NATS has not started")
-	}
-	return s.ClientURL()
+	return rig.NATS(b.t, &server.Options{JetStream: true}).ClientURL()
 }
 
 // background starts a program that ends with the test. A failed test prints the program's messages.
@@ -105,7 +97,7 @@ func (b *lab) background(dir string, env []string, args ...string) *node {
 	defer func() { _ = log.Close() }()
 	n := &node{cmd: exec.Command(args[0], args[1:]...), dir: dir}
 	n.cmd.Dir, n.cmd.Env, n.cmd.Stderr, n.cmd.SysProcAttr = dir, env, log, &syscall.SysProcAttr{Setpgid: true}
-	if err := n.cmd.Start(); err != nil {
+	if err := rig.Spawn(n.cmd); err != nil {
 		b.t.Fatal(err)
 	}
 	host, _ := os.Hostname()

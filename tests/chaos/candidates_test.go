@@ -22,6 +22,7 @@ import (
 
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const (
@@ -86,9 +87,6 @@ func newCandidates(t *testing.T, seed uint64) *candidates {
 	c := &candidates{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{}, pids: map[*host]int{}}
 	dir, err := os.MkdirTemp(built.dir, "run")
 	c.must(err)
-	if out, err := exec.Command("go", "build", "-o", dir+"/nats-server", "github.com/nats-io/nats-server/v2").CombinedOutput(); err != nil {
-		t.Fatalf("build nats-server: %v\n%s", err, out)
-	}
 	c.lag = newLag(dir)
 	t.Cleanup(c.lag.close)
 	c.rec, err = newRecorder(dir)
@@ -104,7 +102,7 @@ func newCandidates(t *testing.T, seed uint64) *candidates {
 	}
 	t.Cleanup(supervisors.Wait)
 	t.Cleanup(func() { _ = c.nats.Process.Kill(); _ = c.nats.Wait() })
-	until(t, "the first command", func() bool { return c.owner() != nil })
+	rig.Await(t, "the first command", func() bool { return c.owner() != nil })
 	c.mark("the first command runs")
 	return c
 }
@@ -180,7 +178,7 @@ func (c *candidates) supervise(ctx context.Context, h *host) {
 func (c *candidates) startNATS() {
 	log, out, err := os.Pipe()
 	c.must(err)
-	c.nats = exec.Command(c.dir+"/nats-server", "--jetstream", "--store_dir", c.dir+"/nats")
+	c.nats = exec.Command(rig.NATSServer(c.t), "--jetstream", "--store_dir", c.dir+"/nats")
 	c.nats.Stderr = out
 	c.must(errors.Join(c.hosts[natsHost].start(c.nats), out.Close()))
 	lines := bufio.NewScanner(log)
@@ -282,7 +280,7 @@ func (c *candidates) disabled(h *host) bool {
 func (c *candidates) settle() {
 	last := c.faults[len(c.faults)-1]
 	time.Sleep(last.Add(candidateLease + candidateSlack).Sub(trace.Now())) // the old command may still be killed in this time
-	until(c.t, "a command on a healthy host", func() bool { h := c.owner(); return h != nil && !c.disabled(h) })
+	rig.Await(c.t, "a command on a healthy host", func() bool { h := c.owner(); return h != nil && !c.disabled(h) })
 	c.say("== all faults end")
 	c.must(c.heal())
 	for _, h := range c.hosts[1:natsHost] {
@@ -290,7 +288,7 @@ func (c *candidates) settle() {
 		c.signal(h, "everything", syscall.SIGCONT)
 	}
 	var out strings.Builder
-	verify := c.regent(c.t.Context(), "verify", "--timeout", patience.String())
+	verify := c.regent(c.t.Context(), "verify", "--timeout", rig.Patience.String())
 	verify.Stdout, verify.Stderr = &out, &out
 	c.must(c.hosts[0].start(verify))
 	if err := verify.Wait(); err != nil || !strings.Contains(out.String(), ": no violation\n") {

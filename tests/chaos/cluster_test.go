@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // cluster is a cluster with one node on each host, and everything that observes it.
@@ -349,7 +350,7 @@ func (c *cluster) calm() {
 			c.t.Logf("status: %v %+v", err, seen)
 		}
 	}()
-	until(c.t, "all nodes are up and each app runs once", func() bool {
+	rig.Await(c.t, "all nodes are up and each app runs once", func() bool {
 		seen, err = c.status()
 		if err != nil || !seen.Quorum.OK || seen.Quorum.Leader == "" {
 			return false
@@ -398,7 +399,7 @@ func (c *cluster) index(name string) int {
 func (c *cluster) led(by int, want bool) {
 	c.t.Helper()
 	name, other := nodeName(by), nodeName(by%3+1)
-	until(c.t, "who leads the store", func() bool {
+	rig.Await(c.t, "who leads the store", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		quorum, err := c.obs.store.Quorum(ctx)
@@ -422,7 +423,7 @@ func (c *cluster) meta() (i int) {
 	c.t.Helper()
 	nc := connect(c.t, c.obs.thread, cred.System, c.urls(), "meta")
 	defer nc.Close()
-	until(c.t, "who leads JetStream", func() bool {
+	rig.Await(c.t, "who leads JetStream", func() bool {
 		m, err := nc.Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"leader_only": true}`), time.Second)
 		if err != nil {
 			return false

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // regent runs a command on the observer's host.
@@ -29,7 +31,7 @@ func (c *cluster) says(pattern string, args ...string) {
 			c.t.Logf("regent %v: %v\n%s", args, err, out[max(0, len(out)-8000):])
 		}
 	}()
-	until(c.t, fmt.Sprintf("regent %v says %q", args, pattern), func() bool {
+	rig.Await(c.t, fmt.Sprintf("regent %v says %q", args, pattern), func() bool {
 		out, err = c.regent(args...)
 		return err == nil && regexp.MustCompile(pattern).Match(out)
 	})

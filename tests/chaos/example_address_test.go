@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // addressHost prepares a host for the example, in its own /srv. The page is the host's number.
@@ -41,7 +43,7 @@ func TestExampleAddress(t *testing.T) {
 	reaches := func(when string, wanted func(int) bool) (i int) {
 		t.Helper()
 		begun := time.Now()
-		until(t, "the client reaches the address "+when, func() bool {
+		rig.Await(t, "the client reaches the address "+when, func() bool {
 			i = servingHost(client)
 			return i != 0 && wanted(i) && hasAddress(c.net.hosts[i]) && hasMount(c.net.hosts[i])
 		})
@@ -66,7 +68,7 @@ func TestExampleAddress(t *testing.T) {
 
 	c.says("", "stop", "web", "--all")
 	for _, h := range c.net.hosts[1:] {
-		until(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
+		rig.Await(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
 	}
 	c.verify()
 }

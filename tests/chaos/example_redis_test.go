@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestExampleRedis follows examples/redis/README.md. A client increments a counter all the time. If
@@ -42,7 +44,7 @@ func TestExampleRedis(t *testing.T) {
 		for range 2 {
 			select {
 			case i = <-confirmed:
-			case <-time.After(patience):
+			case <-time.After(rig.Patience):
 				t.Fatal("redis confirms no write")
 			}
 		}
@@ -51,12 +53,12 @@ func TestExampleRedis(t *testing.T) {
 	signalRedis := func(i int, sig syscall.Signal) { send(sig, c.net.hosts[i].named("redis-server")...) }
 
 	old := owner()
-	c.killAndReturn(old, func() { until(t, "redis fails over", func() bool { return owner() != old }) })
+	c.killAndReturn(old, func() { rig.Await(t, "redis fails over", func() bool { return owner() != old }) })
 
 	c.takeOver("redis", old)
-	until(t, "redis is taken over", func() bool { return owner() == old })
+	rig.Await(t, "redis is taken over", func() bool { return owner() == old })
 
-	until(t, "a crash loop moves redis", func() bool {
+	rig.Await(t, "a crash loop moves redis", func() bool {
 		signalRedis(old, syscall.SIGKILL)
 		return owner() != old
 	})

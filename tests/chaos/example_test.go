@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // needForExample fails if the machine lacks something. A skip would hide that in CI.
@@ -52,7 +54,7 @@ func (c *cluster) dialerOn(i int) dialer {
 func (c *cluster) killAndReturn(i int, failedOver func()) {
 	c.t.Helper()
 	send(syscall.SIGKILL, c.nodes[i].pid())
-	c.must(c.nodes[i].wait(patience))
+	c.must(c.nodes[i].wait(rig.Patience))
 	failedOver()
 	c.boot(i)
 	c.calm()

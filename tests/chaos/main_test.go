@@ -15,7 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var (
@@ -32,11 +33,10 @@ var (
 	candidatesFor = flag.Duration("candidates", 0, "break candidates of regent run at random for so long")
 )
 
-// built holds the directory with the compiled programs.
+// built has the programs, and the directory for logs and data.
 var built struct {
-	dir  string
-	once sync.Once
-	err  error
+	dir, regent, stagehand string
+	once                   sync.Once
 }
 
 // open has the clusters that must be closed if the test is interrupted.
@@ -75,8 +75,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func program() string   { return filepath.Join(built.dir, "regent") }
-func stagehand() string { return filepath.Join(built.dir, "stagehand") }
+func program() string   { return built.regent }
+func stagehand() string { return built.stagehand }
 
 // need builds the programs. It skips the test if this machine can't simulate
 // hosts.
@@ -85,19 +85,11 @@ func need(t *testing.T) {
 	if err := able(); err != nil {
 		t.Skipf("SKIPPED: %v", err)
 	}
+	regent, stagehand := rig.Regent(t), rig.Build(t, "./tests/chaos/stagehand")
 	built.once.Do(func() {
 		sweepCgroups()
-		for path, pkg := range map[string]string{program(): "cmd/regent", stagehand(): "tests/chaos/stagehand"} {
-			out, err := exec.Command("go", "build", "-o", path, "github.com/regent/regent/"+pkg).CombinedOutput()
-			if err != nil {
-				built.err = fmt.Errorf("build %s: %w\n%s", pkg, err, out)
-				return
-			}
-		}
+		built.regent, built.stagehand = regent, stagehand
 	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
 }
 
 // able returns an error if this machine can't simulate hosts.
@@ -118,18 +110,4 @@ func able() error {
 		return fmt.Errorf("no cgroups of version 2 can be made: %w", err)
 	}
 	return os.Remove(dir)
-}
-
-// patience is the timeout for anything that must happen. It is much longer than
-// regent's promised times, to allow for slow machines.
-const patience = 60 * time.Second
-
-// until polls until ok returns true.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -63,9 +64,9 @@ func newClient(t testing.TB, from *host, urls []string, name string) *client {
 		t.Fatal(err)
 	}
 	c := &client{thread: th, nc: connect(t, th, cred.Cluster, urls, name)}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
-	until(t, name+" finds the store", func() bool { // the nodes may not have created the bucket yet
+	rig.Await(t, name+" finds the store", func() bool { // the nodes may not have created the bucket yet
 		c.store, err = kv.Bind(ctx, c.nc, kv.Options{Cluster: clusterName, Node: name, Attempt: time.Second})
 		return err == nil
 	})
@@ -86,7 +87,7 @@ func connect(t testing.TB, from *thread, user cred.User, urls []string, name str
 	opts = append(opts, nats.SetCustomDialer(dialer{from}), nats.DontRandomize(), nats.Name(name), nats.IgnoreDiscoveredServers(),
 		nats.Timeout(2*time.Second), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.ReconnectJitter(0, 0),
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
-	until(t, name+" connects", func() bool {
+	rig.Await(t, name+" connects", func() bool {
 		nc, err = nats.Connect(strings.Join(urls, ","), opts...)
 		return err == nil
 	})
@@ -122,7 +123,7 @@ func newObserver(t testing.TB, from *host, urls []string) *observer {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if err := o.fill(ctx); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // appRows returns the faults of a second app, "bad". The app "one" and the nodes must not suffer.
@@ -54,7 +56,7 @@ apps:
 // must run again without help.
 func (r *run) unharmed(fault func()) {
 	r.t.Helper()
-	until(r.t, "the app runs on node1", func() bool {
+	rig.Await(r.t, "the app runs on node1", func() bool {
 		alive := r.rec.alive("one")
 		return len(alive) == 1 && alive[0].Node == nodeName(1)
 	})
@@ -72,7 +74,7 @@ func (r *run) unharmed(fault func()) {
 // goesRound calls f until "bad" has run on all nodes, and a second round has begun.
 func (r *run) goesRound(f func()) {
 	r.t.Helper()
-	until(r.t, "the bad app begins its second round", func() bool {
+	rig.Await(r.t, "the bad app begins its second round", func() bool {
 		tried, last := map[string]bool{}, ""
 		for _, in := range r.rec.instances("bad") {
 			if in.Begin() < r.hitAt {
@@ -102,7 +104,7 @@ func (r *run) hangChecks() {
 	}
 	r.says("app_exited.*health check", "events")
 	r.must(os.Remove(hang))
-	until(r.t, "no check is left", func() bool { return hanging() == 0 })
+	rig.Await(r.t, "no check is left", func() bool { return hanging() == 0 })
 }
 
 // logDisk gives a node a small file system for the logs of its apps.
@@ -117,7 +119,7 @@ func (m *member) logs() string { return filepath.Join(m.data, "logs") }
 func (r *run) fillLogDisks() {
 	keepsPrinting := func() {
 		for range 50 { // more than all buffers can hold
-			until(r.t, "the app prints", func() bool { return os.Remove(filepath.Join(r.dir, "printed")) == nil })
+			rig.Await(r.t, "the app prints", func() bool { return os.Remove(filepath.Join(r.dir, "printed")) == nil })
 		}
 	}
 	for _, m := range r.nodes[1:] {

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"syscall"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const (
@@ -69,13 +71,13 @@ func askedLease(p plan) plan {
 		before(c, m)
 		if m.host.i == 1 {
 			c.boot(1)
-			until(c.t, "node1 asks for a lease", func() bool {
+			rig.Await(c.t, "node1 asks for a lease", func() bool {
 				hint = leaseHint.FindStringSubmatch(tail(m.log, 40))
 				return hint != nil
 			})
 			c.t.Log(m.name, "says:", hint[0])
 			send(syscall.SIGTERM, m.pid())
-			if err := m.wait(patience); err != nil {
+			if err := m.wait(rig.Patience); err != nil {
 				c.t.Fatal(err)
 			}
 		}
@@ -101,7 +103,7 @@ func (r *run) holds(fsync time.Duration) {
 	}
 	r.note("a write took %v", took.Round(time.Millisecond))
 	home := func() {
-		until(r.t, "the app runs on node1", func() bool {
+		rig.Await(r.t, "the app runs on node1", func() bool {
 			alive := r.rec.alive("one")
 			return len(alive) == 1 && alive[0].Node == nodeName(1)
 		})
@@ -115,7 +117,7 @@ func (r *run) holds(fsync time.Duration) {
 		r.stays(quiet) // moving the store's leader also caused an election
 		r.strike(func(m *member) { send(syscall.SIGKILL, m.pid()) })
 		r.moves()
-		r.must(r.nodes[1].wait(patience))
+		r.must(r.nodes[1].wait(rig.Patience))
 		r.boot(1)
 		r.heal()
 		home()

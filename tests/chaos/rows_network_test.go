@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // networkRows returns the faults that cut links between hosts, drop frames or delay frames.
@@ -82,9 +84,9 @@ func networkRows() []row {
 			r.strike(func(*member) { r.must(r.net.part([]int{voter}, []int{1, 2, 3})) })
 			r.stays(lease.TTL)
 			send(syscall.SIGTERM, r.nodes[4].pid())
-			r.must(r.nodes[4].wait(patience))
+			r.must(r.nodes[4].wait(rig.Patience))
 			r.boot(4) // it tries the same voter first
-			until(r.t, "the app runs again", func() bool { return len(r.rec.alive("one")) == 1 })
+			rig.Await(r.t, "the app runs again", func() bool { return len(r.rec.alive("one")) == 1 })
 			r.heal()
 			r.rest(4)
 		}},

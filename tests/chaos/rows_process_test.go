@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var rankedPlan = plan{yaml: simply(ranked)}
@@ -43,13 +44,13 @@ func processRows() []row {
 			before := r.nodes[1].warden()
 			r.strike(func(m *member) { send(syscall.SIGKILL, before) })
 			r.stays(2 * lease.TTL)
-			until(r.t, "another warden", func() bool { w := r.nodes[1].warden(); return w != 0 && w != before })
+			rig.Await(r.t, "another warden", func() bool { w := r.nodes[1].warden(); return w != 0 && w != before })
 			r.heal()
 			r.rest(1)
 		}},
 		{name: "kill-app", what: "kill -9: app", plan: rankedPlan, do: func(r *run) {
 			r.strike(func(*member) { send(syscall.SIGKILL, leaderOf(r.old)) })
-			until(r.t, "the app is restarted in place", func() bool {
+			rig.Await(r.t, "the app is restarted in place", func() bool {
 				alive := r.rec.alive("one")
 				return len(alive) == 1 && alive[0].Instance != r.old.Instance && alive[0].Node == r.old.Node
 			})
@@ -70,7 +71,7 @@ func processRows() []row {
 			})
 			r.moves()
 			send(syscall.SIGCONT, warden)
-			until(r.t, "nothing of the old instance is left", func() bool { return r.current(r.old).End() != 0 })
+			rig.Await(r.t, "nothing of the old instance is left", func() bool { return r.current(r.old).End() != 0 })
 			r.returns()
 		}},
 		{name: "stop-all", what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {

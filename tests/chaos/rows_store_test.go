@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // storeRows returns the faults of the servers, of their data, and of the store itself.
@@ -153,7 +154,7 @@ func storeRows() []row {
 		}},
 		{name: "bucket", what: "the bucket is deleted", lossy: true, plan: rankedPlan, do: func(r *run) {
 			r.strike(func(*member) { r.must(r.deleteBucket()) })
-			until(r.t, "a new bucket with the app's record", func() bool {
+			rig.Await(r.t, "a new bucket with the app's record", func() bool {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				defer cancel()
 				value, _, err := r.obs.store.ReadKey(ctx, "app.one")
@@ -214,7 +215,7 @@ func (r *run) writesToThePast(leader int) {
 	r.strikeAt(leader, func(m *member) { r.must(r.net.isolate(m.host.i)) })
 	const key = "past"
 	var rev policy.Revision
-	until(r.t, "the others write without the leader", func() bool {
+	rig.Await(r.t, "the others write without the leader", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
 		_, last, err := present.store.ReadKey(ctx, key)
@@ -239,7 +240,7 @@ func (r *run) end(i int) {
 	r.t.Helper()
 	m := r.nodes[i]
 	send(syscall.SIGTERM, m.pid())
-	r.must(m.wait(patience))
+	r.must(m.wait(rig.Patience))
 	if code := m.cmd.ProcessState.ExitCode(); code != 0 {
 		r.fail("exit", "%s ended with %d:\n%s", m.name, code, tail(m.log, 5))
 	}
@@ -296,7 +297,7 @@ func (r *run) impostor(m *member) (code int, said string) {
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
 	r.must(at.start(cmd))
-	giveUp := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	giveUp := time.AfterFunc(rig.Patience, func() { _ = cmd.Process.Kill() })
 	defer giveUp.Stop()
 	_ = cmd.Wait()
 	return cmd.ProcessState.ExitCode(), out.String()

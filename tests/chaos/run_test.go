@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // lease is the lease of nodes with embedded servers. The function bound returns how long the
@@ -94,7 +95,7 @@ func (r *run) strikeAt(i int, fault func(m *member)) {
 func (r *run) moves() *trace.Instance {
 	r.t.Helper()
 	var begun *trace.Instance
-	until(r.t, "the app begins elsewhere", func() bool {
+	rig.Await(r.t, "the app begins elsewhere", func() bool {
 		for _, in := range r.rec.instances("one") {
 			if in.Begin() > r.hitAt && in.Instance != r.old.Instance && in.Node != r.old.Node {
 				begun = in

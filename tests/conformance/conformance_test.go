@@ -99,12 +99,7 @@ func newLab(t *testing.T) *lab {
 	l := &lab{played: map[string]int{}, begin: time.Now()}
 	go l.watch(t.Context())
 	leftover.RemoveAfter(t)
-	r, err := newRegent(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(r.end)
-	l.engines = append(l.engines, r)
+	l.engines = append(l.engines, newRegent(t))
 	if _, err := exec.LookPath("erl"); err == nil {
 		e, err := newErlang(t.TempDir(), port.Free(t, 1)[0])
 		if err != nil {

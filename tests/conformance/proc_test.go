@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/scenario"
 )
 
@@ -163,7 +164,6 @@ func (p *proc) begin() error {
 	if err != nil {
 		return err
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (p *proc) begin() error {
 		return err
 	}
 	cmd.Stdout, cmd.Stderr = w, w
-	err = cmd.Start()
+	err = rig.Spawn(cmd)
 	_ = w.Close()
 	if err != nil {
 		_ = out.Close()
@@ -322,7 +322,7 @@ func (c *cluster) Events() []scenario.Event {
 func (c *cluster) Calm() time.Duration { return 400 * time.Millisecond }
 
 // Patience implements scenario.World.
-func (c *cluster) Patience() time.Duration { return 30 * time.Second }
+func (c *cluster) Patience() time.Duration { return rig.Patience }
 
 // Close implements scenario.World.
 func (c *cluster) Close() {

@@ -3,7 +3,6 @@
 package conformance
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,10 +10,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
+	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/scenario"
 )
@@ -28,30 +28,8 @@ type regent struct {
 	seq     atomic.Int64
 }
 
-func newRegent(dir string) (*regent, error) {
-	r := &regent{dir: dir, program: filepath.Join(dir, "gonode")}
-	if out, err := exec.Command("go", "build", "-o", r.program, "./gonode").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build gonode: %w\n%s", err, out)
-	}
-	var err error
-	r.nats, err = server.NewServer(&server.Options{
-		ServerName: "conformance", Host: "127.0.0.1", Port: server.RANDOM_PORT, JetStream: true, StoreDir: filepath.Join(dir, "nats"), NoSigs: true, NoLog: true,
-	})
-	if err != nil {
-		return nil, err
-	}
-	r.nats.Start()
-	if !r.nats.ReadyForConnections(natsPatience) {
-		return nil, errors.New("the NATS server is not ready")
-	}
-	return r, nil
-}
-
-const natsPatience = 20 * time.Second
-
-func (r *regent) end() {
-	r.nats.Shutdown()
-	r.nats.WaitForShutdown()
+func newRegent(t *testing.T) *regent {
+	return &regent{dir: t.TempDir(), program: rig.Build(t, "./tests/conformance/gonode"), nats: rig.NATS(t, &server.Options{ServerName: "conformance", JetStream: true})}
 }
 
 // Name implements scenario.Engine.

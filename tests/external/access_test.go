@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -33,11 +33,11 @@ func least(cluster string) jwt.Permissions {
 func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
-	servers := startCluster(t, op.conf)
+	servers := rig.StartServers(t, op.conf)
 	w := newWorld(t, "", three...)
-	login := []string{"--server", urls(servers), "--creds", w.write("node.creds", string(newCreds(t, op.account, least(w.cluster))))}
-	full := w.write("full.creds", string(op.creds))
-	r := newRunWith(t, w, connect(t, urls(servers), nats.UserCredentials(full)), login, login)
+	login := []string{"--server", rig.URLs(servers), "--creds", w.Write("node.creds", string(newCreds(t, op.account, least(w.cluster))))}
+	full := w.Write("full.creds", string(op.creds))
+	r := newRunWith(t, w, rig.Connect(t, rig.URLs(servers), nats.UserCredentials(full)), login, login)
 	r.begin(3, []string{"s1", "s2", "s3"})
 	r.killAndReturn(2)
 	w.waitEvents("failover", append([]string{"--app", app}, login...)...)
@@ -45,7 +45,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	r.command("verify")
 	r.talks(login...)
 	r.command("takeover", app, "--to", "node3@lxw")
-	file := w.path("backup.json")
+	file := w.File("backup.json")
 	r.command("backup", file)
 	if out := r.command("restore", file); !strings.Contains(out, "app.myapp") || !strings.Contains(out, "the backup is not newer") {
 		t.Errorf("restore into the cluster it is of:\n%s", out)
@@ -56,13 +56,13 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	}
 	r.end()
 	for _, name := range three {
-		if said := r.nodes[name].said(); strings.Contains(strings.ToLower(said), "permissions violation") {
+		if said := r.nodes[name].Stderr(); strings.Contains(strings.ToLower(said), "permissions violation") {
 			t.Errorf("%s lacks a right:\n%s", name, said)
 		}
 	}
 	for _, s := range servers {
-		if log := string(read(t, s.log)); strings.Contains(log, "Violation") {
-			t.Errorf("%s:\n%s", s.name, log)
+		if log := s.Stderr(); strings.Contains(log, "Violation") {
+			t.Errorf("%s:\n%s", s.Name, log)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (r *threeNodes) talks(login ...string) {
 		{"node\nsend inbox again\nexit\n", `"node2@lxw"`, []string{"remsh", "node2@lxw"}},
 	} {
 		out, errOut, code := r.w.runWith(c.in, append(c.args, login...)...)
-		if code != 0 || waitNotice.ReplaceAllString(errOut, "") != "" || !strings.Contains(out, c.want) {
+		if code != 0 || rig.WithoutSlowNotices(errOut) != "" || !strings.Contains(out, c.want) {
 			r.t.Errorf("%s ended with %d, without %q:\n%s%s", strings.Join(c.args, " "), code, c.want, out, errOut)
 		}
 	}
@@ -96,41 +96,41 @@ func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 	t.Parallel()
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
-		w.write("cookie", testcookie.Of("another"))
+		w.Write("cookie", testcookie.Of("another"))
 	}
 	beside.cluster = "beside"
 	first := ours.must("cookie", "creds", "--stanza", "--system")
 	_, second, _ := strings.Cut(beside.must("cookie", "creds", "--stanza"), "accounts {\n")
-	s := startServer(t, withJetStream+strings.Replace(first, "accounts {\n", "accounts {\n"+strings.TrimSuffix(second, "}\n"), 1))
+	s := rig.StartServer(t, rig.JetStream+strings.Replace(first, "accounts {\n", "accounts {\n"+strings.TrimSuffix(second, "}\n"), 1))
 
-	n := ours.node("node1", "--server", s.url(""))
-	stranger := theirs.node("node2", "--server", s.url(""))
-	neighbour := beside.node("node1", "--server", s.url(""))
+	n := ours.node("node1", "--server", s.URL(""))
+	stranger := theirs.node("node2", "--server", s.URL(""))
+	neighbour := beside.node("node1", "--server", s.URL(""))
 	for _, w := range []*world{ours, beside} {
-		w.waitSessions(w.names, "--server", s.url(""))
-		if out := w.must("status", "--server", s.url(""), "--json"); strings.Contains(out, "node2@lxw") {
+		w.waitSessions(w.names, "--server", s.URL(""))
+		if out := w.must("status", "--server", s.URL(""), "--json"); strings.Contains(out, "node2@lxw") {
 			t.Errorf("cluster %s knows the node with another cookie:\n%s", w.cluster, out)
 		}
 	}
-	if strings.Contains(n.said(), "no credentials are sent") {
-		t.Errorf("a warning about missing credentials:\n%s", n.said())
+	if strings.Contains(n.Stderr(), "no credentials are sent") {
+		t.Errorf("a warning about missing credentials:\n%s", n.Stderr())
 	}
-	stranger.exits(refusal, 4)
-	if said := stranger.said(); !strings.Contains(said, "\nhint: ") || !strings.Contains(said, "--stanza") {
+	stranger.Exits(4)
+	if said := stranger.Stderr(); !strings.Contains(said, "\nhint: ") || !strings.Contains(said, "--stanza") {
 		t.Errorf("no hint for the cookie that the server does not know:\n%s", said)
 	}
-	if _, errOut, code := theirs.run("status", "--server", s.url("")); code != 4 {
+	if _, errOut, code := theirs.run("status", "--server", s.URL("")); code != 4 {
 		t.Errorf("a client with another cookie ended with %d:\n%s", code, errOut)
 	}
-	ours.must("start", app, "--on", "node1@lxw", "--server", s.url(""))
-	c := newCLI(ours, s.url(""))
+	ours.must("start", app, "--on", "node1@lxw", "--server", s.URL(""))
+	c := newCLI(ours, s.URL(""))
 	c.everything()
 	c.watches()
 	c.system()
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
-	beside.startAppAndStopNode(neighbour, "--server", s.url(""))
+	beside.startAppAndStopNode(neighbour, "--server", s.URL(""))
 }
 
 // TestNodeUsesNATSCLIContext: a node uses a context of the nats CLI. The context has a user with a
@@ -138,48 +138,48 @@ func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 func TestNodeUsesNATSCLIContext(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
-	files := newTLSFiles(t, w.dir)
-	s := startServer(t, withJetStream+fmt.Sprintf(`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }
+	files := newTLSFiles(t, w.Dir)
+	s := rig.StartServer(t, rig.JetStream+fmt.Sprintf(`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }
 tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }
 `, files.cert, files.key, files.ca))
 	w.context("prod", fmt.Sprintf(`{"description":"", "url":%q, "user":"alice", "password":"s3cr3t-word", "ca":%q, "cert":%q, "key":%q, "inbox_prefix":"_INBOX_prod"}`,
-		s.url(""), files.ca, files.cert, files.key))
+		s.URL(""), files.ca, files.cert, files.key))
 	w.context("wrong", fmt.Sprintf(`{"description":"", "url":%q, "user":"alice", "password":"wr0ng", "ca":%q, "cert":%q, "key":%q}`,
-		s.url(""), files.ca, files.cert, files.key))
+		s.URL(""), files.ca, files.cert, files.key))
 	n := w.node("node1", "--context", "prod")
 	tls := []string{"--tlsca", files.ca, "--tlscert", files.cert, "--tlskey", files.key}
-	nc := connect(t, s.url("alice:s3cr3t-word"), nats.RootCAs(files.ca), nats.ClientCert(files.cert, files.key))
+	nc := rig.Connect(t, s.URL("alice:s3cr3t-word"), nats.RootCAs(files.ca), nats.ClientCert(files.cert, files.key))
 	w.waitUp(nc, "node1")
 	if subs := subscriptions(t, s); !strings.Contains(subs, `"_INBOX_prod.`) {
 		t.Errorf("the inbox prefix of the context is not used: %s", subs)
 	}
 	w.must("status", "--context", "prod")
-	w.must(append([]string{"status", "--server", s.url("alice:s3cr3t-word")}, tls...)...)
+	w.must(append([]string{"status", "--server", s.URL("alice:s3cr3t-word")}, tls...)...)
 	if _, errOut, code := w.run("status", "--context", "wrong"); code != 4 {
 		t.Errorf("a context with a wrong password ended with %d:\n%s", code, errOut)
 	}
 	if _, errOut, code := w.run("status", "--context", "none"); code != 2 || !strings.Contains(errOut, "no such context") {
 		t.Errorf("a context that is not there ended with %d:\n%s", code, errOut)
 	}
-	checkSecret(t, "s3cr3t-word", w.path("state"))
-	checkSecret(t, "s3cr3t-word", w.path("run"))
+	checkSecret(t, "s3cr3t-word", w.File("state"))
+	checkSecret(t, "s3cr3t-word", w.File("run"))
 	w.startAppAndStopNode(n, "--context", "prod")
 
 	refused := newWorld(t, "", "node1")
-	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // this node does not trust the server's CA
+	refused.node("node1", "--server", s.URL("alice:s3cr3t-word")).Exits(4) // this node does not trust the server's CA
 	again := newWorld(t, "", "node1")
-	again.node("node1", append([]string{"--server", s.url("alice:wr0ng")}, tls...)...).exits(refusal, 4)
+	again.node("node1", append([]string{"--server", s.URL("alice:wr0ng")}, tls...)...).Exits(4)
 }
 
 // context writes a context of the nats CLI.
 func (w *world) context(name, text string) {
-	w.t.Helper()
-	dir := filepath.Join(w.dir, ".config", "nats", "context")
+	w.T.Helper()
+	dir := filepath.Join(w.Dir, ".config", "nats", "context")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, name+".json"), []byte(text), 0o600); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 }
 
@@ -187,16 +187,16 @@ func (w *world) context(name, text string) {
 func TestNodeLogsInWithNKeyFile(t *testing.T) {
 	t.Parallel()
 	seed, key := newUserKey(t)
-	s := startServer(t, withJetStream+"authorization { users: [ { nkey: "+key+" } ] }\n")
+	s := rig.StartServer(t, rig.JetStream+"authorization { users: [ { nkey: "+key+" } ] }\n")
 	w := newWorld(t, "", "node1")
-	file := w.write("node.nk", seed)
-	n := w.node("node1", "--server", s.url(""), "--nkey", file)
+	file := w.Write("node.nk", seed)
+	n := w.node("node1", "--server", s.URL(""), "--nkey", file)
 	option, err := nats.NkeyOptionFromSeed(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.waitUp(connect(t, s.url(""), option), "node1")
-	w.startAppAndStopNode(n, "--server", s.url(""), "--nkey", file)
+	w.waitUp(rig.Connect(t, s.URL(""), option), "node1")
+	w.startAppAndStopNode(n, "--server", s.URL(""), "--nkey", file)
 }
 
 // TestNodeOnLeafUsesBucketOnHub: a hub and a leaf server both have JetStream, each with its own
@@ -204,27 +204,27 @@ func TestNodeLogsInWithNKeyFile(t *testing.T) {
 func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)
-	hub := newServer(t, "hub", strings.Replace(withJetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))
-	hub.boot()
-	hub.waitHealthy()
-	leaf := newServer(t, "leaf", strings.Replace(withJetStream, "{", "{ domain: edge,", 1)+fmt.Sprintf("leafnodes { remotes: [ { url: \"nats://127.0.0.1:%d\" } ] }\n", p[0]))
-	leaf.boot()
-	leaf.waitHealthy()
+	hub := rig.NewServer(t, "hub", strings.Replace(rig.JetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))
+	hub.Boot()
+	rig.AwaitHealthy(hub)
+	leaf := rig.NewServer(t, "leaf", strings.Replace(rig.JetStream, "{", "{ domain: edge,", 1)+fmt.Sprintf("leafnodes { remotes: [ { url: \"nats://127.0.0.1:%d\" } ] }\n", p[0]))
+	leaf.Boot()
+	rig.AwaitHealthy(leaf)
 	w := newWorld(t, "", "node1", "node2")
-	atHub := w.node("node1", "--server", hub.url(""))
-	atLeaf := w.node("node2", "--server", leaf.url(""), "--js-domain", "hub")
-	nc := connect(t, hub.url(""))
+	atHub := w.node("node1", "--server", hub.URL(""))
+	atLeaf := w.node("node2", "--server", leaf.URL(""), "--js-domain", "hub")
+	nc := rig.Connect(t, hub.URL(""))
 	w.waitUp(nc, "node1")
 	w.waitUp(nc, "node2")
 	if js := jetStreamAt(t, leaf); strings.Contains(js, "KV_regent_default") {
 		t.Errorf("a bucket at the leaf: %s", js)
 	}
-	w.must("start", app, "--all", "--server", leaf.url(""), "--js-domain", "hub")
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
-	atHub.kill()
-	w.waitStart(15*time.Second, 2, []string{"node2"}, "failover")
-	w.waitEvents("failover", "--app", app, "--server", leaf.url(""), "--js-domain", "hub")
-	if code := atLeaf.terminate(); code != 0 {
+	w.must("start", app, "--all", "--server", leaf.URL(""), "--js-domain", "hub")
+	w.waitStart(1, []string{"node1"}, "normal")
+	atHub.Kill()
+	w.waitStart(2, []string{"node2"}, "failover")
+	w.waitEvents("failover", "--app", app, "--server", leaf.URL(""), "--js-domain", "hub")
+	if code := atLeaf.Terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
 }
@@ -233,14 +233,14 @@ func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 func TestLeafWithoutJetStreamForwardsToHub(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)
-	hub := newServer(t, "hub", strings.Replace(withJetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))
-	hub.boot()
-	hub.waitHealthy()
-	leaf := newServer(t, "leaf", fmt.Sprintf("leafnodes { remotes: [ { url: \"nats://127.0.0.1:%d\" } ] }\n", p[0]))
-	leaf.boot()
-	leaf.waitHealthy()
+	hub := rig.NewServer(t, "hub", strings.Replace(rig.JetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))
+	hub.Boot()
+	rig.AwaitHealthy(hub)
+	leaf := rig.NewServer(t, "leaf", fmt.Sprintf("leafnodes { remotes: [ { url: \"nats://127.0.0.1:%d\" } ] }\n", p[0]))
+	leaf.Boot()
+	rig.AwaitHealthy(leaf)
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", leaf.url(""), "--js-domain", "hub")
-	w.waitUp(connect(t, hub.url("")), "node1")
-	w.startAppAndStopNode(n, "--server", leaf.url(""), "--js-domain", "hub")
+	n := w.node("node1", "--server", leaf.URL(""), "--js-domain", "hub")
+	w.waitUp(rig.Connect(t, hub.URL("")), "node1")
+	w.startAppAndStopNode(n, "--server", leaf.URL(""), "--js-domain", "hub")
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -74,7 +75,7 @@ func (s *shop) promtool(before, after scrape, want map[string][]string) string {
 	}
 	rules, _ := filepath.Abs(monitoring + "alerts.yaml")
 	text, _ := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{{"interval": "1m", "input_series": series, "promql_expr_test": checks}}})
-	out, err := exec.Command("promtool", "test", "rules", s.write("rules-test.yaml", string(text))).CombinedOutput()
+	out, err := exec.Command("promtool", "test", "rules", s.Write("rules-test.yaml", string(text))).CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("promtool (in Debian's package prometheus): %v\n%s", err, out)
 	}
@@ -86,7 +87,7 @@ func TestAlertRules(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
-	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.path("broken"))
+	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.File("broken"))
 	s.apps = append(s.apps, "agent")
 	s.open()
 	untested := map[string]bool{}
@@ -107,7 +108,7 @@ func TestAlertRules(t *testing.T) {
 				t.Log(problem)
 			}
 		}()
-		within(t, patience, fmt.Sprintf("exactly %v fires", want), func() bool {
+		rig.Await(t, fmt.Sprintf("exactly %v fires", want), func() bool {
 			last = s.scrape()
 			problem = s.promtool(before, last, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: want})
 			return problem == ""
@@ -123,10 +124,10 @@ func TestAlertRules(t *testing.T) {
 	fires("")
 	s.must("undrain", "node1@lxw")
 
-	s.write("crash-billing", "")
+	s.Write("crash-billing", "")
 	s.run("start", "billing")
 	fires("RegentAppDown")
-	s.remove(s.path("crash-billing"))
+	s.Remove(s.File("crash-billing"))
 	s.must("reset", "billing")
 	s.awaitAllWell()
 
@@ -141,10 +142,10 @@ func TestAlertRules(t *testing.T) {
 	s.must("reset", "mailer")
 	s.must("start", "mailer")
 
-	s.write("broken-node2@lxw", "")
+	s.Write("broken-node2@lxw", "")
 	s.run("restart", "agent", "--on", "node2@lxw")
 	fires("RegentLocalAppDown")
-	s.remove(s.path("broken-node2@lxw"))
+	s.Remove(s.File("broken-node2@lxw"))
 	s.must("reset", "agent")
 	s.must("start", "agent")
 
@@ -159,7 +160,7 @@ func TestAlertRules(t *testing.T) {
 	s.config = good
 	s.configure(shopNodes...)
 
-	pid := s.nodes["node2"].Process.Pid
+	pid := s.nodes["node2"].PID
 	open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	var usual unix.Rlimit
 	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &usual)
@@ -171,11 +172,11 @@ func TestAlertRules(t *testing.T) {
 	s.setEpochBack("web")
 	fires("RegentTwoOwners")
 
-	s.nodes["node1"].kill()
+	s.nodes["node1"].Kill()
 	fires("RegentNodeDown")
-	s.nodes["node2"].kill()
+	s.nodes["node2"].Kill()
 	fires("RegentNoQuorum")
-	s.nodes["node3"].kill()
+	s.nodes["node3"].Kill()
 	fires("RegentUnreachable")
 	if len(untested) > 0 {
 		t.Errorf("no case fires %v", slices.Sorted(maps.Keys(untested)))
@@ -184,8 +185,8 @@ func TestAlertRules(t *testing.T) {
 
 // setEpochBack writes an app's record by hand, as nobody should.
 func (s *shop) setEpochBack(app string) {
-	js, ctx := streams(s.t, s.holder(testcookie.Of("external"), "node3")), s.t.Context()
-	within(s.t, patience, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
+	js, ctx := streams(s.T, s.holder(testcookie.Of("external"), "node3")), s.T.Context()
+	rig.Await(s.T, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
 		bucket, err := js.KeyValue(ctx, "regent_default")
 		if err != nil {
 			return false
@@ -205,13 +206,13 @@ func (s *shop) checkDashboard(healthy scrape) {
 	}
 	text, _ := os.ReadFile(monitoring + "grafana.json")
 	if err := json.Unmarshal(text, &dashboard); err != nil || len(dashboard.Panels) == 0 {
-		s.t.Fatalf("the dashboard has no panels: %v", err)
+		s.T.Fatalf("the dashboard has no panels: %v", err)
 	}
 	want := map[string][]string{}
 	for _, p := range dashboard.Panels {
 		want["group("+strings.ReplaceAll(p.Targets[0].Expr, "$job", "regent")+")"] = []string{"{}"}
 	}
 	if problem := s.promtool(healthy, healthy, want); problem != "" {
-		s.t.Error(problem)
+		s.T.Error(problem)
 	}
 }

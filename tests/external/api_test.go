@@ -16,6 +16,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nats.go/micro"
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // api sends requests to a node as a plain NATS client. It validates the replies
@@ -111,11 +113,11 @@ func (a *api) expect(verb, body string, code int) {
 // TestAPI checks everything that docs/api.md promises to a client that uses only NATS and JSON.
 func TestAPI(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	nc := connect(t, s.url(""))
+	s := rig.StartServer(t, rig.JetStream)
+	nc := rig.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1", "node2")
 	for _, name := range w.names {
-		w.node(name, "--server", s.url(""))
+		w.node(name, "--server", s.URL(""))
 	}
 	w.waitUp(nc, "node1")
 	w.waitUp(nc, "node2")
@@ -174,7 +176,7 @@ func TestAPI(t *testing.T) {
 	if _, err := nc.Request("regent.default.api.node9=40lxw.status", nil, 5*time.Second); err != nats.ErrNoResponders {
 		t.Errorf("a node that is not there: %v, want no responders", err)
 	}
-	w.waitEvents(`(?s)app_stopped.*Z +permit `, "--server", s.url(""))
+	w.waitEvents(`(?s)app_stopped.*Z +permit `, "--server", s.URL(""))
 	a.events()
 }
 

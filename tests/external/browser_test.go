@@ -19,6 +19,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // browser is one headless Chromium with one tab. Its methods fail the test.
@@ -65,7 +67,7 @@ func newBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) *browser {
 var scriptError = regexp.MustCompile(`Content Security Policy|Uncaught|TypeError|ReferenceError`)
 
 func try[T any](b *browser, a chromedp.Action[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, rig.Patience)
 	defer cancel()
 	return chromedp.Run(ctx, a)
 }
@@ -97,7 +99,7 @@ func (b *browser) text(selector string) string {
 func (b *browser) sees(selector, pattern string) {
 	b.t.Helper()
 	var seen []string
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(rig.Patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		text := b.text(selector)
 		if regexp.MustCompile(pattern).MatchString(text) {
 			return
@@ -125,7 +127,7 @@ func (b *browser) leaves(step chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	get(b, chromedp.Evaluate[bool](`window.old = true`))
 	b.do(step)
-	within(b.t, patience, "the next page loads", func() bool {
+	rig.Await(b.t, "the next page loads", func() bool {
 		loaded, _ := try(b, chromedp.Evaluate[bool](`!window.old && document.readyState === "complete"`))
 		return loaded
 	})

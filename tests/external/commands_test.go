@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // A file that is not a backup of this cluster causes a usage error before any server is asked. A
@@ -25,22 +26,22 @@ func TestBadBackupsAndRestoresFailCleanly(t *testing.T) {
 		"theirs":  {`{"schema":1,"cluster":"theirs","keys":[]}`, `a backup of cluster "theirs"`},
 		"damaged": {`{"schema":1,"cluster":"default","keys":[{"key":"app.a"}]}`, "a key has no name or no value"},
 	} {
-		_, errOut, code := w.run("restore", w.write(name+".json", c.text), "--server", "nats://127.0.0.1:1")
+		_, errOut, code := w.run("restore", w.Write(name+".json", c.text), "--server", "nats://127.0.0.1:1")
 		if code != 2 || !strings.Contains(errOut, c.says) {
 			t.Errorf("%s: exit %d, want 2 and %q:\n%s", name, code, c.says, errOut)
 		}
 	}
-	if _, _, code := w.run("restore", w.path("none.json")); code != 2 {
+	if _, _, code := w.run("restore", w.File("none.json")); code != 2 {
 		t.Errorf("a file that is not there: exit %d", code)
 	}
-	if _, errOut, code := w.run("backup", w.path("new.json"), "--server", "nats://127.0.0.1:1"); code != 5 || !strings.Contains(errOut, "hint: ") {
+	if _, errOut, code := w.run("backup", w.File("new.json"), "--server", "nats://127.0.0.1:1"); code != 5 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("no server: exit %d\n%s", code, errOut)
 	}
-	s := startServer(t, withJetStream)
-	if _, errOut, code := w.run("backup", w.path("new.json"), "--server", s.url("")); code != 5 || !strings.Contains(errOut, "bucket does not exist") {
+	s := rig.StartServer(t, rig.JetStream)
+	if _, errOut, code := w.run("backup", w.File("new.json"), "--server", s.URL("")); code != 5 || !strings.Contains(errOut, "bucket does not exist") {
 		t.Errorf("no cluster: exit %d\n%s", code, errOut)
 	}
-	after, err := os.ReadDir(w.dir)
+	after, err := os.ReadDir(w.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func TestEveryAPICommandHasARequestSchema(t *testing.T) {
 func TestDoctorJSONMatchesTextOutput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
-	out, errOut, code := w.run("doctor", "--json", "--config", w.path("cluster.yaml"), "--sname", "node1@lxw")
+	out, errOut, code := w.run("doctor", "--json", "--config", w.File("cluster.yaml"), "--sname", "node1@lxw")
 	var r doctor.Report
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Schema != 1 || len(r.Checks) < 6 {
 		t.Fatalf("%v: %s%s", err, out, errOut)
@@ -72,7 +73,7 @@ func TestDoctorJSONMatchesTextOutput(t *testing.T) {
 	if (code == 0) != r.OK {
 		t.Errorf("exit %d of %+v", code, r)
 	}
-	if err := os.Chmod(w.path("cookie"), 0o444); err != nil {
+	if err := os.Chmod(w.File("cookie"), 0o444); err != nil {
 		t.Fatal(err)
 	}
 	if out, errOut, code := w.run("doctor"); code != 1 || !strings.Contains(out, "failed   cookie") || !strings.Contains(out, "hint: run chmod 0400") {

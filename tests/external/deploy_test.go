@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // sleepers sets up nodes with an app that only sleeps, like the app in docs/deploy.md.
@@ -20,7 +21,7 @@ func sleepers(t *testing.T, names ...string) *world {
 	for _, name := range names {
 		list = append(list, name+"@lxw")
 	}
-	w.write("cluster.yaml", fmt.Sprintf("distributed:\n  - {app: myapp, timeout: 5s, nodes: [%s]}\nhosts: {lxw: 127.0.0.1}\napps:\n  myapp: {command: [/bin/sleep, infinity]}\n", strings.Join(list, ", ")))
+	w.Write("cluster.yaml", fmt.Sprintf("distributed:\n  - {app: myapp, timeout: 5s, nodes: [%s]}\nhosts: {lxw: 127.0.0.1}\napps:\n  myapp: {command: [/bin/sleep, infinity]}\n", strings.Join(list, ", ")))
 	return w
 }
 
@@ -28,19 +29,19 @@ func sleepers(t *testing.T, names ...string) *world {
 func TestDeploySingle(t *testing.T) {
 	t.Parallel()
 	w := sleepers(t, "node1", "node2")
-	s := newServer(t, "nats1", withJetStream)
-	tr := newTranscript(t, w, "regent ", regentPath+" ", "nats://nats.example:4222", s.url(""), "nats.conf", s.conf, "~/.regent.cookie", w.path("cookie"))
+	s := rig.NewServer(t, "nats1", rig.JetStream)
+	tr := newTranscript(t, w, "regent ", rig.Regent(t)+" ", "nats://nats.example:4222", s.URL(""), "nats.conf", s.Conf, "~/.regent.cookie", w.File("cookie"))
 	tr.run("regent cookie creds --stanza >> nats.conf")
 	tr.typed("nats-server --signal reload")
-	s.boot()
-	s.waitHealthy()
+	s.Boot()
+	rig.AwaitHealthy(s)
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
-	w.runsAt("node1@lxw", "--server", s.url(""))
+	w.runsAt("node1@lxw", "--server", s.URL(""))
 	tr.look(deployPage, "regent status --server nats://nats.example:4222")
 	said := tr.run("regent cookie creds --role operator --name alice --dir alice --server nats://nats.example:4222")
 	tr.typed("nats-server --signal reload")
-	s.letIn(said)
+	letIn(s, said)
 	tr.run("regent stop myapp --creds alice")
 	tr.look(deployPage, "regent events --creds alice | grep alice")
 	tr.run("regent cookie revoke alice")
@@ -53,12 +54,12 @@ func TestDeploySingle(t *testing.T) {
 func TestDeployOperator(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
-	servers := startCluster(t, op.conf)
+	servers := rig.StartServers(t, op.conf)
 	w := sleepers(t, "node1", "node2")
-	w.write("node.creds", string(newCreds(t, op.account, least(w.cluster))))
-	w.context("prod", fmt.Sprintf(`{"description":"","url":%q,"creds":%q}`, urls(servers), w.path("node.creds")))
+	w.Write("node.creds", string(newCreds(t, op.account, least(w.cluster))))
+	w.context("prod", fmt.Sprintf(`{"description":"","url":%q,"creds":%q}`, rig.URLs(servers), w.File("node.creds")))
 	const page = "nats://s1.example:4222,nats://s2.example:4222"
-	tr := newTranscript(t, w, "regent ", regentPath+" ", page, servers[0].url("")+","+servers[1].url(""), "~/.regent.cookie", w.path("cookie"))
+	tr := newTranscript(t, w, "regent ", rig.Regent(t)+" ", page, servers[0].URL("")+","+servers[1].URL(""), "~/.regent.cookie", w.File("cookie"))
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	w.runsAt("node1@lxw", "--context", "prod")
@@ -71,8 +72,8 @@ func TestDeployOperator(t *testing.T) {
 
 // runsAt waits until the app runs on a node and all nodes are known.
 func (w *world) runsAt(name string, login ...string) {
-	w.t.Helper()
-	within(w.t, 40*time.Second, "the app runs at "+name, func() bool {
+	w.T.Helper()
+	rig.Await(w.T, "the app runs at "+name, func() bool {
 		out, _, code := w.run(append([]string{"status"}, login...)...)
 		if code != 0 || !strings.Contains(out, "myapp  running  "+name) || strings.Count(out, "  up  ") != len(w.names) {
 			return false
@@ -99,19 +100,19 @@ func TestDeployMachines(t *testing.T) {
 	machines := newMachines(t, "a", "b", "c")
 	a, b := machines[0], machines[1]
 	config := firstYAML(t, "## Three machines, nothing else")
-	tr := newTranscript(t, a.w, "regent ", regentPath+" ", "~/.regent.cookie", a.w.path(".regent.cookie"), "~/.local/state/", a.w.path("state")+"/")
+	tr := newTranscript(t, a.w, "regent ", rig.Regent(t)+" ", "~/.regent.cookie", a.w.File(".regent.cookie"), "~/.local/state/", a.w.File("state")+"/")
 	on := func(m *computer) *transcript { tr.at = m; return tr }
 	for _, m := range machines {
-		m.w.write("cluster.yaml", config)
+		m.w.Write("cluster.yaml", config)
 	}
 	on(a).run("regent cookie init")
-	cookie, err := os.ReadFile(a.w.path(".regent.cookie"))
+	cookie, err := os.ReadFile(a.w.File(".regent.cookie"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range machines[1:] {
 		on(m).typed("scp a:.regent.cookie ~/.regent.cookie")
-		if err := os.WriteFile(m.w.path(".regent.cookie"), cookie, 0o400); err != nil {
+		if err := os.WriteFile(m.w.File(".regent.cookie"), cookie, 0o400); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,17 +140,17 @@ func TestDeployMachines(t *testing.T) {
 // their output.
 func rotates(machines []*computer) {
 	a := machines[0]
-	tr := newTranscript(a.w.t, a.w, "regent ", regentPath+" ", "~/.regent.cookie", a.w.path(".regent.cookie"))
+	tr := newTranscript(a.w.T, a.w, "regent ", a.w.Program+" ", "~/.regent.cookie", a.w.File(".regent.cookie"))
 	tr.at = a
 	tr.run("regent cookie init --cookie-file ~/.regent.cookie.next")
-	next, err := os.ReadFile(a.w.path(".regent.cookie.next"))
+	next, err := os.ReadFile(a.w.File(".regent.cookie.next"))
 	if err != nil {
 		tr.t.Fatal(err)
 	}
 	for _, m := range machines[1:] {
 		tr.at = m
 		tr.typed("scp a:.regent.cookie.next ~/.regent.cookie.next")
-		if err := os.WriteFile(m.w.path(".regent.cookie.next"), next, 0o400); err != nil {
+		if err := os.WriteFile(m.w.File(".regent.cookie.next"), next, 0o400); err != nil {
 			tr.t.Fatal(err)
 		}
 	}
@@ -158,7 +159,7 @@ func rotates(machines []*computer) {
 	for _, m := range machines {
 		tr.at = m
 		tr.typed("mv -f ~/.regent.cookie.next ~/.regent.cookie")
-		if err := os.Rename(m.w.path(".regent.cookie.next"), m.w.path(".regent.cookie")); err != nil {
+		if err := os.Rename(m.w.File(".regent.cookie.next"), m.w.File(".regent.cookie")); err != nil {
 			tr.t.Fatal(err)
 		}
 	}
@@ -206,7 +207,7 @@ func (m *computer) ip(t *testing.T, args ...string) {
 // environ returns the environment of a machine with all files in their usual places.
 func (m *computer) environ() []string {
 	var env []string
-	for _, kv := range m.w.environ() {
+	for _, kv := range m.w.Env {
 		if !strings.HasPrefix(kv, "REGENT_COOKIE_FILE=") {
 			env = append(env, kv)
 		}
@@ -218,9 +219,9 @@ func (m *computer) environ() []string {
 // and its node has a complete copy of the records.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
-	within(t, 60*time.Second, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
-		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, regentPath, "status")
-		cmd.Env, cmd.Dir = m.environ(), m.w.dir
+	rig.Await(t, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
+		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, rig.Regent(t), "status")
+		cmd.Env, cmd.Dir = m.environ(), m.w.Dir
 		out, err := cmd.Output()
 		for _, part := range parts {
 			if err != nil || !strings.Contains(string(out), part) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -23,9 +24,9 @@ var three = []string{"node1", "node2", "node3"}
 // stop.
 func TestFailoverOnOneExternalServer(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	r := newRun(t, s.url(""))
-	r.begin(1, []string{s.name})
+	s := rig.StartServer(t, rig.JetStream)
+	r := newRun(t, s.URL(""))
+	r.begin(1, []string{s.Name})
 	r.killAndReturn(2)
 	r.end()
 }
@@ -35,22 +36,22 @@ func TestFailoverOnOneExternalServer(t *testing.T) {
 // the restarts, so no app may move.
 func TestServerRestartsMoveNoApp(t *testing.T) {
 	t.Parallel()
-	servers := startCluster(t, "")
-	r := newRun(t, urls(servers))
+	servers := rig.StartServers(t, "")
+	r := newRun(t, rig.URLs(servers))
 	r.begin(3, []string{"s1", "s2", "s3"})
 	before, epochs := r.w.starts(), r.sessions()
 	for _, s := range servers {
-		s.restart()
-		waitAll(servers)
+		s.Restart()
+		rig.AwaitHealthy(servers...)
 	}
 	r.unmoved("a rolling restart", before, epochs)
 	for _, s := range servers {
-		s.stop()
+		s.Terminate()
 	}
 	for _, s := range servers {
-		s.boot()
+		s.Boot()
 	}
-	waitAll(servers)
+	rig.AwaitHealthy(servers...)
 	r.unmoved("a restart of all", before, epochs)
 	r.killAndReturn(2)
 	r.end()
@@ -61,7 +62,7 @@ func TestServerRestartsMoveNoApp(t *testing.T) {
 func (r *threeNodes) unmoved(what string, starts []instance, sessions []string) {
 	r.t.Helper()
 	for i, old := range r.records() {
-		within(r.t, patience, old.Name+" renews its lease after "+what, func() bool { return r.records()[i].revision > old.revision })
+		rig.Await(r.t, old.Name+" renews its lease after "+what, func() bool { return r.records()[i].revision > old.revision })
 	}
 	r.w.waitUp(r.nc, "node1")
 	if now := r.w.starts(); !slices.Equal(now, starts) || !now[0].alive() {
@@ -79,19 +80,19 @@ type threeNodes struct {
 	node   []string // flags of the nodes
 	client []string // flags of the commands
 	nc     *nats.Conn
-	nodes  map[string]*regentProcess
+	nodes  map[string]*rig.Process
 }
 
 func newRun(t *testing.T, url string) *threeNodes {
 	t.Helper()
-	return newRunWith(t, newWorld(t, "", three...), connect(t, url), []string{"--server", url}, []string{"--server", url})
+	return newRunWith(t, newWorld(t, "", three...), rig.Connect(t, url), []string{"--server", url}, []string{"--server", url})
 }
 
 // newRunWith starts three nodes. It takes separate flags for the nodes and for
 // client commands. nc must have all permissions.
 func newRunWith(t *testing.T, w *world, nc *nats.Conn, node, client []string) *threeNodes {
 	t.Helper()
-	r := &threeNodes{t: t, w: w, node: node, client: client, nodes: map[string]*regentProcess{}, nc: nc}
+	r := &threeNodes{t: t, w: w, node: node, client: client, nodes: map[string]*rig.Process{}, nc: nc}
 	for _, name := range three {
 		r.nodes[name] = r.w.node(name, node...)
 	}
@@ -110,7 +111,7 @@ func (r *threeNodes) command(args ...string) string {
 func (r *threeNodes) begin(replicas int, leaders []string) {
 	r.t.Helper()
 	r.command("start", app, "--all")
-	first := r.w.waitStart(patience, 1, []string{"node1"}, "normal")
+	first := r.w.waitStart(1, []string{"node1"}, "normal")
 	doc := r.w.waitStatus("a quorum", func(status.Document) bool { return true }, r.client...)
 	q, a := doc.Quorum, doc.Apps[0]
 	if q.Mode != status.External || !q.OK || q.Servers != replicas || !slices.Contains(leaders, q.Leader) {
@@ -124,7 +125,7 @@ func (r *threeNodes) begin(replicas int, leaders []string) {
 			r.t.Errorf("lease of %s: %s, want %v", rec.Name, rec.TTL, policy.ExternalTTL)
 		}
 	}
-	if said := r.nodes["node1"].said(); !strings.Contains(said, "ttl=20s") || !strings.Contains(said, "failover_at_most=21s") {
+	if said := r.nodes["node1"].Stderr(); !strings.Contains(said, "ttl=20s") || !strings.Contains(said, "failover_at_most=21s") {
 		r.t.Errorf("the log does not say what lease there is:\n%s", said)
 	}
 	if err := policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage).Validate(); err != nil {
@@ -146,7 +147,7 @@ type record struct {
 func (r *threeNodes) records() []record {
 	r.t.Helper()
 	js, all := streams(r.t, r.nc), make([]record, len(three))
-	within(r.t, patience, "the records of the nodes can be read", func() bool {
+	rig.Await(r.t, "the records of the nodes can be read", func() bool {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Second)
 		defer cancel()
 		kv, err := js.KeyValue(ctx, "regent_"+r.w.cluster)
@@ -183,15 +184,15 @@ func (r *threeNodes) sessions() []string {
 func (r *threeNodes) killAndReturn(n int) {
 	r.t.Helper()
 	killed := time.Now()
-	r.nodes["node1"].kill()
-	r.w.waitStart(15*time.Second, n, []string{"node2", "node3"}, "failover")
+	r.nodes["node1"].Kill()
+	r.w.waitStart(n, []string{"node2", "node3"}, "failover")
 	took := time.Since(killed)
 	r.t.Logf("failover %v after kill -9, with a Timeout of 1 s", took)
 	if took < time.Second {
 		r.t.Errorf("failover after %v, before its Timeout", took)
 	}
 	r.nodes["node1"] = r.w.node("node1", append([]string{"--start", app}, r.node...)...)
-	r.w.waitStart(30*time.Second, n+1, []string{"node1"}, "takeover")
+	r.w.waitStart(n+1, []string{"node1"}, "takeover")
 }
 
 // end stops the app everywhere, and then the nodes.
@@ -203,18 +204,18 @@ func (r *threeNodes) end() {
 		r.t.Errorf("%v runs after it was stopped", last)
 	}
 	// Each node learns from heartbeats where the app is started.
-	within(r.t, patience, "all nodes know that the app is stopped everywhere", func() bool {
+	rig.Await(r.t, "all nodes know that the app is stopped everywhere", func() bool {
 		return !slices.ContainsFunc(three, func(name string) bool {
 			doc, err := r.w.ask(r.nc, name)
 			return err != nil || doc.Apps[0].State != status.AppStopped || len(doc.Apps[0].StartedOn) != 0
 		})
 	})
 	for _, name := range three {
-		if code := r.nodes[name].terminate(); code != 0 {
+		if code := r.nodes[name].Terminate(); code != 0 {
 			r.t.Errorf("%s ended with %d after SIGTERM", name, code)
 		}
 	}
-	within(r.t, patience, "the nodes have closed their sessions", func() bool { // a replica may lag
+	rig.Await(r.t, "the nodes have closed their sessions", func() bool { // a replica may lag
 		return !slices.ContainsFunc(r.records(), func(rec record) bool { return rec.State != "closed" })
 	})
 }
@@ -223,54 +224,54 @@ func (r *threeNodes) end() {
 // different cookies can't share a cluster name.
 func TestTwoCookiesCannotShareAClusterName(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	nc := connect(t, s.url(""))
+	s := rig.StartServer(t, rig.JetStream)
+	nc := rig.Connect(t, s.URL(""))
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
-		w.write("cookie", testcookie.Of("another"))
+		w.Write("cookie", testcookie.Of("another"))
 	}
 	beside.cluster = "beside"
-	first := ours.node("node1", "--server", s.url(""))
+	first := ours.node("node1", "--server", s.URL(""))
 	ours.waitUp(nc, "node1")
-	stranger := theirs.node("node2", "--server", s.url(""))
-	neighbour := beside.node("node1", "--server", s.url(""))
+	stranger := theirs.node("node2", "--server", s.URL(""))
+	neighbour := beside.node("node1", "--server", s.URL(""))
 	beside.waitUp(nc, "node1")
-	stranger.exits(refusal, 4)
-	ours.startAppAndStopNode(first, "--server", s.url(""))
-	beside.startAppAndStopNode(neighbour, "--server", s.url(""))
+	stranger.Exits(4)
+	ours.startAppAndStopNode(first, "--server", s.URL(""))
+	beside.startAppAndStopNode(neighbour, "--server", s.URL(""))
 }
 
 // Two nodes have the same name but different data directories. Exactly one may
 // keep running, because a node is identified by its name alone.
 func TestOneOfTwoNodesWithTheSameNameExits(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	nc := connect(t, s.url(""))
+	s := rig.StartServer(t, rig.JetStream)
+	nc := rig.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1")
-	first := w.node("node1", "--server", s.url(""))
+	first := w.node("node1", "--server", s.URL(""))
 	w.waitUp(nc, "node1")
-	second := newWorld(t, "", "node1").node("node1", "--server", s.url(""))
-	second.exits(refusal, 7)
-	if first.ended() {
+	second := newWorld(t, "", "node1").node("node1", "--server", s.URL(""))
+	second.Exits(7)
+	if first.Ended() {
 		t.Fatal("the node that had the name ended")
 	}
-	w.startAppAndStopNode(first, "--server", s.url(""))
+	w.startAppAndStopNode(first, "--server", s.URL(""))
 }
 
 // Two nodes with the same name start at the same moment. Exactly one may keep
 // running.
 func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	nc := connect(t, s.url(""))
+	s := rig.StartServer(t, rig.JetStream)
+	nc := rig.Connect(t, s.URL(""))
 	w := [2]*world{newWorld(t, "", "node1"), newWorld(t, "", "node1")}
-	n := [2]*regentProcess{w[0].node("node1", "--server", s.url("")), w[1].node("node1", "--server", s.url(""))}
-	within(t, refusal, "one of two ends", func() bool { return n[0].ended() || n[1].ended() })
+	n := [2]*rig.Process{w[0].node("node1", "--server", s.URL("")), w[1].node("node1", "--server", s.URL(""))}
+	rig.Await(t, "one of two ends", func() bool { return n[0].Ended() || n[1].Ended() })
 	loser := 0
-	if n[1].ended() {
+	if n[1].Ended() {
 		loser = 1
 	}
-	n[loser].exits(time.Second, 7)
+	n[loser].Exits(7)
 	w[1-loser].waitUp(nc, "node1")
-	w[1-loser].startAppAndStopNode(n[1-loser], "--server", s.url(""))
+	w[1-loser].startAppAndStopNode(n[1-loser], "--server", s.URL(""))
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // The server adds a header that says who has sent a request. A malicious client
@@ -17,8 +19,8 @@ import (
 // right name and no false address. A revoked login must stay refused.
 func TestLoginCanNotForgeItsName(t *testing.T) {
 	t.Parallel()
-	w, s := withRoles(t, withJetStream)
-	key := s.letIn(w.makeLogin(s, "operator", "alice"))
+	w, s := withRoles(t, rig.JetStream)
+	key := letIn(s, w.makeLogin(s, "operator", "alice"))
 	forged := `Nats-Request-Info: {"user":"x","name_tag":"cookie","host":"10.9.9.9"}`
 	traced := "NATS/1.0\r\nNats-Trace-Dest: regent.default.node.x.ping\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" + forged
 	blocks := []string{
@@ -37,7 +39,7 @@ func TestLoginCanNotForgeItsName(t *testing.T) {
 	}
 	ask := func(block, subject string) string {
 		value := strings.Repeat("x", len(block)-len("NATS/1.0\r\nX: \r\n\r\n")) // the block must have the announced length
-		nc := connect(t, s.url(""), nkeyIn(t, w.path("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
+		nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		time.Sleep(150 * time.Millisecond) // a node accepts ten commands a second from each login
 		defer nc.Close()                   // the account has a low connection limit
@@ -60,7 +62,7 @@ func TestLoginCanNotForgeItsName(t *testing.T) {
 	if answered < 3 {
 		t.Errorf("only %d of these requests arrive", answered)
 	}
-	within(t, 10*time.Second, "the command is in the history", func() bool { return strings.Contains(w.must("events"), "permit true, by alice (operator)") })
+	rig.Await(t, "the command is in the history", func() bool { return strings.Contains(w.must("events"), "permit true, by alice (operator)") })
 	for line := range strings.Lines(w.must("events")) {
 		if strings.Contains(line, "permit") && (!strings.Contains(line, "by alice (operator)") || strings.Contains(line, "10.9.9.9")) {
 			t.Errorf("alice gave the command, and the history says %s", line)

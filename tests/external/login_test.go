@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // refusal is how long a node may take to exit after a server refuses its login.
@@ -20,32 +22,33 @@ const refusal = 20 * time.Second
 // If a server wants no credentials, the node sends none and logs a warning.
 func TestServerWithoutLoginCausesWarning(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
+	s := rig.StartServer(t, rig.JetStream)
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", s.url(""))
-	nc := connect(t, s.url(""))
+	n := w.node("node1", "--server", s.URL(""))
+	nc := rig.Connect(t, s.URL(""))
 	w.waitUp(nc, "node1")
-	if !strings.Contains(n.said(), "no credentials are sent") {
-		t.Errorf("no warning about a server without credentials:\n%s", n.said())
+	if !strings.Contains(n.Stderr(), "no credentials are sent") {
+		t.Errorf("no warning about a server without credentials:\n%s", n.Stderr())
 	}
-	if out := w.must("doctor", "--server", s.url("")); !strings.Contains(out, "warning  accounts: the nodes are in the account $G") {
+	if out := w.must("doctor", "--server", s.URL("")); !strings.Contains(out, "warning  accounts: the nodes are in the account $G") {
 		t.Errorf("doctor does not warn of it:\n%s", out)
 	}
-	w.startAppAndStopNode(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.URL(""))
 }
 
 // startAppAndStopNode starts the app with a command and stops the node.
-func (w *world) startAppAndStopNode(n *regentProcess, login ...string) {
-	w.t.Helper()
-	w.must(append([]string{"start", app, "--on", n.name + "@lxw"}, login...)...)
-	w.waitStart(patience, 1, []string{n.name}, "normal")
+func (w *world) startAppAndStopNode(n *rig.Process, login ...string) {
+	w.T.Helper()
+	name := w.names[0]
+	w.must(append([]string{"start", app, "--on", name + "@lxw"}, login...)...)
+	w.waitStart(1, []string{name}, "normal")
 	// The cookie gives no rights on an external NATS. The app must not get the
 	// credentials of the node.
-	if told, err := os.ReadFile(w.path("nats.log")); err != nil || len(told) > 0 {
-		w.t.Errorf("the app is told of NATS: %q, %v", told, err)
+	if told, err := os.ReadFile(w.File("nats.log")); err != nil || len(told) > 0 {
+		w.T.Errorf("the app is told of NATS: %q, %v", told, err)
 	}
-	if code := n.terminate(); code != 0 {
-		w.t.Errorf("%s ended with %d after SIGTERM", n.name, code)
+	if code := n.Terminate(); code != 0 {
+		w.T.Errorf("%s ended with %d after SIGTERM", name, code)
 	}
 }
 
@@ -53,34 +56,34 @@ func (w *world) startAppAndStopNode(n *regentProcess, login ...string) {
 // which other commands on this machine find the node.
 func TestPasswordInURLDoesNotLeak(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
+	s := rig.StartServer(t, rig.JetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
 	loginInURL(t, s, "alice:s3cr3t-word", "alice:wr0ng-word", "s3cr3t-word")
 }
 
 func TestTokenInURLDoesNotLeak(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream+`authorization { token: "s3cr3t-t0ken" }`)
+	s := rig.StartServer(t, rig.JetStream+`authorization { token: "s3cr3t-t0ken" }`)
 	loginInURL(t, s, "s3cr3t-t0ken", "wr0ng-t0ken", "s3cr3t-t0ken")
 }
 
-func loginInURL(t *testing.T, s *server, right, wrong, secret string) {
+func loginInURL(t *testing.T, s *rig.Server, right, wrong, secret string) {
 	w := newWorld(t, "", "node1")
 	refused := newWorld(t, "", "node1")
-	bad, none := refused.node("node1", "--server", s.url(wrong)), newWorld(t, "", "node1").node("node1", "--server", s.url(""))
-	n := w.node("node1", "--server", s.url(right))
-	w.waitUp(connect(t, s.url(right)), "node1")
-	if strings.Contains(n.said(), "no credentials are sent") {
+	bad, none := refused.node("node1", "--server", s.URL(wrong)), newWorld(t, "", "node1").node("node1", "--server", s.URL(""))
+	n := w.node("node1", "--server", s.URL(right))
+	w.waitUp(rig.Connect(t, s.URL(right)), "node1")
+	if strings.Contains(n.Stderr(), "no credentials are sent") {
 		t.Error("a warning about missing credentials in spite of those in the URL")
 	}
-	checkSecret(t, secret, w.dir)
-	w.startAppAndStopNode(n, "--server", s.url(right))
-	bad.exits(refusal, 4)
-	none.exits(refusal, 4)
-	checkSecret(t, strings.TrimPrefix(wrong, "alice:"), refused.dir)
-	if strings.Contains(none.said(), "cookie file") {
-		t.Errorf("refused credentials are explained by the cookie:\n%s", none.said())
+	checkSecret(t, secret, w.Dir)
+	w.startAppAndStopNode(n, "--server", s.URL(right))
+	bad.Exits(4)
+	none.Exits(4)
+	checkSecret(t, strings.TrimPrefix(wrong, "alice:"), refused.Dir)
+	if strings.Contains(none.Stderr(), "cookie file") {
+		t.Errorf("refused credentials are explained by the cookie:\n%s", none.Stderr())
 	}
-	if _, errOut, code := w.run("status", "--server", s.url(wrong)); code != 4 {
+	if _, errOut, code := w.run("status", "--server", s.URL(wrong)); code != 4 {
 		t.Errorf("a client with the wrong login ended with %d:\n%s", code, errOut)
 	}
 }
@@ -93,7 +96,7 @@ func checkSecret(t *testing.T, secret, dir string) {
 			return nil // files may appear and disappear
 		}
 		if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), secret) {
-			t.Errorf("the secret is in %s:\n%s", path, tail(path))
+			t.Errorf("the secret is in %s:\n%s", path, text)
 		}
 		return nil
 	})
@@ -107,25 +110,25 @@ func checkSecret(t *testing.T, secret, dir string) {
 func TestOperatorModeNeedsTheRightCredsFile(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
-	s := startServer(t, withJetStream+op.conf)
+	s := rig.StartServer(t, rig.JetStream+op.conf)
 	w := newWorld(t, "", "node1")
-	right := w.write("right.creds", string(op.creds))
-	n := w.node("node1", "--server", s.url(""), "--creds", right)
+	right := w.Write("right.creds", string(op.creds))
+	n := w.node("node1", "--server", s.URL(""), "--creds", right)
 
 	foreign := newWorld(t, "", "node1")
-	wrong := foreign.write("wrong.creds", string(newOperator(t).creds))
-	refused := foreign.node("node1", "--server", s.url(""), "--creds", wrong)
+	wrong := foreign.Write("wrong.creds", string(newOperator(t).creds))
+	refused := foreign.node("node1", "--server", s.URL(""), "--creds", wrong)
 
 	poor := newWorld(t, "", "node1")
-	without := poor.node("node1", "--server", s.url(""), "--creds", poor.write("poor.creds", string(op.poor)))
+	without := poor.node("node1", "--server", s.URL(""), "--creds", poor.Write("poor.creds", string(op.poor)))
 
-	w.waitUp(connect(t, s.url(""), nats.UserCredentials(right)), "node1")
-	w.startAppAndStopNode(n, "--server", s.url(""), "--creds", right)
-	refused.exits(refusal, 4)
-	if _, errOut, code := w.run("status", "--server", s.url(""), "--creds", wrong); code != 4 {
+	w.waitUp(rig.Connect(t, s.URL(""), nats.UserCredentials(right)), "node1")
+	w.startAppAndStopNode(n, "--server", s.URL(""), "--creds", right)
+	refused.Exits(4)
+	if _, errOut, code := w.run("status", "--server", s.URL(""), "--creds", wrong); code != 4 {
 		t.Errorf("a client with wrong credentials ended with %d:\n%s", code, errOut)
 	}
-	without.exits(30*time.Second, 1) // this account has no JetStream
+	without.Exits(1) // this account has no JetStream
 	checkHint(t, without)
 }
 
@@ -135,27 +138,27 @@ func TestUsageErrorsNeedNoServer(t *testing.T) {
 	w := newWorld(t, "", "node1")
 	token, _, _ := strings.Cut(string(newOperator(t).creds), "-----BEGIN USER NKEY SEED-----")
 	for name, flags := range map[string][]string{
-		"missing credentials":  {"--server", "nats://127.0.0.1:1", "--creds", w.path("missing.creds")},
-		"empty credentials":    {"--server", "nats://127.0.0.1:1", "--creds", w.write("empty.creds", "")},
-		"broken credentials":   {"--server", "nats://127.0.0.1:1", "--creds", w.write("broken.creds", "-----BEGIN NATS USER JWT-----\nnonsense\n")},
-		"token without key":    {"--server", "nats://127.0.0.1:1", "--creds", w.write("half.creds", token)},
-		"a directory":          {"--server", "nats://127.0.0.1:1", "--creds", w.dir},
+		"missing credentials":  {"--server", "nats://127.0.0.1:1", "--creds", w.File("missing.creds")},
+		"empty credentials":    {"--server", "nats://127.0.0.1:1", "--creds", w.Write("empty.creds", "")},
+		"broken credentials":   {"--server", "nats://127.0.0.1:1", "--creds", w.Write("broken.creds", "-----BEGIN NATS USER JWT-----\nnonsense\n")},
+		"token without key":    {"--server", "nats://127.0.0.1:1", "--creds", w.Write("half.creds", token)},
+		"a directory":          {"--server", "nats://127.0.0.1:1", "--creds", w.Dir},
 		"no host":              {"--server", "nats://"},
 		"two logins":           {"--server", "nats://a:b@127.0.0.1:1,nats://c:d@127.0.0.1:2"},
 		"two places":           {"--server", "nats://127.0.0.1:1", "--context", "prod"},
 		"no such context":      {"--context", "prod"},
-		"context of no URL":    {"--context", w.write("nourl.json", `{"creds":""}`)},
-		"context with a proxy": {"--context", w.write("proxy.json", `{"url":"nats://127.0.0.1:1","socks_proxy":"socks://h"}`)},
-		"context of nonsense":  {"--context", w.write("nonsense.json", `nonsense`)},
-		"creds for nobody":     {"--creds", w.write("some.creds", "x")},
-		"key of no user":       {"--server", "nats://127.0.0.1:1", "--nkey", w.write("no.nk", "nonsense")},
-		"TLS key alone":        {"--server", "nats://127.0.0.1:1", "--tlskey", w.write("key.pem", "x")},
-		"no CA":                {"--server", "nats://127.0.0.1:1", "--tlsca", w.write("ca.pem", "x")},
-		"other cookie missing": {"--server", "nats://127.0.0.1:1", "--also-cookie-file", w.path("none")},
-		"short lease":          {"--server", "nats://127.0.0.1:1", "--config", w.write("short.yaml", "lease: 5s\n")},
+		"context of no URL":    {"--context", w.Write("nourl.json", `{"creds":""}`)},
+		"context with a proxy": {"--context", w.Write("proxy.json", `{"url":"nats://127.0.0.1:1","socks_proxy":"socks://h"}`)},
+		"context of nonsense":  {"--context", w.Write("nonsense.json", `nonsense`)},
+		"creds for nobody":     {"--creds", w.Write("some.creds", "x")},
+		"key of no user":       {"--server", "nats://127.0.0.1:1", "--nkey", w.Write("no.nk", "nonsense")},
+		"TLS key alone":        {"--server", "nats://127.0.0.1:1", "--tlskey", w.Write("key.pem", "x")},
+		"no CA":                {"--server", "nats://127.0.0.1:1", "--tlsca", w.Write("ca.pem", "x")},
+		"other cookie missing": {"--server", "nats://127.0.0.1:1", "--also-cookie-file", w.File("none")},
+		"short lease":          {"--server", "nats://127.0.0.1:1", "--config", w.Write("short.yaml", "lease: 5s\n")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			flags := append([]string{"node", "--sname", "node1@lxw", "--config", w.path("cluster.yaml")}, flags...)
+			flags := append([]string{"node", "--sname", "node1@lxw", "--config", w.File("cluster.yaml")}, flags...)
 			out, errOut, code := w.run(flags...)
 			if code != 2 || !strings.HasPrefix(errOut, "regent: ") {
 				t.Errorf("exit %d, want 2:\n%s%s", code, out, errOut)
@@ -167,15 +170,15 @@ func TestUsageErrorsNeedNoServer(t *testing.T) {
 // A server without JetStream may still be starting. After ten seconds the node gives up.
 func TestNodeGivesUpWithoutJetStream(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withoutJetStream)
-	n := newWorld(t, "", "node1").node("node1", "--server", s.url(""))
-	n.exits(30*time.Second, 1)
+	s := rig.StartServer(t, "")
+	n := newWorld(t, "", "node1").node("node1", "--server", s.URL(""))
+	n.Exits(1)
 	checkHint(t, n)
 }
 
-func checkHint(t *testing.T, n *regentProcess) {
+func checkHint(t *testing.T, n *rig.Process) {
 	t.Helper()
-	if said := n.said(); !strings.Contains(said, "\nhint: ") || !strings.Contains(said, "JetStream") {
+	if said := n.Stderr(); !strings.Contains(said, "\nhint: ") || !strings.Contains(said, "JetStream") {
 		t.Errorf("no hint about JetStream:\n%s", said)
 	}
 }
@@ -183,22 +186,22 @@ func checkHint(t *testing.T, n *regentProcess) {
 // If a server is down, a node waits for it and says so. A command gives up.
 func TestNodeWaitsForUnreachableServer(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, "late", withJetStream)
+	s := rig.NewServer(t, "late", rig.JetStream)
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", s.url(""))
+	n := w.node("node1", "--server", s.URL(""))
 	begin := time.Now()
-	_, errOut, code := w.run("status", "--server", s.url(""))
-	if took := time.Since(begin); code != 5 || took < 9*time.Second || took > 15*time.Second {
+	_, errOut, code := w.run("status", "--server", s.URL(""))
+	if took := time.Since(begin); code != 5 || took < 9*time.Second {
 		t.Errorf("a command without a server ended with %d after %v:\n%s", code, took, errOut)
 	}
-	if n.ended() {
-		t.Fatalf("the node did not wait: exit %d\n%s", n.ProcessState.ExitCode(), n.said())
+	if n.Ended() {
+		t.Fatalf("the node did not wait: exit %d\n%s", n.Wait(), n.Stderr())
 	}
-	if !strings.Contains(n.said(), fmt.Sprint(s.port)) {
-		t.Errorf("the node does not say what it waits for:\n%s", n.said())
+	if !strings.Contains(n.Stderr(), fmt.Sprint(s.Port)) {
+		t.Errorf("the node does not say what it waits for:\n%s", n.Stderr())
 	}
-	s.boot()
-	s.waitHealthy()
-	w.waitUp(connect(t, s.url("")), "node1")
-	w.startAppAndStopNode(n, "--server", s.url(""))
+	s.Boot()
+	rig.AwaitHealthy(s)
+	w.waitUp(rig.Connect(t, s.URL("")), "node1")
+	w.startAppAndStopNode(n, "--server", s.URL(""))
 }

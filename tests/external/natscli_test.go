@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/natscli"
 )
 
@@ -23,38 +24,38 @@ type cli struct {
 }
 
 func newCLI(w *world, url string) *cli {
-	w.t.Helper()
-	c := &cli{world: w, nats: natscli.Path(w.t), url: url, context: "regent"}
+	w.T.Helper()
+	c := &cli{world: w, nats: natscli.Path(w.T), url: url, context: "regent"}
 	w.must("cookie", "creds", "--server", url, "--context", "regent")
 	return c
 }
 
 // output returns the output of a command of the nats CLI.
 func (c *cli) output(args ...string) string {
-	c.t.Helper()
-	cmd := exec.CommandContext(c.t.Context(), c.nats, append([]string{"--context", c.context}, args...)...)
-	cmd.Dir, cmd.Env = c.dir, c.environ()
+	c.T.Helper()
+	cmd := exec.CommandContext(c.T.Context(), c.nats, append([]string{"--context", c.context}, args...)...)
+	cmd.Dir, cmd.Env = c.Dir, c.Env
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		c.t.Errorf("nats %s: %v\n%s", strings.Join(args, " "), err, out)
+		c.T.Errorf("nats %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 	return string(out)
 }
 
 // shows runs a command. Its output must match all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	out := c.output(args...)
 	for _, p := range patterns {
 		if !regexp.MustCompile(p).MatchString(out) {
-			c.t.Errorf("nats %s: no %q in\n%s", strings.Join(args, " "), p, out)
+			c.T.Errorf("nats %s: no %q in\n%s", strings.Join(args, " "), p, out)
 		}
 	}
 }
 
 // system runs the nats CLI's server commands with the system account's login.
 func (c *cli) system() {
-	c.t.Helper()
+	c.T.Helper()
 	c.must("cookie", "creds", "--server", c.url, "--context", "regent-sys", "--system")
 	sys := &cli{world: c.world, nats: c.nats, url: c.url, context: "regent-sys"}
 	sys.shows([]string{"server", "ls"}, `alone `)
@@ -65,22 +66,22 @@ func (c *cli) system() {
 // user of that server.
 func TestNATSCLI(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
+	s := rig.StartServer(t, rig.JetStream)
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", s.url(""))
-	w.waitUp(connect(t, s.url("")), "node1")
-	w.must("start", app, "--on", "node1@lxw", "--server", s.url(""))
-	w.context("regent", `{"description":"","url":"`+s.url("")+`"}`)
-	c := &cli{world: w, nats: natscli.Path(t), url: s.url(""), context: "regent"}
+	n := w.node("node1", "--server", s.URL(""))
+	w.waitUp(rig.Connect(t, s.URL("")), "node1")
+	w.must("start", app, "--on", "node1@lxw", "--server", s.URL(""))
+	w.context("regent", `{"description":"","url":"`+s.URL("")+`"}`)
+	c := &cli{world: w, nats: natscli.Path(t), url: s.URL(""), context: "regent"}
 	c.everything()
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
 }
 
 // everything runs the commands of docs/nats-cli.md for one node that runs the app.
 func (c *cli) everything() {
-	c.t.Helper()
+	c.T.Helper()
 	c.waitEvents("app_started", "--server", c.url)
 	c.shows([]string{"kv", "ls"}, `regent_default .* regent cluster default: sessions \(node\.\*\) and ownership \(app\.\*\)`)
 	c.shows([]string{"kv", "ls", "regent_default"}, `(?m)^app\.myapp$`, `(?m)^node\.node1=40lxw$`)
@@ -88,7 +89,7 @@ func (c *cli) everything() {
 	c.shows([]string{"kv", "history", "regent_default", "app.myapp"}, `app\.myapp .* PUT .* \{"owner":"node1`)
 	c.shows([]string{"stream", "ls"}, `regent_default_events .* regent cluster default: history of transitions`)
 	c.shows([]string{"stream", "info", "KV_regent_default"}, `regent\.default\.kv\.>`)
-	within(c.t, 30*time.Second, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+	rig.Await(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
 		out := c.output("sub", "--stream", "regent_default_events", "--last-per-subject", "--wait", "2s", "regent.default.event.*.myapp")
 		return strings.Contains(out, `"type":"app_started","app":"myapp"`)
 	})
@@ -106,7 +107,7 @@ func (c *cli) everything() {
 
 // messages watches the messages that a command sends to a process.
 func (c *cli) messages() {
-	c.t.Helper()
+	c.T.Helper()
 	want := []*regexp.Regexp{
 		regexp.MustCompile(`Received on "regent\.\w+\.node\.node1=40lxw\.msg"`),
 		regexp.MustCompile(`Received on "regent\.\w+\.node\.cli-[0-9a-f]{8}=40lxw\.msg"`),
@@ -114,17 +115,17 @@ func (c *cli) messages() {
 	}
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(c.T.Context(), 30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.nats, "--context", c.context, "sub", "regent."+c.cluster+".node.>")
-	cmd.Dir, cmd.Env = c.dir, c.environ()
+	cmd.Dir, cmd.Env = c.Dir, c.Env
 	out, err := cmd.StdoutPipe()
 	cmd.Stderr = cmd.Stdout
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 	lines, seen := bufio.NewScanner(out), ""
@@ -142,23 +143,23 @@ func (c *cli) messages() {
 			return
 		}
 	}
-	c.t.Errorf("nats sub showed\n%s", seen)
+	c.T.Errorf("nats sub showed\n%s", seen)
 }
 
 // watches checks that "nats kv watch" prints the current records and then waits
 // for changes.
 func (c *cli) watches() {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), 30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.nats, "--context", c.context, "kv", "watch", "regent_default", "app.>")
-	cmd.Dir, cmd.Env = c.dir, c.environ()
+	cmd.Dir, cmd.Env = c.Dir, c.Env
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 	lines := bufio.NewScanner(out)
@@ -167,20 +168,20 @@ func (c *cli) watches() {
 			return
 		}
 	}
-	c.t.Errorf("nats kv watch ended without a record of the app: %v", lines.Err())
+	c.T.Errorf("nats kv watch ended without a record of the app: %v", lines.Err())
 }
 
 // views runs "stream view", which needs a terminal.
 func (c *cli) views() {
-	c.t.Helper()
+	c.T.Helper()
 	script, err := exec.LookPath("script")
 	if err != nil {
-		c.t.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
+		c.T.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
 		return
 	}
-	cmd := exec.CommandContext(c.t.Context(), script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25", "/dev/null")
-	cmd.Dir, cmd.Env = c.dir, c.environ()
+	cmd := exec.CommandContext(c.T.Context(), script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25", "/dev/null")
+	cmd.Dir, cmd.Env = c.Dir, c.Env
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), `"type":"app_started","app":"myapp"`) {
-		c.t.Errorf("nats stream view: %v\n%s", err, out)
+		c.T.Errorf("nats stream view: %v\n%s", err, out)
 	}
 }

@@ -5,19 +5,19 @@ package external
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestNight follows docs/operations.md through a bad night. tests/arch checks that each command of
 // that page is in one of the golden files.
 func TestNight(t *testing.T) {
 	o := newOnCall(t, "node2")
-	newer := o.path("regent-new")
-	build := start(t, exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.release=v2.0.0", "-o", newer, "github.com/regent/regent/cmd/regent"))
+	newer := rig.BuildIn(t, rig.Path("."), "./cmd/regent", "-ldflags=-s -w -X main.release=v2.0.0")
 	mounted := o.ownDisk("node3")
 	o.lists("node1", "node2", "node3")
 	o.boots("node1", "node2", "node3")
@@ -31,9 +31,6 @@ func TestNight(t *testing.T) {
 	o.chapter("3-voter-dead", o.voterDead)
 	o.chapter("4-quorum-lost", o.quorumLost)
 	o.chapter("5-machine-replaced", o.machineReplaced)
-	if <-build.done; !build.ProcessState.Success() {
-		t.Fatalf("%v: %v", build.Args, build.ProcessState)
-	}
 	o.chapter("6-upgrade", func() { o.upgrade(newer) })
 	o.chapter("7-morning", o.morning)
 }
@@ -42,7 +39,7 @@ func TestNight(t *testing.T) {
 func (o *onCall) lists(names ...string) {
 	// A loaded machine needs a longer lease than the default. But a lost quorum lasts one lease.
 	o.config = fmt.Sprintf("lease: 8s\nhosts: {lxw: 127.0.0.1}\ndistributed:\n  - {app: myapp, timeout: 1s, nodes: [%s@lxw]}\n"+
-		"apps:\n  myapp: {command: [/bin/sh, %s], env: {WORLD: %s}}\n", strings.Join(names, "@lxw, "), o.path("app.sh"), o.dir)
+		"apps:\n  myapp: {command: [/bin/sh, %s], env: {WORLD: %s}}\n", strings.Join(names, "@lxw, "), o.File("app.sh"), o.Dir)
 	o.configure("node1", "node2", "node3") // only the first boot reads the voters from the file
 }
 
@@ -63,24 +60,24 @@ func (o *onCall) boots(names ...string) {
 func (o *onCall) ownDisk(name string) bool {
 	dir := o.data(name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		o.t.Fatal(err)
+		o.T.Fatal(err)
 	}
 	if syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=8g,mode=700") != nil {
 		return false
 	}
-	o.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	o.T.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return true
 }
 
 // resize changes the size of a node's disk. A small disk fills up quickly, but doctor warns about it.
 func (o *onCall) resize(name, size string) {
 	if err := syscall.Mount("tmpfs", o.data(name), "tmpfs", syscall.MS_REMOUNT, "size="+size); err != nil {
-		o.t.Fatal(err)
+		o.T.Fatal(err)
 	}
 }
 
 func (o *onCall) allWell() {
-	o.t.Helper()
+	o.T.Helper()
 	o.sees("regent status --check")
 }
 
@@ -99,13 +96,13 @@ func (o *onCall) diskFull() {
 	junk := o.data("node3") + "/junk"
 	o.resize("node3", "16m")
 	if os.WriteFile(junk, make([]byte, 16<<20), 0o600) == nil {
-		o.t.Fatal("the disk is not full")
+		o.T.Fatal("the disk is not full")
 	}
 	o.sees("regent status --check", "node3@lxw", "disk is full", "[exit 1]")
 	o.sees("regent status", "myapp  running  node1@lxw")
 	o.sees("regent doctor --on node3@lxw", "disk full", "[exit 1]")
 	o.happens("The operator frees some space.")
-	o.remove(junk)
+	o.Remove(junk)
 	o.resize("node3", "8g")
 	o.allWell()
 	o.sees("regent voters", "!incomplete", "!unknown")
@@ -113,7 +110,7 @@ func (o *onCall) diskFull() {
 
 func (o *onCall) voterDead() {
 	o.happens("node1 dies. It is a voter, and it runs the app.")
-	o.nodes["node1"].kill()
+	o.nodes["node1"].Kill()
 	o.sees("regent status", "node1@lxw  down", "myapp  running  node2@lxw")
 	o.sees("regent status --check", "node1@lxw", "[exit 1]")
 	o.sees("regent why myapp")
@@ -124,7 +121,7 @@ func (o *onCall) voterDead() {
 
 func (o *onCall) quorumLost() {
 	o.happens("node3 dies too.")
-	o.nodes["node3"].kill()
+	o.nodes["node3"].Kill()
 	o.sees("regent status", "no quorum: 1 of 3 voters is up, 2 are needed", "!myapp  running")
 	o.sees("regent status --check", "no quorum", "[exit 2]")
 	o.sees("regent why myapp", "quorum")
@@ -157,15 +154,15 @@ func (o *onCall) machineReplaced() {
 
 func (o *onCall) upgrade(newer string) {
 	o.types("regent backup before.json")
-	o.program = newer
+	o.Program = newer
 	for i, name := range []string{"node2", "node3", "node4"} {
 		if i == 0 {
 			o.types("regent drain node2@lxw --dry-run", "node3@lxw")
 		}
 		o.types("regent drain " + name + "@lxw --reason upgrade")
 		o.happens("The operator installs the new version, and restarts " + name + ".")
-		if code := o.nodes[name].terminate(); code != 0 {
-			o.t.Fatalf("%s ended with %d", name, code)
+		if code := o.nodes[name].Terminate(); code != 0 {
+			o.T.Fatalf("%s ended with %d", name, code)
 		}
 		o.boots(name)
 		o.healthy(name, 3, "node2", "node3", "node4")
@@ -187,8 +184,8 @@ func (o *onCall) morning() {
 	o.starts() // fails if the app has ever met a second instance
 	o.stopAll()
 	for name, n := range o.nodes {
-		if raw := regexp.MustCompile(`.*(STREAM\.[A-Z]|WARN.*the last events).*`).FindString(n.said()); raw != "" {
-			o.t.Errorf("the log of %s confuses the operator: %s", name, raw)
+		if raw := regexp.MustCompile(`.*(STREAM\.[A-Z]|WARN.*the last events).*`).FindString(n.Stderr()); raw != "" {
+			o.T.Errorf("the log of %s confuses the operator: %s", name, raw)
 		}
 	}
 }
@@ -206,7 +203,7 @@ func TestNightOfTheApp(t *testing.T) {
 
 func (o *onCall) appFails() {
 	o.happens("A new release of the app can't find its database.")
-	o.write("app.sh", "echo 'no database' >&2; exit 1\n")
+	o.Write("app.sh", "echo 'no database' >&2; exit 1\n")
 	o.try("regent restart myapp", nil) // the restart may return before the crash, or report it
 	o.sees("regent status --check", "myapp", "[exit 2]")
 	o.sees("regent why myapp | grep -o 'no database' | uniq", "no database")
@@ -214,7 +211,7 @@ func (o *onCall) appFails() {
 	o.types("regent stop myapp --reason repair")
 	o.sees("regent why myapp | head -2", "repair")
 	o.happens("The operator repairs the app.")
-	o.write("app.sh", script)
+	o.Write("app.sh", script)
 	o.types("regent reset myapp")
 	o.types("regent start myapp")
 	o.allWell()
@@ -241,11 +238,9 @@ func (o *onCall) appOrders() {
 
 func (o *onCall) majorityLost() {
 	o.happens("The machines of node2 and node3 are lost for good.")
-	if err := o.nodes["node3"].Process.Signal(syscall.SIGSTOP); err != nil { // or it may help to prove node2's death
-		o.t.Fatal(err)
-	}
-	o.nodes["node2"].kill()
-	o.nodes["node3"].kill()
+	o.nodes["node3"].Signal(syscall.SIGSTOP) // or it may help to prove node2's death
+	o.nodes["node2"].Kill()
+	o.nodes["node3"].Kill()
 	o.sees("regent status --check", "no quorum: 1 of 3 voters is up", "myapp should run", "node2@lxw does not answer", "node3@lxw does not answer", "[exit 2]")
 	o.types("regent recover", "nothing has changed", "[exit 1]") // nobody answers the question
 	o.types("regent recover --yes", "Recovered")

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestNodeJS: a JavaScript client with the normal NATS library starts an app, moves it and follows
@@ -23,7 +25,7 @@ func TestNodeJS(t *testing.T) {
 		}
 	}
 	w := newWorld(t, "", "node1", "node2")
-	dir := w.path("nodejs")
+	dir := w.File("nodejs")
 	if err := os.CopyFS(dir, os.DirFS("../../examples/nodejs")); err != nil {
 		t.Fatal(err)
 	}
@@ -33,12 +35,12 @@ func TestNodeJS(t *testing.T) {
 		}
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
-	s := startServer(t, withJetStream+w.must("cookie", "creds", "--stanza"))
+	s := rig.StartServer(t, rig.JetStream+w.must("cookie", "creds", "--stanza"))
 	for _, name := range w.names {
-		w.node(name, "--server", s.url(""))
+		w.node(name, "--server", s.URL(""))
 	}
-	w.must("cookie", "creds", "--dir", filepath.Join(dir, "creds"), "--server", s.url(""))
-	w.waitSessions(w.names, "--server", s.url(""))
+	w.must("cookie", "creds", "--dir", filepath.Join(dir, "creds"), "--server", s.URL(""))
+	w.waitSessions(w.names, "--server", s.URL(""))
 	out, err := inDir(t, dir, "node", "demo.mjs", "creds", app, "node1@lxw", "node2@lxw")
 	if err != nil {
 		t.Fatalf("demo.mjs: %v\n%s", err, out)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // pager is a webhook.
@@ -52,7 +53,7 @@ func (p *pager) set(mode string) {
 
 func (p *pager) awaitRefusals(t *testing.T, n int) {
 	t.Helper()
-	within(t, patience, "a sender tries", func() bool {
+	rig.Await(t, "a sender tries", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.refused >= n
@@ -71,7 +72,7 @@ func (p *pager) gets(t *testing.T, want ...string) {
 			t.Fatalf("the receiver has got %q, want %q", got, want)
 		}
 	}()
-	within(t, patience, "the notices arrive", func() bool {
+	rig.Await(t, "the notices arrive", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, n := range p.received {
@@ -87,10 +88,10 @@ func TestNotify(t *testing.T) {
 	s, p := newShop(t).open(), &pager{}
 	hook := httptest.NewServer(p)
 	t.Cleanup(hook.Close)
-	var senders []*regentProcess
-	send := func(args ...string) *regentProcess {
-		sender := s.launch(fmt.Sprint("notify", len(senders)), append([]string{"notify"}, args...)...)
-		within(t, patience, "the sender is ready", func() bool { return strings.Contains(sender.said(), "ready") })
+	var senders []*rig.Process
+	send := func(args ...string) *rig.Process {
+		sender := s.Begin(append([]string{"notify"}, args...)...)
+		rig.Await(t, "the sender is ready", func() bool { return strings.Contains(sender.Stderr(), "ready") })
 		senders = append(senders, sender)
 		return sender
 	}
@@ -111,8 +112,8 @@ func TestNotify(t *testing.T) {
 	move("node1")
 	move("node3")
 	p.awaitRefusals(t, 1)
-	first.terminate()
-	second.terminate()
+	first.Terminate()
+	second.Terminate()
 	move("node2")
 	p.set("")
 	first = send(webhook...)
@@ -127,18 +128,18 @@ func TestNotify(t *testing.T) {
 	p.set("hangs")
 	move("node3")
 	p.awaitRefusals(t, 1)
-	first.kill()
+	first.Kill()
 	p.set("")
 	send(webhook...)
 	send(webhook...)
 	p.gets(t, "takeover* node3")
 
-	s.nodes["node1"].kill()
-	s.nodes["node2"].kill()
+	s.nodes["node1"].Kill()
+	s.nodes["node2"].Kill()
 	p.gets(t, "quorum_lost*", "quorum_lost*")
 	for _, want := range []string{": takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`} {
-		within(t, patience, "the command gets "+want, func() bool {
-			text, _ := os.ReadFile(s.path("notices"))
+		rig.Await(t, "the command gets "+want, func() bool {
+			text, _ := os.ReadFile(s.File("notices"))
 			return strings.Contains(string(text), want)
 		})
 	}
@@ -147,8 +148,8 @@ func TestNotify(t *testing.T) {
 	p.gets(t, "quorum_back*", "quorum_back*")
 
 	for _, sender := range senders {
-		if strings.Contains(sender.said(), "secret") {
-			t.Errorf("the log has the URL:\n%s", sender.said())
+		if strings.Contains(sender.Stderr(), "secret") {
+			t.Errorf("the log has the URL:\n%s", sender.Stderr())
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var scripted = flag.Bool("night", false, "run the scripted night; takes a minute")
@@ -36,22 +38,22 @@ func newOnCall(t *testing.T, survivor string) *onCall {
 
 // chapter runs one part of the story, and compares it with its file.
 func (o *onCall) chapter(name string, story func()) {
-	o.t.Helper()
+	o.T.Helper()
 	begun, path := time.Now(), filepath.Join("testdata", "night", name+".txt")
 	golden, err := os.ReadFile(path)
 	if err != nil && !*rewrite {
-		o.t.Fatal(err)
+		o.T.Fatal(err)
 	}
 	o.golden, o.seen = string(golden), ""
 	story()
-	o.t.Logf("%s took %v", name, time.Since(begun).Round(time.Second))
+	o.T.Logf("%s took %v", name, time.Since(begun).Round(time.Second))
 	switch {
 	case *rewrite:
 		if err := os.WriteFile(path, []byte(o.seen), 0o644); err != nil {
-			o.t.Fatal(err)
+			o.T.Fatal(err)
 		}
 	case o.seen != o.golden:
-		o.t.Fatalf("%s has more than the operator saw:\n%s", path, strings.TrimPrefix(o.golden, o.seen))
+		o.T.Fatalf("%s has more than the operator saw:\n%s", path, strings.TrimPrefix(o.golden, o.seen))
 	}
 }
 
@@ -62,25 +64,25 @@ func (o *onCall) expected(entry string) bool {
 }
 
 func (o *onCall) record(entry string) {
-	o.t.Helper()
+	o.T.Helper()
 	if !*rewrite && !o.expected(entry) {
 		want, _, _ := strings.Cut(strings.TrimPrefix(o.golden, o.seen), "\n\n$ ")
-		o.t.Fatalf("the operator sees\n%s\nbut the golden file has\n%s\n\n(make scripted-night TESTFLAGS=-rewrite)", entry, want)
+		o.T.Fatalf("the operator sees\n%s\nbut the golden file has\n%s\n\n(make scripted-night TESTFLAGS=-rewrite)", entry, want)
 	}
 	o.seen += entry
 }
 
 // happens tells the reader of the golden file what the test does to the cluster.
 func (o *onCall) happens(text string) {
-	o.t.Helper()
+	o.T.Helper()
 	o.record("# " + text + "\n\n")
 }
 
 // try runs a shell line. It returns the entry for the golden file, and whether the entry has all
 // the words. An exit code other than 0 counts as a failure unless it is among the words.
 func (o *onCall) try(line string, words []string) (entry string, ok bool) {
-	cmd := exec.CommandContext(o.t.Context(), "timeout", "90", "/bin/sh", "-c", line)
-	cmd.Dir, cmd.Env = o.dir, append(o.environ(), "PATH="+filepath.Dir(regentPath)+":"+os.Getenv("PATH"))
+	cmd := exec.CommandContext(o.T.Context(), "timeout", "90", "/bin/sh", "-c", line)
+	cmd.Dir, cmd.Env = o.Dir, append(o.Env, "PATH="+filepath.Dir(rig.Regent(o.T))+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	text := o.masked(string(out))
 	ok = err == nil
@@ -98,10 +100,10 @@ func (o *onCall) try(line string, words []string) (entry string, ok bool) {
 // types runs a command once. The output must have the words, but none that begins with "!".
 // The words hold even with -rewrite.
 func (o *onCall) types(line string, words ...string) {
-	o.t.Helper()
+	o.T.Helper()
 	entry, ok := o.try(line, words)
 	if !ok {
-		o.t.Fatalf("want %q:\n%s", words, entry)
+		o.T.Fatalf("want %q:\n%s", words, entry)
 	}
 	o.record(entry)
 }
@@ -109,17 +111,17 @@ func (o *onCall) types(line string, words ...string) {
 // sees repeats a command that changes nothing, until the cluster has reached the state in the
 // golden file. With -rewrite it waits until the output has the words and no longer changes.
 func (o *onCall) sees(line string, words ...string) {
-	o.t.Helper()
+	o.T.Helper()
 	var last string
 	changed := time.Now()
-	for deadline := changed.Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := changed.Add(rig.Patience); ; time.Sleep(100 * time.Millisecond) {
 		entry, ok := o.try(line, words)
 		if entry != last {
 			last, changed = entry, time.Now()
 		}
 		late := time.Now().After(deadline)
 		if late && !ok {
-			o.t.Fatalf("want %q:\n%s", words, entry)
+			o.T.Fatalf("want %q:\n%s", words, entry)
 		}
 		if late || ok && (o.expected(entry) && !*rewrite || *rewrite && time.Since(changed) > time.Second) {
 			o.record(entry)
@@ -133,7 +135,6 @@ var nightly = []struct {
 	pattern *regexp.Regexp
 	mask    string
 }{
-	{waitNotice, ""},
 	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|clocks)\b.*\n( +hint: .*\n)?`), ""},
 	{regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?(Z| UTC)?`), "TIME"},
 	{regexp.MustCompile(`\b(\d+(\.\d+)? ?(µs|ms|s|m|h))+\b`), "Ns"},
@@ -157,7 +158,7 @@ var nightly = []struct {
 }
 
 func (o *onCall) masked(text string) string {
-	text = strings.ReplaceAll(text, o.dir, "~")
+	text = strings.ReplaceAll(rig.WithoutSlowNotices(text), o.Dir, "~")
 	for _, v := range nightly {
 		text = v.pattern.ReplaceAllString(text, v.mask)
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // A person uses the page in a real browser. With -rewrite, the tests also make the pictures of the documentation.
@@ -24,7 +26,7 @@ import (
 func TestPageFollowsAFailover(t *testing.T) {
 	t.Parallel()
 	s := newShop(t).open()
-	ui, link := s.ui("ui")
+	ui, link := s.ui()
 	b := newBrowser(t)
 	b.do(chromedp.EmulateViewport(1180, 800))
 	b.open(link)
@@ -37,7 +39,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 
 	// What the person is typing survives the updates.
 	b.do(chromedp.Focus("#filter input"), chromedp.KeyEvent("sched"))
-	s.nodes["node1"].kill()
+	s.nodes["node1"].Kill()
 	b.sees("#a-web b", "^node2@lxw$")
 	b.sees("#strip", "needs attention.*4 of 4 apps running.*If one more voter goes down")
 	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
@@ -47,14 +49,14 @@ func TestPageFollowsAFailover(t *testing.T) {
 
 	s.start("node1")
 	s.awaitAllWell()
-	s.write("crash-billing", "")
+	s.Write("crash-billing", "")
 	s.run("restart", "billing")
 	b.open(siteOf(link))
 	b.sees("#strip", "billing should run, but does not")
 	b.sees("tbody tr[id]", "^billing (failed|backoff).* can't open the database")
 	b.picture("apps", 400)
 	b.isAccessible()
-	s.remove(s.path("crash-billing"))
+	s.Remove(s.File("crash-billing"))
 	s.must("reset", "billing")
 	b.sees("#strip", "All is well")
 
@@ -64,9 +66,9 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.sees("#forecast #n-node1\\@lxw", "runs it web would move to node2@lxw, and be down for 2s to 21s")
 	b.sees("#log", "node2@lxw listening, with epoch 2 .*node1@lxw listening, with epoch 3 .*node1@lxw served request 2")
 	b.picture("app", 600)
-	s.write("say", "<script>window.hacked=1</script><img src=x> \x1b[31mred\x1b]0;title\a\u202e\n")
+	s.Write("say", "<script>window.hacked=1</script><img src=x> \x1b[31mred\x1b]0;title\a\u202e\n")
 	b.sees("#log", "<script>window.hacked=1</script><img src=x> red\ufffd]0;title\ufffd\ufffd")
-	s.remove(s.path("say"))
+	s.Remove(s.File("say"))
 	b.isAccessible()
 
 	// A link to one moment comes from another site, as in a chat.
@@ -85,20 +87,20 @@ func TestPageFollowsAFailover(t *testing.T) {
 
 	// The page says when its picture is old.
 	b.open(siteOf(link))
-	s.nodes["node1"].kill()
-	s.nodes["node2"].kill()
+	s.nodes["node1"].Kill()
+	s.nodes["node2"].Kill()
 	b.sees("#strip", "^No quorum .*1 of 3 voters is up, 2 are needed")
 	b.sees("#a-mailer", "killed when its lease ends")
-	s.nodes["node3"].kill()
+	s.nodes["node3"].Kill()
 	b.sees("#strip", "^The cluster does not answer this picture is from")
 	s.start(shopNodes...)
 	b.sees("#strip", "quorum ok")
-	_ = ui.Process.Signal(syscall.SIGSTOP) // like a laptop that has slept
+	ui.Signal(syscall.SIGSTOP) // like a laptop that has slept
 	b.sees("#offline", "Not live")
 	b.sees("#age", `1\d s ago`)
-	_ = ui.Process.Signal(syscall.SIGCONT)
+	ui.Signal(syscall.SIGCONT)
 	b.sees("#offline", "^$")
-	ui.terminate()
+	ui.Terminate()
 	b.sees("#offline", "can't reach regent")
 }
 
@@ -106,7 +108,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 	t.Parallel()
 	s := newShop(t).open()
 	s.must("cookie", "creds", "--role", "operator", "--name", "alice", "--dir", "alice")
-	_, link := s.ui("ui", "--creds", "alice")
+	_, link := s.ui("--creds", "alice")
 	site, b := siteOf(link), newBrowser(t)
 	b.do(chromedp.EmulateViewport(1180, 800))
 	b.open(link)
@@ -187,7 +189,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	for range 5 {
 		b.open(siteOf(link) + "/do") // a small page; leaving a large one takes time too
 		b.open(siteOf(link))
-		within(t, patience, "the page is painted", func() bool {
+		rig.Await(t, "the page is painted", func() bool {
 			at, err := try(b, chromedp.Evaluate[int](`Math.round(performance.getEntriesByName("first-contentful-paint")[0].startTime)`))
 			if err == nil {
 				paints = append(paints, at)
@@ -212,8 +214,8 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 		b.open(url)
 		var other float64
 		var measuring sync.WaitGroup
-		measuring.Go(func() { other = cpuShare(s.nodes["node2"].Process.Pid) })
-		own := cpuShare(s.nodes["node1"].Process.Pid)
+		measuring.Go(func() { other = cpuShare(s.nodes["node2"].PID) })
+		own := cpuShare(s.nodes["node1"].PID)
 		measuring.Wait()
 		return own - other
 	}

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // These tests use the page without a browser, so also without JavaScript. page_test.go has those with a browser.
@@ -42,20 +44,20 @@ func TestPageOfANodeKeepsToTheRoles(t *testing.T) {
 	otto.gets("/", http.StatusUnauthorized, "Log in")
 	otto.posts(pause, http.StatusUnauthorized, "Log in")
 
-	s.nodes["node1"].kill()
-	s.nodes["node2"].kill()
+	s.nodes["node1"].Kill()
+	s.nodes["node2"].Kill()
 	vera.gets("/events", http.StatusOK, `No quorum(?s:.*)comes from the files of node3@lxw(?s:.*)takeover`)
 }
 
 func TestPageOnAnExternalNATS(t *testing.T) {
 	t.Parallel()
-	w, s := withRoles(t, withJetStream)
-	s.letIn(w.makeLogin(s, "operator", "otto"))
-	_, link := w.ui("ui", "--creds", "otto")
+	w, s := withRoles(t, rig.JetStream)
+	letIn(s, w.makeLogin(s, "operator", "otto"))
+	_, link := w.ui("--creds", "otto")
 	otto := visit(t, link)
 	otto.gets("/apps/"+app, http.StatusOK, `myapp runs on node1@lxw(?s:.*)Epoch 1 on node1@lxw`)
 	otto.posts(otto.previews("do=stop&app="+app, "myapp stops on node1@lxw")+"&reason=<b>backup", http.StatusOK, "Stop myapp")
 	otto.gets("/", http.StatusOK, `otto \(operator\).*&lt;b&gt;backup`)
-	s.stop()
+	s.Terminate()
 	otto.gets("/", http.StatusOK, `The cluster does not answer(?s:.*)this picture is from(?s:.*)myapp`)
 }

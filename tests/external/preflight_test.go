@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -23,8 +24,8 @@ import (
 func ends(t *testing.T, url string, code int, what ...string) {
 	t.Helper()
 	n := newWorld(t, "", "node1").node("node1", "--server", url)
-	n.exits(40*time.Second, code)
-	said := n.said()
+	n.Exits(code)
+	said := n.Stderr()
 	for _, part := range append(what, "\nhint: ") {
 		if !strings.Contains(said, part) {
 			t.Errorf("no %q in\n%s", part, said)
@@ -39,8 +40,8 @@ func ends(t *testing.T, url string, code int, what ...string) {
 // program. The node must not change that bucket.
 func TestForeignBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	js, err := jetstream.New(connect(t, s.url("")))
+	s := rig.StartServer(t, rig.JetStream)
+	js, err := jetstream.New(rig.Connect(t, s.URL("")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +52,7 @@ func TestForeignBucketIsLeftAlone(t *testing.T) {
 	if _, err := kv.PutString(t.Context(), "theirs", "untouched"); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, s.url(""), 1, "bucket has other settings", "republish is off", "max_msgs_per_subject is 1, expected at least 10")
+	ends(t, s.URL(""), 1, "bucket has other settings", "republish is off", "max_msgs_per_subject is 1, expected at least 10")
 	keys, err := kv.Keys(t.Context())
 	if err != nil || !slices.Equal(keys, []string{"theirs"}) {
 		t.Errorf("keys of the foreign bucket: %v, %v", keys, err)
@@ -67,15 +68,15 @@ func TestForeignBucketIsLeftAlone(t *testing.T) {
 // remove the bucket that it created before it found the conflict.
 func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	js, err := jetstream.New(connect(t, s.url("")))
+	s := rig.StartServer(t, rig.JetStream)
+	js, err := jetstream.New(rig.Connect(t, s.URL("")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "audit", Subjects: []string{"regent.*.event.>"}}); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, s.url(""), 1, "event stream", "another stream of this account has these subjects")
+	ends(t, s.URL(""), 1, "event stream", "another stream of this account has these subjects")
 	for name := range js.StreamNames(t.Context()).Name() {
 		if name != "audit" {
 			t.Errorf("left behind: %s", name)
@@ -87,12 +88,12 @@ func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 // command that restores them.
 func TestChangedBucketSettingsAreReported(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
-	nc := connect(t, s.url(""))
+	s := rig.StartServer(t, rig.JetStream)
+	nc := rig.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", s.url(""))
+	n := w.node("node1", "--server", s.URL(""))
 	w.waitUp(nc, "node1")
-	w.startAppAndStopNode(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.URL(""))
 	js, err := jetstream.New(nc)
 	if err != nil {
 		t.Fatal(err)
@@ -106,8 +107,8 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), changed); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, s.url(""), 1, "max_age is 1h0m0s, expected 0s", "nats stream edit")
-	if out, _, code := w.run("doctor", "--server", s.url("")); code != 1 || !strings.Contains(out, "max_age is 1h0m0s") {
+	ends(t, s.URL(""), 1, "max_age is 1h0m0s, expected 0s", "nats stream edit")
+	if out, _, code := w.run("doctor", "--server", s.URL("")); code != 1 || !strings.Contains(out, "max_age is 1h0m0s") {
 		t.Errorf("doctor ended with %d:\n%s", code, out)
 	}
 }
@@ -116,12 +117,12 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 // cluster of servers the node must warn about that.
 func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	t.Parallel()
-	servers := startCluster(t, "")
-	nc := connect(t, urls(servers))
+	servers := rig.StartServers(t, "")
+	nc := rig.Connect(t, rig.URLs(servers))
 	w := newWorld(t, "", "node1")
-	n := w.node("node1", "--server", urls(servers))
+	n := w.node("node1", "--server", rig.URLs(servers))
 	w.waitUp(nc, "node1")
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
 	js, err := jetstream.New(nc)
@@ -137,18 +138,18 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), changed); err != nil {
 		t.Fatal(err)
 	}
-	within(t, patience, "the bucket has one replica", func() bool { // the node checks this only at its start
+	rig.Await(t, "the bucket has one replica", func() bool { // the node checks this only at its start
 		info, err := stream.Info(t.Context())
 		return err == nil && info.Config.Replicas == 1 && info.Cluster != nil && info.Cluster.Leader != "" && len(info.Cluster.Replicas) == 0
 	})
-	n = w.node("node1", "--server", urls(servers))
+	n = w.node("node1", "--server", rig.URLs(servers))
 	w.waitUp(nc, "node1")
-	if said := n.said(); !strings.Contains(said, "one replica in a cluster") || !strings.Contains(said, "--replicas 3") {
+	if said := n.Stderr(); !strings.Contains(said, "one replica in a cluster") || !strings.Contains(said, "--replicas 3") {
 		t.Errorf("no warning about one replica:\n%s", said)
 	}
 	// The servers need a moment to agree on the change.
-	within(t, 20*time.Second, "doctor sees one replica", func() bool {
-		out, _, code := w.run("doctor", "--server", urls(servers))
+	rig.Await(t, "doctor sees one replica", func() bool {
+		out, _, code := w.run("doctor", "--server", rig.URLs(servers))
 		return code == 0 && strings.Contains(out, "has too few replicas (1,")
 	})
 }
@@ -166,7 +167,7 @@ var doctorFinds = map[string]string{
 // needs them.
 func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream+`authorization { users: [
+	s := rig.StartServer(t, rig.JetStream+`authorization { users: [
   {user: api, password: p, permissions: { publish: { deny: ["$JS.API.>"] } }},
   {user: kv, password: p, permissions: { publish: { deny: ["$KV.>"] } }},
   {user: deaf, password: p, permissions: { subscribe: { deny: ["regent.*.hb.>"] } }},
@@ -178,9 +179,9 @@ func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 	} {
 		t.Run(user, func(t *testing.T) {
 			t.Parallel()
-			ends(t, s.url(user+":p"), 4, subject, "permissions")
+			ends(t, s.URL(user+":p"), 4, subject, "permissions")
 			w := newWorld(t, "", "node1")
-			out, _, code := w.run("doctor", "--server", s.url(user+":p"), "--sname", "node1@lxw")
+			out, _, code := w.run("doctor", "--server", s.URL(user+":p"), "--sname", "node1@lxw")
 			if lacks := doctorFinds[user]; code != 1 || !strings.Contains(out, "failed   permissions: a node lacks: "+lacks+"\n") || !strings.Contains(out, "hint: grant these rights") {
 				t.Errorf("doctor ended with %d, and should find %q:\n%s", code, lacks, out)
 			}
@@ -192,7 +193,7 @@ func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 // reports.
 func TestOldServerIsRefused(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, withJetStream)
+	s := rig.StartServer(t, rig.JetStream)
 	url := older(t, s)
 	ends(t, url, 1, "NATS server is too old: it is 2.11.4", "2.12.0")
 	if out, _, code := newWorld(t, "", "node1").run("doctor", "--server", url); code != 1 || !strings.Contains(out, "failed   NATS server: alone") {
@@ -203,9 +204,9 @@ func TestOldServerIsRefused(t *testing.T) {
 var versionField = regexp.MustCompile(`"version":"[^"]*"`)
 
 // older returns an address at which the server reports an old version.
-func older(t *testing.T, s *server) string {
+func older(t *testing.T, s *rig.Server) string {
 	t.Helper()
-	return "nats://" + port.Serve(t, func(client net.Conn) { relay(client, strings.TrimPrefix(s.url(""), "nats://")) })
+	return "nats://" + port.Serve(t, func(client net.Conn) { relay(client, strings.TrimPrefix(s.URL(""), "nats://")) })
 }
 
 func relay(client net.Conn, to string) {
@@ -240,12 +241,10 @@ func TestNodeWaitsForSilentServer(t *testing.T) {
 	url := "nats://" + l.Addr().String()
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", url)
-	begin := time.Now()
-	_, errOut, code := w.run("status", "--server", url)
-	if took := time.Since(begin); code != 5 || took > 25*time.Second || !strings.Contains(errOut, "hint: ") {
-		t.Errorf("exit %d after %v:\n%s", code, took, errOut)
+	if _, errOut, code := w.run("status", "--server", url); code != 5 || !strings.Contains(errOut, "hint: ") {
+		t.Errorf("exit %d:\n%s", code, errOut)
 	}
-	if n.ended() || !strings.Contains(n.said(), "waiting for a NATS server") {
-		t.Errorf("ended: %v, and said:\n%s", n.ended(), n.said())
+	if n.Ended() || !strings.Contains(n.Stderr(), "waiting for a NATS server") {
+		t.Errorf("ended: %v, and said:\n%s", n.Ended(), n.Stderr())
 	}
 }

@@ -15,38 +15,39 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/roletable"
 )
 
 // withRoles sets up a cluster whose app runs on node1. The server's configuration is the output of
 // "cookie creds --stanza" plus the given text.
-func withRoles(t *testing.T, more string, flags ...string) (*world, *server) {
+func withRoles(t *testing.T, more string, flags ...string) (*world, *rig.Server) {
 	t.Helper()
 	w := newWorld(t, "", "node1")
-	s := startServer(t, more+w.must(append([]string{"cookie", "creds", "--stanza"}, flags...)...))
-	w.node("node1", append(flags, "--server", s.url(""), "--start", app)...)
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
+	s := rig.StartServer(t, more+w.must(append([]string{"cookie", "creds", "--stanza"}, flags...)...))
+	w.node("node1", append(flags, "--server", s.URL(""), "--start", app)...)
+	w.waitStart(1, []string{"node1"}, "normal")
 	return w, s
 }
 
 var newUser = regexp.MustCompile(`account (\S+), in the configuration of each NATS server, and of no other account:\n  (\{ nkey: (\w+), .* # \w+)\nThen run: `)
 
 // makeLogin makes a login in the named directory. It returns the output of the command.
-func (w *world) makeLogin(s *server, role, name string, flags ...string) string {
-	w.t.Helper()
-	return w.must(append([]string{"cookie", "creds", "--role", role, "--name", name, "--dir", name, "--server", s.url("")}, flags...)...)
+func (w *world) makeLogin(s *rig.Server, role, name string, flags ...string) string {
+	w.T.Helper()
+	return w.must(append([]string{"cookie", "creds", "--role", role, "--name", name, "--dir", name, "--server", s.URL("")}, flags...)...)
 }
 
 // letIn takes the output of "cookie creds" and adds the user in it to the
 // server's configuration. It returns the user's public key.
-func (s *server) letIn(said string) string {
-	s.t.Helper()
+func letIn(s *rig.Server, said string) string {
+	s.T.Helper()
 	found := newUser.FindStringSubmatch(said)
 	if found == nil {
-		s.t.Fatalf("it does not say which user the server needs:\n%s", said)
+		s.T.Fatalf("it does not say which user the server needs:\n%s", said)
 	}
 	users := "  " + found[1] + " {\n    users: [\n"
-	s.reload(users, users+found[2]+"\n")
+	s.Reload(users, users+found[2]+"\n")
 	return found[3]
 }
 
@@ -54,15 +55,15 @@ func (s *server) letIn(said string) string {
 // lists.
 func TestRolesTable(t *testing.T) {
 	t.Parallel()
-	w, s := withRoles(t, withJetStream)
+	w, s := withRoles(t, rig.JetStream)
 	for _, role := range roletable.Who[:3] {
-		s.letIn(w.makeLogin(s, role, role))
+		letIn(s, w.makeLogin(s, role, role))
 	}
 	for _, c := range roletable.Read(t, app, "node1@lxw") {
 		for _, role := range roletable.Who {
 			with := slices.Clone(c.Args)
 			if role != "cookie" {
-				with = append(with, "--cookie-file", w.path("none"))
+				with = append(with, "--cookie-file", w.File("none"))
 				if with[0] != "cookie" || with[1] != "creds" {
 					with = append(with, "--creds", role)
 				}
@@ -74,7 +75,7 @@ func TestRolesTable(t *testing.T) {
 			}
 		}
 	}
-	if _, errOut, code := w.run("start", app, "--type", "permanent", "--cookie-file", w.path("none"), "--creds", "operator"); code != 4 {
+	if _, errOut, code := w.run("start", app, "--type", "permanent", "--cookie-file", w.File("none"), "--creds", "operator"); code != 4 {
 		t.Errorf("an operator has made an app permanent: exit code %d, %s", code, errOut)
 	}
 }
@@ -84,18 +85,18 @@ func TestRolesTable(t *testing.T) {
 // the role.
 func TestRolesAreEnforced(t *testing.T) {
 	t.Parallel()
-	w, s := withRoles(t, withJetStream)
-	w.must("cookie", "creds", "--dir", "nodes", "--server", s.url(""))
+	w, s := withRoles(t, rig.JetStream)
+	w.must("cookie", "creds", "--dir", "nodes", "--server", s.URL(""))
 	for _, r := range access.Roles {
-		s.letIn(w.makeLogin(s, string(r), string(r)))
+		letIn(s, w.makeLogin(s, string(r), string(r)))
 	}
-	node := connect(t, s.url(""), nkeyIn(t, w.path("nodes/nkey")))
+	node := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("nodes/nkey")))
 	heard, err := node.SubscribeSync(">")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range access.Roles {
-		nc := connect(t, s.url(""), nkeyIn(t, w.path(string(r)+"/nkey")), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+		nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File(string(r)+"/nkey")), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		key := nc.Opts.Nkey
 		api := "regent.default.api.node1=40lxw."
 		for _, v := range service.Verbs() {
@@ -156,9 +157,9 @@ func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
 		server string
 		flags  []string
 	}{
-		"usual names": {withJetStream, nil},
-		"a domain":    {strings.Replace(withJetStream, "{", "{ domain: hub,", 1), []string{"--js-domain", "hub"}},
-		"TLS":         {withJetStream + fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", files.cert, files.key), []string{"--tlsca", files.ca}},
+		"usual names": {rig.JetStream, nil},
+		"a domain":    {strings.Replace(rig.JetStream, "{", "{ domain: hub,", 1), []string{"--js-domain", "hub"}},
+		"TLS":         {rig.JetStream + fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", files.cert, files.key), []string{"--tlsca", files.ca}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -167,23 +168,23 @@ func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
 			if _, errOut, code := w.run("status", "--creds", "alice"); code != 4 || !strings.Contains(errOut, "don't have the key of alice") {
 				t.Errorf("before the server knows the key: exit %d\n%s", code, errOut)
 			}
-			key := s.letIn(said)
+			key := letIn(s, said)
 			w.must("status", "--creds", "alice")
 			w.must("doctor", "--creds", "alice")
-			s.letIn(w.must(append([]string{"cookie", "creds", "--role", "viewer", "--name", "victor", "--context", "victor", "--server", s.url("")}, c.flags...)...))
+			letIn(s, w.must(append([]string{"cookie", "creds", "--role", "viewer", "--name", "victor", "--context", "victor", "--server", s.URL("")}, c.flags...)...))
 			w.must("events", "--context", "victor")
 			if _, errOut, code := w.run("stop", app, "--all", "--context", "victor"); code != 4 || !strings.Contains(errOut, "victor has the role viewer") {
 				t.Errorf("a viewer stops an app: exit %d\n%s", code, errOut)
 			}
 			w.must("stop", app, "--all", "--creds", "alice")
 			w.waitEvents(`stop everywhere, by alice \(operator\) from alone`, "--creds", "alice")
-			s.letIn(w.makeLogin(s, "operator", "bob", append(c.flags, "--expires", "1s")...))
+			letIn(s, w.makeLogin(s, "operator", "bob", append(c.flags, "--expires", "1s")...))
 
 			if out := w.must(append([]string{"cookie", "revoke", "alice"}, c.flags...)...); !strings.HasSuffix(out, "Then run: nats-server --signal reload\n  "+key+"\n") {
 				t.Errorf("revoke says\n%s", out)
 			}
 			for who, why := range map[string]string{"alice": "this login was revoked", "bob": "this login has expired"} {
-				within(t, 10*time.Second, who+" is refused", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
+				rig.Await(t, who+" is refused", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
 				for _, command := range [][]string{{"status"}, {"start", app, "--on", "node1@lxw"}} {
 					if _, errOut, code := w.run(append(command, "--creds", who)...); code != 4 || !strings.Contains(errOut, why) || !strings.Contains(errOut, "hint: ") {
 						t.Errorf("%s as %s: exit %d\n%s", command[0], who, code, errOut)
@@ -204,7 +205,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 	w := newWorld(t, "", "node1")
 	stanza := w.must("cookie", "creds", "--stanza")
 	const ours = "    jetstream: enabled\n"
-	s := startServer(t, withJetStream+strings.NewReplacer(
+	s := rig.StartServer(t, rig.JetStream+strings.NewReplacer(
 		"accounts {\n", `accounts {
   GOOD { users: [ { user: good, password: p } ] }
   STOP { users: [ { user: stop, password: p } ], imports: [ { service: { account: REGENT_default, subject: "regent.default.api.*.stop" } } ] }
@@ -214,8 +215,8 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 		ours, ours+`    imports: [ { stream: { account: LEAK, subject: "regent.default.>" } } ]
 `,
 		"    users: [\n      { nkey", "    users: [\n      { user: same, password: p }\n      { nkey").Replace(stanza))
-	w.node("node1", "--server", s.url(""), "--start", app)
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
+	w.node("node1", "--server", s.URL(""), "--start", app)
+	w.waitStart(1, []string{"node1"}, "normal")
 	for user, want := range map[string]string{
 		"":     "ok       accounts: the nodes are in REGENT_default. ",
 		"good": "ok       accounts: the app is in GOOD and does not reach the nodes in REGENT_default\n",
@@ -223,9 +224,9 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 		"stop": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
 		"leak": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
 	} {
-		args := []string{"doctor", "--server", s.url("")}
+		args := []string{"doctor", "--server", s.URL("")}
 		if user != "" {
-			w.context(user, `{"url":"`+s.url(user+":p")+`"}`)
+			w.context(user, `{"url":"`+s.URL(user+":p")+`"}`)
 			args = append(args, "--app-context", user)
 		}
 		if out, _, _ := w.run(args...); !strings.Contains(out, want) {
@@ -244,8 +245,8 @@ func TestLoginNeedsTLS(t *testing.T) {
 	v.healthy("node1", 1, "node1")
 	v.must("cookie", "creds", "--role", "viewer", "--name", "alice", "--dir", "alice")
 	v.must("status", "--creds", "alice")
-	plain := startServer(t, withJetStream)
-	if _, errOut, code := v.run("status", "--creds", "alice", "--server", plain.url("")); code != 4 || !strings.Contains(errOut, "this server does not use TLS") || !strings.Contains(errOut, v.tls("node1")) {
+	plain := rig.StartServer(t, rig.JetStream)
+	if _, errOut, code := v.run("status", "--creds", "alice", "--server", plain.URL("")); code != 4 || !strings.Contains(errOut, "this server does not use TLS") || !strings.Contains(errOut, v.tls("node1")) {
 		t.Errorf("exit %d\n%s", code, errOut)
 	}
 }
@@ -254,18 +255,18 @@ func TestLoginNeedsTLS(t *testing.T) {
 // because it would have all rights there.
 func TestOperatorKeyInTheNodeAccountIsRefused(t *testing.T) {
 	t.Parallel()
-	w, s := withRoles(t, withJetStream)
+	w, s := withRoles(t, rig.JetStream)
 	line := newUser.FindStringSubmatch(w.makeLogin(s, "operator", "alice"))[2]
 	users := "  REGENT_default {\n    jetstream: enabled\n    users: [\n"
-	s.reload(users, users+line+"\n")
+	s.Reload(users, users+line+"\n")
 	if _, errOut, code := w.run("status", "--creds", "alice"); code != 4 || !strings.Contains(errOut, "the key of alice is in the account of the nodes") || !strings.Contains(errOut, "REGENT_default/operator") {
 		t.Errorf("exit %d\n%s", code, errOut)
 	}
 }
 
-func (w *world) creds(s *server) string {
-	w.must("cookie", "creds", "--dir", "nodes", "--server", s.url(""))
-	return w.path("nodes/nkey")
+func (w *world) creds(s *rig.Server) string {
+	w.must("cookie", "creds", "--dir", "nodes", "--server", s.URL(""))
+	return w.File("nodes/nkey")
 }
 
 // TestEachCommandIsRecorded: alice stops the app everywhere, twice a second. Somebody starts the
@@ -274,12 +275,12 @@ func (w *world) creds(s *server) string {
 func TestEachCommandIsRecorded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1", "node2")
-	s := startServer(t, withJetStream+w.must("cookie", "creds", "--stanza"))
-	w.node("node1", "--server", s.url(""))
-	w.node("node2", "--server", s.url(""))
-	w.waitUp(connect(t, s.url(""), nkeyIn(t, w.creds(s))), "node1")
-	key := s.letIn(w.makeLogin(s, "admin", "alice"))
-	nc := connect(t, s.url(""), nkeyIn(t, w.path("alice/nkey")))
+	s := rig.StartServer(t, rig.JetStream+w.must("cookie", "creds", "--stanza"))
+	w.node("node1", "--server", s.URL(""))
+	w.node("node2", "--server", s.URL(""))
+	w.waitUp(rig.Connect(t, s.URL(""), nkeyIn(t, w.creds(s))), "node1")
+	key := letIn(s, w.makeLogin(s, "admin", "alice"))
+	nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")))
 	ask := func(verb, body string) {
 		t.Helper()
 		if m, err := nc.Request("regent.default.api.node1=40lxw."+verb+"."+key, []byte(body), 10*time.Second); err != nil || string(m.Data) != `{"schema":1}` {
@@ -288,16 +289,16 @@ func TestEachCommandIsRecorded(t *testing.T) {
 	}
 	ask("allow", `{"node":"node2@lxw"}`)
 	ask("allow", `{"node":"evil@lxw"}`)
-	w.must("permit", app, "false", "--on", "node1@lxw", "--server", s.url(""))
+	w.must("permit", app, "false", "--on", "node1@lxw", "--server", s.URL(""))
 	for i := range 12 {
 		ask("stop", `{"app":"`+app+`","all":true}`)
 		if i == 6 {
-			w.must("start", app, "--on", "node2@lxw", "--server", s.url(""))
+			w.must("start", app, "--on", "node2@lxw", "--server", s.URL(""))
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
-	w.waitEvents(`(?s)app_started.*app_stopped`, "--server", s.url(""))
-	said := w.waitEvents(`(?s)app_started.*stop everywhere, by alice`, "--server", s.url(""))
+	w.waitEvents(`(?s)app_started.*app_stopped`, "--server", s.URL(""))
+	said := w.waitEvents(`(?s)app_started.*stop everywhere, by alice`, "--server", s.URL(""))
 	if n := strings.Count(said, "@lxw, by alice"); n != 2 {
 		t.Errorf("alice has allowed two nodes, the history has %d commands", n)
 	}
@@ -312,7 +313,7 @@ func TestAdminCannotUseUpAllConnections(t *testing.T) {
 	v.boot([]string{"node1"})
 	v.healthy("node1", 1, "node1")
 	v.must("cookie", "creds", "--role", "admin", "--name", "bob", "--dir", "bob", "--server", v.tls("node1"))
-	file := func(name string) string { return v.path("bob/" + name) }
+	file := func(name string) string { return v.File("bob/" + name) }
 	for range 200 {
 		nc, err := nats.Connect(v.tls("node1"), nats.UserCredentials(file("creds")), nats.RootCAs(file("ca")), nats.ClientCert(file("cert"), file("key")), nats.NoReconnect())
 		if err != nil {

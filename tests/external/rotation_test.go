@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +22,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -41,7 +41,7 @@ func TestCookieRotation(t *testing.T) {
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
 	v.configure(three...)
-	apart := v.write("apart", oldCookie) // the cookie file of node3, as if it were on its own machine
+	apart := v.Write("apart", oldCookie) // the cookie file of node3, as if it were on its own machine
 	v.boot([]string{"node1", "node2", "node4"})
 	v.boot([]string{"node3"}, "--cookie-file", apart)
 	v.healthy("node1", 3, four...)
@@ -62,22 +62,22 @@ func TestCookieRotation(t *testing.T) {
 	if _, errOut, code := rotate(); code != 2 || !strings.Contains(errOut, "cookie init") {
 		t.Errorf("without a new cookie it ended with %d:\n%s", code, errOut)
 	}
-	v.write("cookie.next", newCookie)
+	v.Write("cookie.next", newCookie)
 	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "cookie on node3@lxw: this node has no such cookie") || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("with a node that has no new cookie it ended with %d:\n%s", code, errOut)
 	}
 	v.must("status", "--server", v.tls("node3")) // node3 uses the old cookie and knows no other
-	if code := v.nodes["node4"].terminate(); code != 0 {
+	if code := v.nodes["node4"].Terminate(); code != 0 {
 		t.Errorf("node4 ended with %d after SIGTERM", code)
 	}
 	v.boot([]string{"node4"}) // in the middle of the rotation
 	v.healthy("node1", 3, four...)
 	sessions := v.sessions("node1")
-	v.nodes["node4"].kill()
-	within(t, 30*time.Second, "node4 is down", func() bool {
+	v.nodes["node4"].Kill()
+	rig.Await(t, "node4 is down", func() bool {
 		return strings.Contains(v.must("status", "--json", "--server", v.tls("node1")), `{"name":"node4@lxw","state":"down"`)
 	})
-	v.write("apart.next", newCookie)
+	v.Write("apart.next", newCookie)
 	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "down or have never run: node4@lxw") || !strings.Contains(errOut, "--without node4@lxw") {
 		t.Errorf("without a node that is down it ended with %d:\n%s", code, errOut)
 	}
@@ -96,12 +96,12 @@ func TestCookieRotation(t *testing.T) {
 	if !maps.Equal(now, sessions) {
 		t.Errorf("sessions %v, before the rotation %v", now, sessions)
 	}
-	within(t, 10*time.Second, "the app connects again with its old login", func() bool {
+	rig.Await(t, "the app connects again with its old login", func() bool {
 		return theApp.Stats().Reconnects > 0 && theApp.Publish("regent.default.app.myapp.said", nil) == nil && theApp.FlushTimeout(time.Second) == nil
 	})
-	within(t, 10*time.Second, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
+	rig.Await(t, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
 	js := streams(t, v.holder(newCookie, "node1"))
-	within(t, patience, "JetStream answers after the rotation", func() bool {
+	rig.Await(t, "JetStream answers after the rotation", func() bool {
 		_, err := js.Stream(t.Context(), leaves.Name)
 		if err == nil {
 			t.Fatal("the holder of the old cookie has left a stream that writes records")
@@ -110,29 +110,29 @@ func TestCookieRotation(t *testing.T) {
 	})
 
 	v.must("status", "--server", v.tls("node2")) // this command logs in with the file cookie.next
-	v.write("old", oldCookie)
-	if _, errOut, code := v.run("status", "--server", v.tls("node1"), "--cookie-file", v.path("old")); code != 4 || !strings.Contains(errOut, "hint: ") {
+	v.Write("old", oldCookie)
+	if _, errOut, code := v.run("status", "--server", v.tls("node1"), "--cookie-file", v.File("old")); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
 	// node4 was down when the rotation finished, and has only the old cookie.
-	late := v.node("node4", "--cookie-file", v.path("old"))
-	late.exits(refusal, 4)
-	if said := late.said(); !strings.Contains(said, "copy the new file to this machine") {
+	late := v.node("node4", "--cookie-file", v.File("old"))
+	late.Exits(4)
+	if said := late.Stderr(); !strings.Contains(said, "copy the new file to this machine") {
 		t.Errorf("a node that was away for it said:\n%s", said)
 	}
 	// node2 remembers the rotation, although it restarts with the old cookie file.
-	if code := v.nodes["node2"].terminate(); code != 0 {
+	if code := v.nodes["node2"].Terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
-	v.boot([]string{"node2"}, "--cookie-file", v.path("old"))
-	v.nodes["node2"].exits(refusal, 4)
-	if said := v.nodes["node2"].said(); !strings.Contains(said, "the cookie was replaced by another one") {
+	v.boot([]string{"node2"}, "--cookie-file", v.File("old"))
+	v.nodes["node2"].Exits(4)
+	if said := v.nodes["node2"].Stderr(); !strings.Contains(said, "the cookie was replaced by another one") {
 		t.Errorf("a node that was given what it has dropped said:\n%s", said)
 	}
 	v.boot([]string{"node2"})
 	v.healthy("node1", 3, three...)
-	v.write("cookie", newCookie)
-	v.remove(v.path("cookie.next"))
+	v.Write("cookie", newCookie)
+	v.Remove(v.File("cookie.next"))
 	v.boot([]string{"node4"})
 	v.healthy("node1", 3, four...)
 	v.stopAll()
@@ -140,10 +140,10 @@ func TestCookieRotation(t *testing.T) {
 
 // sessions returns the sessions of all nodes, as one node reports them.
 func (v *voters) sessions(asked string) map[string]string {
-	v.t.Helper()
+	v.T.Helper()
 	var doc status.Document
 	if err := json.Unmarshal([]byte(v.must("status", "--json", "--server", v.tls(asked))), &doc); err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
 	all := map[string]string{}
 	for _, n := range doc.Nodes {
@@ -154,17 +154,17 @@ func (v *voters) sessions(asked string) map[string]string {
 
 // asApp connects with the login that the app's process got.
 func (v *voters) asApp(at string) *nats.Conn {
-	v.t.Helper()
-	text, err := os.ReadFile(v.path("nats.log"))
+	v.T.Helper()
+	text, err := os.ReadFile(v.File("nats.log"))
 	if err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
 	given := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		given[strings.TrimPrefix(name, "REGENT_NATS_")] = value
 	}
-	return connect(v.t, v.tls(at), nats.UserCredentials(given["CREDS"]), nats.RootCAs(given["CA"]),
+	return rig.Connect(v.T, v.tls(at), nats.UserCredentials(given["CREDS"]), nats.RootCAs(given["CA"]),
 		nats.ClientCert(given["CERT"], given["KEY"]), nats.CustomInboxPrefix(given["INBOX"]))
 }
 
@@ -180,29 +180,29 @@ func streams(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 
 // holder connects to the named node with a login derived from the given cookie.
 func (v *voters) holder(cookie, at string) *nats.Conn {
-	v.t.Helper()
+	v.T.Helper()
 	c, err := cred.NewCookie(cookie, false)
 	if err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
 	a, err := cred.Derive(c, v.cluster)
 	if err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
 	opts, err := a.Access(cred.Cluster).Options("holder")
 	if err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
-	return connect(v.t, v.tls(at), opts...)
+	return rig.Connect(v.T, v.tls(at), opts...)
 }
 
 // conns returns the connections of nodes and wardens to these servers, with their number, name and
 // user.
-func conns(t *testing.T, servers ...*server) []string {
+func conns(t *testing.T, servers ...*rig.Server) []string {
 	t.Helper()
 	var all []string
 	for _, s := range servers {
-		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/connz?auth=true", s.monitor))
+		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/connz?auth=true", s.Monitor))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -219,37 +219,12 @@ func conns(t *testing.T, servers ...*server) []string {
 		}
 		for _, c := range z.Connections {
 			if strings.Contains(c.Name, "@lxw") && !strings.HasSuffix(c.Name, "(alternate)") {
-				all = append(all, fmt.Sprintf("%s %d %s as %s", s.name, c.CID, c.Name, c.AuthorizedUser))
+				all = append(all, fmt.Sprintf("%s %d %s as %s", s.Name, c.CID, c.Name, c.AuthorizedUser))
 			}
 		}
 	}
 	slices.Sort(all)
 	return all
-}
-
-// reload changes a server's configuration and waits until the server has read it.
-func (s *server) reload(old, conf string) {
-	s.t.Helper()
-	text, err := os.ReadFile(s.conf)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if !strings.Contains(string(text), old) {
-		s.t.Fatalf("the configuration of %s has no\n%s", s.name, old)
-	}
-	reloads := func() int {
-		log, err := os.ReadFile(s.log)
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		return strings.Count(string(log), "Reloaded server configuration")
-	}
-	before := reloads()
-	s.write(strings.Replace(string(text), old, conf, 1))
-	if err := s.Process.Signal(syscall.SIGHUP); err != nil {
-		s.t.Fatal(err)
-	}
-	within(s.t, 20*time.Second, s.name+" has read its configuration", func() bool { return reloads() > before })
 }
 
 // userLine returns the line that defines the nodes' user in the output of
@@ -265,12 +240,12 @@ func userKey(stanza string) string { return strings.Trim(strings.Fields(userLine
 // stays fails the test if a node's session, the app's process or the app's
 // epoch has changed.
 func (w *world) stays(sessions map[string]string, starts []instance, login ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	if now := w.waitSessions(slices.Sorted(maps.Keys(sessions)), login...); !maps.Equal(now, sessions) {
-		w.t.Errorf("sessions %v, before the rotation %v", now, sessions)
+		w.T.Errorf("sessions %v, before the rotation %v", now, sessions)
 	}
 	if now := w.starts(); !slices.Equal(now, starts) || !now[0].alive() {
-		w.t.Errorf("starts of the app: %v, before the rotation %v", now, starts)
+		w.T.Errorf("starts of the app: %v, before the rotation %v", now, starts)
 	}
 }
 
@@ -282,22 +257,22 @@ func TestCookieRotationOutside(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", three...)
 	first := w.must("cookie", "creds", "--stanza")
-	w.write("cookie.next", newCookie)
-	second := w.must("cookie", "creds", "--stanza", "--cookie-file", w.path("cookie.next"))
-	w.remove(w.path("cookie.next"))
-	servers := startCluster(t, first)
-	login := []string{"--server", urls(servers)}
-	nodes := map[string]*regentProcess{}
+	w.Write("cookie.next", newCookie)
+	second := w.must("cookie", "creds", "--stanza", "--cookie-file", w.File("cookie.next"))
+	w.Remove(w.File("cookie.next"))
+	servers := rig.StartServers(t, first)
+	login := []string{"--server", rig.URLs(servers)}
+	nodes := map[string]*rig.Process{}
 	for _, name := range three {
 		nodes[name] = w.node(name, login...)
 	}
 	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
-	nodes["node3"].kill()
+	w.waitStart(1, []string{"node1"}, "normal")
+	nodes["node3"].Kill()
 	starts, sessions := w.starts(), w.waitSessions(three[:2], login...)
 
-	w.write("cookie.next", newCookie)
+	w.Write("cookie.next", newCookie)
 	rotate := func() (string, string, int) {
 		return w.run(append([]string{"cookie", "rotate", "--without", "node3@lxw"}, login...)...)
 	}
@@ -307,22 +282,22 @@ func TestCookieRotationOutside(t *testing.T) {
 			return len(all) == 8 && !slices.ContainsFunc(all, func(c string) bool { return !strings.HasSuffix(c, " as "+key) })
 		}
 	}
-	refused := func(by ...*server) {
+	refused := func(by ...*rig.Server) {
 		t.Helper()
 		before := conns(t, servers...)
 		out, errOut, code := rotate()
 		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "cookie on node1@lxw: an external NATS server does not accept the new cookie's key: ") ||
-			!slices.ContainsFunc(by, func(s *server) bool { return strings.Contains(errOut, s.url("")) }) || !strings.Contains(errOut, "hint: ") || !strings.Contains(errOut, "cookie creds --stanza --cookie-file "+w.path("cookie.next")) {
+			!slices.ContainsFunc(by, func(s *rig.Server) bool { return strings.Contains(errOut, s.URL("")) }) || !strings.Contains(errOut, "hint: ") || !strings.Contains(errOut, "cookie creds --stanza --cookie-file "+w.File("cookie.next")) {
 			t.Errorf("while %d servers lack the new key it ended with %d:\n%s%s", len(by), code, out, errOut)
 		}
 		if now := conns(t, servers...); !slices.Equal(now, before) {
 			t.Errorf("connections\n%s\nbefore\n%s", strings.Join(now, "\n"), strings.Join(before, "\n"))
 		}
 	}
-	within(t, 20*time.Second, "all show the old key", shown(userKey(first)))
+	rig.Await(t, "all show the old key", shown(userKey(first)))
 	for i, s := range servers {
 		refused(servers[i:]...)
-		s.reload("users: [\n", "users: [\n"+userLine(second))
+		s.Reload("users: [\n", "users: [\n"+userLine(second))
 	}
 	w.stays(sessions, starts, login...)
 
@@ -330,41 +305,41 @@ func TestCookieRotationOutside(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\n") || !strings.Contains(out, "Remove its keys from the configuration of each NATS server, then reload them: "+userKey(first)+" ") {
 		t.Fatalf("it ended with %d:\n%s%s", code, out, errOut)
 	}
-	within(t, 20*time.Second, "all show the new key", shown(userKey(second)))
+	rig.Await(t, "all show the new key", shown(userKey(second)))
 	w.stays(sessions, starts, login...)
-	w.write("old", oldCookie)
-	late := w.node("node3", append(login, "--cookie-file", w.path("old"))...)
-	late.exits(refusal, 4)
-	if said := late.said(); !strings.Contains(said, "another cookie") {
+	w.Write("old", oldCookie)
+	late := w.node("node3", append(login, "--cookie-file", w.File("old"))...)
+	late.Exits(4)
+	if said := late.Stderr(); !strings.Contains(said, "another cookie") {
 		t.Errorf("a node with the old cookie said:\n%s", said)
 	}
 
 	for _, s := range servers {
-		s.reload(userLine(first), "")
+		s.Reload(userLine(first), "")
 	}
 	w.stays(sessions, starts, login...) // the status request logs in with the file cookie.next
-	if _, errOut, code := w.run(append([]string{"status", "--cookie-file", w.path("old")}, login...)...); code != 4 || !strings.Contains(errOut, "hint: ") {
+	if _, errOut, code := w.run(append([]string{"status", "--cookie-file", w.File("old")}, login...)...); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
-	late = w.node("node3", append(login, "--cookie-file", w.path("old"))...)
-	late.exits(refusal, 4)
+	late = w.node("node3", append(login, "--cookie-file", w.File("old"))...)
+	late.Exits(4)
 
 	// node2 remembers the rotation, although the old cookie file is still in place.
-	if code := nodes["node2"].terminate(); code != 0 {
+	if code := nodes["node2"].Terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
 	w.node("node2", append(login, "--start", app)...)
 	w.waitSessions(three[:2], login...)
-	w.write("cookie", newCookie)
-	w.remove(w.path("cookie.next"))
+	w.Write("cookie", newCookie)
+	w.Remove(w.File("cookie.next"))
 	w.node("node3", append(login, "--start", app)...)
 	w.waitSessions(three, login...)
 
 	// The warden must also log in with the new key. The app moves after the warden
 	// has recorded that its node is dead.
-	nodes["node1"].kill()
-	w.waitStart(60*time.Second, 2, []string{"node2", "node3"}, "failover")
-	within(t, 30*time.Second, "the warden of node1 has written its proof", func() bool {
+	nodes["node1"].Kill()
+	w.waitStart(2, []string{"node2", "node3"}, "failover")
+	rig.Await(t, "the warden of node1 has written its proof", func() bool {
 		out, _, code := w.run(append([]string{"events", "--node", "node1@lxw"}, login...)...)
 		return code == 0 && strings.Contains(out, "certified")
 	})
@@ -376,34 +351,34 @@ func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	key := func(file string) string {
-		return userKey(w.must("cookie", "creds", "--stanza", "--cookie-file", w.path(file)))
+		return userKey(w.must("cookie", "creds", "--stanza", "--cookie-file", w.File(file)))
 	}
-	w.write("cookie.next", newCookie)
+	w.Write("cookie.next", newCookie)
 	conf := func(here, there string) string {
 		return fmt.Sprintf("accounts {\n  HERE { jetstream: enabled, users: [ {nkey: %s}\n%s ] }\n  THERE { jetstream: enabled, users: [ %s ] }\n}\n", key("cookie"), here, there)
 	}
 	elsewhere, poor, good := conf("", "{nkey: "+key("cookie.next")+"}"),
 		conf("{nkey: "+key("cookie.next")+`, permissions: { publish: { deny: "$KV.>" } } }`, ""), conf("{nkey: "+key("cookie.next")+"}", "")
-	s := startServer(t, withJetStream+elsewhere)
-	login := []string{"--server", s.url("")}
-	w.remove(w.path("cookie.next"))
+	s := rig.StartServer(t, rig.JetStream+elsewhere)
+	login := []string{"--server", s.URL("")}
+	w.Remove(w.File("cookie.next"))
 	w.node("node1", login...)
 	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app}, login...)...)
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
+	w.waitStart(1, []string{"node1"}, "normal")
 	starts, sessions := w.starts(), w.waitSessions(w.names, login...)
-	w.write("cookie.next", newCookie)
+	w.Write("cookie.next", newCookie)
 	refused := func(why string) {
 		t.Helper()
 		out, errOut, code := w.run(append([]string{"cookie", "rotate"}, login...)...)
-		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "does not accept the new cookie's key: "+s.url("")+": "+why) {
+		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "does not accept the new cookie's key: "+s.URL("")+": "+why) {
 			t.Errorf("it ended with %d:\n%s%s", code, out, errOut)
 		}
 	}
 	refused(`open bucket "regent_default": `)
-	s.reload(elsewhere, poor)
+	s.Reload(elsewhere, poor)
 	refused("nothing can be written with the key: ")
-	s.reload(poor, good)
+	s.Reload(poor, good)
 	w.must(append([]string{"cookie", "rotate"}, login...)...)
 	w.stays(sessions, starts, login...)
 }
@@ -415,34 +390,34 @@ func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first := w.must("cookie", "creds", "--stanza")
-	w.write("cookie", newCookie)
+	w.Write("cookie", newCookie)
 	second := w.must("cookie", "creds", "--stanza")
-	s := startServer(t, withJetStream+strings.Replace(first, "users: [\n", "users: [\n"+userLine(second), 1))
+	s := rig.StartServer(t, rig.JetStream+strings.Replace(first, "users: [\n", "users: [\n"+userLine(second), 1))
 	up := func() {
 		t.Helper()
-		within(t, 40*time.Second, "node1 is up", func() bool {
-			out, _, code := w.run("status", "--server", s.url(""))
+		rig.Await(t, "node1 is up", func() bool {
+			out, _, code := w.run("status", "--server", s.URL(""))
 			return code == 0 && strings.Contains(out, "node1@lxw  up") && strings.Contains(out, "quorum ok")
 		})
 	}
-	w.write("cookie", oldCookie)
-	n := w.node("node1", "--server", s.url(""))
+	w.Write("cookie", oldCookie)
+	n := w.node("node1", "--server", s.URL(""))
 	up()
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
-	w.write("cookie", newCookie)
-	w.node("node1", "--server", s.url("")).exits(refusal, 4)
-	n = w.node("node1", "--server", s.url(""), "--also-cookie-file", w.write("other", oldCookie))
+	w.Write("cookie", newCookie)
+	w.node("node1", "--server", s.URL("")).Exits(4)
+	n = w.node("node1", "--server", s.URL(""), "--also-cookie-file", w.Write("other", oldCookie))
 	up()
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
-	n = w.node("node1", "--server", s.url(""))
+	n = w.node("node1", "--server", s.URL(""))
 	up()
-	w.startAppAndStopNode(n, "--server", s.url(""))
-	w.write("cookie", oldCookie)
-	w.node("node1", "--server", s.url("")).exits(refusal, 4)
+	w.startAppAndStopNode(n, "--server", s.URL(""))
+	w.Write("cookie", oldCookie)
+	w.node("node1", "--server", s.URL("")).Exits(4)
 }
 
 // If the nodes do not use the cookie to log in, a rotation only ties the bucket
@@ -453,33 +428,33 @@ func TestCookieRotationBesideCredentials(t *testing.T) {
 		t.Parallel()
 		op := newOperator(t)
 		w := newWorld(t, "", "node1", "node2")
-		s := startServer(t, withJetStream+op.conf)
-		besideCredentials(w, s, "--server", s.url(""), "--creds", w.write("node.creds", string(op.creds)))
+		s := rig.StartServer(t, rig.JetStream+op.conf)
+		besideCredentials(w, s, "--server", s.URL(""), "--creds", w.Write("node.creds", string(op.creds)))
 	})
 	t.Run("user and password", func(t *testing.T) {
 		t.Parallel()
-		s := startServer(t, withJetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
-		besideCredentials(newWorld(t, "", "node1", "node2"), s, "--server", s.url("alice:s3cr3t-word"))
+		s := rig.StartServer(t, rig.JetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
+		besideCredentials(newWorld(t, "", "node1", "node2"), s, "--server", s.URL("alice:s3cr3t-word"))
 	})
 	t.Run("nothing", func(t *testing.T) {
 		t.Parallel()
-		s := startServer(t, withJetStream)
-		besideCredentials(newWorld(t, "", "node1", "node2"), s, "--server", s.url(""))
+		s := rig.StartServer(t, rig.JetStream)
+		besideCredentials(newWorld(t, "", "node1", "node2"), s, "--server", s.URL(""))
 	})
 }
 
-func besideCredentials(w *world, s *server, login ...string) {
-	t := w.t
+func besideCredentials(w *world, s *rig.Server, login ...string) {
+	t := w.T
 	for _, name := range w.names {
 		w.node(name, login...)
 	}
 	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
-	w.waitStart(patience, 1, []string{"node1"}, "normal")
-	within(t, 20*time.Second, "all connections are there", func() bool { return len(conns(t, s)) == 8 })
+	w.waitStart(1, []string{"node1"}, "normal")
+	rig.Await(t, "all connections are there", func() bool { return len(conns(t, s)) == 8 })
 	starts, sessions, before := w.starts(), w.waitSessions(w.names, login...), conns(t, s)
 
-	w.write("cookie.next", newCookie)
+	w.Write("cookie.next", newCookie)
 	out := w.must(append([]string{"cookie", "rotate"}, login...)...)
 	if !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\na node whose cookie has fingerprint ") || strings.Contains(out, "Remove its keys") {
 		t.Errorf("rotate said\n%s", out)
@@ -488,21 +463,21 @@ func besideCredentials(w *world, s *server, login ...string) {
 	if now := conns(t, s); !slices.Equal(now, before) {
 		t.Errorf("connections\n%s\nbefore\n%s", strings.Join(now, "\n"), strings.Join(before, "\n"))
 	}
-	w.write("old", oldCookie)
-	late := w.node("node9", append(login, "--cookie-file", w.path("old"))...)
-	late.exits(refusal, 4)
-	if said := late.said(); !strings.Contains(said, "another cookie") {
+	w.Write("old", oldCookie)
+	late := w.node("node9", append(login, "--cookie-file", w.File("old"))...)
+	late.Exits(4)
+	if said := late.Stderr(); !strings.Contains(said, "another cookie") {
 		t.Errorf("a node with the old cookie said:\n%s", said)
 	}
 	// This node has both cookies, but still prefers the old one. It must not tie
 	// the bucket to the old cookie again.
 	late = w.node("node9", login...)
 	w.waitSessions([]string{"node1", "node2", "node9"}, login...)
-	if code := late.terminate(); code != 0 {
+	if code := late.Terminate(); code != 0 {
 		t.Errorf("node9 ended with %d after SIGTERM", code)
 	}
-	w.write("cookie", newCookie)
-	w.remove(w.path("cookie.next"))
+	w.Write("cookie", newCookie)
+	w.Remove(w.File("cookie.next"))
 	w.node("node9", login...)
 	w.waitSessions([]string{"node1", "node2", "node9"}, login...)
 }
@@ -514,13 +489,13 @@ func TestRotationWaitsForStoppedNodes(t *testing.T) {
 	v := newVoters(t, three...)
 	v.configure(three...)
 	v.boot([]string{"node1", "node2"})
-	v.boot([]string{"node3"}, "--cookie-file", v.write("apart", oldCookie))
+	v.boot([]string{"node3"}, "--cookie-file", v.Write("apart", oldCookie))
 	v.healthy("node1", 3, three...)
 	v.waitForCopies("node1", 3)
-	if code := v.nodes["node3"].terminate(); code != 0 {
+	if code := v.nodes["node3"].Terminate(); code != 0 {
 		t.Fatal(code)
 	}
-	v.write("cookie.next", newCookie)
+	v.Write("cookie.next", newCookie)
 	out, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1"))
 	if code != 1 || !strings.Contains(errOut, "node3@lxw") {
 		t.Errorf("without node3 it ended with %d:\n%s%s", code, out, errOut)
@@ -534,15 +509,15 @@ func TestCookieOfAbandonedRotationIsRefused(t *testing.T) {
 	v := newVoters(t, "node1", "node2")
 	v.configure("node1")
 	v.boot([]string{"node1"})
-	v.boot([]string{"node2"}, "--cookie-file", v.write("apart", oldCookie))
+	v.boot([]string{"node2"}, "--cookie-file", v.Write("apart", oldCookie))
 	v.healthy("node1", 1, "node1", "node2")
-	v.write("cookie.next", newCookie)
+	v.Write("cookie.next", newCookie)
 	if _, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1")); code != 1 || !strings.Contains(errOut, "this node has no such cookie") {
 		t.Fatalf("%d %s", code, errOut)
 	}
 	third := testcookie.Of("third")
-	v.write("cookie.next", third)
-	v.write("apart.next", third)
+	v.Write("cookie.next", third)
+	v.Write("apart.next", third)
 	out, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1"))
 	if code != 0 {
 		t.Errorf("exit %d:\n%s%s", code, out, errOut)
@@ -575,9 +550,9 @@ func TestCommandsWorkDuringCookieRotation(t *testing.T) {
 	v.configure("node1")
 	v.boot([]string{"node1"})
 	v.healthy("node1", 1, "node1")
-	v.write("cookie.next", newCookie)
+	v.Write("cookie.next", newCookie)
 	print := func(file string) string {
-		return strings.TrimSpace(v.must("cookie", "show", "--cookie-file", v.path(file)))
+		return strings.TrimSpace(v.must("cookie", "show", "--cookie-file", v.File(file)))
 	}
 	a, b := print("cookie"), print("cookie.next")
 	ask := service.Client{Conn: v.holder(oldCookie, "node1"), Cluster: "default"}
@@ -605,14 +580,14 @@ func TestNodeWithCopiedDataDirectoryIsRefused(t *testing.T) {
 	v.boot([]string{"node1"})
 	v.healthy("node1", 1, "node1")
 	v.must("start", app, "--all", "--server", v.tls("node1"))
-	first := v.waitStart(patience, 1, []string{"node1"}, "normal")
-	within(t, patience, "the data directory is copied", func() bool { // cp fails if the node renames a file meanwhile
-		v.remove(v.path("copy"))
-		return exec.Command("cp", "-a", v.data("node1"), v.path("copy")).Run() == nil
+	first := v.waitStart(1, []string{"node1"}, "normal")
+	rig.Await(t, "the data directory is copied", func() bool { // cp fails if the node renames a file meanwhile
+		v.Remove(v.File("copy"))
+		return exec.Command("cp", "-a", v.data("node1"), v.File("copy")).Run() == nil
 	})
-	second := v.launch("second", "node", "--sname", "node1@lxw", "--config", v.path("cluster.yaml"), "--data", v.path("copy"))
-	second.exits(30*time.Second, 7)
+	second := v.Begin("node", "--sname", "node1@lxw", "--config", v.File("cluster.yaml"), "--data", v.File("copy"))
+	second.Exits(7)
 	if !first.alive() {
-		t.Errorf("a node that was refused has killed the app of the running node:\n%s\n%s", second.said(), v.must("events", "--server", v.tls("node1")))
+		t.Errorf("a node that was refused has killed the app of the running node:\n%s\n%s", second.Stderr(), v.must("events", "--server", v.tls("node1")))
 	}
 }

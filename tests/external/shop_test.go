@@ -7,12 +7,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -38,7 +38,7 @@ done
 
 func newShop(t *testing.T) *shop {
 	s := &shop{voters: newVoters(t, shopNodes...), http: map[string]string{}, apps: []string{"billing", "mailer", "scheduler", "web"}}
-	s.write("shop.sh", shopApp)
+	s.Write("shop.sh", shopApp)
 	s.config = fmt.Sprintf(`lease: 20s
 hosts: {lxw: 127.0.0.1}
 distributed:
@@ -51,7 +51,7 @@ apps:
   billing: *app
   mailer: *app
   scheduler: *app
-`, s.path("shop.sh"), s.dir)
+`, s.File("shop.sh"), s.Dir)
 	for i, address := range port.Addrs(t, len(shopNodes)) {
 		s.http[shopNodes[i]] = address
 	}
@@ -60,7 +60,7 @@ apps:
 
 // open boots the nodes, and waits until all is well.
 func (s *shop) open() *shop {
-	s.t.Helper()
+	s.T.Helper()
 	s.configure(shopNodes...)
 	s.start(shopNodes...)
 	s.awaitAllWell()
@@ -81,7 +81,7 @@ func (s *shop) start(names ...string) {
 }
 
 func (s *shop) awaitAllWell() {
-	s.t.Helper()
+	s.T.Helper()
 	s.waitStatus("all is well", func(d status.Document) bool {
 		for _, a := range d.Apps {
 			if a.State != status.AppRunning || a.Cause != status.CauseBest && a.Cause != status.CausePinned && !a.Local() {
@@ -93,13 +93,13 @@ func (s *shop) awaitAllWell() {
 }
 
 // ui starts "regent ui", and returns its link.
-func (w *world) ui(name string, flags ...string) (p *regentProcess, link string) {
-	w.t.Helper()
-	p = w.launch(name, append([]string{"ui", "--http", port.Addrs(w.t, 1)[0]}, flags...)...)
-	within(w.t, patience, "regent ui prints a link", func() bool {
-		out, _ := os.ReadFile(p.out)
-		link, _, _ = strings.Cut(string(out), "\n")
-		return strings.HasSuffix(string(out), "\n")
+func (w *world) ui(flags ...string) (p *rig.Process, link string) {
+	w.T.Helper()
+	p = w.Begin(append([]string{"ui", "--http", port.Addrs(w.T, 1)[0]}, flags...)...)
+	rig.Await(w.T, "regent ui prints a link", func() bool {
+		var whole bool
+		link, _, whole = strings.Cut(p.Stdout(), "\n")
+		return whole
 	})
 	return p, link
 }
@@ -148,7 +148,7 @@ func (v *visitor) gets(path string, code int, pattern string) (body string) {
 			v.t.Logf("%s: %d\n%s", path, got, body)
 		}
 	}()
-	within(v.t, patience, path+" shows "+pattern, func() bool {
+	rig.Await(v.t, path+" shows "+pattern, func() bool {
 		got, body = v.send(path, "")
 		return got == code && regexp.MustCompile(pattern).MatchString(body)
 	})

@@ -22,6 +22,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // tlsFiles holds the paths of TLS files that are not derived from the cookie.
@@ -81,25 +83,25 @@ func read(t *testing.T, path string) []byte {
 func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
-	first, second, servers, nodes := newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, w.dir)
+	first, second, servers, nodes := newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, w.Dir)
 	first.copyTo(t, servers, first.ca)
 	first.copyTo(t, nodes, first.ca)
-	s := startServer(t, withJetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }\n", servers.cert, servers.key, servers.ca))
-	login := []string{"--tlsca", nodes.ca, "--tlscert", nodes.cert, "--tlskey", nodes.key, "--server", s.url("")}
+	s := rig.StartServer(t, rig.JetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }\n", servers.cert, servers.key, servers.ca))
+	login := []string{"--tlsca", nodes.ca, "--tlscert", nodes.cert, "--tlskey", nodes.key, "--server", s.URL("")}
 	n := w.node("node1", login...)
 	session := func(f tlsFiles, again bool) string {
 		t.Helper()
-		nc := connect(t, s.url(""), nats.RootCAs(f.ca), nats.ClientCert(f.cert, f.key))
+		nc := rig.Connect(t, s.URL(""), nats.RootCAs(f.ca), nats.ClientCert(f.cert, f.key))
 		defer nc.Close()
 		if again {
-			within(t, 30*time.Second, "the node is back", func() bool { return strings.Contains(subscriptions(t, s), ".api.node1=40lxw.status") })
+			rig.Await(t, "the node is back", func() bool { return strings.Contains(subscriptions(t, s), ".api.node1=40lxw.status") })
 		}
 		doc := w.waitUp(nc, "node1")
 		return string(doc.Nodes[0].Session)
 	}
 	before := session(first, false)
 	w.must(append([]string{"start", app, "--on", "node1@lxw"}, login...)...)
-	started := w.waitStart(patience, 1, []string{"node1"}, "normal")
+	started := w.waitStart(1, []string{"node1"}, "normal")
 	for i, step := range []struct {
 		leaf tlsFiles
 		cas  []string
@@ -108,8 +110,8 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	} {
 		step.leaf.copyTo(t, servers, step.cas...)
 		step.leaf.copyTo(t, nodes, step.cas...)
-		s.restart()
-		s.waitHealthy()
+		s.Restart()
+		rig.AwaitHealthy(s)
 		if now := session(step.leaf, true); now != before {
 			t.Errorf("session %s after step %d, before %s", now, i+1, before)
 		}
@@ -121,7 +123,7 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	if _, errOut, code := w.run(append([]string{"status"}, login...)...); code != 4 {
 		t.Errorf("a certificate of the first CA ended with %d:\n%s", code, errOut)
 	}
-	if code := n.terminate(); code != 0 {
+	if code := n.Terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
 }
@@ -130,14 +132,14 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 func TestCookieLoginTrustsSystemCAs(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
-	s := startServer(t, withJetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))
-	w.node("node1", "--tlsca", f.ca, "--server", s.url(""))
-	w.waitUp(connect(t, s.url(""), nats.RootCAs(f.ca)), "node1")
-	if _, errOut, code := w.run("status", "--server", s.url("")); code != 4 || !strings.Contains(errOut, "--tlsca FILE") {
+	s := rig.StartServer(t, rig.JetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))
+	w.node("node1", "--tlsca", f.ca, "--server", s.URL(""))
+	w.waitUp(rig.Connect(t, s.URL(""), nats.RootCAs(f.ca)), "node1")
+	if _, errOut, code := w.run("status", "--server", s.URL("")); code != 4 || !strings.Contains(errOut, "--tlsca FILE") {
 		t.Errorf("with an unknown CA it ended with %d:\n%s", code, errOut)
 	}
-	w.env = append(w.env, "SSL_CERT_FILE="+f.ca)
-	w.must("status", "--server", s.url(""))
+	w.Env = append(w.Env, "SSL_CERT_FILE="+f.ca)
+	w.must("status", "--server", s.URL(""))
 }
 
 func newECKey(t *testing.T) *ecdsa.PrivateKey {
@@ -177,9 +179,9 @@ func newUserKey(t *testing.T) (seed, key string) {
 }
 
 // monitored fetches the given path from a server's HTTP monitoring port.
-func monitored(t *testing.T, s *server, path string) string {
+func monitored(t *testing.T, s *rig.Server, path string) string {
 	t.Helper()
-	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, path))
+	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/%s", s.Monitor, path))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,12 +194,12 @@ func monitored(t *testing.T, s *server, path string) string {
 }
 
 // subscriptions returns the subscriptions of all connections of a server.
-func subscriptions(t *testing.T, s *server) string {
+func subscriptions(t *testing.T, s *rig.Server) string {
 	t.Helper()
 	return monitored(t, s, "connz?subs=1")
 }
 
-func jetStreamAt(t *testing.T, s *server) string {
+func jetStreamAt(t *testing.T, s *rig.Server) string {
 	t.Helper()
 	return monitored(t, s, "jsz?streams=1&accounts=1")
 }

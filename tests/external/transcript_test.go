@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var rewrite = flag.Bool("rewrite", false, "update the transcripts in the docs")
@@ -57,12 +59,11 @@ func (tr *transcript) prompt() string {
 
 // command builds the exec.Cmd for a documented command line.
 func (tr *transcript) command(line string) *exec.Cmd {
-	cmd := exec.Command("/bin/sh", "-c", tr.real.Replace(line))
-	cmd.Dir, cmd.Env = tr.w.dir, tr.w.environ()
+	cmd := tr.w.Command("/bin/sh", "-c", tr.real.Replace(line))
 	if tr.at != nil {
 		cmd.Args = append([]string{"ip", "netns", "exec", tr.at.ns}, cmd.Args...)
 		cmd.Path, _ = exec.LookPath("ip")
-		cmd.Dir, cmd.Env = tr.at.w.dir, tr.at.environ()
+		cmd.Dir, cmd.Env = tr.at.w.Dir, tr.at.environ()
 	}
 	return cmd
 }
@@ -75,20 +76,8 @@ func (tr *transcript) typed(line string) { fmt.Fprintf(&tr.text, "%s%s\n", tr.pr
 func (tr *transcript) begin(line string) {
 	tr.t.Helper()
 	tr.typed(line)
-	cmd := tr.command("exec " + line)
-	log, err := os.CreateTemp(tr.w.dir, "begun-*.log")
-	if err != nil {
-		tr.t.Fatal(err)
-	}
-	cmd.Stdout, cmd.Stderr = log, log
-	p := start(tr.t, cmd)
-	tr.t.Cleanup(func() {
-		p.terminate()
-		if tr.t.Failed() {
-			tr.t.Logf("%s\n%s", line, tail(log.Name()))
-		}
-		_ = log.Close()
-	})
+	p := rig.Start(tr.t, tr.command("exec "+line))
+	tr.t.Cleanup(func() { p.Terminate() })
 }
 
 // run runs a command line and returns its output.
@@ -105,11 +94,8 @@ func (tr *transcript) run(line string) string {
 
 // entry formats a command line and its output for the documentation.
 func (tr *transcript) entry(line string, out []byte) string {
-	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(waitNotice.ReplaceAllString(string(out), ""))
+	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(rig.WithoutSlowNotices(string(out)))
 }
-
-// waitNotice matches the lines that a command prints only if it takes more than 2 s.
-var waitNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C ).*\n`)
 
 // look runs a read-only command. It waits until the cluster is in the state
 // that the page shows, because nodes and the history learn of a change a moment
@@ -123,15 +109,17 @@ func (tr *transcript) look(path, line string) {
 		tr.t.Fatal(err)
 	}
 	const next = "\n(\\w*\\$ |```)" // a prompt, or the end of the transcript
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	var entry string
+	shown := rig.Within(map[bool]time.Duration{false: rig.Patience, true: 10 * time.Second}[*rewrite], func() bool {
 		out, err := tr.command(line).CombinedOutput()
-		entry := tr.entry(line, out)
-		if err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(string(page))) {
-			tr.text.WriteString(entry)
-			return
-		}
+		entry = tr.entry(line, out)
+		return err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(string(page)))
+	})
+	if !shown {
+		tr.run(line) // tr.check will report the difference
+		return
 	}
-	tr.run(line) // tr.check will report the difference
+	tr.text.WriteString(entry)
 }
 
 // varies matches the parts of the output that differ from run to run.

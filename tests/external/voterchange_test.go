@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -65,7 +66,7 @@ func write(t *testing.T, nc *nats.Conn, stream, prefix string) *writer {
 func (w *writer) longestPause(t *testing.T) (pause time.Duration) {
 	t.Helper()
 	now := time.Now()
-	within(t, 30*time.Second, "a write to "+w.stream, func() bool {
+	rig.Await(t, "a write to "+w.stream, func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.last.After(now) {
@@ -83,7 +84,7 @@ func (w *writer) check(t *testing.T) {
 	var stream jetstream.Stream
 	for n, seq := range w.seqs {
 		var msg *jetstream.RawStreamMsg
-		within(t, 30*time.Second, fmt.Sprintf("acknowledged write %d to %s is there", n, w.stream), func() bool {
+		rig.Await(t, fmt.Sprintf("acknowledged write %d to %s is there", n, w.stream), func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if stream == nil {
@@ -101,19 +102,19 @@ func (w *writer) check(t *testing.T) {
 }
 
 func (v *voters) writeRecords(at string) *writer {
-	return write(v.t, v.reconnecting(v.holder(testcookie.Of("external"), at)), "KV_regent_default", "$KV.regent_default.test.")
+	return write(v.T, v.reconnecting(v.holder(testcookie.Of("external"), at)), "KV_regent_default", "$KV.regent_default.test.")
 }
 
 // writeAsApp makes a stream in the app's account, and writes to it.
 func (v *voters) writeAsApp(at, name string, replicas int) *writer {
 	nc := v.reconnecting(v.asApp(at))
-	within(v.t, 30*time.Second, "the app has the stream "+name, func() bool {
-		ctx, cancel := context.WithTimeout(v.t.Context(), time.Second)
+	rig.Await(v.T, "the app has the stream "+name, func() bool {
+		ctx, cancel := context.WithTimeout(v.T.Context(), time.Second)
 		defer cancel()
-		_, err := streams(v.t, nc).CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, Replicas: replicas})
+		_, err := streams(v.T, nc).CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, Replicas: replicas})
 		return err == nil
 	})
-	return write(v.t, nc, name, name+".")
+	return write(v.T, nc, name, name+".")
 }
 
 // reconnecting returns a connection with the same login that finds the other voters as fast as a node does.
@@ -123,9 +124,9 @@ func (v *voters) reconnecting(like *nats.Conn) *nats.Conn {
 	like.Close()
 	nc, err := o.Connect()
 	if err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
-	v.t.Cleanup(nc.Close)
+	v.T.Cleanup(nc.Close)
 	return nc
 }
 
@@ -135,12 +136,12 @@ func atLxw(names string) []string {
 
 // report returns what "regent voters --json" says, and the names of the voters without their host.
 func (v *voters) report() (report policyvoters.Report, names string) {
-	v.t.Helper()
+	v.T.Helper()
 	out := v.must("voters", "--json")
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
-		v.t.Fatal(err)
+		v.T.Fatal(err)
 	}
-	newAPI(v.t, nil).check("voters.reply", []byte(out))
+	newAPI(v.T, nil).check("voters.reply", []byte(out))
 	for _, voter := range report.Voters {
 		names = strings.TrimSpace(names + " " + voter.Node.Base())
 	}
@@ -148,17 +149,17 @@ func (v *voters) report() (report policyvoters.Report, names string) {
 }
 
 func (v *voters) awaitVoters(want string) {
-	v.t.Helper()
-	within(v.t, time.Minute, "the voters are "+want, func() bool {
+	v.T.Helper()
+	rig.Await(v.T, "the voters are "+want, func() bool {
 		report, names := v.report()
 		return names == want && len(report.Want) == 0 && !slices.ContainsFunc(report.Voters, func(v policyvoters.Voter) bool { return !v.Complete })
 	})
 }
 
 func (v *voters) refuses(code int, text string, args ...string) {
-	v.t.Helper()
+	v.T.Helper()
 	if out, errOut, got := v.run(args...); got != code || !strings.Contains(out+errOut, text) {
-		v.t.Fatalf("regent %v: exit %d, expected %d and %q:\n%s%s", args, got, code, text, out, errOut)
+		v.T.Fatalf("regent %v: exit %d, expected %d and %q:\n%s%s", args, got, code, text, out, errOut)
 	}
 }
 
@@ -199,7 +200,7 @@ func TestVotersChangeWhileEverythingRuns(t *testing.T) {
 		change("three to one", "node2")
 		change("another single voter", "node1")
 		change("one to three again", "node1 node2 node3")
-		within(t, 10*time.Second, "the stream triple has three copies again", func() bool {
+		rig.Await(t, "the stream triple has three copies again", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			s, err := writers[2].js.Stream(ctx, "triple")
@@ -210,7 +211,7 @@ func TestVotersChangeWhileEverythingRuns(t *testing.T) {
 	report, _ := v.report()
 	lost := report.Voters[slices.IndexFunc(report.Voters, func(v policyvoters.Voter) bool { return v.Node != "node1@lxw" && len(v.OnlyCopy) == 0 })].Node.Base()
 	last := strings.Replace("node1 node2 node3 node4", lost+" ", "", 1)
-	v.nodes[lost].kill()
+	v.nodes[lost].Kill()
 	change("a lost voter", last)
 	for _, w := range writers {
 		w.check(t)
@@ -246,15 +247,15 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 	holder, lost, other := three[i], three[(i+1)%3], three[(i+2)%3]
 	records := v.writeRecords(other)
 
-	v.nodes[lost].kill()
+	v.nodes[lost].Kill()
 	v.awaitVoters(strings.Join(slices.Sorted(slices.Values([]string{holder, other, "node4"})), " "))
 	v.waitEvents("node4@lxw replaces it")
 	t.Logf("longest pause of writes: %v", records.longestPause(t))
 	single.check(t)
 
-	v.nodes[holder].kill()
+	v.nodes[holder].Kill()
 	const why = "only copy of stream single of app myapp"
-	within(t, time.Minute, "a voter says why it replaces nobody", func() bool { return strings.Contains(v.nodes[other].said()+v.nodes["node4"].said(), why) })
+	rig.Await(t, "a voter says why it replaces nobody", func() bool { return strings.Contains(v.nodes[other].Stderr()+v.nodes["node4"].Stderr(), why) })
 	v.refuses(0, why, "voters")
 	change := append([]string{"voters"}, atLxw(other+" node4 node5")...)
 	v.refuses(1, "stream single of app myapp", change...)
@@ -280,9 +281,9 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 	v.awaitVoters("node1 node2 node3")
 	v.refuses(1, "nothing to recover", "recover", "--yes")
 
-	v.nodes["node1"].kill()
-	v.nodes["node2"].kill()
-	within(t, time.Minute, "recover asks", func() bool {
+	v.nodes["node1"].Kill()
+	v.nodes["node2"].Kill()
+	rig.Await(t, "recover asks", func() bool {
 		out, _, code := v.runWith("no\n", "recover")
 		return code == 1 && strings.Contains(out, "You promise that these voters are switched off: node1@lxw, node2@lxw")
 	})
@@ -295,7 +296,7 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 	v.boot([]string{"node1", "node2"})
 	v.healthy("node3", 1, four...)
 	v.must("voters", "node1@lxw", "node3@lxw", "node4@lxw")
-	if log, _ := os.ReadFile(v.path("app.log")); strings.Contains(string(log), "overlap") {
+	if log, _ := os.ReadFile(v.File("app.log")); strings.Contains(string(log), "overlap") {
 		t.Errorf("the app ran twice:\n%s", log)
 	}
 	v.stopAll()
@@ -304,23 +305,23 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 // The new nodes come first by name, so the new file has other default voters and other ports.
 func TestNewNodesChangeNeitherVotersNorPorts(t *testing.T) {
 	t.Parallel()
-	v := &voters{world: newWorld(t, "", "node3"), nodes: map[string]*regentProcess{}}
+	v := &voters{world: newWorld(t, "", "node3"), nodes: map[string]*rig.Process{}}
 	client, cluster := port.Consecutive(t, 4), port.Consecutive(t, 4)
 	config := v.config + fmt.Sprintf("lease: 20s\nports: {client: %d, cluster: %d}\n", client, cluster)
-	v.write("cluster.yaml", config)
+	v.Write("cluster.yaml", config)
 	v.boot([]string{"node3"}, "--start", app)
 	v.waitSessions([]string{"node3"})
 	was, _ := v.report()
 
-	v.write("cluster.yaml", strings.Replace(config, "[node3@lxw]", "[node3@lxw, node2@lxw]", 1))
-	v.must("config", "apply", v.path("cluster.yaml"))
+	v.Write("cluster.yaml", strings.Replace(config, "[node3@lxw]", "[node3@lxw, node2@lxw]", 1))
+	v.must("config", "apply", v.File("cluster.yaml"))
 	v.boot([]string{"node2"})
 	v.waitSessions([]string{"node2", "node3"})
 	v.stopAll()
 	v.boot([]string{"node2", "node3"}, "--start", app)
 	v.waitSessions([]string{"node2", "node3"})
 
-	v.write("cluster.yaml", fmt.Sprintf("addresses: {node3@lxw: {client: %q}}\nhosts: {lxw: 127.0.0.1}\nports: {client: %d, cluster: %d}\n", was.Voters[0].Client, client, cluster))
+	v.Write("cluster.yaml", fmt.Sprintf("addresses: {node3@lxw: {client: %q}}\nhosts: {lxw: 127.0.0.1}\nports: {client: %d, cluster: %d}\n", was.Voters[0].Client, client, cluster))
 	v.boot([]string{"client"})
 	v.waitSessions([]string{"client", "node2", "node3"})
 	if now, _ := v.report(); len(now.Voters) != 1 || now.Voters[0].Seat != was.Voters[0].Seat {
@@ -333,17 +334,17 @@ func TestNewNodesChangeNeitherVotersNorPorts(t *testing.T) {
 // node4 has only the address of a voter. It joins an app's list while it runs.
 func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
 	t.Parallel()
-	v := &voters{world: newWorld(t, "", three...), nodes: map[string]*regentProcess{}}
+	v := &voters{world: newWorld(t, "", three...), nodes: map[string]*rig.Process{}}
 	client, cluster := port.Consecutive(t, 4), port.Consecutive(t, 4)
 	config := v.config + fmt.Sprintf("lease: 20s\nreplace_voter_after: 3s\nservers: [node1@lxw]\nports: {client: %d, cluster: %d}\n", client, cluster)
 	v.addresses = map[string][2]int{"node1": {client, cluster}}
-	v.write("cluster.yaml", config)
+	v.Write("cluster.yaml", config)
 	v.boot(three)
 	v.waitSessions(three)
 	v.refuses(0, "servers: [node1@lxw, node2@lxw, node3@lxw]", "voters", "node1@lxw", "node2@lxw", "node3@lxw")
 
-	v.write("client.yaml", fmt.Sprintf("addresses: {node1@lxw: {client: '127.0.0.1:%d'}}\nhosts: {lxw: 127.0.0.1}\n", client))
-	v.nodes["node4"] = v.launch("node4", "node", "--sname", "node4@lxw", "--config", v.path("client.yaml"))
+	v.Write("client.yaml", fmt.Sprintf("addresses: {node1@lxw: {client: '127.0.0.1:%d'}}\nhosts: {lxw: 127.0.0.1}\n", client))
+	v.nodes["node4"] = v.Begin("node", "--sname", "node4@lxw", "--config", v.File("client.yaml"))
 	v.waitSessions(append(slices.Clone(three), "node4"))
 	if out := v.must("status"); strings.Contains(out, "differ") {
 		t.Errorf("the client node causes a warning:\n%s", out)
@@ -352,17 +353,17 @@ func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
 		t.Errorf("node4 is in no list, but the spares are %v", report.Spares)
 	}
 
-	v.write("cluster.yaml", strings.Replace(config, "node3@lxw]", "node3@lxw, node4@lxw]", 1))
-	v.must("config", "apply", v.path("cluster.yaml"))
-	v.nodes["node3"].kill()
+	v.Write("cluster.yaml", strings.Replace(config, "node3@lxw]", "node3@lxw, node4@lxw]", 1))
+	v.must("config", "apply", v.File("cluster.yaml"))
+	v.nodes["node3"].Kill()
 	v.awaitVoters("node1 node2 node4")
 	if report, _ := v.report(); !strings.HasSuffix(report.Voters[2].Client, fmt.Sprint(":", client+3)) {
 		t.Errorf("the ports of the cluster begin at %d, but node4 has %+v", client, report.Voters[2].Seat)
 	}
 
-	v.nodes["node2"].kill()
-	v.nodes["node4"].kill()
-	within(t, patience, "the status counts three servers without a quorum", func() bool {
+	v.nodes["node2"].Kill()
+	v.nodes["node4"].Kill()
+	rig.Await(t, "the status counts three servers without a quorum", func() bool {
 		out, _, _ := v.run("status", "--server", v.tls("node1"))
 		return strings.Contains(out, "NO QUORUM (3 servers")
 	})
@@ -376,7 +377,7 @@ func TestStandaloneStoreKeepsWorking(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(v.data("node1"), "nats"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	v.write("state/regent/node1@lxw/nats/server.json", `{"format":1,"mode":"standalone","name":"node1@lxw","cluster":"default"}`)
+	v.Write("state/regent/node1@lxw/nats/server.json", `{"format":1,"mode":"standalone","name":"node1@lxw","cluster":"default"}`)
 	v.boot(three, "--start", app)
 	v.waitStatus("the app runs", func(d status.Document) bool { return len(d.Apps) == 1 && d.Apps[0].State == status.AppRunning }, "--server", v.tls("node1"))
 	v.awaitVoters("node1")
@@ -406,9 +407,9 @@ func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
 			cancel()
 		}
 	})
-	v.nodes["node2"].kill()
+	v.nodes["node2"].Kill()
 	v.beginChange("node1 node3 node4")
-	within(t, time.Minute, "node4 has taken the seat of node2", func() bool { _, names := v.report(); return names == "node1 node3 node4" })
+	rig.Await(t, "node4 has taken the seat of node2", func() bool { _, names := v.report(); return names == "node1 node3 node4" })
 	stop() // the change counts as finished only at a moment when all copies are complete
 	v.awaitVoters("node1 node3 node4")
 }

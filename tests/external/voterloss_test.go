@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -29,9 +30,9 @@ import (
 
 // changeTo returns the roster with which a change begins. The nodes need not run, so the change can get stuck.
 func (v *voters) changeTo(names string) []byte {
-	v.t.Helper()
+	v.T.Helper()
 	var r policyvoters.Roster
-	within(v.t, patience, "node1 has stored the voters", func() bool {
+	rig.Await(v.T, "node1 has stored the voters", func() bool {
 		data, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
 		return json.Unmarshal(data, &r) == nil
 	})
@@ -49,10 +50,10 @@ func (v *voters) changeTo(names string) []byte {
 }
 
 func (v *voters) beginChange(names string) {
-	v.t.Helper()
-	js, roster := streams(v.t, v.holder(testcookie.Of("external"), "node1")), v.changeTo(names)
-	within(v.t, patience, "the change is stored", func() bool {
-		_, err := js.Publish(v.t.Context(), "$KV.regent_default.voters", roster)
+	v.T.Helper()
+	js, roster := streams(v.T, v.holder(testcookie.Of("external"), "node1")), v.changeTo(names)
+	rig.Await(v.T, "the change is stored", func() bool {
+		_, err := js.Publish(v.T.Context(), "$KV.regent_default.voters", roster)
 		return err == nil
 	})
 }
@@ -81,8 +82,8 @@ func votersToLose(t *testing.T, flags ...string) *voters {
 
 // recoverSays waits until "regent recover" lists these risks. It doesn't confirm.
 func (v *voters) recoverSays(texts ...string) {
-	v.t.Helper()
-	within(v.t, 30*time.Second, fmt.Sprint("recover says: ", texts), func() bool {
+	v.T.Helper()
+	rig.Await(v.T, fmt.Sprint("recover says: ", texts), func() bool {
 		out, _, _ := v.runWith("no\n", "recover")
 		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
 	})
@@ -94,20 +95,18 @@ func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
 	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	for _, name := range three {
-		v.nodes[name].kill()
+		v.nodes[name].Kill()
 	}
-	v.remove(v.data("node1"))
+	v.Remove(v.data("node1"))
 	signal := func(name string, s syscall.Signal) {
-		if err := v.nodes[name].Process.Signal(s); err != nil {
-			t.Fatal(err)
-		}
+		v.nodes[name].Signal(s)
 	}
 	refused := func(name, text string) {
 		t.Helper()
-		within(t, 30*time.Second, name+" ends and says: "+text, func() bool { return v.nodes[name].ended() && strings.Contains(v.nodes[name].said(), text) })
+		rig.Await(t, name+" ends and says: "+text, func() bool { return v.nodes[name].Ended() && strings.Contains(v.nodes[name].Stderr(), text) })
 	}
 	v.boot([]string{"node1"})
-	within(t, 30*time.Second, "node1 has founded a cluster", func() bool {
+	rig.Await(t, "node1 has founded a cluster", func() bool {
 		_, err := os.Stat(filepath.Join(v.data("node1"), "voters.json"))
 		return err == nil
 	})
@@ -120,7 +119,7 @@ func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
 	signal("node1", syscall.SIGCONT)
 	refused("node1", "a running cluster has the voters node1@lxw, node2@lxw, node3@lxw")
 
-	v.remove(v.data("node1"))
+	v.Remove(v.data("node1"))
 	v.boot([]string{"node1"})
 	v.awaitVoters("node1 node2 node3")
 }
@@ -135,7 +134,7 @@ func TestSpareReplacesASpareThatNeverJoins(t *testing.T) {
 	v.healthy("node1", 3, four...)
 	v.awaitVoters("node1 node2 node3")
 	v.beginChange("node1 node2 node9")
-	v.nodes["node3"].kill()
+	v.nodes["node3"].Kill()
 	v.awaitVoters("node1 node2 node4")
 }
 
@@ -152,12 +151,12 @@ func TestRecoverDuringAChange(t *testing.T) {
 	v.awaitVoters("node1 node2 node3")
 	before := v.epoch(v.tls("node1"))
 	v.beginChange("node4 node5 node9")
-	within(t, time.Minute, "two new voters have joined", func() bool {
+	rig.Await(t, "two new voters have joined", func() bool {
 		report, _ := v.report()
 		return report.Step == "waiting for node9@lxw to join"
 	})
-	v.nodes["node1"].kill()
-	v.nodes["node2"].kill()
+	v.nodes["node1"].Kill()
+	v.nodes["node2"].Kill()
 	v.recoverSays("switched off: node1@lxw, node2@lxw")
 	v.must("recover", "--yes")
 	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
@@ -170,13 +169,13 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 	v := oneVoter(t)
 	roster := v.changeTo("node1 node2 node3")
 	for _, name := range three {
-		v.nodes[name].kill()
+		v.nodes[name].Kill()
 	}
 	for _, name := range three {
-		v.write("state/regent/"+name+"@lxw/voters.json", string(roster))
+		v.Write("state/regent/"+name+"@lxw/voters.json", string(roster))
 	}
 	v.boot(three[1:])
-	within(t, 30*time.Second, "recover refuses", func() bool {
+	rig.Await(t, "recover refuses", func() bool {
 		out, errOut, _ := v.runWith("no\n", "recover", "--server", v.tls("node2"))
 		if strings.Contains(out, "will continue") {
 			t.Fatalf("recover offers to continue without any records:\n%s", out)
@@ -192,8 +191,8 @@ func TestRecoverOnANewVoter(t *testing.T) {
 	t.Parallel()
 	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
-	v.nodes["node1"].kill()
-	v.nodes["node2"].kill()
+	v.nodes["node1"].Kill()
+	v.nodes["node2"].Kill()
 	v.recoverSays("switched off: node1@lxw, node2@lxw")
 	v.must("recover", "--yes", "--timeout", "30s")
 }
@@ -202,11 +201,11 @@ func TestRecoverOnANewVoter(t *testing.T) {
 func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
 	t.Parallel()
 	v := votersToLose(t)
-	v.nodes["node3"].kill()
+	v.nodes["node3"].Kill()
 	v.must("start", app, "--server", v.tls("node1"))
 	v.restarted(v.tls("node1"), 0)
-	v.nodes["node1"].kill()
-	v.nodes["node2"].kill()
+	v.nodes["node1"].Kill()
+	v.nodes["node2"].Kill()
 	v.boot([]string{"node3"}, "--start", app)
 	v.recoverSays("switched off: node1@lxw, node2@lxw", "can't list all streams")
 	v.must("recover", "--yes")
@@ -215,7 +214,7 @@ func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
 		out, _, _ := v.run("status", "--check")
 		return strings.Contains(out, name+"@lxw is down, and a recovery has given it up. Empty its data directory")
 	}
-	within(t, patience, "the status warns of the old data", func() bool { return warns("node1") && warns("node2") })
+	rig.Await(t, "the status warns of the old data", func() bool { return warns("node1") && warns("node2") })
 	v.boot([]string{"node1"})
 	v.waitStatus("node1 has set its data aside", func(d status.Document) bool { return slices.Equal(d.Quorum.GivenUp, []node.Name{"node2@lxw"}) })
 }
@@ -225,9 +224,9 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
 	v.restarted(v.tls("node1"), 0)
-	v.nodes["node1"].kill()
-	v.nodes["node2"].kill()
-	v.remove(v.data("node2"))
+	v.nodes["node1"].Kill()
+	v.nodes["node2"].Kill()
+	v.Remove(v.data("node2"))
 	v.boot([]string{"node2"}, "--start", app)
 	v.recoverSays("switched off: node1@lxw.", "node2@lxw has no copy of the records")
 	if out := v.must("voters"); !strings.Contains(out, "empty") || !strings.Contains(out, "Start node1@lxw.") || !strings.Contains(out, "regent recover") {
@@ -251,22 +250,22 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 		w.longestPause(t)
 		w.stop()
 	}
-	within(t, time.Minute, "node3 has all messages", func() bool {
+	rig.Await(t, "node3 has all messages", func() bool {
 		blocks, _ := filepath.Glob(filepath.Join(v.data("node3"), "nats/jetstream/*/streams/s?/msgs/1.blk"))
 		return len(blocks) == len(writers)
 	})
-	v.nodes["node3"].kill()
+	v.nodes["node3"].Kill()
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
 	for _, name := range three[:2] {
-		v.nodes[name].kill()
+		v.nodes[name].Kill()
 	}
 	for _, name := range three[:2] {
-		v.remove(v.data(name))
+		v.Remove(v.data(name))
 	}
 	before := len(v.starts())
 	v.boot(three, "--start", app)
 	for _, name := range three {
-		within(t, 30*time.Second, name+" names the lost disks", func() bool {
+		rig.Await(t, name+" names the lost disks", func() bool {
 			out, _, _ := v.run("status", "--server", v.tls(name))
 			return strings.Contains(out, "node1@lxw and node2@lxw run without their data. node3@lxw runs") && !regexp.MustCompile(`(?m)^node\d@lxw +down`).MatchString(out)
 		})
@@ -282,7 +281,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	v.recoverSays("never start with their old data again: node1@lxw, node2@lxw")
 	v.must("recover", "--yes", "--server", v.tls("node2"))
-	within(t, time.Minute, "the app starts again", func() bool { return len(v.starts()) > before })
+	rig.Await(t, "the app starts again", func() bool { return len(v.starts()) > before })
 	if epoch := v.starts()[before].epoch; epoch <= uint64(policy.EpochGap) {
 		t.Errorf("the app starts with the epoch %d", epoch)
 	}
@@ -290,7 +289,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	js := streams(t, v.asApp("node3"))
 	for _, w := range writers {
-		within(t, patience, w.stream+" has messages", func() bool {
+		rig.Await(t, w.stream+" has messages", func() bool {
 			s, err := js.Stream(t.Context(), w.stream)
 			return err == nil && s.CachedInfo().State.Msgs > 0
 		})
@@ -325,8 +324,8 @@ func TestSpareBehindAFirewallIsNotPromised(t *testing.T) {
 	v.boot(four[3:])
 	v.healthy("node1", 3, four...)
 	v.awaitVoters("node1 node2 node3")
-	v.nodes["node3"].kill()
-	within(t, time.Minute, "voters says why node3 stays", func() bool {
+	v.nodes["node3"].Kill()
+	rig.Await(t, "voters says why node3 stays", func() bool {
 		out, _, _ := v.run("voters", "--server", v.tls("node1"))
 		return strings.Contains(out, "node3@lxw is not replaced automatically: node4@lxw can't become a voter")
 	})
@@ -344,7 +343,7 @@ func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
 	js := streams(t, v.holder(testcookie.Of("external"), "node1"))
 	v.beginChange("node4")
 	for _, name := range []string{"KV_regent_default", "regent_default_events"} {
-		within(t, time.Minute, name+" has one copy", func() bool {
+		rig.Await(t, name+" has one copy", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			s, err := js.Stream(ctx, name)
@@ -368,11 +367,11 @@ func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
 	v.restarted(v.tls("node1"), 0)
 	first := v.starts()
 	v.beginChange("node1 node2 node9")
-	within(t, time.Minute, "node2 has joined", func() bool {
+	rig.Await(t, "node2 has joined", func() bool {
 		report, _ := v.report()
 		return report.Step == "waiting for node9@lxw to join"
 	})
-	v.nodes["node2"].kill()
+	v.nodes["node2"].Kill()
 	v.awaitVoters("node1")
 	v.waitEvents("node2@lxw went down during the change", "--server", v.tls("node1"))
 	v.boot([]string{"node2"})
@@ -393,7 +392,7 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 		w := v.writeAsApp("node3", fmt.Sprint("s", i), 3)
 		w.stop()
 		for range 8 {
-			within(t, patience, "a write", func() bool {
+			rig.Await(t, "a write", func() bool {
 				_, err := js.Publish(t.Context(), w.stream+".large", make([]byte, size/8))
 				return err == nil
 			})
@@ -407,11 +406,11 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 	}
 	v.awaitVoters("node1 node2 node3")
 	old := disk()
-	v.nodes["node1"].kill()
-	v.remove(v.data("node1"))
+	v.nodes["node1"].Kill()
+	v.Remove(v.data("node1"))
 	v.boot(three[:1], "--start", app)
-	within(t, time.Minute, "the roster has the new disk", func() bool { return disk() != old })
-	v.nodes["node1"].kill()
+	rig.Await(t, "the roster has the new disk", func() bool { return disk() != old })
+	v.nodes["node1"].Kill()
 	blocks, _ := filepath.Glob(filepath.Join(v.data("node1"), "nats/jetstream/*/streams/s?/msgs/*.blk"))
 	var copied int64
 	for _, block := range blocks {
@@ -433,14 +432,14 @@ func TestFormerVoterReplacesADeadOne(t *testing.T) {
 	v.boot(all, "--start", app)
 	v.healthy("node1", 3, all...)
 	v.awaitVoters("node1 node2 node3")
-	v.nodes["node2"].kill()
+	v.nodes["node2"].Kill()
 	v.must(append([]string{"voters"}, atLxw("node1 node3 node4")...)...)
-	v.remove(v.data("node2"))
+	v.Remove(v.data("node2"))
 	v.boot([]string{"node2"}, "--start", app)
 	v.healthy("node1", 3, all...)
-	v.nodes["node3"].kill()
+	v.nodes["node3"].Kill()
 	v.must(append([]string{"voters", "--timeout", "30s"}, atLxw("node1 node2 node4")...)...)
-	if log := v.nodes["node2"].said(); strings.Contains(log, "DISABLED") {
+	if log := v.nodes["node2"].Stderr(); strings.Contains(log, "DISABLED") {
 		t.Errorf("node2 has turned JetStream off again:\n%s", log)
 	}
 }
@@ -456,7 +455,7 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 	v.restarted(v.tls("node1"), 0)
 	var info *jetstream.StreamInfo
 	js := streams(t, v.reconnecting(v.asApp("node1")))
-	within(t, patience, "the app has a stream", func() bool {
+	rig.Await(t, "the app has a stream", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		s, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "pair", Replicas: 2})
@@ -467,13 +466,13 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 	})
 	v.awaitVoters(strings.Join(five, " "))
 	dead, wiped := strings.TrimSuffix(info.Cluster.Leader, "@lxw"), strings.TrimSuffix(info.Cluster.Replicas[0].Name, "@lxw")
-	v.nodes[dead].kill()
-	v.nodes[wiped].kill()
+	v.nodes[dead].Kill()
+	v.nodes[wiped].Kill()
 	if err := os.RemoveAll(v.data(wiped)); err != nil {
 		t.Fatal(err)
 	}
 	v.boot([]string{wiped})
-	within(t, time.Minute, "the new disk has the records", func() bool {
+	rig.Await(t, "the new disk has the records", func() bool {
 		report, _ := v.report()
 		return report.Quorum && slices.ContainsFunc(report.Voters, func(o policyvoters.Voter) bool { return o.Node.Base() == wiped && o.Up && !o.Empty })
 	})
@@ -490,14 +489,14 @@ func TestVoterThatWasDismissedWhileDownFindsTheCluster(t *testing.T) {
 	v.boot([]string{"node1", "node2", "node3", "node4"})
 	v.healthy("node1", 3, "node1", "node2", "node3", "node4")
 	v.awaitVoters("node1 node2 node3")
-	v.nodes["node1"].kill()
+	v.nodes["node1"].Kill()
 	v.must("voters", "node4@lxw", "--timeout", "60s")
-	v.nodes["node2"].kill()
-	v.nodes["node3"].kill()
+	v.nodes["node2"].Kill()
+	v.nodes["node3"].Kill()
 	delete(v.addresses, "node4")
 	v.configure(three...)
 	v.boot([]string{"node1"})
-	within(t, 30*time.Second, "node1 has learned the new voter", func() bool {
+	rig.Await(t, "node1 has learned the new voter", func() bool {
 		roster, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
 		return strings.Contains(string(roster), "node4")
 	})

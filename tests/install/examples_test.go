@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // testExamples tests examples/run on the cluster that TestInstall has made.
@@ -40,7 +42,7 @@ func worksOn(t *testing.T, all []*machine, unit string, epoch int) *machine {
 	t.Helper()
 	var found []*machine
 	text := fmt.Sprintf("epoch %d: working", epoch)
-	until(t, unit+" prints "+text, func() (logs string, _ bool) {
+	rig.AwaitSeeing(t, unit+" prints "+text, func() (logs string, _ bool) {
 		for _, m := range all {
 			log := m.run(t, "sudo journalctl -u "+unit)
 			if logs += log + "\n"; strings.Contains(log, text) {
@@ -59,12 +61,12 @@ func testService(t *testing.T, all []*machine) {
 	equal(t, "systemd-analyze verify", all[0].run(t, "sudo systemd-analyze verify worker.service"), "")
 	first := worksOn(t, all, "worker", 1)
 	killed, err := time.Parse(time.RFC3339, first.run(t, "sudo systemctl kill --kill-who=main --signal=KILL worker; date -u +%FT%T.%NZ"))
-	must(t, err)
+	rig.Check(t, err)
 	second := worksOn(t, all, "worker", 2)
 	const failover = "sudo regent events | grep ' failover  *worker '"
 	second.awaits(t, failover, "epoch 2")
 	moved, err := time.Parse(time.RFC3339, strings.Fields(second.run(t, failover))[0])
-	must(t, err)
+	rig.Check(t, err)
 	if took := moved.Sub(killed); took > 2*time.Second {
 		t.Errorf("the failover took %v, as if it had waited for the lease. Has systemd killed the warden?", took)
 	}
@@ -106,7 +108,7 @@ func testPods(t *testing.T, all []*machine) {
 			}
 		}
 	}
-	must(t, yaml.Unmarshal([]byte(read(t, "examples/run/deployment.yaml")), &deployment))
+	rig.Check(t, yaml.Unmarshal([]byte(read(t, "examples/run/deployment.yaml")), &deployment))
 	var env []string
 	for _, v := range deployment.Spec.Template.Spec.Containers[0].Env {
 		if v.Value == "" { // from the secret
@@ -125,7 +127,7 @@ func testPods(t *testing.T, all []*machine) {
 		case words[0] == "USER":
 			user = words[1]
 		case words[0] == "ENTRYPOINT":
-			must(t, json.Unmarshal([]byte(strings.TrimPrefix(line, "ENTRYPOINT")), &entryPoint))
+			rig.Check(t, json.Unmarshal([]byte(strings.TrimPrefix(line, "ENTRYPOINT")), &entryPoint))
 		}
 	}
 	pods := all[:deployment.Spec.Replicas]

@@ -17,14 +17,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var (
 	enabled = flag.Bool("install", false, "test the packages in bin/packages; needs root")
 	root    = flag.String("root", "/", "the files of each machine, such as a directory that debootstrap has made")
 )
-
-const patience = time.Minute
 
 // machine runs systemd. It sees the repository at /src.
 type machine struct {
@@ -43,24 +43,24 @@ func boot(t *testing.T, name string) *machine {
 		cgroups = filepath.Dir(cgroups)
 	}
 	cgroup, err := os.MkdirTemp(cgroups, "install-")
-	must(t, err)
+	rig.Check(t, err)
 	t.Cleanup(func() { removeCgroup(t, cgroup) })
-	must(t, os.Chmod(cgroup, 0o755))
+	rig.Check(t, os.Chmod(cgroup, 0o755))
 	source, err := filepath.Abs("../..")
-	must(t, err)
+	rig.Check(t, err)
 	cmd := exec.Command("unshare", "--cgroup", "--mount", "sh", "testdata/boot.sh", name, t.TempDir(), *root, source)
 	cmd.Stderr = t.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
 		Pdeathsig:  syscall.SIGKILL,
 	}
-	must(t, startIn(cgroup, cmd))
+	rig.Check(t, startIn(cgroup, cmd))
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // returns when all processes of the machine are gone
 	})
 	// Until systemd runs, a command would still see the files of the real machine.
-	until(t, "systemd runs on "+name, func() (string, bool) {
+	rig.AwaitSeeing(t, "systemd runs on "+name, func() (string, bool) {
 		_, err := os.Stat(filepath.Join(cgroup, "system.slice"))
 		return fmt.Sprint(err), err == nil
 	})
@@ -88,14 +88,14 @@ func startIn(cgroup string, cmd *exec.Cmd) error {
 
 func removeCgroup(t *testing.T, cgroup string) {
 	var dirs []string
-	must(t, filepath.WalkDir(cgroup, func(path string, d fs.DirEntry, err error) error {
+	rig.Check(t, filepath.WalkDir(cgroup, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() {
 			dirs = append(dirs, path)
 		}
 		return err
 	}))
 	for _, dir := range slices.Backward(dirs) {
-		must(t, os.Remove(dir))
+		rig.Check(t, os.Remove(dir))
 	}
 }
 
@@ -115,7 +115,7 @@ func connect(t *testing.T, hub *machine, machines ...*machine) {
 
 // try runs a shell script as an ordinary user who may use sudo.
 func (m *machine) try(script string, input ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), rig.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", m.pid,
 		"setpriv", "--reuid=tester", "--regid=tester", "--init-groups", "--reset-env", "sh", "-ec", "cd\n"+script)
@@ -149,28 +149,10 @@ func (m *machine) fails(t *testing.T, script, text string) {
 // awaits repeats a script until it succeeds and prints a text.
 func (m *machine) awaits(t *testing.T, script, text string) {
 	t.Helper()
-	until(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
+	rig.AwaitSeeing(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
 		out, err := m.try(script)
 		return out, err == nil && strings.Contains(out, text)
 	})
-}
-
-func until(t *testing.T, what string, look func() (seen string, ok bool)) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		if seen, ok := look(); ok {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s\n%s", patience, what, seen)
-		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func equal(t *testing.T, what, got, want string) {
@@ -183,6 +165,6 @@ func equal(t *testing.T, what, got, want string) {
 func read(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../..", name))
-	must(t, err)
+	rig.Check(t, err)
 	return string(text)
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // unpackImage is a script that unpacks the image in $image. It leaves the files in root, and the
@@ -47,14 +49,14 @@ func TestPackages(t *testing.T) {
 			OS, Architecture string
 			Config           struct{ Entrypoint []string }
 		}
-		must(t, json.Unmarshal([]byte(m.run(t, "cat config.json")), &image))
+		rig.Check(t, json.Unmarshal([]byte(m.run(t, "cat config.json")), &image))
 		equal(t, "the image", fmt.Sprint(image), "{linux "+arch+" {[/usr/bin/regent]}}")
 
 		file, err := os.Open("/proc/" + m.pid + "/root/home/tester/root/usr/bin/regent")
-		must(t, err)
+		rig.Check(t, err)
 		program, err := elf.NewFile(file)
-		must(t, err)
-		must(t, file.Close())
+		rig.Check(t, err)
+		rig.Check(t, file.Close())
 		equal(t, "the processor of the program", program.Machine.String(), processor.inELF.String())
 		if slices.ContainsFunc(program.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 			t.Errorf("the program for %s is not linked statically", arch)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -25,12 +26,11 @@ func TestHangingAppInGoLetsTheOtherAppsStopFirst(t *testing.T) {
 	self, _ := os.Executable()
 	for _, when := range []string{"start", "stop"} {
 		m := newHost(t)
-		m.configure("one.yaml", `lease: 20s
+		m.Configure("one.yaml", `lease: 20s
 distributed: [{app: hangs, nodes: [node1@lxw]}, {app: slow, nodes: [node1@lxw]}]
 apps: {hangs: {start_timeout: 1s, stop: {timeout: 100ms}}}`, "node1@lxw")
-		p := start(t, m.dir, append(m.env, "HANGING_NODE="+when), self, "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
-		<-p.done
-		if r := p.result(); r.code != 1 || !strings.Contains(r.out, "slow has finished") || !strings.Contains(r.errOut, `the node ends its process: app \"hangs\"`) {
+		m.Env = append(m.Env, "HANGING_NODE="+when)
+		if r := rig.Run(t, m.Command(self, "-test.run=^"+t.Name()+"$")); r.Code != 1 || !strings.Contains(r.Out, "slow has finished") || !strings.Contains(r.ErrOut, `the node ends its process: app \"hangs\"`) {
 			t.Errorf("the %s hangs: %+v", when, r)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const apiYAML = longLease + `distributed:
@@ -32,13 +33,13 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"node1", "node2", "node3"} {
-		c.boot(name, with(name))
+		c.Boot(name, with(name))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
-	n1, n2 := c.nodes["node1"].n, c.nodes["node2"].n
-	c.ready()
-	c.startOn("myapp", "node1", "node2", "node3")
+	n1, n2 := c.Nodes["node1"].Node, c.Nodes["node2"].Node
+	c.Ready()
+	c.StartOn("myapp", "node1", "node2", "node3")
 
 	// Read-only calls.
 	if got := n1.WhichApplications(); !slices.Equal(got, []policy.App{"myapp"}) {
@@ -103,29 +104,29 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	if err := n2.LoadDistributed(ctx, "loaded", manager.Distribution{Timeout: time.Second, Nodes: [][]manager.NodeName{{"node2@lxw"}, {"node1@lxw", "node3@lxw"}}}); err != nil {
 		t.Fatal(err)
 	}
-	c.startOn("loaded", "node1", "node2", "node3")
+	c.StartOn("loaded", "node1", "node2", "node3")
 	if on := c.j.running("loaded"); !slices.Equal(on, []string{"node2"}) {
 		t.Errorf("what was loaded runs on %v", on)
 	}
 
 	// A persistent permission survives a restart.
-	c.ready("myapp")
+	c.Ready("myapp")
 	if err := n1.PermitPersist(ctx, "myapp", false); err != nil {
 		t.Fatal(err)
 	}
 	if on := c.j.running("myapp"); !slices.Equal(on, []string{"node2"}) {
 		t.Errorf("not permitted on node1, it runs on %v", on)
 	}
-	c.halt("node1")
-	c.boot("node1", with("node1"))
-	c.startOn("myapp", "node1")
+	c.Halt("node1")
+	c.Boot("node1", with("node1"))
+	c.StartOn("myapp", "node1")
 	if on := c.j.running("myapp"); !slices.Equal(on, []string{"node2"}) {
 		t.Errorf("after the restart it runs on %v", on)
 	}
 
 	// Change the cluster's configuration through the Go API.
-	c.ready()
-	cfg := c.config()
+	c.Ready()
+	cfg := c.Config()
 	cfg.Specs[0].Timeout = policy.Timeout(3 * time.Second)
 	applied, err := n2.ApplyConfig(ctx, cfg)
 	if err != nil || len(applied.Nodes) != 3 || !slices.Equal(applied.Changed, []string{"myapp: timeout from 1s to 3s"}) {
@@ -140,7 +141,7 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	if err := n2.StopEverywhere(ctx, "myapp"); err != nil {
 		t.Error(err)
 	}
-	c.startOn("myapp", "node2")
+	c.StartOn("myapp", "node2")
 	if all := c.j.of("myapp"); len(all[len(all)-1].s.Phases) != 2 || all[len(all)-1].s.Phases[1].Args != `[1]` {
 		t.Errorf("the instance was told %+v", all[len(all)-1].s)
 	}

@@ -10,14 +10,15 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
 // beginThree starts some of the nodes of three.yaml.
-func (m *host) beginThree(names ...string) (nodes []*process) {
-	m.t.Helper()
+func (m *host) beginThree(names ...string) (nodes []*rig.Process) {
+	m.T.Helper()
 	for _, n := range names {
-		nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml"))
+		nodes = append(nodes, m.Begin("node", "--sname", n, "--config", "three.yaml"))
 	}
 	return nodes
 }
@@ -28,40 +29,40 @@ func (m *host) beginThree(names ...string) (nodes []*process) {
 func TestFirstBootWaitsForAllVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	nodes := m.beginThree(three[:2]...)
 	for _, n := range three[:2] {
-		doc := m.until(n+" waits for node3", clients[n], func(d manager.ClusterStatus) bool {
+		doc := m.Until(n+" waits for node3", clients[n], func(d manager.ClusterStatus) bool {
 			return slices.Equal(d.WaitingFor, []node.Name{"node3@lxw"}) && len(d.Waiting) > 0
 		})
 		if doc.Quorum.OK {
 			t.Errorf("%s has a quorum: %+v", n, doc.Quorum)
 		}
 	}
-	m.fails(5, []string{"no quorum"}, "start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
+	m.Fails(5, []string{"no quorum"}, "start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
 	for _, p := range nodes {
-		p.says("waits for ")
-		if p.ended() {
-			t.Fatalf("%v has ended", p.cmd.Args)
+		p.Says("waits for ")
+		if p.Ended() {
+			t.Fatalf("%v has ended", p)
 		}
 	}
 	nodes = append(nodes, m.beginThree("node3@lxw")...)
-	doc := m.until("quorum", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK })
+	doc := m.Until("quorum", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK })
 	if len(doc.WaitingFor) != 0 {
 		t.Errorf("with quorum it waits for %v", doc.WaitingFor)
 	}
 	for _, p := range nodes {
-		if code := p.terminate(); code != 0 {
-			t.Errorf("%v ended with %d", p.cmd.Args, code)
+		if code := p.Terminate(); code != 0 {
+			t.Errorf("%v ended with %d", p, code)
 		}
 	}
 }
 
 // beginWithOtherCookie starts node3 with another cookie.
-func (m *host) beginWithOtherCookie() *process {
-	m.t.Helper()
-	m.write("other-cookie", testcookie.Of("another"))
-	return m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
+func (m *host) beginWithOtherCookie() *rig.Process {
+	m.T.Helper()
+	m.Write("other-cookie", testcookie.Of("another"))
+	return m.Begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
 }
 
 // TestBarrierErrorNamesCookieMismatch: a node waits at boot for a
@@ -70,22 +71,22 @@ func (m *host) beginWithOtherCookie() *process {
 func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 5s}\n"+threeOnes, three...)
+	m.Configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 5s}\n"+threeOnes, three...)
 	other := m.beginWithOtherCookie()
 	nodes := m.beginThree(three[:2]...)
 	for _, p := range nodes {
-		if code := p.end(); code != 3 {
-			t.Errorf("%v ended with %d, want 3", p.cmd.Args, code)
+		if code := p.Wait(); code != 3 {
+			t.Errorf("%v ended with %d, want 3", p, code)
 		}
-		if log := p.errOut.String(); !strings.Contains(log, "node3@lxw") || !strings.Contains(log, "refused: other cookie") {
+		if log := p.Stderr(); !strings.Contains(log, "node3@lxw") || !strings.Contains(log, "refused: other cookie") {
 			t.Errorf("it does not say that node3@lxw was refused for its cookie:\n%s", log)
 		}
 	}
-	switch code := other.end(); {
+	switch code := other.Wait(); {
 	case code != 3 && code != 4:
 		t.Errorf("the node with another cookie ended with %d, want 3 or 4", code)
-	case !strings.Contains(other.errOut.String(), "cookie"):
-		t.Errorf("it does not say that the cookie is why:\n%s", &other.errOut)
+	case !strings.Contains(other.Stderr(), "cookie"):
+		t.Errorf("it does not say that the cookie is why:\n%s", other.Stderr())
 	}
 }
 
@@ -95,27 +96,27 @@ func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes, three...)
+	clients := m.Configure("three.yaml", threeOnes, three...)
 	nodes := m.beginThree(three[:2]...)
-	m.until("node1 waits for node3", clients["node1@lxw"], func(d manager.ClusterStatus) bool {
+	m.Until("node1 waits for node3", clients["node1@lxw"], func(d manager.ClusterStatus) bool {
 		return slices.Equal(d.WaitingFor, []node.Name{"node3@lxw"})
 	})
 	begun := time.Now()
 	other := m.beginWithOtherCookie()
-	if code := other.end(); code != 4 || !strings.Contains(other.errOut.String(), "\nhint: all nodes of a cluster need the same cookie") {
-		t.Errorf("ended with %d:\n%s", code, &other.errOut)
+	if code := other.Wait(); code != 4 || !strings.Contains(other.Stderr(), "\nhint: all nodes of a cluster need the same cookie") {
+		t.Errorf("ended with %d:\n%s", code, other.Stderr())
 	}
 	t.Logf("refused after %v", time.Since(begun))
-	m.fails(4, []string{"hint: this node made a new cookie just now"},
+	m.Fails(4, []string{"hint: this node made a new cookie just now"},
 		"node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "fresh", "--cookie-file", "missing")
 	m.beginThree("node3@lxw")
-	m.until("quorum", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK })
+	m.Until("quorum", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK })
 	for _, p := range nodes {
-		if p.ended() {
-			t.Errorf("%v has ended", p.cmd.Args)
+		if p.Ended() {
+			t.Errorf("%v has ended", p)
 		}
 	}
 	client := []string{"--server", "tls://" + clients["node1@lxw"], "--cookie-file", "other-cookie"}
-	m.fails(4, []string{"regent: connect: refused", "has another cookie, or belongs to another cluster\n"}, append([]string{"status"}, client...)...)
-	m.fails(4, []string{"regent: connect: refused"}, append([]string{"cookie", "creds", "--dir", "creds"}, client...)...)
+	m.Fails(4, []string{"regent: connect: refused", "has another cookie, or belongs to another cluster\n"}, append([]string{"status"}, client...)...)
+	m.Fails(4, []string{"regent: connect: refused"}, append([]string{"cookie", "creds", "--dir", "creds"}, client...)...)
 }

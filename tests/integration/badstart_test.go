@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -31,20 +33,20 @@ var three = []string{"node1@lxw", "node2@lxw", "node3@lxw"}
 func alone(t *testing.T) (m *host, client string) {
 	t.Helper()
 	m = newHost(t)
-	return m, m.configure("one.yaml", oneNode+sleeper, "node1@lxw")["node1@lxw"]
+	return m, m.Configure("one.yaml", oneNode+sleeper, "node1@lxw")["node1@lxw"]
 }
 
-func (m *host) beginNode1(args ...string) *process {
-	m.t.Helper()
-	return m.begin(append([]string{"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data"}, args...)...)
+func (m *host) beginNode1(args ...string) *rig.Process {
+	m.T.Helper()
+	return m.Begin(append([]string{"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data"}, args...)...)
 }
 
 // running starts a one-node cluster and waits until it has quorum and a state file.
-func (m *host) running(client string) *process {
-	m.t.Helper()
+func (m *host) running(client string) *rig.Process {
+	m.T.Helper()
 	p := m.beginNode1()
-	m.until("node1 is up", client, func(d manager.ClusterStatus) bool {
-		_, err := os.Stat(m.file("data/state.json"))
+	m.Until("node1 is up", client, func(d manager.ClusterStatus) bool {
+		_, err := os.Stat(m.File("data/state.json"))
 		return d.Quorum.OK && err == nil
 	})
 	return p
@@ -64,13 +66,13 @@ func listenAt(t *testing.T, addr string) {
 func TestPortInUseIsReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes, three...)
+	clients := m.Configure("three.yaml", threeOnes, three...)
 	node := []string{"node", "--sname", "node1@lxw", "--config", "three.yaml"}
-	routes := strings.Split(strings.Split(m.read("three.yaml"), "cluster: \"")[1], "\"")[0]
+	routes := strings.Split(strings.Split(m.Read("three.yaml"), "cluster: \"")[1], "\"")[0]
 	for _, addr := range []string{clients["node1@lxw"], routes} {
 		t.Run(addr, func(t *testing.T) {
 			listenAt(t, addr)
-			m.fails(1, []string{"regent: node node1@lxw: port is taken: " + addr, "\nhint: "}, node...)
+			m.Fails(1, []string{"regent: node node1@lxw: port is taken: " + addr, "\nhint: "}, node...)
 		})
 	}
 }
@@ -82,13 +84,13 @@ func TestSecondNodeWithSameNameIsRefused(t *testing.T) {
 	m, client := alone(t)
 	first := m.running(client)
 	for _, data := range []string{"data", "other"} {
-		m.fails(7, []string{"regent: node node1@lxw: "}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", data)
+		m.Fails(7, []string{"regent: node node1@lxw: "}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", data)
 	}
-	m.fails(7, []string{fmt.Sprintf("(by pid %d)", first.cmd.Process.Pid)}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
-	if first.ended() {
+	m.Fails(7, []string{fmt.Sprintf("(by pid %d)", first.PID)}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
+	if first.Ended() {
 		t.Error("the first node has ended")
 	}
-	if code := first.terminate(); code != 0 {
+	if code := first.Terminate(); code != 0 {
 		t.Errorf("the first node ended with %d", code)
 	}
 }
@@ -98,18 +100,18 @@ func TestSecondNodeWithSameNameIsRefused(t *testing.T) {
 func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
-	m.configure("three.yaml", threeOnes+sleeper, three...)
-	m.running(client).terminate()
-	before := m.read("data/state.json")
+	m.Configure("three.yaml", threeOnes+sleeper, three...)
+	m.running(client).Terminate()
+	before := m.Read("data/state.json")
 
-	m.fails(1, []string{"state file can't be used", `belongs to node "node1@lxw"`, "\nhint: "},
+	m.Fails(1, []string{"state file can't be used", `belongs to node "node1@lxw"`, "\nhint: "},
 		"node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data")
-	if m.read("data/state.json") != before {
+	if m.Read("data/state.json") != before {
 		t.Error("the state file was changed")
 	}
 	p := m.beginNode1()
-	m.until("node1 is up again", client, func(d manager.ClusterStatus) bool { return d.Quorum.OK })
-	p.terminate()
+	m.Until("node1 is up again", client, func(d manager.ClusterStatus) bool { return d.Quorum.OK })
+	p.Terminate()
 }
 
 // TestDamagedStateFileIsNotOverwritten: the state file keeps epochs from repeating. A node must
@@ -117,8 +119,8 @@ func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
-	m.running(client).terminate()
-	whole := m.read("data/state.json")
+	m.running(client).Terminate()
+	whole := m.Read("data/state.json")
 	for name, text := range map[string]string{
 		"empty": "", "truncated": whole[:len(whole)/2], "garbage": "\x00\xff\x00garbage", "other JSON": "[1, 2]",
 		"newer": strings.Replace(whole, `"v": 1`, `"v": 99`, 1),
@@ -127,16 +129,16 @@ func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 			if text == whole {
 				t.Fatalf("nothing is damaged in %s", whole)
 			}
-			m.write("data/state.json", text)
-			m.fails(1, []string{"regent: node node1@lxw: state file can't be used: ", "data/state.json", "\nhint: "},
+			m.Write("data/state.json", text)
+			m.Fails(1, []string{"regent: node node1@lxw: state file can't be used: ", "data/state.json", "\nhint: "},
 				"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
-			if m.read("data/state.json") != text {
+			if m.Read("data/state.json") != text {
 				t.Error("the damaged file was changed")
 			}
 		})
 	}
-	m.write("data/state.json", whole)
-	m.running(client).terminate()
+	m.Write("data/state.json", whole)
+	m.running(client).Terminate()
 }
 
 // TestReadableOrWeakCookieIsRefused: a node refuses a cookie that other users
@@ -144,18 +146,18 @@ func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 func TestReadableOrWeakCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
-	m.write("open", testcookie.Of("host"))
-	if err := os.Chmod(m.file("open"), 0o644); err != nil {
+	m.Write("open", testcookie.Of("host"))
+	if err := os.Chmod(m.File("open"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	m.write("weak", "secret")
-	m.write("monotonous", strings.Repeat("ab", 20))
-	m.write("empty", "\n")
+	m.Write("weak", "secret")
+	m.Write("monotonous", strings.Repeat("ab", 20))
+	m.Write("empty", "\n")
 	for file, word := range map[string]string{
 		"open": "others can access this secret", "weak": "easy to guess", "monotonous": "easy to guess", "empty": "empty cookie",
 		"state/../data": "cookie file ", "run": "not a regular file", "one.yaml/cookie": "not a directory",
 	} {
-		m.fails(2, []string{"regent: cookie file ", word}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--cookie-file", file)
+		m.Fails(2, []string{"regent: cookie file ", word}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--cookie-file", file)
 	}
 }
 
@@ -175,23 +177,20 @@ func unprivileged(t *testing.T) *host {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	m := newHost(t)
-	m.env = append(m.env, "HOME="+dir, "XDG_STATE_HOME="+dir+"/state", "XDG_RUNTIME_DIR="+dir+"/run", "XDG_CONFIG_HOME="+dir+"/config")
-	m.dir, m.user = dir, nobody
-	for _, path := range []string{built.dir, dir} {
-		if err := os.Chmod(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
+	m.Env = append(m.Env, "HOME="+dir, "TMPDIR="+dir, "XDG_STATE_HOME="+dir+"/state", "XDG_RUNTIME_DIR="+dir+"/run", "XDG_CONFIG_HOME="+dir+"/config")
+	// The repository may be in a directory that the user can't enter.
+	rig.Check(t, os.Chmod(dir, 0o755), exec.Command("install", m.Program, dir+"/regent").Run())
+	m.Dir, m.Program, m.User = dir, dir+"/regent", nobody
 	m.give(".")
 	return m
 }
 
 // give changes the owner of a file or directory to the user that runs the host's programs.
 func (m *host) give(name string) {
-	m.t.Helper()
-	if m.user != 0 {
-		if err := os.Chown(m.file(name), m.user, m.user); err != nil {
-			m.t.Fatal(err)
+	m.T.Helper()
+	if m.User != 0 {
+		if err := os.Chown(m.File(name), m.User, m.User); err != nil {
+			m.T.Fatal(err)
 		}
 	}
 }
@@ -201,38 +200,38 @@ func (m *host) give(name string) {
 func TestMissingFilePermissionsAreReported(t *testing.T) {
 	t.Parallel()
 	m := unprivileged(t)
-	m.configure("one.yaml", oneNode, "node1@lxw")
-	m.write("cookie", testcookie.Of("host"))
-	m.write("closed", testcookie.Of("host"))
+	m.Configure("one.yaml", oneNode, "node1@lxw")
+	m.Write("cookie", testcookie.Of("host"))
+	m.Write("closed", testcookie.Of("host"))
 	for _, f := range []string{"one.yaml", "cookie", "closed"} {
 		m.give(f)
 	}
 	closed := func(name string, mode os.FileMode) {
 		t.Helper()
-		if err := os.Chmod(m.file(name), mode); err != nil {
+		if err := os.Chmod(m.File(name), mode); err != nil {
 			t.Fatal(err)
 		}
 	}
 	closed("closed", 0)
 	node := []string{"node", "--sname", "node1@lxw", "--config", "one.yaml"}
-	m.fails(2, []string{"regent: cookie file ", "closed", "permission denied"}, append(node, "--cookie-file", m.file("closed"))...)
+	m.Fails(2, []string{"regent: cookie file ", "closed", "permission denied"}, append(node, "--cookie-file", m.File("closed"))...)
 
 	for _, dir := range []string{"readonly", "readonly-store"} {
-		if err := os.Mkdir(m.file(dir), 0o700); err != nil {
+		if err := os.Mkdir(m.File(dir), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		m.give(dir)
 	}
-	node = append(node, "--cookie-file", m.file("cookie"))
+	node = append(node, "--cookie-file", m.File("cookie"))
 	closed("readonly", 0o500)
-	m.fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly")...)
-	m.fails(1, []string{"regent: node node1@lxw: make data directory: ", "permission denied"}, append(node, "--data", "readonly/below")...)
-	if err := os.MkdirAll(m.file("readonly-store/nats"), 0o700); err != nil {
+	m.Fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly")...)
+	m.Fails(1, []string{"regent: node node1@lxw: make data directory: ", "permission denied"}, append(node, "--data", "readonly/below")...)
+	if err := os.MkdirAll(m.File("readonly-store/nats"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	m.give("readonly-store/nats")
 	closed("readonly-store/nats", 0o500)
-	m.fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly-store")...)
+	m.Fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly-store")...)
 }
 
 // TestBadConfigurationIsRefusedEarly: a configuration that can't work is refused before the node
@@ -240,9 +239,9 @@ func TestMissingFilePermissionsAreReported(t *testing.T) {
 func TestBadConfigurationIsRefusedEarly(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.configure("one.yaml", oneNode, "node1@lxw")
-	m.configure("two.yaml", twoNodes, "node1@lxw", "node2@lxw")
-	m.write("mixed.yaml", "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw.example, node3@lxw]}]\n")
+	m.Configure("one.yaml", oneNode, "node1@lxw")
+	m.Configure("two.yaml", twoNodes, "node1@lxw", "node2@lxw")
+	m.Write("mixed.yaml", "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw.example, node3@lxw]}]\n")
 	for _, tt := range []struct {
 		words []string
 		args  []string
@@ -252,9 +251,9 @@ func TestBadConfigurationIsRefusedEarly(t *testing.T) {
 		{[]string{"one.yaml:1:", "short", "\nhint: the names in a cluster must be all short"}, []string{"--name", "node1@lxw.example", "--config", "one.yaml"}},
 		{[]string{"is a long name: give it with --name"}, []string{"--sname", "node1@lxw.example", "--config", "one.yaml"}},
 	} {
-		m.fails(2, tt.words, append([]string{"node", "--data", "data"}, tt.args...)...)
+		m.Fails(2, tt.words, append([]string{"node", "--data", "data"}, tt.args...)...)
 	}
-	if _, err := os.Stat(m.file("data")); err == nil {
+	if _, err := os.Stat(m.File("data")); err == nil {
 		t.Error("a node that was refused has made its data directory")
 	}
 }
@@ -264,7 +263,7 @@ func TestBadConfigurationIsRefusedEarly(t *testing.T) {
 func TestBadValuesAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.configure("one.yaml", oneNode+sleeper, "node1@lxw")
+	m.Configure("one.yaml", oneNode+sleeper, "node1@lxw")
 	node := []string{"node", "--sname", "node1@lxw", "--data", "nothing", "--config"}
 	for _, tt := range []struct{ rule, kernel, want string }{
 		{"A-2", "{distributed, [{myapp, soon, [n@h]}]}", "bad.config:2:25: expected milliseconds or infinity for Timeout, found soon"},
@@ -273,11 +272,11 @@ func TestBadValuesAreUsageErrors(t *testing.T) {
 		{"A-10", "{sync_nodes_mandatory, n@h}", "bad.config:2:25: expected a list of nodes"},
 		{"A-49", "{permissions, [{myapp, maybe}]}", "bad.config:2:25: expected true or false for the permission"},
 	} {
-		m.write("bad.config", "[{kernel, [\n "+tt.kernel+"]}].")
-		m.fails(2, []string{tt.want}, append(node, "bad.config")...)
-		m.fails(2, []string{tt.want}, "erl", "-sname", "node1@lxw", "-config", "bad", "--data", "nothing")
+		m.Write("bad.config", "[{kernel, [\n "+tt.kernel+"]}].")
+		m.Fails(2, []string{tt.want}, append(node, "bad.config")...)
+		m.Fails(2, []string{tt.want}, "erl", "-sname", "node1@lxw", "-config", "bad", "--data", "nothing")
 	}
-	m.write("type.yaml", oneNode+"\napps: {myapp: {command: [x], type: forever}}")
+	m.Write("type.yaml", oneNode+"\napps: {myapp: {command: [x], type: forever}}")
 	for _, tt := range []struct {
 		want string
 		args []string
@@ -290,9 +289,9 @@ func TestBadValuesAreUsageErrors(t *testing.T) {
 		{"maybe", []string{"permit", "myapp", "maybe", "--on", "node1@lxw"}}, // invalid permission value (A-49)
 		{"column 27: ", []string{"erl", "-sname", "node1@lxw", "-config", "one.yaml", "--data", "nothing", "-eval", "application:permit(myapp, maybe)"}},
 	} {
-		m.fails(2, []string{"regent: ", tt.want}, tt.args...)
+		m.Fails(2, []string{"regent: ", tt.want}, tt.args...)
 	}
-	if _, err := os.Stat(m.file("nothing")); err == nil {
+	if _, err := os.Stat(m.File("nothing")); err == nil {
 		t.Error("a node that was refused has made its data directory")
 	}
 }
@@ -303,8 +302,8 @@ func TestFailureToCreateDataDirectoryIsReported(t *testing.T) {
 	for dir, why := range map[string]string{
 		"one.yaml/data": "not a directory", "/proc/regent/data": "no such file or directory", "/dev/null": "not a directory",
 	} {
-		m.fails(1, []string{"regent: node node1@lxw: make data directory: mkdir ", why},
-			"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", m.file(dir))
+		m.Fails(1, []string{"regent: node node1@lxw: make data directory: mkdir ", why},
+			"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", m.File(dir))
 	}
 }
 
@@ -312,28 +311,28 @@ func TestFullDiskIsReportedAtStart(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
 	m.fullDisk("full")
-	m.fails(1, []string{"regent: node node1@lxw: ", "no space left on device"},
-		"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", m.file("full/data"))
+	m.Fails(1, []string{"regent: node node1@lxw: ", "no space left on device"},
+		"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", m.File("full/data"))
 }
 
 // fullDisk mounts a file system and fills it.
 func (m *host) fullDisk(name string) {
-	m.t.Helper()
-	dir := m.file(name)
+	m.T.Helper()
+	dir := m.File(name)
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
-		m.t.Skipf("SKIPPED: a full disk needs the right to mount one: %v", err)
+		m.T.Skipf("SKIPPED: a full disk needs the right to mount one: %v", err)
 	}
-	m.t.Cleanup(func() {
+	m.T.Cleanup(func() {
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
-			m.t.Error(err)
+			m.T.Error(err)
 		}
 	})
-	f, err := os.Create(m.file(name + "/ballast"))
+	f, err := os.Create(m.File(name + "/ballast"))
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	for err == nil {
 		_, err = f.Write(make([]byte, 4096))
@@ -361,9 +360,9 @@ func TestCommandsRefuseUnknownAppsAndNodes(t *testing.T) {
 		{"no such node is running", []string{"takeover", "myapp", "--to", "node9@lxw"}},
 		{"no such node is running", []string{"permit", "myapp", "true", "--on", "node9@lxw"}},
 	} {
-		m.fails(1, []string{"regent: ", tt.word, "\nhint: "}, append(tt.args, "--server", "tls://"+client)...)
+		m.Fails(1, []string{"regent: ", tt.word, "\nhint: "}, append(tt.args, "--server", "tls://"+client)...)
 	}
-	if code := node.terminate(); code != 0 {
+	if code := node.Terminate(); code != 0 {
 		t.Errorf("the node ended with %d", code)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestRecreatedBucketIsRepaired: somebody deletes the bucket while the nodes run, and creates it
@@ -21,11 +22,11 @@ distributed:
   - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 `)
 	for _, name := range []string{"node1", "node2", "node3"} {
-		c.boot(name)
+		c.Boot(name)
 	}
-	c.startOn("myapp", "node1", "node2", "node3")
-	c.until("the cluster is at rest", "node2", atRest)
-	js, err := jetstream.New(c.dial("tester").NATS())
+	c.StartOn("myapp", "node1", "node2", "node3")
+	c.Until("the cluster is at rest", "node2", rig.AtRest)
+	js, err := jetstream.New(c.Dial("tester").NATS())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,7 @@ distributed:
 		_, _ = made.PutString(t.Context(), "hello", "world") // fails if a node has removed the bucket already
 	}
 	c.eventually("the app runs again", func() bool {
-		doc, err := c.nodes["node3"].n.Status(t.Context())
+		doc, err := c.Nodes["node3"].Status(t.Context())
 		return err == nil && doc.Apps[0].State == manager.AppRunning && c.j.last().what == started && c.j.last().at.After(before) && len(c.j.running()) == 1
 	})
 	if most := c.j.mostAtOnce(); most != 1 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // A user runs a command while there is no quorum, and then ends the command's process. When the
@@ -19,19 +20,19 @@ func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 	// node1 will lose its lease, so it must not own the app. A node that loses its
 	// lease and is slow to stop its app gets killed.
 	const node2First = "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw, node1@lxw, node3@lxw]}]"
-	clients := m.configure("three.yaml", node2First+sleeper, three...)
-	m.write("other.yaml", strings.Replace(m.read("three.yaml"), "timeout: 2s", "timeout: 1s", 1))
-	nodes := map[string]*process{}
+	clients := m.Configure("three.yaml", node2First+sleeper, three...)
+	m.Write("other.yaml", strings.Replace(m.Read("three.yaml"), "timeout: 2s", "timeout: 1s", 1))
+	nodes := map[string]*rig.Process{}
 	for _, n := range three {
-		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+		nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
 	at := clients["node1@lxw"]
-	m.ready(clients, "myapp")
-	m.until("the app runs", at, runsOn("myapp", "node2@lxw"))
-	nodes["node3@lxw"].terminate()
-	nodes["node2@lxw"].terminate()
+	m.Ready(clients, "myapp")
+	m.Until("the app runs", at, rig.RunsOn("myapp", "node2@lxw"))
+	nodes["node3@lxw"].Terminate()
+	nodes["node2@lxw"].Terminate()
 	node1 := nodes["node1@lxw"]
-	node1.says("fenced")
+	node1.Says("fenced")
 
 	for _, c := range []struct {
 		args           []string
@@ -41,19 +42,19 @@ func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 		{[]string{"stop", "myapp", "--all"}, syscall.SIGKILL, "stop everywhere", "msg=command"},
 		{[]string{"config", "apply", "other.yaml"}, syscall.SIGINT, `detail="config`, "msg=config"},
 	} {
-		caller := m.begin(append(c.args, "--server", "tls://"+at)...)
-		node1.says(c.given)
-		signal(t, c.sig, caller.cmd.Process.Pid)
-		node1.says(c.dropped, "the sender of the command no longer waits")
+		caller := m.Begin(append(c.args, "--server", "tls://"+at)...)
+		node1.Says(c.given)
+		signal(t, c.sig, caller.PID)
+		node1.Says(c.dropped, "the sender of the command no longer waits")
 	}
 
-	if r := m.run("permit", "myapp", "true", "--persist", "--on", "node1@lxw", "--timeout", "1s", "--server", "tls://"+at); !strings.Contains(r.errOut, "only until the node restarts") {
-		t.Errorf("permit --persist does not say that it is half done: %s", r.errOut)
+	if r := m.Run("permit", "myapp", "true", "--persist", "--on", "node1@lxw", "--timeout", "1s", "--server", "tls://"+at); !strings.Contains(r.ErrOut, "only until the node restarts") {
+		t.Errorf("permit --persist does not say that it is half done: %s", r.ErrOut)
 	}
 
-	m.begin("node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data-node2@lxw")
-	m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "data-node3@lxw")
-	m.until("the app runs again, with its old Timeout", at, func(d manager.ClusterStatus) bool {
+	m.Begin("node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data-node2@lxw")
+	m.Begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "data-node3@lxw")
+	m.Until("the app runs again, with its old Timeout", at, func(d manager.ClusterStatus) bool {
 		a := d.Apps[0]
 		return a.State == status.AppRunning && a.Epoch > 1 && *a.TimeoutMS == 2000
 	})
@@ -64,18 +65,18 @@ func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	at := m.configure("two.yaml", "lease: 20s\nservers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]
-	m.begin("node", "--sname", "n1@lxw", "--config", "two.yaml", "--start", "myapp")
-	n2 := m.begin("node", "--sname", "n2@lxw", "--config", "two.yaml", "--start", "myapp")
-	m.until("the app runs", at, runsOn("myapp", "n1@lxw"))
-	m.until("n2 can take over", at, isReady(2, "myapp"))
+	at := m.Configure("two.yaml", "lease: 20s\nservers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]
+	m.Begin("node", "--sname", "n1@lxw", "--config", "two.yaml", "--start", "myapp")
+	n2 := m.Begin("node", "--sname", "n2@lxw", "--config", "two.yaml", "--start", "myapp")
+	m.Until("the app runs", at, rig.RunsOn("myapp", "n1@lxw"))
+	m.Until("n2 can take over", at, rig.IsReady(2, "myapp"))
 	m.prints("permit", "myapp", "true", "--on", "n2@lxw")
 
-	pause(t, n2.cmd.Process.Pid)
-	m.run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
-	signal(t, syscall.SIGCONT, n2.cmd.Process.Pid)
-	within(t, "n2 takes commands again", func() bool { return m.run("permit", "myapp", "false", "--on", "n2@lxw").code == 0 })
-	if n2.says("permit false"); strings.Contains(n2.errOut.String(), "takeover") {
+	pause(t, n2.PID)
+	m.Run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
+	signal(t, syscall.SIGCONT, n2.PID)
+	rig.Await(t, "n2 takes commands again", func() bool { return m.Run("permit", "myapp", "false", "--on", "n2@lxw").Code == 0 })
+	if n2.Says("permit false"); strings.Contains(n2.Stderr(), "takeover") {
 		t.Error("n2 has got the command")
 	}
 }

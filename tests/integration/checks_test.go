@@ -9,16 +9,17 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An app starts slowly, becomes unhealthy and is restarted. Then its node is killed during a check.
 func TestReadyAndHealthChecks(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.write("sockets", "")
-	m.write("checks", "")
-	m.write("check.sh", "")
-	client := m.configure("one.yaml", longLease+oneNode+`
+	m.Write("sockets", "")
+	m.Write("checks", "")
+	m.Write("check.sh", "")
+	client := m.Configure("one.yaml", longLease+oneNode+`
 apps:
   myapp:
     command: [sh, -c, "echo $NOTIFY_SOCKET >>sockets; exec sleep 1000"]
@@ -27,8 +28,8 @@ apps:
     health: {exec: [sh, check.sh], interval: 100ms, timeout: 10m, retries: 2}`, "node1@lxw")["node1@lxw"]
 	node := m.beginNode1("--start", "myapp")
 	notify := func(instance int, message string) {
-		within(t, "the app runs", func() bool { return strings.Count(m.read("sockets"), "\n") > instance })
-		conn, err := net.Dial("unixgram", strings.Split(m.read("sockets"), "\n")[instance])
+		rig.Await(t, "the app runs", func() bool { return strings.Count(m.Read("sockets"), "\n") > instance })
+		conn, err := net.Dial("unixgram", strings.Split(m.Read("sockets"), "\n")[instance])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +37,7 @@ apps:
 		_ = conn.Close()
 	}
 	shows := func(state, text string) {
-		m.until(state+", "+text, client, func(d manager.ClusterStatus) bool {
+		m.Until(state+", "+text, client, func(d manager.ClusterStatus) bool {
 			return string(d.Apps[0].State) == state && d.Apps[0].StatusText == text
 		})
 	}
@@ -44,36 +45,36 @@ apps:
 	notify(0, "STATUS=loading")
 	shows("starting", "loading")
 	for _, command := range [][]string{{"status"}, {"why", "myapp"}} {
-		within(t, command[0]+" shows both texts", func() bool {
-			out := m.run(command...).out
+		rig.Await(t, command[0]+" shows both texts", func() bool {
+			out := m.Run(command...).Out
 			return strings.Contains(out, "the app says: loading") && strings.Contains(out, "has not sent READY=1")
 		})
 	}
 	notify(0, "READY=1\nSTATUS=serving")
 	shows("running", "serving")
 
-	m.write("check.sh", "echo stuck; exit 1")
+	m.Write("check.sh", "echo stuck; exit 1")
 	m.awaitEvent(client, "app_exited", "health check failed (2 of 2): exit status 1")
 	notify(1, "STATUS=again")
 	shows("starting", "again")
 
-	m.write("check.sh", "sleep 1000 & echo $! >>checks; wait")
+	m.Write("check.sh", "sleep 1000 & echo $! >>checks; wait")
 	notify(1, "READY=1")
 	var pid int
-	within(t, "a check hangs", func() bool { _, err := fmt.Sscan(m.read("checks"), &pid); return err == nil })
-	node.kill()
-	within(t, "the check ends with the node", func() bool { return !alive(pid) })
+	rig.Await(t, "a check hangs", func() bool { _, err := fmt.Sscan(m.Read("checks"), &pid); return err == nil })
+	node.Kill()
+	rig.Await(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
 
 func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.configure("one.yaml", longLease+oneNode+`
+	m.Configure("one.yaml", longLease+oneNode+`
 apps:
   myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
 	m.beginNode1()
-	within(t, "the status has the last lines", func() bool {
-		m.run("start", "myapp") // on a busy machine, the timeout may come before the first line
-		return strings.Contains(m.run("status").out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
+	rig.Await(t, "the status has the last lines", func() bool {
+		m.Run("start", "myapp") // on a busy machine, the timeout may come before the first line
+		return strings.Contains(m.Run("status").Out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
 	})
 }

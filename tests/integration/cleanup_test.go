@@ -10,10 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // cleaned is a cluster whose apps and cleanups write what they do into the file "did". A cleanup waits
@@ -31,15 +31,15 @@ const (
 
 func newCleaned(t *testing.T, yaml string, nodes ...string) *cleaned {
 	t.Helper()
-	c := &cleaned{guarded: &guarded{host: newHost(t), nodes: map[string]*process{}}}
-	c.write("app.sh", `echo $$ >$REGENT_APP.pid; echo "start $REGENT_APP ${REGENT_NODE%@*}" >>did; exec sleep 1000`)
-	c.write("cleanup.sh", `[ -s hold ] && echo held >>did
+	c := &cleaned{guarded: &guarded{host: newHost(t), nodes: map[string]*rig.Process{}}}
+	c.Write("app.sh", `echo $$ >$REGENT_APP.pid; echo "start $REGENT_APP ${REGENT_NODE%@*}" >>did; exec sleep 1000`)
+	c.Write("cleanup.sh", `[ -s hold ] && echo held >>did
 while [ -s hold ]; do sleep 0.02; done
 [ -s fail ] && { printf 'device\033 is busy\n' >&2; exit 3; }
 echo "all is tidy"
 echo "clean $REGENT_APP ${REGENT_NODE%@*}" >>did`)
-	c.write("did", "")
-	c.clients = c.configure("three.yaml", yaml, nodes...)
+	c.Write("did", "")
+	c.clients = c.Configure("three.yaml", yaml, nodes...)
 	c.client = c.clients["node1@lxw"]
 	for _, n := range nodes {
 		c.boot(n)
@@ -49,19 +49,18 @@ echo "clean $REGENT_APP ${REGENT_NODE%@*}" >>did`)
 
 // did waits for the next lines of the file "did".
 func (c *cleaned) did(lines ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.seen += strings.Join(lines, "\n") + "\n"
-	for deadline := time.Now().Add(runMax); !strings.HasPrefix(c.read("did"), c.seen); time.Sleep(5 * time.Millisecond) {
-		if got := c.read("did"); len(got) >= len(c.seen) && !strings.HasPrefix(got, c.seen) || time.Now().After(deadline) {
-			c.t.Fatalf("got\n%swant\n%s", got, c.seen)
-		}
+	var got string
+	if rig.Within(rig.Patience, func() bool { got = c.Read("did"); return len(got) >= len(c.seen) }); !strings.HasPrefix(got, c.seen) {
+		c.T.Fatalf("got\n%swant\n%s", got, c.seen)
 	}
 }
 
 func (c *cleaned) crash() {
 	var pid int
-	if _, err := fmt.Sscan(c.read("myapp.pid"), &pid); err != nil {
-		c.t.Fatal(err)
+	if _, err := fmt.Sscan(c.Read("myapp.pid"), &pid); err != nil {
+		c.T.Fatal(err)
 	}
 	_ = syscall.Kill(pid, syscall.SIGKILL)
 }
@@ -70,18 +69,18 @@ func (c *cleaned) crash() {
 // in between.
 func (c *cleaned) killWith(helpers ...string) {
 	p := c.nodes["node1@lxw"]
-	_ = p.cmd.Process.Signal(syscall.SIGSTOP)
+	_ = p.Cmd.Process.Signal(syscall.SIGSTOP)
 	for _, name := range helpers {
-		for _, pid := range childrenOf(p.cmd.Process.Pid, name) {
+		for _, pid := range childrenOf(p.PID, name) {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 	}
-	p.kill()
+	p.Kill()
 }
 
 func (c *cleaned) blocked(why string) {
-	c.t.Helper()
-	c.until("blocked: "+why, c.client, func(d manager.ClusterStatus) bool {
+	c.T.Helper()
+	c.Until("blocked: "+why, c.client, func(d manager.ClusterStatus) bool {
 		return slices.ContainsFunc(d.Apps, func(a status.App) bool {
 			return a.State == status.AppBlocked && strings.Contains(a.Error, why) && strings.Contains(a.Error, "regent reset myapp")
 		})
@@ -95,7 +94,7 @@ func TestCleanupRunsHoweverTheAppEnds(t *testing.T) {
 	c.did(start)
 	c.crash()
 	c.did(clean, start)
-	within(t, "the app's log has the output", func() bool { return strings.Contains(c.prints("logs", "myapp"), "all is tidy") })
+	rig.Await(t, "the app's log has the output", func() bool { return strings.Contains(c.prints("logs", "myapp"), "all is tidy") })
 
 	c.killWith("regent-warden") // only regent-exec survives
 	c.did(clean)
@@ -106,7 +105,7 @@ func TestCleanupRunsHoweverTheAppEnds(t *testing.T) {
 	c.boot("node1@lxw")
 	c.did(clean, start)
 
-	c.nodes["node1@lxw"].terminate()
+	c.nodes["node1@lxw"].Terminate()
 	c.did(clean)
 }
 
@@ -121,15 +120,15 @@ func TestFailoverWaitsForCleanup(t *testing.T) {
 	c.boot("node1@lxw")
 	c.did("clean myapp node2", "start myapp node1")
 
-	c.write("hold", "yes")
+	c.Write("hold", "yes")
 	c.crash()
 	c.did("held")
 	c.killWith("regent-warden") // the cleanup continues, and does not run twice
 	c.awaitEvent(c.clients["node2@lxw"], "node_suspect", "node1@lxw")
-	c.until("node2 waits", c.clients["node2@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Cause == status.CauseProof })
-	c.write("hold", "")
+	c.Until("node2 waits", c.clients["node2@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Cause == status.CauseProof })
+	c.Write("hold", "")
 	c.did("clean myapp node1", "start myapp node2")
-	c.nodes["node2@lxw"].terminate()
+	c.nodes["node2@lxw"].Terminate()
 }
 
 func TestFailedCleanupNeedsReset(t *testing.T) {
@@ -137,19 +136,19 @@ func TestFailedCleanupNeedsReset(t *testing.T) {
 	const why = "ended with status 3: device is busy"
 	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+"}}", "node1@lxw")
 	c.did("start myapp node1")
-	c.write("fail", "yes")
+	c.Write("fail", "yes")
 	c.crash()
 	c.blocked(why)
 	c.awaitEvent(c.client, "cleanup_failed", why)
-	c.fails(1, []string{why}, "reset", "myapp")
+	c.Fails(1, []string{why}, "reset", "myapp")
 
-	c.nodes["node1@lxw"].terminate()
-	c.write("fail", "")
+	c.nodes["node1@lxw"].Terminate()
+	c.Write("fail", "")
 	c.boot("node1@lxw")
 	c.blocked(why)
-	c.fails(0, nil, "reset", "myapp")
+	c.Fails(0, nil, "reset", "myapp")
 	c.did("clean myapp node1", "start myapp node1")
-	c.nodes["node1@lxw"].terminate()
+	c.nodes["node1@lxw"].Terminate()
 }
 
 func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
@@ -158,7 +157,7 @@ func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
 	c.did("start myapp node1")
 	c.crash()
 	c.blocked("timed out after 100ms")
-	c.nodes["node1@lxw"].terminate()
+	c.nodes["node1@lxw"].Terminate()
 }
 
 func TestGroupCleansUpInReverseOrder(t *testing.T) {
@@ -168,27 +167,27 @@ func TestGroupCleansUpInReverseOrder(t *testing.T) {
 	c.did("start myapp node1", "start web node1")
 	c.crash()
 	c.did("clean web node1", "clean myapp node1", "start myapp node1", "start web node1")
-	c.write("fail", "yes")
-	c.fails(0, nil, "stop", "myapp", "--all")
-	c.write("fail", "")
-	c.fails(0, nil, "reset", "web")
+	c.Write("fail", "yes")
+	c.Fails(0, nil, "stop", "myapp", "--all")
+	c.Write("fail", "")
+	c.Fails(0, nil, "reset", "web")
 	c.did("clean web node1", "clean myapp node1")
-	c.fails(0, nil, "start", "myapp", "--all")
+	c.Fails(0, nil, "start", "myapp", "--all")
 	c.did("start myapp node1", "start web node1")
 	c.killWith()
 	c.did("clean web node1", "clean myapp node1")
 	c.boot("node1@lxw") // without a store, the old warden would outlive the test by minutes
 	c.did("start myapp node1", "start web node1")
-	c.nodes["node1@lxw"].terminate()
+	c.nodes["node1@lxw"].Terminate()
 }
 
 func TestCleanupOfAppInGo(t *testing.T) {
 	t.Parallel()
 	file := t.TempDir() + "/cleaned"
 	c := configuredCluster(t, onNode1+fmt.Sprintf("apps: {myapp: {cleanup: {command: [touch, %q], timeout: 60s}}}\n", file))
-	c.boot("node1")
-	c.startOn("myapp", "node1")
-	c.halt("node1")
+	c.Boot("node1")
+	c.StartOn("myapp", "node1")
+	c.Halt("node1")
 	if _, err := os.Stat(file); err != nil {
 		t.Error(err)
 	}
@@ -201,18 +200,18 @@ func TestCleanupRemovesAddressAndMount(t *testing.T) {
 		t.Skipf("needs root, unshare and ip: %v: %s", err, out)
 	}
 	m := newHost(t)
-	m.configure("one.yaml", onNode1+`apps:
+	m.Configure("one.yaml", onNode1+`apps:
   myapp:
     command: [sh, -c, "ip addr add 10.0.0.9/24 dev lo && mount -t tmpfs none disk && cd disk && touch used && exec sleep 1000"]
     cleanup: {command: [sh, -c, "ip addr flush dev lo to 10.0.0.9/32 && umount disk"], timeout: 60s}
 `, "node1@lxw")
-	p := start(t, m.dir, m.env, "unshare", append(isolated, `ip link set lo up; mkdir disk
+	r := rig.Run(t, m.Command("unshare", append(isolated, `ip link set lo up; mkdir disk
 "$0" node --sname node1@lxw --config one.yaml --start myapp --warden off &
 until [ -e disk/used ]; do sleep 0.02; done
 kill -9 $!
 while grep -qF "$(pwd -P)/disk" /proc/mounts; do sleep 0.02; done # a look into the disk would make umount fail
-ip addr`, m.path)...)
-	if p.end() != 0 || strings.Contains(p.out.String(), "10.0.0.9") {
-		t.Errorf("%+v", p.result())
+ip addr`, m.Program)...))
+	if r.Code != 0 || strings.Contains(r.Out, "10.0.0.9") {
+		t.Errorf("%+v", r)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestInProcessNodesFailOverAndTakeOver runs the example app: a start on node1, a graceful stop of node1, a
@@ -16,16 +17,16 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	c := newCluster(t)
 	begin := time.Now()
 	for _, name := range []string{"node1", "node2", "node3"} {
-		c.boot(name)
+		c.Boot(name)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, r := range c.nodes {
+	for _, r := range c.Nodes {
 		wg.Go(func() {
-			<-r.n.Connected()
-			if err := r.n.StartApp(ctx, "myapp", ""); err != nil {
-				t.Errorf("start on %s: %v", r.n.Name(), err)
+			<-r.Connected()
+			if err := r.StartApp(ctx, "myapp", ""); err != nil {
+				t.Errorf("start on %s: %v", r.Name(), err)
 			}
 		})
 	}
@@ -34,16 +35,16 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	if e := c.j.last(); e.node != "node1" || e.s.StartType != policy.StartNormal {
 		t.Fatalf("runs on %s as %s, want node1, normal", e.node, e.s.StartType)
 	}
-	c.ready("myapp")
+	c.Ready("myapp")
 	stopped := time.Now()
-	if e := c.halt("node1"); e.Code != 0 {
+	if e := c.Halt("node1"); e.Code != 0 {
 		t.Fatalf("node1 ended with %+v", e)
 	}
 	c.eventually("failover", func() bool { return len(c.j.running()) == 1 })
 	if e := c.j.last(); e.node == "node1" || e.s.StartType != policy.StartFailover || e.at.Sub(stopped) < 2*time.Second {
 		t.Fatalf("failover to %s as %s after %v", e.node, e.s.StartType, e.at.Sub(stopped))
 	}
-	n := c.boot("node1")
+	n := c.Boot("node1")
 	<-n.Connected()
 	if err := n.StartApp(ctx, "myapp", ""); err != nil {
 		t.Fatal(err)
@@ -54,5 +55,5 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	if c.j.mostAtOnce() != 1 {
 		t.Fatalf("%d instances at once", c.j.mostAtOnce())
 	}
-	c.until("node1 has a quorum and one app", "node1", func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Apps) == 1 })
+	c.Until("node1 has a quorum and one app", "node1", func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Apps) == 1 })
 }

@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -21,7 +23,7 @@ import (
 func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, longLease+"distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
-	second := cookie(t, testcookie.Of("next"))
+	second := rig.Cookie(t, testcookie.Of("next"))
 	conns := make(chan *nats.Conn, 1)
 	app := manager.Func(func(ctx context.Context, s manager.Start) error {
 		nc, err := nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()),
@@ -34,12 +36,12 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 		nc.Close()
 		return nil
 	})
-	n := c.boot("node1", func(o *manager.Options) {
+	n := c.Boot("node1", func(o *manager.Options) {
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }
 		o.Apps = map[string]func() manager.Application{"myapp": func() manager.Application { return app }}
 	})
 	<-n.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if err := n.StartApp(ctx, "myapp", ""); err != nil {
 		t.Fatal(err)
@@ -47,7 +49,7 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	nc := <-conns
 	runtime.GC() // only the app still refers to its login
 
-	a, b := c.cookie.Fingerprint("default"), second.Fingerprint("default")
+	a, b := c.Cookie.Fingerprint("default"), second.Fingerprint("default")
 	for want, state := range map[error]manager.CookieState{
 		manager.ErrCookieStep: {Use: b}, manager.ErrNoCookie: {Use: a, Also: "0123456789abcdef"},
 	} {
@@ -60,13 +62,10 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}
-	deadline := time.Now().Add(30 * time.Second)
-	for nc.Stats().Reconnects == 0 || nc.Publish("regent.default.app.myapp.x", nil) != nil || nc.FlushTimeout(time.Second) != nil {
-		if time.Now().After(deadline) {
-			t.Fatalf("the app's connection: %v, %v", nc.Status(), nc.LastError())
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	rig.AwaitSeeing(t, "the app has connected again", func() (string, bool) {
+		ok := nc.Stats().Reconnects > 0 && nc.Publish("regent.default.app.myapp.x", nil) == nil && nc.FlushTimeout(time.Second) == nil
+		return fmt.Sprint(nc.Status(), nc.LastError()), ok
+	})
 	if got, err := n.CookieState(); err != nil || got != (manager.CookieState{Use: b}) {
 		t.Errorf("it goes by %v, %v", got, err)
 	}

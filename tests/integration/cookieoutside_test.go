@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -52,27 +53,16 @@ func keyOf(t *testing.T, c manager.Cookie) string {
 func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
-	second := cookie(t, testcookie.Of("next"))
-	oldKey, newKey := keyOf(t, c.cookie), keyOf(t, second)
+	second := rig.Cookie(t, testcookie.Of("next"))
+	oldKey, newKey := keyOf(t, c.Cookie), keyOf(t, second)
 	const always = 1 << 30
 	logins := &loginLimiter{left: map[string]int{oldKey: always}}
-	s, err := server.NewServer(&server.Options{
-		Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
-		CustomClientAuthentication: logins, AlwaysEnableNonce: true,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(20 * time.Second) {
-		t.Fatal("server not ready")
-	}
-	n := c.boot("node1", func(o *manager.Options) {
+	s := rig.NATS(t, &server.Options{JetStream: true, CustomClientAuthentication: logins, AlwaysEnableNonce: true})
+	n := c.Boot("node1", func(o *manager.Options) {
 		o.NATS.Server, o.NewCluster = s.ClientURL(), true
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }
 	})
-	t.Cleanup(func() { c.halt("node1") }) // the node must stop before the server does
+	t.Cleanup(func() { c.Halt("node1") }) // the node must stop before the server does
 	<-n.Connected()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -84,7 +74,7 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	a, b := c.cookie.Fingerprint("default"), second.Fingerprint("default")
+	a, b := c.Cookie.Fingerprint("default"), second.Fingerprint("default")
 	both, turned := manager.CookieState{Use: a, Also: b}, manager.CookieState{Use: b, Also: a}
 	if got, err := n.ChangeCookies(ctx, both); err != nil || got != both {
 		t.Fatalf("accept: %v, %v", got, err)

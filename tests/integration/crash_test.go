@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestCrashesAreReportedAndAffectNoOtherApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	client := m.configure("one.yaml", longLease+`distributed:
+	client := m.Configure("one.yaml", longLease+`distributed:
   - {app: crasher, nodes: [node1@lxw]}
   - {app: daemon, nodes: [node1@lxw]}
   - {app: good, nodes: [node1@lxw]}
@@ -34,7 +35,7 @@ apps:
 `, "node1@lxw")["node1@lxw"]
 	web := port.Addrs(t, 1)[0]
 	m.beginNode1("--http", web, "--start", "crasher", "--start", "daemon", "--start", "good", "--start", "nouser")
-	before := m.until("each app has its state", client, func(d manager.ClusterStatus) bool {
+	before := m.Until("each app has its state", client, func(d manager.ClusterStatus) bool {
 		return d.Apps[0].State == manager.AppBackoff && d.Apps[0].Restarts >= 2 && d.Apps[2].State == manager.AppRunning
 	})
 	const crash = `crash loop: ended after .*s with status 3; last lines: no database`
@@ -46,7 +47,7 @@ apps:
 		`ended by itself or could not start, .*\n.*it went to the background`: {"why", "daemon"},
 		`app_exited.*` + crash:                                                {"events"},
 	} {
-		within(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.run(command...).out) })
+		rig.Await(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.Run(command...).Out) })
 	}
 	reply, err := http.Get("http://" + web + "/metrics")
 	if err != nil {
@@ -65,10 +66,10 @@ apps:
 		}
 	}
 
-	m.write("fixed", "")
+	m.Write("fixed", "")
 	m.prints("reset", "crasher")
 	m.prints("reset", "daemon")
-	after := m.until("the fixed app runs, and the daemon's end is forgotten", client, func(d manager.ClusterStatus) bool {
+	after := m.Until("the fixed app runs, and the daemon's end is forgotten", client, func(d manager.ClusterStatus) bool {
 		return d.Apps[0].State == manager.AppRunning && d.Apps[0].Restarts < 2 && d.Apps[1].LastExit == nil
 	})
 	if good := after.Apps[2]; good.Epoch != before.Apps[2].Epoch || good.LastExit != nil {

@@ -18,12 +18,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestVoterReplacesDamagedRecords: node3 crashes, and its disk damages some
@@ -34,34 +34,34 @@ import (
 func TestVoterReplacesDamagedRecords(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
-	nodes := map[string]*process{}
+	clients := m.Configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
+	nodes := map[string]*rig.Process{}
 	boot := func(n string) {
-		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+		nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
 	for _, n := range three {
 		boot(n)
 	}
 	unmoved := runsWhere("node1@lxw", "normal")
-	m.until("the app runs", clients["node1@lxw"], unmoved)
+	m.Until("the app runs", clients["node1@lxw"], unmoved)
 	c := m.client(clients["node1@lxw"])
 	c.complete(three...)
 	c.until("node3's raft logs can't replace the records", func() bool {
-		nodes["node3@lxw"].terminate() // a clean stop usually writes raft snapshots
+		nodes["node3@lxw"].Terminate() // a clean stop usually writes raft snapshots
 		boot("node3@lxw")
 		c.complete(three...)
-		logs, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
-		snapshots, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
+		logs, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
+		snapshots, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
 		return len(snapshots) >= len(logs)
 	})
 
-	nodes["node3@lxw"].kill()
-	msgs := damageRecords(t, m.file("data-node3@lxw"), "identity", "config", "app.myapp")
+	nodes["node3@lxw"].Kill()
+	msgs := damageRecords(t, m.File("data-node3@lxw"), "identity", "config", "app.myapp")
 	kept := filepath.Join(msgs, "kept")
 	if err := os.WriteFile(kept, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes["node2@lxw"].terminate()
+	nodes["node2@lxw"].Terminate()
 	boot("node3@lxw")
 	c.until("node3 says what it waits for", func() bool {
 		why := c.behind("node3@lxw")
@@ -92,11 +92,11 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 			t.Errorf("%s has %v,\nnode1@lxw %v", n, got, first)
 		}
 	}
-	if d := m.until("a status", clients["node1@lxw"], unmoved); d.Apps[0].Epoch != 1 {
+	if d := m.Until("a status", clients["node1@lxw"], unmoved); d.Apps[0].Epoch != 1 {
 		t.Errorf("the app did not run on: %+v", d.Apps[0])
 	}
 	for n, p := range nodes {
-		if code := p.terminate(); code != 0 {
+		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", n, code)
 		}
 	}
@@ -107,22 +107,22 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", longLease+threeOnes+sleeper, three...)
-	nodes := map[string]*process{}
+	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	nodes := map[string]*rig.Process{}
 	boot := func(names ...string) {
 		for _, n := range names {
-			nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n)
+			nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n)
 		}
 	}
 	boot(three...)
-	m.until("a quorum", clients["node1@lxw"], func(d status.Document) bool { return d.Quorum.OK })
+	m.Until("a quorum", clients["node1@lxw"], func(d status.Document) bool { return d.Quorum.OK })
 	c := m.client(clients["node1@lxw"])
 	var snapshots []string
 	c.until("node3 has stopped with snapshots", func() bool {
 		c.complete(three...)
-		nodes["node3@lxw"].terminate()
-		logs, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
-		snapshots, _ = filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
+		nodes["node3@lxw"].Terminate()
+		logs, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
+		snapshots, _ = filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
 		if len(snapshots) < len(logs) {
 			boot("node3@lxw")
 		}
@@ -133,11 +133,11 @@ func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kept := filepath.Join(damageRecords(t, m.file("data-node3@lxw")), "kept") // without keys, damageRecords only returns the directory
+	kept := filepath.Join(damageRecords(t, m.File("data-node3@lxw")), "kept") // without keys, damageRecords only returns the directory
 	if err := os.WriteFile(kept, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes["node2@lxw"].terminate()
+	nodes["node2@lxw"].Terminate()
 	boot("node3@lxw")
 	c.until("node3 waits for node2", func() bool {
 		_, awaited, _ := strings.Cut(c.behind("node3@lxw"), "a raft snapshot can't be read")
@@ -162,31 +162,14 @@ type records struct {
 }
 
 func (m *host) client(addr string) *records {
-	m.t.Helper()
-	authority, err := cred.Derive(cookie(m.t, strings.TrimSpace(m.read("cookie"))), "default")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	login, err := authority.Access(cred.Cluster).Options("test")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	nc, err := nats.Connect("tls://"+addr, login...)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(nc.Close)
-	return &records{m.t, nc, service.Client{Conn: nc, Cluster: bus.Cluster("default")}}
+	m.T.Helper()
+	nc := m.Connect(addr)
+	return &records{m.T, nc, service.Client{Conn: nc, Cluster: bus.Cluster("default")}}
 }
 
 func (r *records) until(what string, ok func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	r.t.Fatalf("not within %v: %s", runMax, what)
+	rig.Await(r.t, what, ok)
 }
 
 // behind returns a node's report of what its copy of the records lacks.
@@ -311,23 +294,23 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 	c := configuredCluster(t, "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 60s}\n"+threeOnes+"\n")
 	names := []string{"node1", "node2", "node3"}
 	for _, name := range names {
-		c.boot(name)
+		c.Boot(name)
 	}
 	quorum := func(name string) status.Quorum {
-		st, err := c.nodes[name].n.Status(t.Context())
+		st, err := c.Nodes[name].Status(t.Context())
 		if err != nil {
 			return status.Quorum{Behind: err.Error()}
 		}
 		return st.Quorum
 	}
-	c.ready()
+	c.Ready()
 	for _, name := range []string{"node2", "node1", "node3"} { // node3 stops last and has the longer log, so node2 must vote for it
-		c.halt(name)
+		c.Halt(name)
 	}
-	damageRecords(t, filepath.Join(c.dir, "node3"), "config")
+	damageRecords(t, filepath.Join(c.Dir, "node3"), "config")
 
-	c.boot("node2")
-	c.boot("node3")
+	c.Boot("node2")
+	c.Boot("node3")
 	c.eventually("node2 leads", func() bool { return quorum("node2").Leader == "node2@lxw" })
 	c.eventually("node3 says that its copy is damaged", func() bool {
 		return strings.Contains(quorum("node3").Behind, "damaged, it has lost config")
@@ -342,16 +325,16 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
-	boot := func(names ...string) (nodes []*process) {
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
+	boot := func(names ...string) (nodes []*rig.Process) {
 		for _, n := range names {
-			nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp"))
+			nodes = append(nodes, m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp"))
 		}
 		return nodes
 	}
 	runsOn := func(oneOf ...string) {
 		begun := time.Now()
-		m.until("the app runs on "+strings.Join(oneOf, " or "), clients[oneOf[0]], func(d status.Document) bool {
+		m.Until("the app runs on "+strings.Join(oneOf, " or "), clients[oneOf[0]], func(d status.Document) bool {
 			return d.Apps[0].State == status.AppRunning && slices.Contains(oneOf, string(d.Apps[0].Node))
 		})
 		t.Logf("the app runs on %s after %v", oneOf, time.Since(begun))
@@ -360,10 +343,10 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	runsOn("node1@lxw")
 	m.client(clients["node1@lxw"]).complete(three...)
 	for _, p := range nodes {
-		p.terminate()
+		p.Terminate()
 	}
 	for _, n := range three[1:] {
-		damageRecords(t, m.file("data-"+n), "config")
+		damageRecords(t, m.File("data-"+n), "config")
 	}
 	boot(three[1:]...)
 	runsOn("node2@lxw", "node3@lxw") // both have equal priority, and either may get its lease first
@@ -378,24 +361,24 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 func TestClusterReturnsAfterACrashWithOneDamagedVoter(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
-	nodes := map[string]*process{}
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
+	nodes := map[string]*rig.Process{}
 	boot := func(names ...string) {
 		for _, n := range names {
-			nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+			nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 		}
-		m.until("the app runs on node1", clients["node1@lxw"], func(d status.Document) bool {
+		m.Until("the app runs on node1", clients["node1@lxw"], func(d status.Document) bool {
 			return d.Quorum.OK && d.Apps[0].State == status.AppRunning && d.Apps[0].Node == "node1@lxw"
 		})
 		m.client(clients["node1@lxw"]).complete(three...)
 	}
 	boot(three...)
-	nodes["node3@lxw"].terminate() // this usually makes a snapshot, so the raft log can't replace the records
+	nodes["node3@lxw"].Terminate() // this usually makes a snapshot, so the raft log can't replace the records
 	boot("node3@lxw")
 	for _, n := range three {
-		nodes[n].kill()
+		nodes[n].Kill()
 	}
-	damageRecords(t, m.file("data-node3@lxw"), "config")
+	damageRecords(t, m.File("data-node3@lxw"), "config")
 	boot(three...)
 }
 
@@ -417,10 +400,10 @@ func removeCopies(t *testing.T, pattern string) {
 	c := leasedCluster(t, 3*time.Second)
 	names := []string{"node1", "node2", "node3"}
 	for _, name := range names {
-		c.boot(name)
+		c.Boot(name)
 	}
 	behind := func(name string) string {
-		st, err := c.nodes[name].n.Status(t.Context())
+		st, err := c.Nodes[name].Status(t.Context())
 		if err != nil {
 			return err.Error()
 		}
@@ -429,9 +412,9 @@ func removeCopies(t *testing.T, pattern string) {
 	complete := func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool { return behind(name) != "" })
 	}
-	c.ready()
-	files := filepath.Join(c.dir, "node2", "nats")
-	dirs, _ := filepath.Glob(filepath.Join(c.dir, pattern))
+	c.Ready()
+	files := filepath.Join(c.Dir, "node2", "nats")
+	dirs, _ := filepath.Glob(filepath.Join(c.Dir, pattern))
 	for _, dir := range dirs {
 		c.eventually("the files are gone", func() bool { return os.RemoveAll(dir) == nil })
 	}
@@ -440,8 +423,8 @@ func removeCopies(t *testing.T, pattern string) {
 	if stored, _ := filepath.Glob(filepath.Join(files, "jetstream", "*", "streams", "KV_regent_default", "msgs", "*")); len(stored) == 0 {
 		t.Error("node2 has no records on disk")
 	}
-	c.halt("node2")
-	c.boot("node2")
+	c.Halt("node2")
+	c.Boot("node2")
 	c.eventually("complete copies after a restart", complete)
 }
 
@@ -450,12 +433,12 @@ func removeCopies(t *testing.T, pattern string) {
 func TestVoterWithUnwritableDiskIsIncomplete(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
-	c.boot("node1")
-	c.boot("node2")
-	n := c.boot("node3")
-	c.startOn("myapp", "node1", "node2", "node3")
+	c.Boot("node1")
+	c.Boot("node2")
+	n := c.Boot("node3")
+	c.StartOn("myapp", "node1", "node2", "node3")
 	for _, file := range []string{"state.json.next", "nats/probe"} {
-		probe := filepath.Join(c.dir, "node3", file)
+		probe := filepath.Join(c.Dir, "node3", file)
 		c.eventually("not even root can create "+file, func() bool { return os.MkdirAll(filepath.Join(probe, "x"), 0o700) == nil })
 	}
 	c.eventually("node3 says it", func() bool {

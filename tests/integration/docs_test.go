@@ -11,10 +11,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/natscli"
 	"github.com/regent/regent/tests/port"
 )
@@ -34,8 +34,8 @@ func TestTypedCommands(t *testing.T) {
 			d.boot(args)
 			continue
 		}
-		d.until("myapp runs", d.at, runsWhere("node1@lxw", "normal"))
-		d.until("the cluster is at rest", d.at, atRest)
+		d.Until("myapp runs", d.at, runsWhere("node1@lxw", "normal"))
+		d.Until("the cluster is at rest", d.at, rig.AtRest)
 		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
 	for _, heading := range []string{"Getting in", "Records", "History", "Heartbeats and changes", "The nodes' service", "The servers"} {
@@ -43,7 +43,7 @@ func TestTypedCommands(t *testing.T) {
 	}
 	d.everyday(readPage(t, "../../docs/operations.md"))
 	for name, p := range d.nodes {
-		if code := p.terminate(); code != 0 {
+		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", name, code)
 		}
 	}
@@ -52,40 +52,40 @@ func TestTypedCommands(t *testing.T) {
 // documented is the cluster on which the examples in the documentation run.
 type documented struct {
 	*cli
-	nodes map[string]*process
+	nodes map[string]*rig.Process
 	at    string // client address of node2
 }
 
 // classic copies examples/classic, with free ports and a long lease in an extra file.
 func (d *documented) classic() {
-	d.t.Helper()
+	d.T.Helper()
 	files, err := filepath.Glob("../../examples/classic/*.config")
 	if err != nil || len(files) != 4 {
-		d.t.Fatalf("examples/classic has %v (%v)", files, err)
+		d.T.Fatalf("examples/classic has %v (%v)", files, err)
 	}
 	for _, f := range files {
 		text, err := os.ReadFile(f)
 		if err != nil {
-			d.t.Fatal(err)
+			d.T.Fatal(err)
 		}
-		d.write(filepath.Base(f), string(text))
+		d.Write(filepath.Base(f), string(text))
 	}
-	p := port.Free(d.t, 6)
+	p := port.Free(d.T, 6)
 	d.at = fmt.Sprintf("127.0.0.1:%d", p[2])
 	var b strings.Builder
 	for i := range 3 {
 		fmt.Fprintf(&b, `{node%d@lxw, [{client, "127.0.0.1:%d"}, {cluster, "127.0.0.1:%d"}]},`, i+1, p[2*i], p[2*i+1])
 	}
-	d.write("ports.cfg", "[{regent, [{lease, 10000}, {addresses, ["+strings.TrimSuffix(b.String(), ",")+"]}]}].\n")
-	d.env = append(d.env, "REGENT_HOSTS=lxw=127.0.0.1")
-	d.nodes = map[string]*process{}
+	d.Write("ports.cfg", "[{regent, [{lease, 10000}, {addresses, ["+strings.TrimSuffix(b.String(), ",")+"]}]}].\n")
+	d.Env = append(d.Env, "REGENT_HOSTS=lxw=127.0.0.1")
+	d.nodes = map[string]*rig.Process{}
 }
 
 // boot runs a documented erl command line, with an extra configuration file
 // that sets the ports.
 func (d *documented) boot(args []string) {
-	d.t.Helper()
-	d.nodes[args[2]] = d.begin(slices.Insert(slices.Clone(args), 3, "-config", "ports.cfg")...)
+	d.T.Helper()
+	d.nodes[args[2]] = d.Begin(slices.Insert(slices.Clone(args), 3, "-config", "ports.cfg")...)
 }
 
 func runsWhere(node, kind string) func(manager.ClusterStatus) bool {
@@ -103,11 +103,11 @@ func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllSt
 // looksLike waits until the output of a command matches the documentation,
 // except for volatile parts. Any node may answer, and each has its own view.
 func (d *documented) looksLike(args []string, want string) {
-	d.t.Helper()
-	within(d.t, "the output is as the page shows:\n"+want, func() bool {
-		r := d.host.run(args...)
-		d.t.Logf("regent %v: exit code %d\n%s%s", args, r.code, r.out, r.errOut)
-		return r.code == 0 && masked(r.out) == masked(want)
+	d.T.Helper()
+	rig.Await(d.T, "the output is as the page shows:\n"+want, func() bool {
+		r := d.host.Run(args...)
+		d.T.Logf("regent %v: exit code %d\n%s%s", args, r.Code, r.Out, r.ErrOut)
+		return r.Code == 0 && masked(r.Out) == masked(want)
 	})
 }
 
@@ -140,7 +140,7 @@ func shellWords(line string) []string {
 
 // typed runs every line of a section that begins with a prompt.
 func (d *documented) typed(p page, heading string) {
-	d.t.Helper()
+	d.T.Helper()
 	ran := 0
 	for _, block := range p.blocks[heading] {
 		for line := range strings.Lines(block) {
@@ -150,9 +150,9 @@ func (d *documented) typed(p page, heading string) {
 			}
 			ran++
 			words := shellWords(command)
-			path := map[string]string{"regent": d.path, "nats": d.nats}[words[0]]
+			path := map[string]string{"regent": d.Program, "nats": d.nats}[words[0]]
 			if path == "" {
-				d.t.Fatalf("%s: the test knows no program %q", heading, words[0])
+				d.T.Fatalf("%s: the test knows no program %q", heading, words[0])
 			}
 			if len(words) > 4 && words[3] == "stream" && words[4] == "view" {
 				continue // this needs a terminal; see TestNATSCLI
@@ -161,16 +161,16 @@ func (d *documented) typed(p page, heading string) {
 		}
 	}
 	if ran == 0 {
-		d.t.Errorf("no command under %q", heading)
+		d.T.Errorf("no command under %q", heading)
 	}
 }
 
 // everyday runs the commands of the section "Everyday". It interrupts those with --follow.
 func (d *documented) everyday(p page) {
-	d.t.Helper()
+	d.T.Helper()
 	for _, args := range p.commands("Everyday") {
 		if i := slices.Index(args, "*.config"); i >= 0 {
-			files, _ := filepath.Glob(d.file("*.config"))
+			files, _ := filepath.Glob(d.File("*.config"))
 			args = slices.Replace(args, i, i+1, files...)
 		}
 		if slices.Contains(args, "--follow") {
@@ -181,34 +181,32 @@ func (d *documented) everyday(p page) {
 			d.rotates(args)
 			continue
 		}
-		if r := d.host.run(args...); r.code != 0 {
-			d.t.Errorf("regent %v: exit code %d\n%s", args, r.code, r.errOut)
+		if r := d.host.Run(args...); r.Code != 0 {
+			d.T.Errorf("regent %v: exit code %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
 }
 
 // rotates replaces the cookie by following the documentation.
 func (d *documented) rotates(args []string) {
-	d.t.Helper()
-	for _, args := range [][]string{{"cookie", "init", "--cookie-file", d.file("cookie.next")}, args} {
-		if r := d.host.run(args...); r.code != 0 {
-			d.t.Errorf("regent %v: exit code %d\n%s", args, r.code, r.errOut)
+	d.T.Helper()
+	for _, args := range [][]string{{"cookie", "init", "--cookie-file", d.File("cookie.next")}, args} {
+		if r := d.host.Run(args...); r.Code != 0 {
+			d.T.Errorf("regent %v: exit code %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
-	if err := os.Rename(d.file("cookie.next"), d.file("cookie")); err != nil {
-		d.t.Error(err)
+	if err := os.Rename(d.File("cookie.next"), d.File("cookie")); err != nil {
+		d.T.Error(err)
 	}
 }
 
 func (d *documented) interrupted(args []string) {
-	d.t.Helper()
-	p := d.begin(args...)
-	for deadline := time.Now().Add(runMax); p.out.String() == "" && time.Now().Before(deadline) && !p.ended(); {
-		time.Sleep(20 * time.Millisecond)
-	}
-	_ = p.cmd.Process.Signal(syscall.SIGINT)
-	if code := p.end(); code != 0 || p.out.String() == "" {
-		d.t.Errorf("regent %v: exit code %d after it was interrupted, and printed %q\n%s", args, code, p.out.String(), p.errOut.String())
+	d.T.Helper()
+	p := d.Begin(args...)
+	rig.Await(d.T, p.String()+" prints something", func() bool { return p.Stdout() != "" || p.Ended() })
+	_ = p.Cmd.Process.Signal(syscall.SIGINT)
+	if code := p.Wait(); code != 0 || p.Stdout() == "" {
+		d.T.Errorf("regent %v: exit code %d after it was interrupted, and printed %q\n%s", args, code, p.Stdout(), p.Stderr())
 	}
 }
 
@@ -225,27 +223,27 @@ func TestThreeMachines(t *testing.T) {
 	for i, n := range []string{"node1@a", "node2@b", "node3@c"} {
 		fmt.Fprintf(&text, "  %s: {client: \"127.0.0.%d:%d\", cluster: \"127.0.0.%d:%d\"}\n", n, i+1, ports[2*i], i+1, ports[2*i+1])
 	}
-	h.write("cluster.yaml", text.String())
-	var nodes []*process
+	h.Write("cluster.yaml", text.String())
+	var nodes []*rig.Process
 	for _, args := range doc.commands(section) {
 		if args[0] == "node" {
-			nodes = append(nodes, h.begin(args...))
+			nodes = append(nodes, h.Begin(args...))
 			continue
 		}
 		if i := slices.Index(args, "#"); i >= 0 {
 			args = args[:i]
 		}
-		if r := h.run(args...); r.code != 0 {
-			t.Errorf("regent %v: %d\n%s", args, r.code, r.errOut)
+		if r := h.Run(args...); r.Code != 0 {
+			t.Errorf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
 	if len(nodes) != 3 {
 		t.Fatalf("the page boots %d nodes", len(nodes))
 	}
-	h.until("myapp runs", fmt.Sprintf("127.0.0.2:%d", ports[2]), runsWhere("node1@a", "normal"))
+	h.Until("myapp runs", fmt.Sprintf("127.0.0.2:%d", ports[2]), runsWhere("node1@a", "normal"))
 	for _, p := range nodes {
-		if code := p.terminate(); code != 0 {
-			t.Errorf("%v ended with %d", p.cmd.Args, code)
+		if code := p.Terminate(); code != 0 {
+			t.Errorf("%v ended with %d", p, code)
 		}
 	}
 }

@@ -15,13 +15,13 @@ func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	const config = "lease: 20s\nservers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper
-	voter := m.configure("near.yaml", config, "node1@lxw")["node1@lxw"]
+	voter := m.Configure("near.yaml", config, "node1@lxw")["node1@lxw"]
 	far := port.Far(t, voter, 420*time.Millisecond)
-	m.write("far.yaml", strings.Replace(m.read("near.yaml"), voter, far, 1))
-	m.begin("node", "--sname", "node1@lxw", "--config", "near.yaml", "--data", "data1", "--new-cluster")
-	m.begin("node", "--sname", "node2@lxw", "--config", "far.yaml", "--data", "data2", "--start", "myapp")
-	m.until("the app runs", voter, runsWhere("node2@lxw", ""))
-	if r := m.run("events", "--server", far); r.code != 0 || !strings.Contains(r.out, "node_up") {
+	m.Write("far.yaml", strings.Replace(m.Read("near.yaml"), voter, far, 1))
+	m.Begin("node", "--sname", "node1@lxw", "--config", "near.yaml", "--data", "data1", "--new-cluster")
+	m.Begin("node", "--sname", "node2@lxw", "--config", "far.yaml", "--data", "data2", "--start", "myapp")
+	m.Until("the app runs", voter, runsWhere("node2@lxw", ""))
+	if r := m.Run("events", "--server", far); r.Code != 0 || !strings.Contains(r.Out, "node_up") {
 		t.Errorf("the history from far away: %+v", r)
 	}
 }

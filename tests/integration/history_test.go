@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // eventsOf returns the events of one type about a node, from the output of "regent events --json".
@@ -37,45 +38,45 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	g := newAuditedWith(t, outlastingLease)
 	server := "--server=tls://" + g.clients[last]
 	g.runsOn(first, last, 0)
-	g.ready(g.clients, "myapp")
-	if r := g.run("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera", server); r.code != 0 {
-		t.Fatal(r.errOut)
+	g.Ready(g.clients, "myapp")
+	if r := g.Run("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera", server); r.Code != 0 {
+		t.Fatal(r.ErrOut)
 	}
-	follower := g.begin("events", "--follow", "--json", server)
+	follower := g.Begin("events", "--follow", "--json", server)
 
-	g.nodes[first].kill()
-	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").out, "failover") })
-	g.nodes[second].kill()
+	g.nodes[first].Kill()
+	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").Out, "failover") })
+	g.nodes[second].Kill()
 	g.awaitNoQuorum(g.clients[last])
-	g.run("net", "allow", "nobody@lxw", "--on", last, server) // only the journal has this command
+	g.Run("net", "allow", "nobody@lxw", "--on", last, server) // only the journal has this command
 
 	for _, login := range [][]string{nil, {"--creds", "vera"}} {
 		r := g.does(append([]string{"events", "--json"}, login...)...)
-		if len(eventsOf(t, r.out, audit.NodeDown, first)) != 1 || len(eventsOf(t, r.out, audit.AppStarted, first)) != 1 || !strings.Contains(r.out, "allow nobody@lxw") {
-			t.Errorf("events %v without a quorum:\n%s", login, r.out)
+		if len(eventsOf(t, r.Out, audit.NodeDown, first)) != 1 || len(eventsOf(t, r.Out, audit.AppStarted, first)) != 1 || !strings.Contains(r.Out, "allow nobody@lxw") {
+			t.Errorf("events %v without a quorum:\n%s", login, r.Out)
 		}
-		if !strings.Contains(r.errOut, "Events of node1@lxw, node3@lxw may be missing") {
-			t.Errorf("events %v warns: %s", login, r.errOut)
+		if !strings.Contains(r.ErrOut, "Events of node1@lxw, node3@lxw may be missing") {
+			t.Errorf("events %v warns: %s", login, r.ErrOut)
 		}
 	}
-	if r := g.does("verify"); !strings.Contains(r.out, "INCOMPLETE") || !strings.Contains(r.errOut, "may be missing") {
-		t.Errorf("verify without a quorum:\n%s%s", r.out, r.errOut)
+	if r := g.does("verify"); !strings.Contains(r.Out, "INCOMPLETE") || !strings.Contains(r.ErrOut, "may be missing") {
+		t.Errorf("verify without a quorum:\n%s%s", r.Out, r.ErrOut)
 	}
-	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.out, "node1@lxw is down (proved by") || !strings.Contains(r.out, `"missing"`) {
-		t.Errorf("why without a quorum:\n%s%s", r.out, r.errOut)
+	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.Out, "node1@lxw is down (proved by") || !strings.Contains(r.Out, `"missing"`) {
+		t.Errorf("why without a quorum:\n%s%s", r.Out, r.ErrOut)
 	}
-	g.fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)
-	follower.says("may be missing")
-	g.eventually("the follower shows the journal", func() bool { return strings.Contains(follower.out.String(), "allow nobody@lxw") })
+	g.Fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)
+	follower.Says("may be missing")
+	g.eventually("the follower shows the journal", func() bool { return strings.Contains(follower.Stdout(), "allow nobody@lxw") })
 
-	g.nodes[last].terminate()
+	g.nodes[last].Terminate()
 	for _, n := range three {
 		g.boot(n)
 	}
-	g.ready(g.clients, "myapp")
+	g.Ready(g.clients, "myapp")
 	var out string
 	g.eventually("the history has the ends of all nodes", func() bool {
-		out = g.does("events", "--json").out
+		out = g.does("events", "--json").Out
 		return len(eventsOf(t, out, audit.NodeLeft, last)) > 0 && len(eventsOf(t, out, audit.NodeDown, second)) > 0
 	})
 	unproved := func(e audit.Event) bool { return e.Proof == "" || e.Detail == "" }
@@ -85,13 +86,13 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 		}
 	}
 	g.eventually("the follower shows the second death", func() bool {
-		return strings.Contains(follower.out.String(), `"type":"node_down","app":"","node":"node3@lxw"`)
+		return strings.Contains(follower.Stdout(), `"type":"node_down","app":"","node":"node3@lxw"`)
 	})
-	if shown := follower.out.String(); strings.Count(shown, "allow nobody@lxw") != 1 {
+	if shown := follower.Stdout(); strings.Count(shown, "allow nobody@lxw") != 1 {
 		t.Errorf("the follower repeats events:\n%s", shown)
 	}
 	if v, r := g.verify(); !v.OK {
-		t.Errorf("verify: %s", r.out)
+		t.Errorf("verify: %s", r.Out)
 	}
 }
 
@@ -102,10 +103,10 @@ const outlastingLease = "lease: 25s\n"
 // awaitNoQuorum also waits until the history has no leader. A leader that has lost its majority answers
 // reads for some more seconds.
 func (m *host) awaitNoQuorum(client string) {
-	m.t.Helper()
-	m.until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	m.T.Helper()
+	m.Until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
 	nc := m.client(client).nc
-	within(m.t, "the history has no leader", func() bool { // "regent events" also says so if the old leader only answers late
+	rig.Await(m.T, "the history has no leader", func() bool { // "regent events" also says so if the old leader only answers late
 		info, err := nc.Request("$JS.API.STREAM.INFO."+kv.HistoryStream("default"), nil, 2*time.Second)
 		return err != nil || !strings.Contains(string(info.Data), `"leader":`)
 	})

@@ -50,7 +50,7 @@ var nodeNames = []node.Name{"node1@lxw", "node2@lxw", "node3@lxw"}
 
 func newMallory(t *testing.T, c *cluster) *mallory {
 	t.Helper()
-	conn := c.dial("mallory")
+	conn := c.Dial("mallory")
 	m := &mallory{
 		t: t, c: c, nc: conn.NATS(), ear: bus.New(conn, "default", "mallory@lxw", "mallory"),
 		beats: make(chan machine.Heartbeat, 1<<16), last: map[node.Name]machine.Heartbeat{},
@@ -108,7 +108,7 @@ type state struct {
 func (m *mallory) state() state {
 	m.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		doc, err := m.c.nodes["node1"].n.Status(m.t.Context())
+		doc, err := m.c.Nodes["node1"].Status(m.t.Context())
 		if err == nil && len(doc.Apps) == 1 && doc.Apps[0].State == status.AppRunning {
 			a := doc.Apps[0]
 			m.c.j.mu.Lock()
@@ -159,10 +159,10 @@ func (m *mallory) note(b machine.Heartbeat) bool {
 // alive fails the test if a node has ended.
 func (m *mallory) alive() {
 	m.t.Helper()
-	for name, r := range m.c.nodes {
+	for name, r := range m.c.Nodes {
 		select {
-		case e := <-r.exit:
-			r.exit <- e
+		case e := <-r.Exit:
+			r.Exit <- e
 			m.t.Fatalf("%s ended: %+v", name, e)
 		default:
 		}
@@ -238,9 +238,9 @@ func TestHostile(t *testing.T) {
 	}
 	c := leasedCluster(t, hostileLease)
 	for _, name := range []string{"node1", "node2", "node3"} {
-		c.boot(name)
+		c.Boot(name)
 	}
-	c.startOn("myapp", "node1", "node2", "node3")
+	c.StartOn("myapp", "node1", "node2", "node3")
 	m := newMallory(t, c)
 	m.settle()
 	m.capture()
@@ -255,8 +255,8 @@ func TestHostile(t *testing.T) {
 func (m *mallory) run(name string, f func()) {
 	m.t.Run(name, func(t *testing.T) {
 		m, old := m, m.t
-		m.t, m.c.t = t, t
-		defer func() { m.t, m.c.t = old, old }()
+		m.t, m.c.T = t, t
+		defer func() { m.t, m.c.T = old, old }()
 		f()
 	})
 }
@@ -308,7 +308,7 @@ func (m *mallory) messages() {
 // flood lets two viewers send status requests to one node as fast as they can. They don't wait for
 // answers.
 func (m *mallory) flood() {
-	a, err := cred.Derive(m.c.cookie, "default")
+	a, err := cred.Derive(m.c.Cookie, "default")
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -318,7 +318,7 @@ func (m *mallory) flood() {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		nc, err := nats.Connect(m.c.nodes[fmt.Sprint("node", i+1)].n.URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
+		nc, err := nats.Connect(m.c.Nodes[fmt.Sprint("node", i+1)].URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
 		if err != nil {
 			m.t.Fatal(err)
 		}

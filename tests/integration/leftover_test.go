@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/leftover"
 )
 
@@ -19,7 +20,7 @@ func TestWardenAndCgroupsEndWithTheirTest(t *testing.T) {
 	var cgroup string
 	t.Cleanup(func() { // runs after the cleanups of the host
 		for _, pid := range wardens {
-			within(t, "the warden is gone", func() bool {
+			rig.Await(t, "the warden is gone", func() bool {
 				p, err := samehost.Find(pid)
 				return err != nil || p.Gone()
 			})
@@ -29,14 +30,14 @@ func TestWardenAndCgroupsEndWithTheirTest(t *testing.T) {
 		}
 	})
 	m := newHost(t)
-	url := m.configure("one.yaml", `lease: 60s
+	url := m.Configure("one.yaml", `lease: 60s
 distributed: [{app: web, nodes: [node1@lxw]}]
 apps: {web: {command: [sleep, "1000"]}}`, "node1@lxw")["node1@lxw"]
 	m.beginNode1("--start", "web", "--new-cluster")
-	m.until("web runs", url, runsOn("web", "node1@lxw"))
-	files, _ := filepath.Glob(m.file("data/groups/*"))
-	if wardens = leftover.Wardens(m.dir); len(wardens) != 1 || len(files) != 1 {
+	m.Until("web runs", url, rig.RunsOn("web", "node1@lxw"))
+	files, _ := filepath.Glob(m.File("data/groups/*"))
+	if wardens = leftover.Wardens(m.Dir); len(wardens) != 1 || len(files) != 1 {
 		t.Fatalf("wardens: %v, groups files: %v", wardens, files)
 	}
-	cgroup = regexp.MustCompile(`/.*/regent-[^/]+`).FindString(m.read(files[0]))
+	cgroup = regexp.MustCompile(`/.*/regent-[^/]+`).FindString(m.Read(files[0]))
 }

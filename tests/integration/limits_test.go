@@ -12,17 +12,18 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // limitedNode boots one node that starts the app web.
-func limitedNode(m *host, apps string, flags ...string) (p *process, client string) {
-	m.t.Helper()
-	client = m.configure("c.yaml", "lease: 60s\ndistributed: [{app: web, nodes: [node1@lxw]}]\napps:"+apps, "node1@lxw")["node1@lxw"]
-	if m.user != 0 {
+func limitedNode(m *host, apps string, flags ...string) (p *rig.Process, client string) {
+	m.T.Helper()
+	client = m.Configure("c.yaml", "lease: 60s\ndistributed: [{app: web, nodes: [node1@lxw]}]\napps:"+apps, "node1@lxw")["node1@lxw"]
+	if m.User != 0 {
 		m.give("c.yaml")
 	}
-	p = m.begin(append([]string{"node", "--sname", "node1@lxw", "--config", "c.yaml", "--new-cluster", "--start", "web"}, flags...)...)
-	m.t.Cleanup(func() { p.terminate() }) // the node removes its cgroups
+	p = m.Begin(append([]string{"node", "--sname", "node1@lxw", "--config", "c.yaml", "--new-cluster", "--start", "web"}, flags...)...)
+	m.T.Cleanup(func() { p.Terminate() }) // the node removes its cgroups
 	return p, client
 }
 
@@ -41,11 +42,11 @@ func needControllers(t *testing.T) {
 }
 
 // printed waits until the process's output matches the pattern, and returns the first submatch.
-func (p *process) printed(pattern string) string {
-	p.t.Helper()
+func printed(t *testing.T, p *rig.Process, pattern string) string {
+	t.Helper()
 	var found []string
-	within(p.t, "the node prints "+pattern, func() bool {
-		found = regexp.MustCompile(pattern).FindStringSubmatch(p.out.String() + p.errOut.String())
+	rig.Await(t, "the node prints "+pattern, func() bool {
+		found = regexp.MustCompile(pattern).FindStringSubmatch(p.Stdout() + p.Stderr())
 		return found != nil
 	})
 	return found[1]
@@ -53,7 +54,7 @@ func (p *process) printed(pattern string) string {
 
 // cgroupOf returns the cgroup directory of a process for the given controller.
 func cgroupOf(m *host, pid, controller string) string {
-	all := m.read("/proc/" + pid + "/cgroup")
+	all := m.Read("/proc/" + pid + "/cgroup")
 	if v1 := regexp.MustCompile(`[:,]` + controller + `\b[\w,]*:(.*)`).FindStringSubmatch(all); v1 != nil {
 		return filepath.Join("/sys/fs/cgroup", controller, v1[1])
 	}
@@ -76,16 +77,16 @@ func TestLimitsAreInForce(t *testing.T) {
     command: [sh, -c, 'sleep 1000 & wait']
     limits: {tasks: 1}
     restart: {max: 0}`, "--start", "single", "--warden", warden)
-			pid := p.printed(`files 77 77 pid (\d+) end`)
-			p.printed(`single.*(fork)`)
+			pid := printed(t, p, `files 77 77 pid (\d+) end`)
+			printed(t, p, `single.*(fork)`)
 			dirs := []string{cgroupOf(m, pid, "cpu"), cgroupOf(m, pid, "memory"), cgroupOf(m, pid, "pids")}
-			within(t, "the kernel slows the app down", func() bool {
-				return regexp.MustCompile(`nr_throttled [1-9]`).MatchString(m.read(dirs[0] + "/cpu.stat"))
+			rig.Await(t, "the kernel slows the app down", func() bool {
+				return regexp.MustCompile(`nr_throttled [1-9]`).MatchString(m.Read(dirs[0] + "/cpu.stat"))
 			})
-			if node := cgroupOf(m, strconv.Itoa(p.cmd.Process.Pid), "memory"); !strings.HasPrefix(dirs[1], strings.TrimSuffix(node, "regent-node")) {
+			if node := cgroupOf(m, strconv.Itoa(p.PID), "memory"); !strings.HasPrefix(dirs[1], strings.TrimSuffix(node, "regent-node")) {
 				t.Errorf("the app in %s has escaped the limits of its node in %s", dirs[1], node)
 			}
-			p.terminate()
+			p.Terminate()
 			for _, dir := range dirs {
 				if _, err := os.Stat(filepath.Dir(dir)); !errors.Is(err, os.ErrNotExist) {
 					t.Errorf("the node has left %s behind", filepath.Dir(dir))
@@ -108,15 +109,15 @@ func TestLimitsOutOfMemory(t *testing.T) {
   killed: {limits: {memory: 35M}, restart: {max: 0}, command: [sh, -c, 'kill -9 $$']}`,
 		"--start", "runs_on", "--start", "ends", "--start", "killed")
 	const sentence = "out of memory (limits.memory is 32M)"
-	p.says(sentence)
-	p.says("out of memory (limits.memory is 33M)")
-	p.says("out of memory (limits.memory is 34M)")
-	if line := p.printed(`(app_exited.*app=killed.*)\n`); strings.Contains(line, "memory") {
+	p.Says(sentence)
+	p.Says("out of memory (limits.memory is 33M)")
+	p.Says("out of memory (limits.memory is 34M)")
+	if line := printed(t, p, `(app_exited.*app=killed.*)\n`); strings.Contains(line, "memory") {
 		t.Errorf("a plain kill is blamed on memory: %s", line)
 	}
 	m.awaitEvent(client, "app_exited", sentence)
 	for _, command := range []string{"status", "status --json", "why web"} {
-		within(t, command+" names the limit", func() bool { return strings.Contains(m.run(strings.Fields(command)...).out, sentence) })
+		rig.Await(t, command+" names the limit", func() bool { return strings.Contains(m.Run(strings.Fields(command)...).Out, sentence) })
 	}
 }
 
@@ -126,18 +127,18 @@ func TestLimitsThatCanNotBeEnforced(t *testing.T) {
 		t.Skip("SKIPPED: only root can start a node that certainly has no cgroup")
 	}
 	m := unprivileged(t)
-	m.env = append(m.env, "REGENT_COOKIE_FILE="+m.file("cookie"))
+	m.Env = append(m.Env, "REGENT_COOKIE_FILE="+m.File("cookie"))
 	p, client := limitedNode(m, `
   web: {limits: {memory: 32M}, command: [touch, ran]}
   many: {limits: {files: 1073741824}, command: [touch, ran]}
   few: {limits: {files: 20}, command: [sh, -c, 'echo files $(ulimit -Hn) end; exec sleep 1000']}`,
 		"--start", "many", "--start", "few")
-	p.printed("files (20) end")
-	p.says("can't enforce limits.files", "LimitNOFILE")
-	m.until("status names the limit", client, func(d manager.ClusterStatus) bool {
+	printed(t, p, "files (20) end")
+	p.Says("can't enforce limits.files", "LimitNOFILE")
+	m.Until("status names the limit", client, func(d manager.ClusterStatus) bool {
 		return strings.Contains(d.Apps[len(d.Apps)-1].Error, "can't enforce limits.memory")
 	})
-	if _, err := os.Stat(m.file("ran")); err == nil {
+	if _, err := os.Stat(m.File("ran")); err == nil {
 		t.Error("an app has run without its limits")
 	}
 }
@@ -145,7 +146,7 @@ func TestLimitsThatCanNotBeEnforced(t *testing.T) {
 func TestLimitsOfAppInGo(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "apps: {myapp: {limits: {files: 100}}}\n")
-	if exit := c.ends(c.begin("node1")); exit.Code != 2 {
+	if exit := c.Ends(c.Begin("node1")); exit.Code != 2 {
 		t.Errorf("the node ends with %+v", exit)
 	}
 }
@@ -160,7 +161,7 @@ func TestLimitsApplyToExecChecks(t *testing.T) {
     limits: {memory: 32M, files: 77}
     start_timeout: 10m
     ready: {exec: [sh, -c, 'ulimit -Hn; exec dd if=/dev/zero of=/dev/null bs=200M count=1'], interval: 1s, timeout: 1m}`)
-	m.until("the check reaches its limit", client, func(d manager.ClusterStatus) bool {
+	m.Until("the check reaches its limit", client, func(d manager.ClusterStatus) bool {
 		return strings.Contains(d.Apps[0].Check, "out of memory (limits.memory is 32M): 77")
 	})
 }

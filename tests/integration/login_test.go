@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/natscli"
 )
 
@@ -62,12 +63,9 @@ func (i *insider) violations() string {
 func (i *insider) refused(verb, subject string) {
 	i.t.Helper()
 	want := fmt.Sprintf("Permissions Violation for %s to %q", verb, subject)
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if strings.Contains(strings.ToLower(i.violations()), strings.ToLower(want)) {
-			return
-		}
-	}
-	i.t.Errorf("not refused: %s to %s; refused was %s", verb, subject, i.violations())
+	rig.AwaitSeeing(i.t, want, func() (string, bool) {
+		return i.violations(), strings.Contains(strings.ToLower(i.violations()), strings.ToLower(want))
+	})
 }
 
 // mayNot checks that the app can't change its stream or bucket in ways that
@@ -90,7 +88,7 @@ func (i *insider) mayNot() {
 // with access to the app's account.
 func (i *insider) may(person *nats.Conn) {
 	i.t.Helper()
-	ctx, cancel := context.WithTimeout(i.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(i.t.Context(), rig.Patience)
 	defer cancel()
 	before := i.violations()
 	must := func(what string, err error) {
@@ -179,8 +177,8 @@ func personConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 // A Go app gets its own NATS login with limited permissions.
 func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 	c := configuredCluster(t, rightsConfig)
-	n := c.boot("node1")
-	c.startOn("myapp", "node1")
+	n := c.Boot("node1")
+	c.StartOn("myapp", "node1")
 	s := c.j.last().s
 	if s.NATS == nil {
 		t.Fatal("the app was given nothing for NATS")
@@ -189,7 +187,7 @@ func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 	if s.NATS.Store != i.name {
 		t.Errorf("its store is called %q", s.NATS.Store)
 	}
-	i.may(personConn(t, c.cookie, n.URL()))
+	i.may(personConn(t, c.Cookie, n.URL()))
 	i.mayNot()
 	if text := fmt.Sprintf("%+v", s.NATS); strings.Contains(text, "eyJ") || strings.Contains(text, "PRIVATE") {
 		t.Errorf("it prints as %s", text)
@@ -201,12 +199,12 @@ func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	at := h.configure("one.yaml", rightsConfig+"apps: {myapp: {command: [sleep, \"1000\"]}}", "node1@lxw")["node1@lxw"]
-	node := h.begin("node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data", "--start", "myapp")
-	h.until("myapp runs", at, runsWhere("node1@lxw", "normal"))
+	at := h.Configure("one.yaml", rightsConfig+"apps: {myapp: {command: [sleep, \"1000\"]}}", "node1@lxw")["node1@lxw"]
+	node := h.Begin("node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data", "--start", "myapp")
+	h.Until("myapp runs", at, runsWhere("node1@lxw", "normal"))
 	var env map[string]string
-	within(t, "the app's process has its environment", func() bool {
-		env = appEnvironment(t, "REGENT_NATS_CREDS="+h.file("data"))
+	rig.Await(t, "the app's process has its environment", func() bool {
+		env = appEnvironment(t, "REGENT_NATS_CREDS="+h.File("data"))
 		return env != nil
 	})
 	dir := filepath.Dir(env["REGENT_NATS_CREDS"])
@@ -224,29 +222,29 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	}
 	i := newInsider(t, env["REGENT_NATS_URL"], nats.UserCredentials(env["REGENT_NATS_CREDS"]), nats.RootCAs(env["REGENT_NATS_CA"]),
 		nats.ClientCert(env["REGENT_NATS_CERT"], env["REGENT_NATS_KEY"]), nats.CustomInboxPrefix(env["REGENT_NATS_INBOX"]))
-	cookie, err := manager.LoadCookie(h.file("cookie"))
+	cookie, err := manager.LoadCookie(h.File("cookie"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	i.may(personConn(t, cookie, "tls://"+at))
 	i.mayNot()
-	if r := h.run("cookie", "creds", "--context", "myapp", "--app", "myapp", "--server", "tls://"+at); r.code != 0 {
-		t.Errorf("cookie creds: %d\n%s", r.code, r.errOut)
+	if r := h.Run("cookie", "creds", "--context", "myapp", "--app", "myapp", "--server", "tls://"+at); r.Code != 0 {
+		t.Errorf("cookie creds: %d\n%s", r.Code, r.ErrOut)
 	}
 	person := &cli{host: h, nats: natscli.Path(t), context: "myapp"}
 	person.shows([]string{"stream", "ls"}, i.name)
 	person.shows([]string{"stream", "rm", "--force", i.name}, "^$")
-	if r := h.run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.code != 0 {
-		t.Errorf("stop: %d\n%s", r.code, r.errOut)
+	if r := h.Run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.Code != 0 {
+		t.Errorf("stop: %d\n%s", r.Code, r.ErrOut)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("after the stop: %v", err)
 	}
-	if code := node.terminate(); code != 0 {
+	if code := node.Terminate(); code != 0 {
 		t.Errorf("the node ended with %d", code)
 	}
 	token, err := jwt.ParseDecoratedJWT(secret)
-	if text := node.out.String() + node.errOut.String(); err != nil || strings.Contains(text, token[:100]) {
+	if text := node.Stdout() + node.Stderr(); err != nil || strings.Contains(text, token[:100]) {
 		t.Errorf("the node's log has the app's token (%v):\n%s", err, text)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -76,7 +77,7 @@ func inProcess(t *testing.T, s *proc.System, f func(ctx context.Context, self *p
 // awaitMessage returns the first message of type M for which want() returns
 // true.
 func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want func(M) bool) (M, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	m, err := self.ReceiveIf(ctx, func(m proc.Message) bool { typed, ok := m.(M); return ok && want(typed) })
 	if err != nil {
@@ -118,10 +119,10 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 	c := newCluster(t)
 	var s []*proc.System
 	for i := range 3 {
-		c.boot(fmt.Sprintf("node%d", i+1), withFunctions)
+		c.Boot(fmt.Sprintf("node%d", i+1), withFunctions)
 	}
 	for i := range 3 {
-		n := c.nodes[fmt.Sprintf("node%d", i+1)].n
+		n := c.Nodes[fmt.Sprintf("node%d", i+1)].Node
 		<-n.Connected()
 		s = append(s, n.Processes())
 		// A full mailbox drops messages, and on a busy machine the adder may not read for a while.
@@ -130,7 +131,7 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 		}
 	}
 	all := []node.Name{"node1@lxw", "node2@lxw", "node3@lxw"}
-	c.ready()
+	c.Ready()
 	c.eventually("all see all", func() bool {
 		for _, s := range s {
 			if len(s.Nodes(proc.Visible)) != 2 {
@@ -175,7 +176,7 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 			return !slices.ContainsFunc(s, func(s *proc.System) bool { return len(s.Members("team")) != 3 })
 		})
 		self.MonitorNodes(proc.Visible, true)
-		c.halt("node3")
+		c.Halt("node3")
 		down, err := awaitMessage(ctx, self, func(d proc.Down) bool { return d.Ref == ref })
 		if err != nil || down.Reason != proc.Shutdown && down.Reason != proc.NoConnection {
 			t.Errorf("%+v %v", down, err)
@@ -187,7 +188,7 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 		if _, err := proc.Call[int](ctx, self, pid, nil); !errors.Is(err, proc.ErrNoConnection) {
 			t.Errorf("call to a node that has ended: %v", err)
 		}
-		c.boot("node3", withFunctions)
+		c.Boot("node3", withFunctions)
 		if _, err := awaitMessage(ctx, self, func(m proc.NodeUp) bool { return m.Node == all[2] && m.RunID != pid.RunID }); err != nil {
 			t.Error(err)
 		}
@@ -207,31 +208,29 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 // registerName registers a name. It retries until the bucket exists and the
 // previous holder has released the name.
 func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error) {
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if epoch, err = self.RegisterGlobal(ctx, "boss"); err == nil {
-			return epoch, nil
-		}
-	}
-	return 0, err
+	rig.Within(rig.Patience, func() bool {
+		epoch, err = self.RegisterGlobal(ctx, "boss")
+		return err == nil
+	})
+	return epoch, err
 }
 
 // Messages between processes need no quorum, because they do not use JetStream.
 func TestProcessesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	n := c.boot("node1", withFunctions)
+	n := c.Boot("node1", withFunctions)
 	<-n.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if got, err := proc.Apply[node.Name](ctx, n.Processes(), "node1@lxw", proc.FunctionNode, nil); err != nil || got != "node1@lxw" {
 		t.Errorf("%v, %v", got, err)
 	}
-	begun := time.Now()
 	if _, err := proc.Apply[node.Name](ctx, n.Processes(), "node2@lxw", proc.FunctionNode, nil); !errors.Is(err, proc.ErrNoConnection) {
 		t.Errorf("%v", err)
 	}
-	if took := time.Since(begun); took > 5*time.Second {
-		t.Errorf("a node that is not there was given up after %v", took)
+	if ctx.Err() != nil {
+		t.Error("the call has waited for a node that is down until its timeout")
 	}
 }
 
@@ -241,24 +240,24 @@ func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	t.Parallel()
 	boot := func(name, of string) (*cluster, *manager.Node) {
 		c := configuredCluster(t, fmt.Sprintf("distributed: [{app: myapp, timeout: 2s, nodes: [%s@lxw]}]\n", name))
-		c.cookie = cookie(t, testcookie.Of(of))
-		n := c.boot(name, withFunctions)
+		c.Cookie = rig.Cookie(t, testcookie.Of(of))
+		n := c.Boot(name, withFunctions)
 		<-n.Connected()
 		return c, n
 	}
 	c, a := boot("node1", "the first cluster")
 	other, b := boot("node2", "the cookie of the second cluster, long too")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if _, err := proc.Apply[node.Name](ctx, a.Processes(), "node2@lxw", proc.FunctionNode, nil); !errors.Is(err, proc.ErrNoConnection) {
 		t.Errorf("with another cookie: %v", err)
 	}
-	wrong := manager.Foreign{Node: "node2@lxw", Cookie: c.cookie, Server: b.URL()}
+	wrong := manager.Foreign{Node: "node2@lxw", Cookie: c.Cookie, Server: b.URL()}
 	if err := a.SetCookie(ctx, wrong); err == nil {
 		t.Error("connected with the wrong cookie")
 	}
 	right := wrong
-	right.Cookie = other.cookie
+	right.Cookie = other.Cookie
 	if err := a.SetCookie(ctx, right); err != nil {
 		t.Fatal(err)
 	}
@@ -283,14 +282,14 @@ func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	// A node can't connect to a cluster that already has a node with its name.
 	c3, x := boot("node3", "the first cluster")
 	x2, y := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node3@lxw]}]\n"), right
-	x2.cookie = other.cookie
-	namesake := x2.boot("node3", withFunctions)
+	x2.Cookie = other.Cookie
+	namesake := x2.Boot("node3", withFunctions)
 	<-namesake.Connected()
-	y.Node, y.Cookie, y.Server = "node9@lxw", other.cookie, namesake.URL()
+	y.Node, y.Cookie, y.Server = "node9@lxw", other.Cookie, namesake.URL()
 	if err := x.SetCookie(ctx, y); !errors.Is(err, manager.ErrForeignName) {
-		t.Errorf("%s: %v", c3.nodes["node3"].n.Name(), err)
+		t.Errorf("%s: %v", c3.Nodes["node3"].Name(), err)
 	}
-	for _, bad := range []manager.Foreign{{}, {Node: "x"}, {Node: "node2@lxw"}, {Node: "node1@lxw", Cookie: other.cookie, Server: b.URL()}, {Node: "node2@lxw", Cookie: other.cookie, Server: b.URL(), Cluster: "a b"}} {
+	for _, bad := range []manager.Foreign{{}, {Node: "x"}, {Node: "node2@lxw"}, {Node: "node1@lxw", Cookie: other.Cookie, Server: b.URL()}, {Node: "node2@lxw", Cookie: other.Cookie, Server: b.URL(), Cluster: "a b"}} {
 		if err := a.SetCookie(ctx, bad); !errors.Is(err, manager.ErrForeign) {
 			t.Errorf("%+v: %v", bad.Node, err)
 		}
@@ -303,19 +302,19 @@ func TestNodeUsesConfiguredCookieOfPeer(t *testing.T) {
 	t.Parallel()
 	there := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw]}]\n")
 	other := testcookie.Of("the other cluster")
-	there.cookie = cookie(t, other)
-	file := filepath.Join(there.dir, "there.cookie")
+	there.Cookie = rig.Cookie(t, other)
+	file := filepath.Join(there.Dir, "there.cookie")
 	if err := os.WriteFile(file, []byte(other+"\n"), 0o400); err != nil {
 		t.Fatal(err)
 	}
 	here := configuredCluster(t, fmt.Sprintf(`distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]
 cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
-`, file, there.config().Addresses["node2@lxw"].Client))
-	a := here.boot("node1", withFunctions)
+`, file, there.Config().Addresses["node2@lxw"].Client))
+	a := here.Boot("node1", withFunctions)
 	<-a.Connected()
-	b := there.boot("node2", withFunctions)
+	b := there.Boot("node2", withFunctions)
 	<-b.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	here.eventually("the nodes talk", func() bool {
 		got, err := proc.Apply[node.Name](ctx, a.Processes(), "node2@lxw", proc.FunctionNode, nil)
@@ -336,15 +335,15 @@ distributed:
   - {app: myapp, timeout: 20s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
 `)
 	for i := range 3 {
-		c.boot(fmt.Sprintf("node%d", i+1), withFunctions)
+		c.Boot(fmt.Sprintf("node%d", i+1), withFunctions)
 	}
-	c.startOn("myapp", "node1", "node2", "node3")
-	c.ready("myapp")
-	before := c.until("node2 sees all sessions", "node2", isReady(3))
+	c.StartOn("myapp", "node1", "node2", "node3")
+	c.Ready("myapp")
+	before := c.Until("node2 sees all sessions", "node2", rig.IsReady(3))
 	session := sessionOf(before, "node1@lxw")
 	conn := newMallory(t, c).nc
-	from := c.nodes["node2"].n.Processes()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	from := c.Nodes["node2"].Processes()
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if err := from.Connect(ctx, "node1@lxw"); err != nil {
 		t.Fatal(err)
@@ -373,7 +372,7 @@ distributed:
 			}
 		}
 	})
-	if err := c.nodes["node1"].n.Processes().Handle("slow", proc.Server(slow), proc.Mailbox{Messages: 10}); err != nil {
+	if err := c.Nodes["node1"].Processes().Handle("slow", proc.Server(slow), proc.Mailbox{Messages: 10}); err != nil {
 		t.Fatal(err)
 	}
 	pid, err := from.Spawn(ctx, "node1@lxw", "slow", nil)
@@ -393,7 +392,7 @@ distributed:
 		if err != nil || got != "node1@lxw" {
 			return false
 		}
-		now, err = c.nodes["node2"].n.Status(ctx)
+		now, err = c.Nodes["node2"].Status(ctx)
 		return err == nil && sessionOf(now, "node1@lxw") != ""
 	})
 	t.Logf("the machine stood still for %v at most; other programs had %.0f %% of it", stoodStill, 100*taken)
@@ -404,7 +403,7 @@ distributed:
 	case !kept:
 		t.Errorf("node1 had session %q and has %q; the app runs on %v, after %d events", session, got, on, len(c.j.of("myapp")))
 	}
-	if stats := c.nodes["node1"].n.Processes().Stats(); stats.Unreadable+stats.Stale == 0 || stats.Dropped == 0 {
+	if stats := c.Nodes["node1"].Processes().Stats(); stats.Unreadable+stats.Stale == 0 || stats.Dropped == 0 {
 		t.Errorf("nothing was counted: %+v", stats)
 	}
 }

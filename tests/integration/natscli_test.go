@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/natscli"
 )
 
@@ -24,35 +24,31 @@ type cli struct {
 
 // run returns the output of a command.
 func (c *cli) run(args ...string) string {
-	c.t.Helper()
+	c.T.Helper()
 	return c.output(c.nats, append([]string{"--context", c.context}, args...)...)
 }
 
 func (c *cli) output(path string, args ...string) string {
-	c.t.Helper()
-	p := start(c.t, c.dir, c.env, path, args...)
-	giveUp := time.AfterFunc(runMax, p.kill)
-	defer giveUp.Stop()
-	<-p.done
-	r := p.result()
-	if r.code != 0 {
-		c.t.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.code, r.out, r.errOut)
+	c.T.Helper()
+	r := rig.Run(c.T, c.Command(path, args...))
+	if r.Code != 0 {
+		c.T.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.Code, r.Out, r.ErrOut)
 	}
-	c.t.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.out) // sample output for docs/nats-cli.md
-	return r.out
+	c.T.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.Out) // sample output for docs/nats-cli.md
+	return r.Out
 }
 
 // shows runs a command. Its output must match all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.matches(strings.Join(args, " "), c.run(args...), patterns)
 }
 
 func (c *cli) matches(what, out string, patterns []string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, p := range patterns {
 		if !regexp.MustCompile(p).MatchString(out) {
-			c.t.Errorf("nats %s: no %q in\n%s", what, p, out)
+			c.T.Errorf("nats %s: no %q in\n%s", what, p, out)
 		}
 	}
 }
@@ -63,16 +59,16 @@ func TestNATSCLI(t *testing.T) {
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t), context: "regent"}
 	cluster := newCluster(t)
-	cluster.cookie = cookie(t, strings.TrimSpace(c.read("cookie")))
+	cluster.Cookie = rig.Cookie(t, strings.TrimSpace(c.Read("cookie")))
 	for _, name := range []string{"node1", "node2", "node3"} {
-		cluster.boot(name)
+		cluster.Boot(name)
 	}
-	cluster.startOn("myapp", "node1", "node2", "node3")
-	n := cluster.nodes["node1"].n
+	cluster.StartOn("myapp", "node1", "node2", "node3")
+	n := cluster.Nodes["node1"].Node
 	c.url = n.URL()
-	cluster.ready("myapp")
+	cluster.Ready("myapp")
 	c.awaitEvent(strings.TrimPrefix(c.url, "tls://"), "app_started", "myapp")
-	c.until("the cluster is at rest", strings.TrimPrefix(c.url, "tls://"), atRest)
+	c.Until("the cluster is at rest", strings.TrimPrefix(c.url, "tls://"), rig.AtRest)
 	c.creds(n.URL(), "--context", "regent")
 	c.creds(n.URL(), "--context", "regent-sys", "--system")
 
@@ -103,62 +99,56 @@ func TestNATSCLI(t *testing.T) {
 // messages watches the messages that a command sends to a process. It repeats
 // the command until the nats CLI has received enough messages.
 func (c *cli) messages() {
-	c.t.Helper()
-	p := start(c.t, c.dir, c.env, c.nats, "--context", c.context, "sub", "regent.default.node.>", "--count", "20")
-	giveUp := time.AfterFunc(runMax, p.kill)
-	defer giveUp.Stop()
-	for seen := false; !seen; {
-		select {
-		case <-p.done:
-			seen = true
-		default:
-			c.output(c.path, "send", "node1@lxw/inbox", "hello there", "--server", c.url)
-		}
-	}
-	c.matches("sub", p.result().out+p.result().errOut, []string{
+	c.T.Helper()
+	p := rig.Start(c.T, c.Command(c.nats, "--context", c.context, "sub", "regent.default.node.>", "--count", "20"))
+	rig.Await(c.T, "the nats CLI has seen enough", func() bool {
+		c.output(c.Program, "send", "node1@lxw/inbox", "hello there", "--server", c.url)
+		return p.Ended()
+	})
+	c.matches("sub", p.Stdout()+p.Stderr(), []string{
 		`Received on "regent\.default\.node\.node1=40lxw\.msg"`, `Received on "regent\.default\.node\.cli-[0-9a-f]{8}=40lxw\.msg"`, `"hello there"`,
 	})
 }
 
 // creds runs "regent cookie creds".
 func (c *cli) creds(url string, args ...string) {
-	c.t.Helper()
-	c.output(c.path, append([]string{"cookie", "creds", "--server", url}, args...)...)
+	c.T.Helper()
+	c.output(c.Program, append([]string{"cookie", "creds", "--server", url}, args...)...)
 }
 
 // ownership checks that the owner is the first field of an app's record, where
 // operators see it at once.
 func (c *cli) ownership() {
-	c.t.Helper()
+	c.T.Helper()
 	out := c.run("kv", "get", "regent_default", "app.myapp", "--raw")
 	var rec struct {
 		Owner, Session, Phase, Want string
 		Epoch                       int
 	}
 	if err := json.Unmarshal([]byte(out), &rec); err != nil {
-		c.t.Fatalf("%s: %v", out, err)
+		c.T.Fatalf("%s: %v", out, err)
 	}
 	if rec.Owner != "node1@lxw" || rec.Epoch < 1 || rec.Session == "" || rec.Phase != "running" || rec.Want != "run" {
-		c.t.Errorf("ownership record %+v", rec)
+		c.T.Errorf("ownership record %+v", rec)
 	}
 	if !strings.HasPrefix(out, `{"owner":"node1@lxw","epoch":`) {
-		c.t.Errorf("it does not begin with the owner: %s", out)
+		c.T.Errorf("it does not begin with the owner: %s", out)
 	}
 }
 
 // events reads the history, also with "stream view", which needs a terminal.
 func (c *cli) events() {
-	c.t.Helper()
+	c.T.Helper()
 	started := []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
 	var out string
-	within(c.t, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+	rig.Await(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
 		out = c.run("sub", "--stream", "regent_default_events", "--last-per-subject", "--count", "5", "regent.default.event.*.myapp", "--wait", "2s")
 		return strings.Contains(out, "app_started")
 	})
 	c.matches("sub --stream", out, started)
 	script, err := exec.LookPath("script")
 	if err != nil {
-		c.t.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
+		c.T.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
 		return
 	}
 	out = c.output(script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25", "/dev/null")
@@ -167,17 +157,17 @@ func (c *cli) events() {
 
 // requests calls the service of a node with plain NATS requests.
 func (c *cli) requests() {
-	c.t.Helper()
+	c.T.Helper()
 	var doc manager.ClusterStatus
-	within(c.t, "node2 shows a quorum and the owner", func() bool {
+	rig.Await(c.T, "node2 shows a quorum and the owner", func() bool {
 		out := c.run("req", "regent.default.api.node2=40lxw.status", "", "--raw")
 		if err := json.Unmarshal([]byte(out), &doc); err != nil {
-			c.t.Fatalf("%s: %v", out, err)
+			c.T.Fatalf("%s: %v", out, err)
 		}
-		return doc.Quorum.OK && runsOn("myapp", "node1@lxw")(doc)
+		return doc.Quorum.OK && rig.RunsOn("myapp", "node1@lxw")(doc)
 	})
 	if doc.Node != "node2@lxw" || len(doc.Nodes) != 3 {
-		c.t.Errorf("status of node2@lxw: %+v", doc)
+		c.T.Errorf("status of node2@lxw: %+v", doc)
 	}
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.start", `{"app":"myapp"}`}, `"code":409,"error":"already started: myapp"`)
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.stop", `{"app":"nosuchapp"}`}, `"code":404,"error":"not loaded: unknown app nosuchapp"`)
@@ -187,9 +177,9 @@ func (c *cli) requests() {
 func TestBackupAndRestoreOfAppData(t *testing.T) {
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t)}
-	url := c.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
-	c.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
-	c.until("web runs", url, runsOn("web", "n1@lxw"))
+	url := c.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	c.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
+	c.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	c.creds("tls://"+url, "--app", "web", "--context", "web")
 	c.creds("tls://"+url, "--app", "web", "--context", "data", "--backup")
 	for _, line := range []string{

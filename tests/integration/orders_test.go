@@ -11,31 +11,32 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // The commands that last, with real processes. tests/machinetest has their corner cases.
 func TestOrdersLastThroughRestarts(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("c.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
 distributed:
   - {app: web, timeout: 0s, nodes: [node2@lxw, node1@lxw]}
 apps:
   web: {command: [sleep, "1000"]}
 `, "node1@lxw", "node2@lxw")
 	at := clients["node1@lxw"]
-	boot := func(n string, more ...string) *process {
-		return m.begin(append([]string{"node", "--sname", n, "--config", "c.yaml", "--data", "data-" + n, "--new-cluster"}, more...)...)
+	boot := func(n string, more ...string) *rig.Process {
+		return m.Begin(append([]string{"node", "--sname", n, "--config", "c.yaml", "--data", "data-" + n, "--new-cluster"}, more...)...)
 	}
 	says := func(want string, args ...string) {
 		t.Helper()
-		if r := m.run(append(args, "--server", "tls://"+at)...); !strings.Contains(fmt.Sprint(r), want) {
+		if r := m.Run(append(args, "--server", "tls://"+at)...); !strings.Contains(fmt.Sprint(r), want) {
 			t.Fatalf("%v does not say %q: %v", args, want, r)
 		}
 	}
 	until := func(what string, ok func(web status.App, second status.Node) bool) status.App {
 		t.Helper()
-		return m.until(what, at, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 2 && ok(d.Apps[0], d.Nodes[1]) }).Apps[0]
+		return m.Until(what, at, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 2 && ok(d.Apps[0], d.Nodes[1]) }).Apps[0]
 	}
 	runsOn := func(n string) status.App {
 		t.Helper()
@@ -45,13 +46,13 @@ apps:
 	}
 	boot("node1@lxw")
 	second := boot("node2@lxw")
-	m.until("both nodes are up", at, isReady(2))
+	m.Until("both nodes are up", at, rig.IsReady(2))
 	restartSecond := func(more ...string) {
 		t.Helper()
-		second.kill()
+		second.Kill()
 		until("node2 is down", func(_ status.App, n status.Node) bool { return n.State == status.NodeDown })
 		second = boot("node2@lxw", more...)
-		m.until("both nodes are up", at, isReady(2))
+		m.Until("both nodes are up", at, rig.IsReady(2))
 	}
 
 	says("web runs on node2@lxw; standbys: node1@lxw", "start", "web")
@@ -82,10 +83,10 @@ apps:
 	until("web is started nowhere", func(a status.App, _ status.Node) bool { return a.State == status.AppStopped && len(a.StartedOn) == 0 })
 
 	says("node2@lxw is up", "forget", "node2@lxw")
-	second.kill()
+	second.Kill()
 	until("node2 is down", func(_ status.App, n status.Node) bool { return n.State == status.NodeDown })
 	says("forgotten", "forget", "node2@lxw")
-	m.until("the status lists one node", at, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 1 })
+	m.Until("the status lists one node", at, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 1 })
 }
 
 func TestVanishedProgramIsNoticed(t *testing.T) {
@@ -95,20 +96,20 @@ func TestVanishedProgramIsNoticed(t *testing.T) {
 	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	at := m.configure("c.yaml", longLease+`servers: [node1@lxw]
+	at := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
 distributed: [{app: web, nodes: [node1@lxw, node2@lxw]}]
 apps: {web: {command: [`+program+`]}}
 `, "node1@lxw", "node2@lxw")["node1@lxw"]
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
-		m.begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster", "--start", "web")
+		m.Begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster", "--start", "web")
 	}
-	m.until("web runs", at, runsOn("web", "node1@lxw"))
+	m.Until("web runs", at, rig.RunsOn("web", "node1@lxw"))
 
 	_ = os.Remove(program)
-	if r := m.run("restart", "web", "--server", "tls://"+at); !strings.Contains(fmt.Sprint(r), "web keeps running, because it could not start again") {
+	if r := m.Run("restart", "web", "--server", "tls://"+at); !strings.Contains(fmt.Sprint(r), "web keeps running, because it could not start again") {
 		t.Errorf("restart without the program: %v", r)
 	}
-	m.until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
+	m.Until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
 		return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: the app failed there")
 	})
 }

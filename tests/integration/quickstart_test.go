@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -69,10 +70,10 @@ func TestQuickstart(t *testing.T) {
 	h := newHost(t)
 	setup := "Three nodes on one machine"
 	ports := port.Free(t, 6)
-	h.write("cluster.yaml", longLease+doc.blocks[setup][0]+fmt.Sprintf(
+	h.Write("cluster.yaml", longLease+doc.blocks[setup][0]+fmt.Sprintf(
 		"\naddresses:\n  node1@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
-	if err := os.Remove(h.file("cookie")); err != nil { // one of the documented commands creates the cookie
+	if err := os.Remove(h.File("cookie")); err != nil { // one of the documented commands creates the cookie
 		t.Fatal(err)
 	}
 	clients := map[string]string{}
@@ -82,13 +83,13 @@ func TestQuickstart(t *testing.T) {
 	at := clients["node2@lxw"]
 	runsOn := func(node, kind string) {
 		t.Helper()
-		h.until("runs on "+node+" as "+kind, at, func(d manager.ClusterStatus) bool {
+		h.Until("runs on "+node+" as "+kind, at, func(d manager.ClusterStatus) bool {
 			a := d.Apps[0]
 			return a.State == status.AppRunning && (node == "" && a.Node != "node1@lxw" || string(a.Node) == node) && string(a.StartType) == kind
 		})
 	}
-	nodes := map[string]*process{}
-	boot := func(args []string) { nodes[args[2]] = h.begin(args...) }
+	nodes := map[string]*rig.Process{}
+	boot := func(args []string) { nodes[args[2]] = h.Begin(args...) }
 	var first []string
 	for _, args := range doc.commands(setup) {
 		if args[0] == "node" {
@@ -98,25 +99,25 @@ func TestQuickstart(t *testing.T) {
 			}
 			continue
 		}
-		if r := h.run(args...); r.code != 0 {
-			t.Fatalf("regent %v: %d\n%s", args, r.code, r.errOut)
+		if r := h.Run(args...); r.Code != 0 {
+			t.Fatalf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
 	runsOn("node1@lxw", "normal")
-	h.ready(clients, "myapp")
-	nodes["node1@lxw"].kill() // the documentation uses pkill -9 here
+	h.Ready(clients, "myapp")
+	nodes["node1@lxw"].Kill() // the documentation uses pkill -9 here
 	runsOn("", "failover")
 	boot(first)
 	runsOn("node1@lxw", "takeover")
-	h.ready(clients, "myapp")
+	h.Ready(clients, "myapp")
 	for _, args := range doc.commands("Give orders") {
-		if r := h.run(args...); r.code != 0 {
-			t.Errorf("regent %v: %d\n%s", args, r.code, r.errOut)
+		if r := h.Run(args...); r.Code != 0 {
+			t.Errorf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
 	runsOn("node1@lxw", "normal")
 	for name, p := range nodes {
-		if code := p.terminate(); code != 0 {
+		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", name, code)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // announcer is an app that appends its node and its variable V to the file "starts".
@@ -38,24 +39,24 @@ func hasFileProblems(kinds ...string) func(manager.ClusterStatus) bool {
 func TestReload(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("c.yaml", inOrder+announcer, three...)
+	clients := m.Configure("c.yaml", inOrder+announcer, three...)
 	nodes := m.threeWith("c.yaml")
 	client := clients["node2@lxw"]
-	m.ready(clients, "myapp")
-	before := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
-	edit := func(old, new string) { m.write("c.yaml", strings.Replace(m.read("c.yaml"), old, new, 1)) }
+	m.Ready(clients, "myapp")
+	before := m.Until("myapp runs on node1", client, rig.RunsOn("myapp", "node1@lxw"))
+	edit := func(old, new string) { m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), old, new, 1)) }
 	says := func(code int, command string, words ...string) {
 		t.Helper()
-		r := m.run(strings.Fields(command)...)
-		if r.code != code || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(r.out+r.errOut, w) }) {
-			t.Fatalf("regent %s: exit code %d, want %d and %q in\n%s%s", command, r.code, code, words, r.out, r.errOut)
+		r := m.Run(strings.Fields(command)...)
+		if r.Code != code || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(r.Out+r.ErrOut, w) }) {
+			t.Fatalf("regent %s: exit code %d, want %d and %q in\n%s%s", command, r.Code, code, words, r.Out, r.ErrOut)
 		}
 	}
 	started := func(values ...string) {
 		t.Helper()
 		want := "node1@lxw " + strings.Join(values, "\nnode1@lxw ") + "\n"
-		m.until("these starts: "+want, client, func(manager.ClusterStatus) bool {
-			got, _ := os.ReadFile(m.file("starts"))
+		m.Until("these starts: "+want, client, func(manager.ClusterStatus) bool {
+			got, _ := os.ReadFile(m.File("starts"))
 			return string(got) == want
 		})
 	}
@@ -63,31 +64,31 @@ func TestReload(t *testing.T) {
 	says(0, "reload --all", "no change")
 
 	edit("V: first", "V: second")
-	m.until("changed files", client, hasFileProblems("not_reloaded"))
+	m.Until("changed files", client, hasFileProblems("not_reloaded"))
 	says(0, "status", "not reloaded", "regent reload --all")
 	says(0, "config apply c.yaml", "not applied: apps.myapp.env", "regent reload --all")
 	says(0, "reload --all --dry-run", "V first -> second", "myapp runs there, and will restart")
 	says(1, "reload --all", "nothing was changed", "--yes")
 	says(0, "reload --on node1@lxw --yes", "restarted myapp")
 	started("first", "second")
-	m.until("nodes that differ", client, hasFileProblems("not_reloaded", "differs_from_nodes"))
+	m.Until("nodes that differ", client, hasFileProblems("not_reloaded", "differs_from_nodes"))
 	says(0, "reload --all", "reloaded node3@lxw") // nothing restarts, so there is no question
-	m.until("equal files", client, hasFileProblems())
+	m.Until("equal files", client, hasFileProblems())
 
 	edit("env:", "evn:")
 	says(2, "reload --all --yes", "c.yaml:", "evn", "nothing was changed")
-	_ = nodes["node1@lxw"].cmd.Process.Signal(syscall.SIGHUP)
-	nodes["node1@lxw"].says("reload: nothing was changed")
+	_ = nodes["node1@lxw"].Cmd.Process.Signal(syscall.SIGHUP)
+	nodes["node1@lxw"].Says("reload: nothing was changed")
 	edit("evn: {V: second}", "env: {V: third}\n  job: {command: [sleep, '1000']}\nallow_exec: true")
-	_ = nodes["node1@lxw"].cmd.Process.Signal(syscall.SIGHUP)
+	_ = nodes["node1@lxw"].Cmd.Process.Signal(syscall.SIGHUP)
 	started("first", "second", "third")
 	says(0, "start job --on node1@lxw")
 	says(0, "reload --all", "added: apps.job", "not applied: allow_exec", "Restart the node")
 
 	edit("[sh,", "[/no/such/program,")
 	says(1, "reload --all --yes", "not applied: apps.myapp.command", "/no/such/program")
-	within(t, "the check warns", func() bool { return strings.Contains(m.run("status", "--check").out, "an app can't start") })
-	after := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
+	rig.Await(t, "the check warns", func() bool { return strings.Contains(m.Run("status", "--check").Out, "an app can't start") })
+	after := m.Until("myapp runs on node1", client, rig.RunsOn("myapp", "node1@lxw"))
 	if a, b := before.Apps[0], after.Apps[1]; a.Epoch != b.Epoch {
 		t.Errorf("the epoch went from %d to %d", a.Epoch, b.Epoch)
 	}
@@ -95,8 +96,8 @@ func TestReload(t *testing.T) {
 
 	edit("[/no/such/program,", "[sh, -c, 'exit 3',")
 	says(1, "reload --all --yes", "did not start again", "status 3", "node2@lxw is not reloaded")
-	m.until("a standby runs the old command", client, runsOn("myapp", "node2@lxw"))
-	m.until("the status warns", client, func(d manager.ClusterStatus) bool {
+	m.Until("a standby runs the old command", client, rig.RunsOn("myapp", "node2@lxw"))
+	m.Until("the status warns", client, func(d manager.ClusterStatus) bool {
 		return len(d.Files) > 0 && strings.HasPrefix(d.Files[0].Hint, "Don't reload yet: myapp does not work on node1@lxw")
 	})
 	says(1, "reload --all --yes", "nothing was changed: myapp does not work on node1@lxw")
@@ -105,14 +106,14 @@ func TestReload(t *testing.T) {
 	says(1, "reload --all", "it may stop on node2@lxw, and move back", "--yes")
 
 	edit("timeout: 2s", "timeout: 3s")
-	within(t, "the check warns", func() bool {
-		return strings.Contains(m.run("status", "--check").out, "a restart of the node would fail")
+	rig.Await(t, "the check warns", func() bool {
+		return strings.Contains(m.Run("status", "--check").Out, "a restart of the node would fail")
 	})
 	edit("timeout: 3s", "timeout: 2s")
 
-	m.write("typo.yaml", strings.Replace(m.read("c.yaml"), "  job: {command: [sleep, '1000']}\n", "", 1))
-	m.begin("node", "--sname", "node1@vm", "--config", "typo.yaml").says("will never run anything", "Did you mean node1@lxw?")
-	m.until("node1@vm is up", client, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 4 })
+	m.Write("typo.yaml", strings.Replace(m.Read("c.yaml"), "  job: {command: [sleep, '1000']}\n", "", 1))
+	m.Begin("node", "--sname", "node1@vm", "--config", "typo.yaml").Says("will never run anything", "Did you mean node1@lxw?")
+	m.Until("node1@vm is up", client, func(d manager.ClusterStatus) bool { return len(d.Nodes) == 4 })
 	says(0, "start myapp --on node1@vm", "will never run there", "Did you mean node1@lxw?")
 }
 
@@ -121,7 +122,7 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	withEnv := func(value string) *manager.Config {
-		cfg := c.config()
+		cfg := c.Config()
 		cfg.Env["myapp"] = map[string]string{"password": value}
 		return cfg
 	}
@@ -129,7 +130,7 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 	files <- withEnv(`"shown secret"`)
 	var n *manager.Node
 	for _, name := range []string{"node1", "node2", "node3"} {
-		n = c.boot(name, func(o *manager.Options) {
+		n = c.Boot(name, func(o *manager.Options) {
 			o.ReadConfig = func() (*manager.Config, error) {
 				cfg := <-files
 				files <- cfg
@@ -137,9 +138,9 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 			}
 		})
 	}
-	c.ready()
-	client := service.Client{Conn: c.dial("test").NATS(), Cluster: bus.Cluster(manager.DefaultCluster)}
-	ctx, cancel := context.WithTimeout(t.Context(), runMax)
+	c.Ready()
+	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: bus.Cluster(manager.DefaultCluster)}
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	var plan, done service.ReloadReply
 	if err := client.Do(ctx, n.Name(), service.Request{Verb: service.VerbReload}, &plan); err != nil {

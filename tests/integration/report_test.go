@@ -11,40 +11,41 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // report runs "regent report" and returns the unpacked files. It fails the test if a secret is in a file,
 // in a file's name, or in the command's output.
 func (m *host) report(args ...string) map[string]string {
-	m.t.Helper()
-	r := m.run(append([]string{"report", "r.tar.gz"}, args...)...)
-	info, err := os.Stat(m.file("r.tar.gz"))
-	if r.code != 0 || err != nil || info.Mode().Perm() != 0o600 {
-		m.t.Fatalf("report %v: %+v, %v, %v", args, r, info, err)
+	m.T.Helper()
+	r := m.Run(append([]string{"report", "r.tar.gz"}, args...)...)
+	info, err := os.Stat(m.File("r.tar.gz"))
+	if r.Code != 0 || err != nil || info.Mode().Perm() != 0o600 {
+		m.T.Fatalf("report %v: %+v, %v, %v", args, r, info, err)
 	}
-	zip, err := gzip.NewReader(strings.NewReader(m.read("r.tar.gz")))
+	zip, err := gzip.NewReader(strings.NewReader(m.Read("r.tar.gz")))
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
-	files := map[string]string{"output": r.out}
+	files := map[string]string{"output": r.Out}
 	for archive := tar.NewReader(zip); ; {
 		header, err := archive.Next()
 		if err == io.EOF {
 			break
 		} else if err != nil {
-			m.t.Fatal(err)
+			m.T.Fatal(err)
 		}
 		text, _ := io.ReadAll(archive) // Next reports the error
 		files[strings.TrimPrefix(header.Name, "regent-report/")] = string(text)
 	}
 	for name, text := range files {
-		for _, secret := range []string{"SECRET", strings.TrimSpace(m.read("cookie")), "PRIVATE KEY", "NKEY SEED"} {
+		for _, secret := range []string{"SECRET", strings.TrimSpace(m.Read("cookie")), "PRIVATE KEY", "NKEY SEED"} {
 			if strings.Contains(name+text, secret) {
-				m.t.Errorf("report %v: %s has the secret %q:\n%s", args, name, secret, text)
+				m.T.Errorf("report %v: %s has the secret %q:\n%s", args, name, secret, text)
 			}
 		}
 	}
-	m.t.Logf("report %v:\n%s", args, files["output"])
+	m.T.Logf("report %v:\n%s", args, files["output"])
 	return files
 }
 
@@ -85,19 +86,19 @@ apps:
 func TestReportHasNoSecrets(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.env = append(m.env, "INHERITED=SECRET-inherited")
-	clients := m.configure("three.yaml", "# SECRET-comment\n"+outlastingLease+appsWithSecrets, three...)
-	var nodes []*process
+	m.Env = append(m.Env, "INHERITED=SECRET-inherited")
+	clients := m.Configure("three.yaml", "# SECRET-comment\n"+outlastingLease+appsWithSecrets, three...)
+	var nodes []*rig.Process
 	for _, n := range three {
-		nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher"))
+		nodes = append(nodes, m.Begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher"))
 	}
 	at := clients["node1@lxw"]
-	m.untilAll("the nodes are up", clients, func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Quorum.Up) == 3 })
+	m.UntilAll("the nodes are up", clients, func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Quorum.Up) == 3 })
 	m.awaitEvent(at, "app_", "SECRET-printed")
-	m.run("start", "oneliner", "--on", "node1@lxw")
-	m.run("rpc", "node1@lxw", "echo", "SECRET-rpc")
-	within(t, "the status has secrets", func() bool {
-		out := m.run("status", "--json").out
+	m.Run("start", "oneliner", "--on", "node1@lxw")
+	m.Run("rpc", "node1@lxw", "echo", "SECRET-rpc")
+	rig.Await(t, "the status has secrets", func() bool {
+		out := m.Run("status", "--json").Out
 		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check")
 	})
 
@@ -110,19 +111,19 @@ func TestReportHasNoSecrets(t *testing.T) {
 	})
 	m.prints("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera")
 	reportHas(t, m.report("--creds", "vera"), map[string]string{"machines/node2@lxw.json": "free_bytes", "output": "this needs the role admin"})
-	m.fails(4, []string{"needs the role admin"}, "voters", "node1@lxw", "--creds", "vera")
+	m.Fails(4, []string{"needs the role admin"}, "voters", "node1@lxw", "--creds", "vera")
 
-	nodes[1].kill()
-	nodes[2].kill()
+	nodes[1].Kill()
+	nodes[2].Kill()
 	m.awaitNoQuorum(at)
 	reportHas(t, m.report(), map[string]string{
 		"status/node1@lxw.json": "myapp", "why/myapp.txt": "myapp",
 		"events.txt": "app_started", "verify.txt": "INCOMPLETE", "doctor.txt": "no quorum", "README.txt": "Missing:",
 	})
 
-	nodes[0].kill()
+	nodes[0].Kill()
 	reportHas(t, m.report("--config", "three.yaml"), map[string]string{"config/given.yaml": "/bin/sh", "output": "no node of cluster", "doctor.txt": "is missing"})
-	m.write("broken.yaml", "lease: SECRET-typo\napps: {a: {command: [x], health: {http: SECRET-nourl}}}")
+	m.Write("broken.yaml", "lease: SECRET-typo\napps: {a: {command: [x], health: {http: SECRET-nourl}}}")
 	reportHas(t, m.report("--config", "broken.yaml", "--server", "nats://user:SECRET-flag@127.0.0.1:1", "--timeout", "1s"), map[string]string{"README.txt": "broken.yaml:1:"})
-	m.fails(1, []string{"three.yaml exists and is not a report"}, "report", "three.yaml")
+	m.Fails(1, []string{"three.yaml exists and is not a report"}, "report", "three.yaml")
 }

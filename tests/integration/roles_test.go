@@ -7,10 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/roletable"
 )
 
@@ -19,30 +17,30 @@ import (
 func TestRolesTable(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	url := m.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
-	n1 := m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
-	m.until("web runs", url, runsOn("web", "n1@lxw"))
+	url := m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	n1 := m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
+	m.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	for _, role := range roletable.Who[:3] {
-		if r := m.run("cookie", "creds", "--role", role, "--name", role, "--dir", role); r.code != 0 {
-			t.Fatal(r.errOut)
+		if r := m.Run("cookie", "creds", "--role", role, "--name", role, "--dir", role); r.Code != 0 {
+			t.Fatal(r.ErrOut)
 		}
 	}
-	m.run("stop", "web", "--creds", "viewer")
-	n1.says("refused.stop") // a refused command must also appear in the node's log
-	cookie := m.file("cookie")
+	m.Run("stop", "web", "--creds", "viewer")
+	n1.Says("refused.stop") // a refused command must also appear in the node's log
+	cookie := m.File("cookie")
 	for _, c := range roletable.Read(t, "web", "n1@lxw") {
 		for _, role := range roletable.Who {
 			with := c.Args
-			m.env = append(withoutOurs(m.env), "HOME="+m.dir, "XDG_RUNTIME_DIR="+m.file("run"))
+			m.Env = append(rig.WithoutSettings(m.Env), "HOME="+m.Dir, "XDG_RUNTIME_DIR="+m.File("run"))
 			if role == "cookie" {
-				m.env = append(m.env, "REGENT_COOKIE_FILE="+cookie)
+				m.Env = append(m.Env, "REGENT_COOKIE_FILE="+cookie)
 			} else if with[0] != "cookie" || with[1] != "creds" {
 				with = append(slices.Clone(with), "--creds", role)
 			}
-			r := m.run(with...)
-			refused := r.code == 4 || strings.Contains(r.errOut, "cookie file")
+			r := m.Run(with...)
+			refused := r.Code == 4 || strings.Contains(r.ErrOut, "cookie file")
 			if c.May[role] == refused {
-				t.Errorf("%s: regent %s ended with %d, the table says %t:\n%s", role, strings.Join(with, " "), r.code, c.May[role], r.errOut)
+				t.Errorf("%s: regent %s ended with %d, the table says %t:\n%s", role, strings.Join(with, " "), r.Code, c.May[role], r.ErrOut)
 			}
 		}
 	}
@@ -55,88 +53,71 @@ func TestRevokedLogin(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	nodes := []string{"n1@lxw", "n2@lxw", "n3@lxw"}
-	urls := m.configure("cluster.yaml", longLease+"sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
-	running := map[string]*process{}
+	urls := m.Configure("cluster.yaml", longLease+"sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
+	running := map[string]*rig.Process{}
 	for _, n := range nodes {
-		running[n] = m.begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")
+		running[n] = m.Begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")
 	}
 	for _, n := range nodes {
-		m.until("web runs", urls[n], runsOn("web", "n1@lxw"))
+		m.Until("web runs", urls[n], rig.RunsOn("web", "n1@lxw"))
 	}
-	m.ready(urls, "web")
-	m.until("the cluster is at rest", urls["n1@lxw"], atRest)
+	m.Ready(urls, "web")
+	m.Until("the cluster is at rest", urls["n1@lxw"], rig.AtRest)
 	for _, args := range []string{"--name alice --expires 30d", "--name bob --expires 1s"} {
 		name := strings.Fields(args)[1]
-		if r := m.run(append(strings.Fields("cookie creds --role operator --dir "+name), strings.Fields(args)...)...); r.code != 0 {
-			t.Fatal(r.errOut)
+		if r := m.Run(append(strings.Fields("cookie creds --role operator --dir "+name), strings.Fields(args)...)...); r.Code != 0 {
+			t.Fatal(r.ErrOut)
 		}
 	}
-	if servers := m.read("alice/url"); strings.Count(servers, "tls://") != 3 {
+	if servers := m.Read("alice/url"); strings.Count(servers, "tls://") != 3 {
 		t.Errorf("a login names only these servers: %s", servers)
 	}
-	as := func(who, node string, args ...string) result {
-		return m.run(append(args, "--creds", who, "--server", "tls://"+urls[node])...)
+	as := func(who, node string, args ...string) rig.Result {
+		return m.Run(append(args, "--creds", who, "--server", "tls://"+urls[node])...)
 	}
-	follows := m.begin("events", "--follow", "--creds", "alice", "--server", "tls://"+urls["n2@lxw"])
-	within(t, "alice follows the history", func() bool { return strings.Contains(follows.out.String(), "app_started") })
-	if r := as("alice", "n3@lxw", "stop", "web", "--all"); r.code != 0 {
-		t.Fatal(r.errOut)
+	follows := m.Begin("events", "--follow", "--creds", "alice", "--server", "tls://"+urls["n2@lxw"])
+	rig.Await(t, "alice follows the history", func() bool { return strings.Contains(follows.Stdout(), "app_started") })
+	if r := as("alice", "n3@lxw", "stop", "web", "--all"); r.Code != 0 {
+		t.Fatal(r.ErrOut)
 	}
-	within(t, "the history says who stopped web", func() bool {
-		return strings.Contains(m.run("events", "--app", "web").out, "stop everywhere, by alice (operator) from n3@lxw")
+	rig.Await(t, "the history says who stopped web", func() bool {
+		return strings.Contains(m.Run("events", "--app", "web").Out, "stop everywhere, by alice (operator) from n3@lxw")
 	})
-	if r := m.run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.out) {
+	if r := m.Run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.Out) {
 		t.Errorf("%+v", r)
 	}
-	m.run("rpc", "n2@lxw", "echo", "secret")
-	m.run("backup", "saved.json")
-	m.run("restore", "saved.json")
+	m.Run("rpc", "n2@lxw", "echo", "secret")
+	m.Run("backup", "saved.json")
+	m.Run("restore", "saved.json")
 	for _, command := range []string{"make a login for alice (operator)", "rpc echo", "restore"} {
-		within(t, "the history has: "+command, func() bool {
-			return strings.Contains(m.run("events").out, command+", by somebody with the cookie from n")
+		rig.Await(t, "the history has: "+command, func() bool {
+			return strings.Contains(m.Run("events").Out, command+", by somebody with the cookie from n")
 		})
 	}
-	m.run("cookie", "revoke", "alcie")
-	within(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.run("events").out, "could not revoke the logins of alcie") })
-	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || waitNotice.ReplaceAllString(r.errOut, "") != "" {
+	m.Run("cookie", "revoke", "alcie")
+	rig.Await(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.Run("events").Out, "could not revoke the logins of alcie") })
+	if r := m.Run("cookie", "revoke", "alice"); r.Code != 0 || rig.WithoutSlowNotices(r.ErrOut) != "" {
 		t.Fatalf("%+v", r)
 	}
 	for _, n := range nodes {
-		if r := as("alice", n, "status"); r.code != 4 || !strings.Contains(r.errOut, "the login was revoked") {
+		if r := as("alice", n, "status"); r.Code != 4 || !strings.Contains(r.ErrOut, "the login was revoked") {
 			t.Errorf("%s lets alice in: %+v", n, r)
 		}
 	}
-	if code := follows.end(); code != 4 {
-		t.Errorf("what alice was following ends with %d:\n%s", code, &follows.errOut)
+	if code := follows.Wait(); code != 4 {
+		t.Errorf("what alice was following ends with %d:\n%s", code, follows.Stderr())
 	}
 	for _, n := range nodes {
-		running[n].kill()
+		running[n].Kill()
 	}
-	again := m.begin("node", "--sname", "n2@lxw", "--config", "cluster.yaml")
-	again.says("waits for")
-	if r := as("alice", "n2@lxw", "status"); r.code != 4 {
+	again := m.Begin("node", "--sname", "n2@lxw", "--config", "cluster.yaml")
+	again.Says("waits for")
+	if r := as("alice", "n2@lxw", "status"); r.Code != 4 {
 		t.Errorf("without a quorum n2 lets alice in: %+v", r)
 	}
-	within(t, "bob's login has expired", func() bool { return as("bob", "n2@lxw", "status").code == 4 })
-	if r := as("bob", "n2@lxw", "status"); !strings.Contains(r.errOut, "the login of bob expired at") {
+	rig.Await(t, "bob's login has expired", func() bool { return as("bob", "n2@lxw", "status").Code == 4 })
+	if r := as("bob", "n2@lxw", "status"); !strings.Contains(r.ErrOut, "the login of bob expired at") {
 		t.Errorf("%+v", r)
-	}
-}
-
-func runsOn(app, node string) func(manager.ClusterStatus) bool {
-	return func(d manager.ClusterStatus) bool {
-		return slices.ContainsFunc(d.Apps, func(a status.App) bool {
-			return string(a.Name) == app && a.State == status.AppRunning && string(a.Node) == node
-		})
-	}
-}
-
-func within(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(runMax); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", runMax, what)
-		}
 	}
 }
 
@@ -145,10 +126,10 @@ func within(t *testing.T, what string, ok func() bool) {
 func TestLoginBelongsToOnePersonAndCluster(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")
-	m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web", "--cluster", "prod").says("app_started")
+	m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")
+	m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web", "--cluster", "prod").Says("app_started")
 	m.prints(strings.Fields("cookie creds --role viewer --name alice --cluster prod")...)
 	m.prints("status", "--creds", "alice")
-	m.fails(4, []string{"for another cluster: prod"}, "status", "--creds", "alice", "--cluster", "test")
-	m.fails(1, []string{"has the login of alice"}, strings.Fields("cookie creds --role admin --name bob --dir alice --cluster prod")...)
+	m.Fails(4, []string{"for another cluster: prod"}, "status", "--creds", "alice", "--cluster", "test")
+	m.Fails(1, []string{"has the login of alice"}, strings.Fields("cookie creds --role admin --name bob --dir alice --cluster prod")...)
 }

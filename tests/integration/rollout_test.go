@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // rollout is a cluster of three voters that is upgraded and downgraded.
@@ -32,7 +33,7 @@ type rollout struct {
 type voter struct {
 	*host
 	name string
-	node *process
+	node *rig.Process
 }
 
 // pulses maps each test app to its node numbers, best first. The apps log the
@@ -46,19 +47,19 @@ func newRollout(t *testing.T, pulse, old, new string) *rollout {
 	r := &rollout{t: t, old: old, new: new}
 	for i := range 3 {
 		v := &voter{host: newHost(t), name: fmt.Sprintf("node%d@lxw", i+1)}
-		v.path = v.file("regent")
+		v.Program = v.File("regent")
 		r.voters = append(r.voters, v)
 	}
 	var distributed, apps strings.Builder
 	for _, app := range slices.Sorted(maps.Keys(pulses)) {
 		nodes := "node" + strings.ReplaceAll(pulses[app], " ", "@lxw, node") + "@lxw"
 		fmt.Fprintf(&distributed, "  - {app: %s, timeout: 0s, nodes: [%s]}\n", app, nodes)
-		fmt.Fprintf(&apps, "  %s: {command: [%q, %q]}\n", app, pulse, r.voters[0].file(app))
+		fmt.Fprintf(&apps, "  %s: {command: [%q, %q]}\n", app, pulse, r.voters[0].File(app))
 	}
-	r.voters[0].configure("cluster.yaml", "distributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
-	config := r.voters[0].read("cluster.yaml")
+	r.voters[0].Configure("cluster.yaml", "distributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
+	config := r.voters[0].Read("cluster.yaml")
 	for _, v := range r.voters {
-		v.write("cluster.yaml", config)
+		v.Write("cluster.yaml", config)
 		v.install(old)
 		v.boot()
 	}
@@ -74,7 +75,7 @@ func newRollout(t *testing.T, pulse, old, new string) *rollout {
 }
 
 func (v *voter) install(program string) {
-	v.t.Helper()
+	v.T.Helper()
 	v.does("install -m 755 regent-new /usr/bin/regent", program)
 }
 
@@ -83,30 +84,30 @@ func (v *voter) boot() {
 	for _, app := range slices.Sorted(maps.Keys(pulses)) {
 		args = append(args, "--start", app)
 	}
-	v.node = v.begin(args...)
+	v.node = v.Begin(args...)
 }
 
 // does runs one command from docs/upgrading.md, with the given program in place
 // of "regent-new".
 func (v *voter) does(line, program string) {
-	v.t.Helper()
+	v.T.Helper()
 	switch {
 	case line == "systemctl restart regent":
-		if code := v.node.terminate(); code != 0 {
-			v.t.Errorf("%s ended with %d when it was told to stop", v.name, code)
+		if code := v.node.Terminate(); code != 0 {
+			v.T.Errorf("%s ended with %d when it was told to stop", v.name, code)
 		}
 		v.boot()
 	case line == "regent doctor":
-		within(v.t, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
-			out := v.run("doctor").out
+		rig.Await(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
+			out := v.Run("doctor").Out
 			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
 		})
 	case strings.HasPrefix(line, "regent "):
 		v.prints(strings.Fields(line)[1:]...)
 	default:
-		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/bin/regent", v.path).Replace(line))
+		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/bin/regent", v.Program).Replace(line))
 		if out, err := cmd.CombinedOutput(); err != nil {
-			v.t.Fatalf("%s: %v\n%s", line, err, out)
+			v.T.Fatalf("%s: %v\n%s", line, err, out)
 		}
 	}
 }
@@ -114,8 +115,8 @@ func (v *voter) does(line, program string) {
 // sees returns the cluster's status as this node shows it.
 func (v *voter) sees() manager.ClusterStatus {
 	var doc manager.ClusterStatus
-	if out := v.run("status", "--json"); out.code == 0 {
-		_ = json.Unmarshal([]byte(out.out), &doc) // if parsing fails, the status has no apps
+	if out := v.Run("status", "--json"); out.Code == 0 {
+		_ = json.Unmarshal([]byte(out.Out), &doc) // if parsing fails, the status has no apps
 	}
 	return doc
 }
@@ -123,7 +124,7 @@ func (v *voter) sees() manager.ClusterStatus {
 // settled waits until every app runs on the first node of its list.
 func (r *rollout) settled() {
 	r.t.Helper()
-	within(r.t, "every app runs at the best node", func() bool {
+	rig.Await(r.t, "every app runs at the best node", func() bool {
 		apps := r.voters[2].sees().Apps
 		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
 			return a.Name != r.newest && (a.State != manager.AppRunning || a.Node != a.Nodes[0][0])
@@ -170,8 +171,8 @@ func (r *rollout) play() {
 // the node restarts.
 func (r *rollout) crash(v *voter) {
 	r.t.Helper()
-	v.node.kill()
-	within(r.t, "the apps of "+v.name+" run elsewhere", func() bool {
+	v.node.Kill()
+	rig.Await(r.t, "the apps of "+v.name+" run elsewhere", func() bool {
 		apps := r.voters[2].sees().Apps
 		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
 			return a.State != manager.AppRunning || string(a.Node) == v.name
@@ -198,11 +199,11 @@ func (r *rollout) talk(from, to *voter) {
 // apply changes the specification of the running cluster with the program of one host.
 func (r *rollout) apply(v *voter, timeout string) {
 	r.t.Helper()
-	old := v.read("cluster.yaml")
+	old := v.Read("cluster.yaml")
 	begin, rest, _ := strings.Cut(old, "{app: three, timeout: ")
 	_, end, _ := strings.Cut(rest, ",")
 	for _, each := range r.voters {
-		each.write("cluster.yaml", begin+"{app: three, timeout: "+timeout+","+end)
+		each.Write("cluster.yaml", begin+"{app: three, timeout: "+timeout+","+end)
 	}
 	if out := v.prints("config", "apply", "cluster.yaml"); !strings.Contains(out, "three") || strings.Count(out, "@lxw") < 3 {
 		r.t.Errorf("config apply: %s", out)
@@ -220,9 +221,9 @@ func (r *rollout) waitsForNewer() {
 			r.t.Errorf("regent %s does not say why %s waits:\n%s", command[0], r.newest, out)
 		}
 	}
-	v.node.says(policy.ByNewer)
+	v.node.Says(policy.ByNewer)
 	r.roll(v, r.new)
-	within(r.t, string(r.newest)+" runs again", func() bool {
+	rig.Await(r.t, string(r.newest)+" runs again", func() bool {
 		return slices.ContainsFunc(v.sees().Apps, func(a manager.AppStatus) bool { return a.Name == r.newest && string(a.Node) == v.name })
 	})
 }
@@ -238,7 +239,7 @@ func (r *rollout) judge() {
 		ended := map[string]bool{}
 		var last time.Time
 		now, moves, longest := "", 0, time.Duration(0)
-		for line := range strings.Lines(r.voters[0].read(app)) {
+		for line := range strings.Lines(r.voters[0].Read(app)) {
 			at, who, _ := strings.Cut(strings.TrimSpace(line), " ")
 			ms, err := strconv.ParseInt(at, 10, 64)
 			if err != nil {

@@ -13,31 +13,32 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // The store has no quorum at the time when the failover is due.
 func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 	t.Parallel()
-	m, nodes := newHost(t), map[string]*process{}
-	clients := m.configure("three.yaml", "lease: 20s\narbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
+	m, nodes := newHost(t), map[string]*rig.Process{}
+	clients := m.Configure("three.yaml", "lease: 20s\narbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
 	for _, n := range three {
-		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+		nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
-	m.ready(clients, "myapp")
-	node2, node3 := clients["node2@lxw"], nodes["node3@lxw"].cmd.Process.Pid
-	m.until("node1 does not lead", node2, func(d manager.ClusterStatus) bool { return d.Quorum.OK && d.Quorum.Leader != "node1@lxw" })
-	nodes["node1@lxw"].kill()
-	m.until("myapp fails over", node2, func(d manager.ClusterStatus) bool { return d.Apps[0].State == status.AppFailingOver })
+	m.Ready(clients, "myapp")
+	node2, node3 := clients["node2@lxw"], nodes["node3@lxw"].PID
+	m.Until("node1 does not lead", node2, func(d manager.ClusterStatus) bool { return d.Quorum.OK && d.Quorum.Leader != "node1@lxw" })
+	nodes["node1@lxw"].Kill()
+	m.Until("myapp fails over", node2, func(d manager.ClusterStatus) bool { return d.Apps[0].State == status.AppFailingOver })
 	signal(t, syscall.SIGSTOP, node3)
 	time.Sleep(6 * time.Second) // the length of the fault
 	signal(t, syscall.SIGCONT, node3)
 
-	nodes["node2@lxw"].says("has saved a trace of the slow failover")
-	if trace := m.read("data-node2@lxw/slow-failover.trace"); !strings.HasPrefix(trace, "go 1.") || !strings.Contains(trace, "agent.(*loop)") {
+	nodes["node2@lxw"].Says("has saved a trace of the slow failover")
+	if trace := m.Read("data-node2@lxw/slow-failover.trace"); !strings.HasPrefix(trace, "go 1.") || !strings.Contains(trace, "agent.(*loop)") {
 		t.Errorf("the file has %d bytes, and is no trace of the node", len(trace))
 	}
 	m.awaitEvent(node2, "slow_failover", "later than forecast")
-	if why := m.run("why", "myapp", "--server", node2); !strings.Contains(why.out, "the failover to node2@lxw was slow") || !strings.Contains(why.out, "the store") {
+	if why := m.Run("why", "myapp", "--server", node2); !strings.Contains(why.Out, "the failover to node2@lxw was slow") || !strings.Contains(why.Out, "the store") {
 		t.Errorf("why does not name the slow step: %+v", why)
 	}
 }
@@ -53,7 +54,7 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 	if len(w.left()) != len(old) {
 		t.Fatal("the warning has killed the app")
 	}
-	g.nodes["node1@lxw"].kill()
+	g.nodes["node1@lxw"].Kill()
 	g.moved(old, w)
 	g.awaitEvent(g.clients["node2@lxw"], "node_down", "warden")
 }
@@ -65,13 +66,13 @@ func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
 	warden, own := g.warden("node1@lxw"), g.clients["node1@lxw"]
 	awaitWarden := func(what string, atOwn bool) {
 		t.Helper()
-		within(t, what, func() bool {
+		rig.Await(t, what, func() bool {
 			port := peerPort(warden)
 			return port != 0 && strings.HasSuffix(own, fmt.Sprint(":", port)) == atOwn
 		})
 	}
-	g.nodes["node2@lxw"].kill()
-	g.nodes["node3@lxw"].kill()
+	g.nodes["node2@lxw"].Kill()
+	g.nodes["node3@lxw"].Kill()
 	awaitWarden("the warden uses the only server that is left", true)
 	g.boot("node2@lxw")
 	awaitWarden("the warden uses another server", false)

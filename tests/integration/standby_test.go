@@ -18,18 +18,18 @@ import (
 func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", longLease+threeOnes, three...)
+	clients := m.Configure("three.yaml", longLease+threeOnes, three...)
 	web := port.Addrs(t, len(three))
 	for i, apps := range []string{"apps: {myapp: {command: [/no/such/program]}}", sleeper, "apps: {}"} {
 		n := three[i]
-		m.write(n+".yaml", apps)
-		m.begin("node", "--sname", n, "--config", "three.yaml", "--config", n+".yaml", "--data", "data-"+n, "--start", "myapp", "--http", web[i])
+		m.Write(n+".yaml", apps)
+		m.Begin("node", "--sname", n, "--config", "three.yaml", "--config", n+".yaml", "--data", "data-"+n, "--start", "myapp", "--http", web[i])
 	}
 	at := clients["node2@lxw"]
-	m.until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
-	m.ready(clients)
-	m.run("takeover", "myapp", "--to", "node1@lxw") // force a failed start on node1, which may have booted too late to try
-	m.untilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
+	m.Until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
+	m.Ready(clients)
+	m.Run("takeover", "myapp", "--to", "node1@lxw") // force a failed start on node1, which may have booted too late to try
+	m.UntilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
 		unable := d.Apps[0].UnableStandbys()
 		return len(unable) == 2 && unable[0].Standing == status.StandingFailed && unable[1].Standing == status.StandingUndefined
 	})
@@ -41,7 +41,7 @@ func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 		}
 	}
 	for _, command := range []string{"status", "doctor"} {
-		has(command, m.run(command, "--server", "tls://"+at).out,
+		has(command, m.Run(command, "--server", "tls://"+at).Out,
 			"node1@lxw is not ready to take over: the app failed there", "node3@lxw is not ready to take over: its configuration has no command")
 	}
 	reply, err := http.Get("http://" + web[1] + "/metrics")

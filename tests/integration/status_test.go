@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An operator looks at a cluster that loses one voter, and then its quorum.
@@ -18,35 +19,35 @@ func TestStatusTellsTheTruthWhileVotersDie(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	names := []string{"node1@lxw", "node2@lxw", "node3@lxw"}
-	clients := m.configure("three.yaml", `distributed:
+	clients := m.Configure("three.yaml", `distributed:
   - {app: web, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 apps:
   web: {command: [sleep, "1000"]}
 `, names...)
-	var nodes []*process
+	var nodes []*rig.Process
 	for _, name := range names {
-		nodes = append(nodes, m.begin("node", "--sname", name, "--config", "three.yaml", "--start", "web"))
+		nodes = append(nodes, m.Begin("node", "--sname", name, "--config", "three.yaml", "--start", "web"))
 	}
 	says := func(code int, pattern, command string) {
 		t.Helper()
-		within(t, command+" says "+pattern, func() bool {
-			r := m.run(append(strings.Fields(command), "--server", "tls://"+clients["node3@lxw"])...)
-			return r.code == code && regexp.MustCompile(pattern).MatchString(r.out+r.errOut)
+		rig.Await(t, command+" says "+pattern, func() bool {
+			r := m.Run(append(strings.Fields(command), "--server", "tls://"+clients["node3@lxw"])...)
+			return r.Code == code && regexp.MustCompile(pattern).MatchString(r.Out+r.ErrOut)
 		})
 	}
-	m.ready(clients, "web")
+	m.Ready(clients, "web")
 	says(0, `^all is well\n$`, "status --check")
-	says(0, `(?s)node1@lxw +up +\w+ +\S+ +`+fmt.Sprint(nodes[0].cmd.Process.Pid)+` +web\n.*web +running .* normal +\w+ +\d+ +0 +1s`, "status")
+	says(0, `(?s)node1@lxw +up +\w+ +\S+ +`+fmt.Sprint(nodes[0].PID)+` +web\n.*web +running .* normal +\w+ +\d+ +0 +1s`, "status")
 	says(0, `web would move to node2@lxw, and be down for 1s to 4s`, "why web --without node1@lxw")
 	says(0, `(?s)the quorum would be lost.*web +no_home`, "plan --down node2@lxw,node3@lxw")
 	says(1, `Did you mean "node1@lxw"`, "plan --down node1@lwx")
 	says(0, `(?s)^\d{4}-\d\d-\d\d \d\d:.*last events:.*app_started +web`, "status --watch --timeout 2s")
 
-	nodes[0].kill()
+	nodes[0].Kill()
 	says(1, `2 of 3 voters are up. Start node1@lxw`, "status --check")
-	m.until("web runs on node2", clients["node3@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
+	m.Until("web runs on node2", clients["node3@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
 
-	nodes[1].kill()
+	nodes[1].Kill()
 	says(2, `web should run, but there is no quorum`, "status --check")
 	says(0, `(?s)\nno quorum: 1 of 3 voters is up, 2 are needed. Start node1@lxw or node2@lxw\n\n.*web +blocked \(no quorum\)`, "status")
 }
@@ -55,11 +56,11 @@ apps:
 func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...)
 	for _, n := range three {
-		m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+		m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
-	m.until("the app runs", clients["node1@lxw"], runsWhere("node1@lxw", ""))
+	m.Until("the app runs", clients["node1@lxw"], runsWhere("node1@lxw", ""))
 	c := m.client(clients["node1@lxw"])
 	store := c.store()
 	for i := range 10 {

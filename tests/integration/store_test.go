@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestVoterWithDamagedStoreRejoins: a voter is stopped, its files are damaged as by a bad disk, and
@@ -20,18 +21,18 @@ import (
 func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", longLease+threeOnes+sleeper, three...)
-	boot := func(n string) *process {
-		return m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	boot := func(n string) *rig.Process {
+		return m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
-	nodes := map[string]*process{}
+	nodes := map[string]*rig.Process{}
 	for _, n := range three {
 		nodes[n] = boot(n)
 	}
 	at := clients["node2@lxw"]
 	unmoved := func(d manager.ClusterStatus) bool { return runsWhere("node1@lxw", "normal")(d) && d.Apps[0].Epoch == 1 }
-	m.until("the app runs", at, unmoved)
-	m.ready(clients, "myapp")
+	m.Until("the app runs", at, unmoved)
+	m.Ready(clients, "myapp")
 	rejoined := func(d manager.ClusterStatus) bool {
 		for _, n := range d.Nodes {
 			if n.Name == "node3@lxw" {
@@ -49,40 +50,32 @@ func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 		{"empty descriptions", "meta.inf", func([]byte) []byte { return nil }},
 		{"garbage for raft state", ".idx", func(text []byte) []byte { return []byte(strings.Repeat("\xa5", len(text))) }},
 	} {
-		nodes["node3@lxw"].terminate()
-		if n := damageFiles(t, m.file("data-node3@lxw/nats"), damage.files, damage.do); n == 0 {
+		nodes["node3@lxw"].Terminate()
+		if n := damageFiles(t, m.File("data-node3@lxw/nats"), damage.files, damage.do); n == 0 {
 			t.Fatalf("%s: no file to damage", damage.name)
 		}
 		nodes["node3@lxw"] = boot("node3@lxw")
 		how := "rejoined"
-		if !m.within(15*time.Second, clients["node3@lxw"], rejoined) {
+		if !rig.Within(15*time.Second, func() bool {
+			doc, err := m.Status("--server", "tls://"+clients["node3@lxw"])
+			return err == nil && rejoined(doc)
+		}) {
 			how = "rejoined without its store"
-			nodes["node3@lxw"].kill()
-			if err := os.RemoveAll(m.file("data-node3@lxw/nats")); err != nil {
+			nodes["node3@lxw"].Kill()
+			if err := os.RemoveAll(m.File("data-node3@lxw/nats")); err != nil {
 				t.Fatal(err)
 			}
 			nodes["node3@lxw"] = boot("node3@lxw")
-			m.until(damage.name+": node3 is back without its store", clients["node3@lxw"], rejoined)
+			m.Until(damage.name+": node3 is back without its store", clients["node3@lxw"], rejoined)
 		}
 		t.Logf("%s: %s", damage.name, how)
-		m.until(damage.name+": a quorum, and the app has its first epoch", at, func(d manager.ClusterStatus) bool { return d.Quorum.OK && unmoved(d) })
+		m.Until(damage.name+": a quorum, and the app has its first epoch", at, func(d manager.ClusterStatus) bool { return d.Quorum.OK && unmoved(d) })
 	}
 	for n, p := range nodes {
-		if code := p.terminate(); code != 0 {
+		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", n, code)
 		}
 	}
-}
-
-// within asks a node for its status until ok returns true or the time is over.
-func (m *host) within(limit time.Duration, client string, ok func(manager.ClusterStatus) bool) bool {
-	m.t.Helper()
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if doc, err := m.status(client); err == nil && ok(doc) {
-			return true
-		}
-	}
-	return false
 }
 
 func damageFiles(t *testing.T, dir, suffix string, do func([]byte) []byte) (n int) {

@@ -13,13 +13,14 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // watchedNode is one node with a distributed app and a local app. Its watchdog is the file "dog".
 // tests/vm has a real watchdog.
 type watchedNode struct {
 	*host
-	node *process
+	node *rig.Process
 	addr string
 }
 
@@ -27,38 +28,38 @@ func newWatchedNode(t *testing.T) *watchedNode {
 	t.Helper()
 	w := &watchedNode{host: newHost(t)}
 	for _, name := range []string{"dog", "myapp", "side"} {
-		w.write(name, "")
+		w.Write(name, "")
 	}
 	app := `{command: [sh, -c, 'echo $$ >>$REGENT_APP; exec sleep 1000'], stop: {timeout: 10ms}}`
-	w.addr = w.configure("one.yaml", fmt.Sprintf(`lease: 30s
+	w.addr = w.Configure("one.yaml", fmt.Sprintf(`lease: 30s
 watchdog: dog
 distributed: [{app: myapp, nodes: [node1@lxw]}]
 apps: {myapp: %s, side: %[1]s}`, app), "node1@lxw")["node1@lxw"]
 	w.node = w.beginNode1("--start", "myapp", "--start", "side")
-	within(t, "both apps run, and the watchdog is fed", func() bool { return w.read("myapp") != "" && w.read("side") != "" && w.read("dog") != "" })
+	rig.Await(t, "both apps run, and the watchdog is fed", func() bool { return w.Read("myapp") != "" && w.Read("side") != "" && w.Read("dog") != "" })
 	return w
 }
 
-func (w *watchedNode) turnedOff() bool { return strings.HasSuffix(w.read("dog"), "V") }
+func (w *watchedNode) turnedOff() bool { return strings.HasSuffix(w.Read("dog"), "V") }
 
 // freeze makes the process of an app survive SIGKILL. Only the freezer of cgroups version 1 does that.
 func (w *watchedNode) freeze(app string) (pid string, thaw func()) {
-	t := w.t
+	t := w.T
 	dir, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
 	if err != nil {
 		t.Skipf("SKIPPED: no freezer: %v", err)
 	}
-	pid = strings.TrimSpace(w.read(app))
+	pid = strings.TrimSpace(w.Read(app))
 	thaw = sync.OnceFunc(func() {
 		number, _ := strconv.Atoi(pid)
 		_ = syscall.Kill(number, syscall.SIGKILL) // in case the test has failed early
-		w.write(dir+"/freezer.state", "THAWED")
-		within(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
+		w.Write(dir+"/freezer.state", "THAWED")
+		rig.Await(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
 	})
 	t.Cleanup(thaw)
-	w.write(dir+"/cgroup.procs", pid)
-	w.write(dir+"/freezer.state", "FROZEN")
-	within(t, "the app is frozen", func() bool { return w.read(dir+"/freezer.state") == "FROZEN\n" })
+	w.Write(dir+"/cgroup.procs", pid)
+	w.Write(dir+"/freezer.state", "FROZEN")
+	rig.Await(t, "the app is frozen", func() bool { return w.Read(dir+"/freezer.state") == "FROZEN\n" })
 	return pid, thaw
 }
 
@@ -66,8 +67,8 @@ func TestStuckProcessBlocksItsApp(t *testing.T) {
 	t.Parallel()
 	w := newWatchedNode(t)
 	pid, thaw := w.freeze("myapp")
-	stop := w.begin("stop", "myapp", "--all")
-	w.until("only myapp is blocked", w.addr, func(d manager.ClusterStatus) bool {
+	stop := w.Begin("stop", "myapp", "--all")
+	w.Until("only myapp is blocked", w.addr, func(d manager.ClusterStatus) bool {
 		return d.Apps[0].State == status.AppBlocked && d.Apps[1].State == status.AppRunning
 	})
 	sentence := "process " + pid + " on node1@lxw is stuck"
@@ -77,16 +78,16 @@ func TestStuckProcessBlocksItsApp(t *testing.T) {
 		}
 	}
 	w.awaitEvent(w.addr, "app_stopping", sentence)
-	w.node.says("survives SIGKILL", "pid="+pid)
-	fed := w.read("dog")
-	within(t, "the watchdog is still fed", func() bool { return strings.HasPrefix(w.read("dog"), fed+".") })
+	w.node.Says("survives SIGKILL", "pid="+pid)
+	fed := w.Read("dog")
+	rig.Await(t, "the watchdog is still fed", func() bool { return strings.HasPrefix(w.Read("dog"), fed+".") })
 	thaw()
-	if code := stop.end(); code != 0 {
-		t.Errorf("stop: %+v", stop.result())
+	if code := stop.Wait(); code != 0 {
+		t.Errorf("stop: %+v", stop.Result())
 	}
 	w.prints("verify")
-	if code := w.node.terminate(); code != 0 || !w.turnedOff() {
-		t.Errorf("exit code %d, the watchdog got %q", code, w.read("dog"))
+	if code := w.node.Terminate(); code != 0 || !w.turnedOff() {
+		t.Errorf("exit code %d, the watchdog got %q", code, w.Read("dog"))
 	}
 }
 
@@ -95,17 +96,17 @@ func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
 	w := newWatchedNode(t)
 	w.freeze("side") // a stuck local app must not reset the machine
 	_, thaw := w.freeze("myapp")
-	_ = w.node.cmd.Process.Kill()
-	within(t, "the node is dead", func() bool { return !alive(w.node.cmd.Process.Pid) })
-	w.fails(2, []string{"survives SIGKILL", "Reboot"}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
-	if strings.Contains(w.read("dog"), "V") {
+	_ = w.node.Cmd.Process.Kill()
+	rig.Await(t, "the node is dead", func() bool { return !alive(w.node.PID) })
+	w.Fails(2, []string{"survives SIGKILL", "Reboot"}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
+	if strings.Contains(w.Read("dog"), "V") {
 		t.Fatal("the watchdog was turned off")
 	}
 	thaw()
-	within(t, "the watchdog is turned off", w.turnedOff)
-	before := w.read("dog")
+	rig.Await(t, "the watchdog is turned off", w.turnedOff)
+	before := w.Read("dog")
 	w.beginNode1()
-	within(t, "the node boots beside the stuck local app", func() bool { return strings.Contains(strings.TrimPrefix(w.read("dog"), before), ".") })
+	rig.Await(t, "the node boots beside the stuck local app", func() bool { return strings.Contains(strings.TrimPrefix(w.Read("dog"), before), ".") })
 }
 
 func TestUnusableWatchdogIsRefused(t *testing.T) {
@@ -117,8 +118,8 @@ func TestUnusableWatchdogIsRefused(t *testing.T) {
 		{"missing", "off", "--warden off"},
 	} {
 		m := newHost(t)
-		m.configure("one.yaml", "servers: [node1@lxw]\nwatchdog: "+c.device, "node1@lxw")
-		m.fails(2, []string{c.says}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--warden", c.warden)
+		m.Configure("one.yaml", "servers: [node1@lxw]\nwatchdog: "+c.device, "node1@lxw")
+		m.Fails(2, []string{c.says}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--warden", c.warden)
 	}
 }
 
@@ -129,10 +130,10 @@ func TestNodeBootsWhileACleanupWaitsForAStuckProcess(t *testing.T) {
 	pid, thaw := (&watchedNode{host: c.host}).freeze("myapp.pid")
 	c.killWith("regent-warden", "regent-exec")
 	c.boot("node1@lxw")
-	c.until("the node names the process", c.client, func(d manager.ClusterStatus) bool {
+	c.Until("the node names the process", c.client, func(d manager.ClusterStatus) bool {
 		return len(d.Apps) > 0 && strings.Contains(d.Apps[0].Error, "process "+pid+" is left")
 	})
-	if got := c.read("did"); got != c.seen {
+	if got := c.Read("did"); got != c.seen {
 		t.Fatalf("beside the stuck process: %q", got)
 	}
 	thaw()

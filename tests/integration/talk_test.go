@@ -4,48 +4,46 @@ package integration
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/creack/pty"
 
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // talkers starts a voter and a node without its own server.
 func talkers(t *testing.T) *host {
 	t.Helper()
 	m := newHost(t)
-	clients := m.configure("two.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("two.yaml", longLease+`servers: [node1@lxw]
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw]}
 apps: {myapp: {command: [sleep, "1000"]}}
 `, "node1@lxw", "node2@lxw")
-	m.write("exec.yaml", "allow_exec: true\n") // only on node2
-	m.begin("node", "--sname", "node1@lxw", "--config", "two.yaml")
-	m.begin("node", "--sname", "node2@lxw", "--config", "two.yaml", "--config", "exec.yaml")
-	m.until("both nodes are ready", clients["node1@lxw"], isReady(2))
+	m.Write("exec.yaml", "allow_exec: true\n") // only on node2
+	m.Begin("node", "--sname", "node1@lxw", "--config", "two.yaml")
+	m.Begin("node", "--sname", "node2@lxw", "--config", "two.yaml", "--config", "exec.yaml")
+	m.Until("both nodes are ready", clients["node1@lxw"], rig.IsReady(2))
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
-		for deadline := time.Now().Add(runMax); m.run("ping", n).code != 0; {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s does not answer", n)
-			}
-		}
+		rig.Await(t, n+" answers", func() bool { return m.Run("ping", n).Code == 0 })
 	}
 	return m
 }
 
 // prints runs regent, which must succeed, and returns its output.
 func (m *host) prints(args ...string) string {
-	m.t.Helper()
-	r := m.run(args...)
-	if r.code != 0 {
-		m.t.Errorf("regent %s: exit code %d\n%s", strings.Join(args, " "), r.code, r.errOut)
+	m.T.Helper()
+	r := m.Run(args...)
+	if r.Code != 0 {
+		m.T.Errorf("regent %s: exit code %d\n%s", strings.Join(args, " "), r.Code, r.ErrOut)
 	}
-	return strings.TrimSpace(r.out)
+	return strings.TrimSpace(r.Out)
 }
 
 // TestTalk sends messages to real nodes from the command line.
@@ -84,19 +82,16 @@ func TestTalk(t *testing.T) {
 	if err != nil || pid.Node != "node2@lxw" || pid.Serial == 0 {
 		t.Errorf("spawn: %v %v", pid, err)
 	}
-	begun := time.Now()
-	m.fails(1, []string{"no connection to the node", "list the nodes, run: regent nodes"}, "rpc", "node9@lxw", "echo")
-	m.fails(1, []string{"no connection"}, "ping", "node9@lxw")
-	if took := time.Since(begun); took > 10*time.Second {
-		t.Errorf("two unknown nodes took %v", took)
-	}
-	m.fails(1, []string{"no such function: nothing", "functions"}, "rpc", "node2@lxw", "nothing")
-	m.fails(1, []string{"no such process: nobody"}, "send", "node2@lxw/nobody", "x")
+	// An unknown node is given up long before the timeout.
+	m.Fails(1, []string{"no connection to the node", "list the nodes, run: regent nodes"}, "rpc", "node9@lxw", "echo", "--timeout", "1h")
+	m.Fails(1, []string{"no connection"}, "ping", "node9@lxw", "--timeout", "1h")
+	m.Fails(1, []string{"no such function: nothing", "functions"}, "rpc", "node2@lxw", "nothing")
+	m.Fails(1, []string{"no such process: nobody"}, "send", "node2@lxw/nobody", "x")
 	for _, args := range []string{
 		"ping no-name", "rpc no-name echo", "spawn no-name echo", "send no-name/inbox x", "send node1@lxw x", "send node1@lxw/a,b x",
 		"rpc node1@lxw a,b", "remsh no-name", "send node1@lxw/ x", "rpc node1@lxw", "ping",
 	} {
-		m.fails(2, nil, strings.Fields(args)...)
+		m.Fails(2, nil, strings.Fields(args)...)
 	}
 	// The command-line client must not be listed as a node.
 	if out := m.prints("nodes", "--all"); strings.Contains(out, "cli-") {
@@ -106,7 +101,7 @@ func TestTalk(t *testing.T) {
 
 // exec runs commands of the operating system. node2 allows that and node1 does not.
 func (m *host) exec() {
-	m.t.Helper()
+	m.T.Helper()
 	for _, tc := range []struct {
 		words []string
 		want  string
@@ -116,19 +111,19 @@ func (m *host) exec() {
 		{[]string{`{"command":["echo"],"timeout_ms":60000}`}, `{"status":0,"output":"\n","truncated":false}`},
 	} {
 		if out := m.prints(append([]string{"rpc", "node2@lxw", "exec"}, tc.words...)...); out != tc.want {
-			m.t.Errorf("exec %q: %s, expected %s", tc.words, out, tc.want)
+			m.T.Errorf("exec %q: %s, expected %s", tc.words, out, tc.want)
 		}
 	}
 	// Zero bytes have the longest encoding in JSON. The reply must still fit into
 	// one message.
 	if out := m.prints("rpc", "node2@lxw", "exec", "--", "head", "-c", "300000", "/dev/zero"); !strings.Contains(out, `"status":0`) || !strings.Contains(out, `"truncated":true`) {
-		m.t.Errorf("300,000 zeros: %d bytes, beginning with %.40s", len(out), out)
+		m.T.Errorf("300,000 zeros: %d bytes, beginning with %.40s", len(out), out)
 	}
-	m.fails(1, []string{"not allowed on this node", "allow_exec: true"}, "rpc", "node1@lxw", "exec", "echo", "x")
-	m.fails(1, []string{"had not ended in time, and was killed"}, "rpc", "node2@lxw", "exec", `{"command":["sleep","1000"],"timeout_ms":100}`)
-	m.fails(1, []string{"not in PATH", "the command runs without a shell"}, "rpc", "node2@lxw", "exec", "echo a b")
-	m.fails(1, []string{"no command"}, "rpc", "node2@lxw", "exec", "[]")
-	m.fails(1, []string{"timeout_ms is -1"}, "rpc", "node2@lxw", "exec", `{"command":["echo"],"timeout_ms":-1}`)
+	m.Fails(1, []string{"not allowed on this node", "allow_exec: true"}, "rpc", "node1@lxw", "exec", "echo", "x")
+	m.Fails(1, []string{"had not ended in time, and was killed"}, "rpc", "node2@lxw", "exec", `{"command":["sleep","1000"],"timeout_ms":100}`)
+	m.Fails(1, []string{"not in PATH", "the command runs without a shell"}, "rpc", "node2@lxw", "exec", "echo a b")
+	m.Fails(1, []string{"no command"}, "rpc", "node2@lxw", "exec", "[]")
+	m.Fails(1, []string{"timeout_ms is -1"}, "rpc", "node2@lxw", "exec", `{"command":["echo"],"timeout_ms":-1}`)
 }
 
 // TestNet checks "net connect", "disconnect" and "allow". An allow list affects
@@ -142,58 +137,41 @@ func TestNet(t *testing.T) {
 	if out := m.prints("net", "disconnect", "node2@lxw", "--on", "node1@lxw"); out != "node2@lxw disconnected from node1@lxw" {
 		t.Errorf("disconnect: %s", out)
 	}
-	m.fails(1, []string{"not connected to node2@lxw"}, "net", "disconnect", "node2@lxw", "--on", "node1@lxw")
-	m.fails(1, []string{"node9@lxw is down, or the name is wrong"}, "net", "connect", "node9@lxw", "--on", "node1@lxw")
+	m.Fails(1, []string{"not connected to node2@lxw"}, "net", "disconnect", "node2@lxw", "--on", "node1@lxw")
+	m.Fails(1, []string{"node9@lxw is down, or the name is wrong"}, "net", "connect", "node9@lxw", "--on", "node1@lxw")
 	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw") // connects again
 	m.prints("net", "disconnect", "node1@lxw", "--on", "node2@lxw")
 	m.prints("net", "allow", "node1@lxw", "--on", "node2@lxw")
 	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw")
 	m.prints("ping", "node1@lxw")
-	m.fails(1, []string{"disallowed node"}, "ping", "node2@lxw")
-	m.fails(2, nil, "net", "connect", "no-name")
-	m.fails(2, nil, "net", "forget", "node1@lxw")
+	m.Fails(1, []string{"disallowed node"}, "ping", "node2@lxw")
+	m.Fails(2, nil, "net", "connect", "no-name")
+	m.Fails(2, nil, "net", "forget", "node1@lxw")
 	// The "net" commands do not affect apps.
 	m.prints("start", "myapp", "--all")
 	if out := m.prints("nodes", "--known"); !strings.Contains(out, "node1@lxw") || !strings.Contains(out, "node2@lxw") {
 		t.Errorf("known: %s", out)
 	}
-	m.fails(2, nil, "nodes", "--known", "--all")
+	m.Fails(2, nil, "nodes", "--known", "--all")
 }
 
 // TestRemsh runs "regent remsh" in a terminal and types commands.
 func TestRemsh(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
-	cmd := exec.Command(m.path, "remsh", "node2@lxw")
-	cmd.Env, cmd.Dir = append(m.env, "TERM=xterm"), m.dir
-	var tty io.ReadWriteCloser
-	started := make(chan error)
-	spawn <- func() {
-		f, err := pty.Start(cmd)
-		tty = f
-		started <- err
-	}
-	if err := <-started; err != nil {
-		t.Fatal(err)
-	}
-	var screen buffer
-	read := make(chan struct{})
-	go func() {
-		defer close(read)
-		_, _ = io.Copy(&screen, tty) // until the terminal is closed
-	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // fails if the process has already exited
-		_ = tty.Close()
-		<-read
-	})
+	tty, inner, err := pty.Open()
+	rig.Check(t, err)
+	cmd := m.Command(m.Program, "remsh", "node2@lxw")
+	cmd.Env, cmd.SysProcAttr = append(cmd.Env, "TERM=xterm"), &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = inner, inner, inner
+	shell := rig.Start(t, cmd)
+	record := exec.Command("cat")
+	record.Stdin = tty
+	screen := rig.Start(t, record)
+	t.Cleanup(func() { _, _ = tty.Close(), inner.Close() })
 	count := func(text string, n int) {
 		t.Helper()
-		for deadline := time.Now().Add(runMax); strings.Count(screen.String(), text) < n; time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%q is not %d times on the screen:\n%q", text, n, screen.String())
-			}
-		}
+		rig.Await(t, fmt.Sprintf("%q is %d times on the screen", text, n), func() bool { return strings.Count(screen.Stdout(), text) >= n })
 	}
 	typed := func(keys string) {
 		t.Helper()
@@ -214,17 +192,14 @@ func TestRemsh(t *testing.T) {
 	typed("inbox\r")
 	count(`"value":"good day"`, 1)
 	typed("\x04") // Ctrl-D exits the shell
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%q", err, screen.String())
-	}
+	shell.Exits(0)
 }
 
 // TestRemshReadsLines: without a terminal, remsh reads a script and prints no prompt.
 func TestRemshReadsLines(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
-	cmd := exec.Command(m.path, "remsh", "node1@lxw")
-	cmd.Env, cmd.Dir = m.env, m.dir
+	cmd := m.Command(m.Program, "remsh", "node1@lxw")
 	cmd.Stdin = strings.NewReader("node\n\necho 1 2\nexit\necho 3\n")
 	out, err := cmd.Output()
 	if err != nil || string(out) != "\"node1@lxw\"\n[1,2]\n" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // A command for any member acts on the whole group, and the group fails over together when its node is
@@ -16,7 +17,7 @@ import (
 func TestAppsStayTogether(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("c.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
 distributed:
   - {app: web, timeout: 0s, nodes: [node1@lxw, node2@lxw]}
   - {app: worker, nodes: [node1@lxw]}
@@ -26,25 +27,25 @@ apps:
   worker: {command: [sleep, "1000"], after: [web]}
 `, "node1@lxw", "node2@lxw")
 	at := clients["node1@lxw"]
-	boot := func(n string) *process {
-		return m.begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster")
+	boot := func(n string) *rig.Process {
+		return m.Begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster")
 	}
 	says := func(want string, args ...string) {
 		t.Helper()
-		if r := m.run(append(args, "--server", "tls://"+at)...); !strings.Contains(fmt.Sprint(r), want) {
+		if r := m.Run(append(args, "--server", "tls://"+at)...); !strings.Contains(fmt.Sprint(r), want) {
 			t.Fatalf("%v does not say %q: %v", args, want, r)
 		}
 	}
 	bothAre := func(state status.AppState, on string) {
 		t.Helper()
-		m.until("vip and web are "+string(state)+" "+on, at, func(d manager.ClusterStatus) bool {
+		m.Until("vip and web are "+string(state)+" "+on, at, func(d manager.ClusterStatus) bool {
 			vip, web := d.Apps[0], d.Apps[1]
 			return vip.State == state && web.State == state && string(vip.Node) == on && web.Node == vip.Node
 		})
 	}
 	boot("node1@lxw")
 	second := boot("node2@lxw")
-	m.until("both nodes are up", at, isReady(2))
+	m.Until("both nodes are up", at, rig.IsReady(2))
 	says("not started: web", "start", "worker", "--all")
 	says("standbys: node2@lxw", "start", "web")
 	bothAre(status.AppRunning, "node1@lxw")
@@ -52,7 +53,7 @@ apps:
 	says("start in this order: vip, web", "why", "web")
 	says("taken over", "takeover", "web", "--to", "node2@lxw")
 	bothAre(status.AppRunning, "node2@lxw")
-	second.kill()
+	second.Kill()
 	bothAre(status.AppRunning, "node1@lxw")
 	says("stopped at node1@lxw", "stop", "vip", "--on", "node1@lxw")
 	bothAre(status.AppStopped, "")

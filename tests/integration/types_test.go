@@ -14,7 +14,7 @@ import (
 func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	client := m.configure("one.yaml", longLease+oneNode, "node1@lxw")["node1@lxw"]
+	client := m.Configure("one.yaml", longLease+oneNode, "node1@lxw")["node1@lxw"]
 	var epoch manager.Epoch // epoch of the previous case, which a booting node still shows
 	for _, tt := range []struct {
 		kind, command string
@@ -29,21 +29,21 @@ func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 		{"permanent", "exit 3", 8, ""},
 	} {
 		t.Run(tt.kind+" "+tt.command, func(t *testing.T) {
-			m.t = t
-			m.write("app.config", `[{regent, [{apps, [{myapp, [{command, ["/bin/sh", "-c", "sleep 0.3; `+tt.command+`"]}, {restart, [{max, 0}]}]}]}]}].`)
+			m.T = t
+			m.Write("app.config", `[{regent, [{apps, [{myapp, [{command, ["/bin/sh", "-c", "sleep 0.3; `+tt.command+`"]}, {restart, [{max, 0}]}]}]}]}].`)
 			p := m.beginNode1("--config", "app.config", "--start", "myapp:"+tt.kind)
 			if tt.code != 0 {
-				if code := p.end(); code != tt.code {
-					t.Errorf("the node ended with %d, want %d\n%s", code, tt.code, &p.errOut)
+				if code := p.Wait(); code != tt.code {
+					t.Errorf("the node ended with %d, want %d\n%s", code, tt.code, p.Stderr())
 				}
-				p.says("regent: node node1@lxw: ", tt.kind+" app myapp terminated")
+				p.Says("regent: node node1@lxw: ", tt.kind+" app myapp terminated")
 				return
 			}
-			doc := m.until("myapp is "+string(tt.state)+", the node up", client, func(d manager.ClusterStatus) bool {
+			doc := m.Until("myapp is "+string(tt.state)+", the node up", client, func(d manager.ClusterStatus) bool {
 				return d.Apps[0].State == tt.state && d.Apps[0].Epoch > epoch
 			})
 			epoch = doc.Apps[0].Epoch
-			if code := p.terminate(); code != 0 {
+			if code := p.Terminate(); code != 0 {
 				t.Errorf("the node ended with %d when told to", code)
 			}
 		})

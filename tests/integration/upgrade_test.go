@@ -6,9 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestUpgrade upgrades and downgrades running clusters, following
@@ -18,7 +19,7 @@ func TestUpgrade(t *testing.T) {
 	if !*long {
 		t.Skip("SKIPPED: builds the programs of three versions: make upgrade")
 	}
-	present, pulse := program(t), build(t, "../..", "./tests/upgrade/pulse")
+	present, pulse := rig.Regent(t), rig.BuildIn(t, rig.Path("."), "./tests/upgrade/pulse")
 	t.Run("from the last format", func(t *testing.T) {
 		t.Parallel()
 		newRollout(t, pulse, baseline(t), present).play()
@@ -29,18 +30,6 @@ func TestUpgrade(t *testing.T) {
 		r.newest = "fresh"
 		r.play()
 	})
-}
-
-// build builds a program from the source in a directory.
-func build(t *testing.T, dir, pkg string, flags ...string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "program")
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-trimpath", "-o", path}, flags, []string{pkg})...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
-	}
-	return path
 }
 
 // baseline builds the program of the last commit that changed a format.
@@ -64,7 +53,7 @@ func baseline(t *testing.T) string {
 	if out, err := exec.Command("tar", "-x", "-f", filepath.Join(dir, "source.tar"), "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("tar: %v\n%s", err, out)
 	}
-	return build(t, dir, "./cmd/regent")
+	return rig.BuildIn(t, dir, "./cmd/regent")
 }
 
 // inNewer lists source edits that simulate a future version. They add unknown
@@ -113,5 +102,5 @@ func newerProgram(t *testing.T) string {
 			files[path] = strings.Replace(files[path], e[0], e[1], 1)
 		}
 	}
-	return build(t, root, "./cmd/regent", "-overlay", overlay(t, files), "-ldflags", "-X main.release=v99.0.0")
+	return rig.BuildIn(t, root, "./cmd/regent", rig.Overlay(t, files), "-ldflags", "-X main.release=v99.0.0")
 }

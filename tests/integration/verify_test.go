@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -28,7 +29,7 @@ import (
 type audited struct {
 	*host
 	clients, web map[string]string
-	nodes        map[string]*process
+	nodes        map[string]*rig.Process
 }
 
 func newAudited(t *testing.T) *audited {
@@ -38,11 +39,11 @@ func newAudited(t *testing.T) *audited {
 
 func newAuditedWith(t *testing.T, lease string) *audited {
 	t.Helper()
-	g := &audited{host: newHost(t), web: map[string]string{}, nodes: map[string]*process{}}
-	g.write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec sleep 1000`+"\n")
-	g.write("pids", "")
+	g := &audited{host: newHost(t), web: map[string]string{}, nodes: map[string]*rig.Process{}}
+	g.Write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec sleep 1000`+"\n")
+	g.Write("pids", "")
 	one := strings.ReplaceAll(threeOnes, "timeout: 2s", "timeout: 0s")
-	g.clients = g.configure("three.yaml", lease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.dir), three...)
+	g.clients = g.Configure("three.yaml", lease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.Dir), three...)
 	for i, p := range port.Free(t, len(three)) {
 		g.web[three[i]] = fmt.Sprintf("127.0.0.1:%d", p)
 		g.boot(three[i])
@@ -51,15 +52,15 @@ func newAuditedWith(t *testing.T, lease string) *audited {
 }
 
 func (g *audited) boot(name string) {
-	g.t.Helper()
-	g.nodes[name] = g.begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
+	g.T.Helper()
+	g.nodes[name] = g.Begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
 }
 
 // runsOn waits until the app runs on the given node with a higher epoch than
 // the given one. It polls the status of the node in the second argument.
 func (g *audited) runsOn(node, asked string, epoch uint64) uint64 {
-	g.t.Helper()
-	doc := g.until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
+	g.T.Helper()
+	doc := g.Until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
 		return len(d.Apps) == 1 && d.Apps[0].State == "running" && string(d.Apps[0].Node) == node && uint64(d.Apps[0].Epoch) > epoch
 	})
 	return uint64(doc.Apps[0].Epoch)
@@ -67,9 +68,9 @@ func (g *audited) runsOn(node, asked string, epoch uint64) uint64 {
 
 // pid waits until the app has begun with this epoch, and returns its latest process ID.
 func (g *audited) pid(epoch uint64) (pid int) {
-	g.t.Helper()
+	g.T.Helper()
 	g.eventually("the app has written its process ID", func() bool {
-		for line := range strings.Lines(g.read("pids")) {
+		for line := range strings.Lines(g.Read("pids")) {
 			if text, ok := strings.CutPrefix(line, fmt.Sprintf("%d ", epoch)); ok {
 				pid, _ = strconv.Atoi(strings.TrimSpace(text))
 			}
@@ -80,18 +81,18 @@ func (g *audited) pid(epoch uint64) (pid int) {
 }
 
 // does runs a command, which must succeed.
-func (g *audited) does(args ...string) result {
-	g.t.Helper()
-	r := g.run(append(args, "--server", "tls://"+g.clients["node2@lxw"])...)
-	if r.code != 0 {
-		g.t.Fatalf("regent %s: exit code %d\n%s%s", strings.Join(args, " "), r.code, r.out, r.errOut)
+func (g *audited) does(args ...string) rig.Result {
+	g.T.Helper()
+	r := g.Run(append(args, "--server", "tls://"+g.clients["node2@lxw"])...)
+	if r.Code != 0 {
+		g.T.Fatalf("regent %s: exit code %d\n%s%s", strings.Join(args, " "), r.Code, r.Out, r.ErrOut)
 	}
 	return r
 }
 
 // shown returns the status code and body of an HTTP request to a node.
 func (g *audited) shown(node, path string) (int, string) {
-	g.t.Helper()
+	g.T.Helper()
 	client := http.Client{Timeout: 10 * time.Second}
 	defer client.CloseIdleConnections()
 	resp, err := client.Get("http://" + g.web[node] + path)
@@ -101,18 +102,14 @@ func (g *audited) shown(node, path string) (int, string) {
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	return resp.StatusCode, string(text)
 }
 
 func (g *audited) eventually(what string, ok func() bool) {
-	g.t.Helper()
-	for deadline := time.Now().Add(runMax); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			g.t.Fatalf("not within %v: %s", runMax, what)
-		}
-	}
+	g.T.Helper()
+	rig.Await(g.T, what, ok)
 }
 
 // verdict is the output of "regent verify --json".
@@ -130,11 +127,11 @@ type verdict struct {
 	NotJudged []struct{ Text string } `json:"not_judged"`
 }
 
-func (g *audited) verify() (v verdict, r result) {
-	g.t.Helper()
-	r = g.run("verify", "--json", "--server", "tls://"+g.clients["node2@lxw"])
-	if err := json.Unmarshal([]byte(r.out), &v); err != nil {
-		g.t.Fatalf("exit code %d, %v\n%s%s", r.code, err, r.out, r.errOut)
+func (g *audited) verify() (v verdict, r rig.Result) {
+	g.T.Helper()
+	r = g.Run("verify", "--json", "--server", "tls://"+g.clients["node2@lxw"])
+	if err := json.Unmarshal([]byte(r.Out), &v); err != nil {
+		g.T.Fatalf("exit code %d, %v\n%s%s", r.Code, err, r.Out, r.ErrOut)
 	}
 	return v, r
 }
@@ -148,30 +145,30 @@ func TestVerifyReportsOnlyInjectedViolations(t *testing.T) {
 	g := newAudited(t)
 	g.moveApp()
 	g.findsNoViolation()
-	g.until("the cluster is at rest", g.clients["node3@lxw"], atRest)
+	g.Until("the cluster is at rest", g.clients["node3@lxw"], rig.AtRest)
 	g.plantEvent()
 	g.plantRecord()
 	g.findsViolations()
 }
 
 func (g *audited) moveApp() {
-	g.t.Helper()
+	g.T.Helper()
 	epoch := g.runsOn("node1@lxw", "node2@lxw", 0)
-	g.ready(g.clients, "myapp")
+	g.Ready(g.clients, "myapp")
 	g.awaitEvent(g.clients["node2@lxw"], "app_started", "myapp") // a killed node loses its unwritten events
-	g.nodes["node1@lxw"].kill()
-	doc := g.until("a failover", g.clients["node2@lxw"], func(d manager.ClusterStatus) bool {
+	g.nodes["node1@lxw"].Kill()
+	doc := g.Until("a failover", g.clients["node2@lxw"], func(d manager.ClusterStatus) bool {
 		return len(d.Apps) == 1 && d.Apps[0].State == "running" && d.Apps[0].Node != "node1@lxw"
 	})
-	g.t.Logf("failover to %s", doc.Apps[0].Node)
+	g.T.Logf("failover to %s", doc.Apps[0].Node)
 	g.boot("node1@lxw")
 	epoch = g.runsOn("node1@lxw", "node2@lxw", epoch+1)
-	g.ready(g.clients, "myapp")
+	g.Ready(g.clients, "myapp")
 	g.does("takeover", "myapp", "--to", "node2@lxw")
 	epoch = g.runsOn("node2@lxw", "node2@lxw", epoch)
 	old := g.pid(epoch)
 	if err := syscall.Kill(old, syscall.SIGKILL); err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	g.eventually("a restart in place", func() bool { return g.pid(epoch) != old })
 	g.does("stop", "myapp", "--all")
@@ -180,32 +177,32 @@ func (g *audited) moveApp() {
 }
 
 func (g *audited) findsNoViolation() {
-	g.t.Helper()
+	g.T.Helper()
 	wardens := g.wardens()
 	processes := len(three) + 1 // node1@lxw ran twice
 	var v verdict
-	var r result
+	var r rig.Result
 	g.eventually("the history has all of it", func() bool {
 		v, r = g.verify()
 		return v.Instances >= 6 && v.Running == 1 && v.Lives >= processes
 	})
-	if r.code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != processes || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
-		g.t.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d processes: %s%s", r.code, processes, r.out, r.errOut)
+	if r.Code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != processes || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
+		g.T.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d processes: %s%s", r.Code, processes, r.Out, r.ErrOut)
 	}
 	if s := v.Successions; s.Exact != v.Instances-1 || s.Unjudged != 0 || len(v.NotJudged) > 0 {
-		g.t.Errorf("not everything was judged by one clock: %s\n%s", r.out, g.does("events").out)
+		g.T.Errorf("not everything was judged by one clock: %s\n%s", r.Out, g.does("events").Out)
 	}
 	text := g.does("verify")
-	if !strings.HasPrefix(text.out, "cluster default: no violation\n") || !strings.Contains(text.out, "0 not judged") {
-		g.t.Errorf("it says\n%s", text.out)
+	if !strings.HasPrefix(text.Out, "cluster default: no violation\n") || !strings.Contains(text.Out, "0 not judged") {
+		g.T.Errorf("it says\n%s", text.Out)
 	}
 	if v, _ := g.since("1ms"); len(v.Findings) > 0 || !strings.Contains(fmt.Sprint(v.NotJudged), "--since left them out") {
-		g.t.Errorf("of the last millisecond: %+v", v)
+		g.T.Errorf("of the last millisecond: %+v", v)
 	}
 	for _, n := range three {
 		g.eventually(n+" is ready", func() bool { code, _ := g.shown(n, "/readyz"); return code == 200 })
 		if code, text := g.shown(n, "/healthz"); code != 200 || text != "ok\n" {
-			g.t.Errorf("%s: healthz %d %s", n, code, text)
+			g.T.Errorf("%s: healthz %d %s", n, code, text)
 		}
 	}
 	var missing string
@@ -213,7 +210,7 @@ func (g *audited) findsNoViolation() {
 		line := g.missingMetric(wardens)
 		if line != "" && line != missing {
 			missing = line
-			g.t.Logf("metrics of node2@lxw have no %s yet", line)
+			g.T.Logf("metrics of node2@lxw have no %s yet", line)
 		}
 		return line == ""
 	})
@@ -221,7 +218,7 @@ func (g *audited) findsNoViolation() {
 
 // missingMetric returns the first line that node2's metrics lack, or "".
 func (g *audited) missingMetric(wardens int) (missing string) {
-	g.t.Helper()
+	g.T.Helper()
 	_, metrics := g.shown("node2@lxw", "/metrics")
 	for _, line := range []string{
 		`regent_double_owner_total{app="myapp"} 0`, `regent_app_running{app="myapp"} 1`, `regent_app_owned{app="myapp"} 0`, `regent_session 1`, `regent_quorum 1`, `regent_servers 3`,
@@ -239,96 +236,96 @@ func (g *audited) missingMetric(wardens int) (missing string) {
 // result is usually 1, for node1@lxw. It is 0 if the warden was slow and
 // another node recorded the death first.
 func (g *audited) wardens() (n int) {
-	g.t.Helper()
+	g.T.Helper()
 	g.eventually("a certificate in the history", func() bool {
-		out := g.does("events", "--node", "node1@lxw").out
+		out := g.does("events", "--node", "node1@lxw").Out
 		n = strings.Count(out, "its warden killed")
 		return strings.Contains(out, "certified")
 	})
 	return n
 }
 
-func (g *audited) since(d string) (v verdict, r result) {
-	g.t.Helper()
+func (g *audited) since(d string) (v verdict, r rig.Result) {
+	g.T.Helper()
 	r = g.does("verify", "--json", "--since", d)
-	if err := json.Unmarshal([]byte(r.out), &v); err != nil {
-		g.t.Fatal(err)
+	if err := json.Unmarshal([]byte(r.Out), &v); err != nil {
+		g.T.Fatal(err)
 	}
 	return v, r
 }
 
 // dial connects with the rights of a node.
 func (g *audited) dial() *nats.Conn {
-	g.t.Helper()
-	authority, err := cred.Derive(cookie(g.t, g.read("cookie")), "default")
+	g.T.Helper()
+	authority, err := cred.Derive(rig.Cookie(g.T, g.Read("cookie")), "default")
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	login, err := authority.Access(cred.Cluster).Options("node3@lxw")
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	nc, err := nats.Connect("tls://"+g.clients["node3@lxw"], login...)
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	g.t.Cleanup(nc.Close)
+	g.T.Cleanup(nc.Close)
 	return nc
 }
 
 // plantEvent forges an event for an instance that no node has claimed.
 func (g *audited) plantEvent() {
-	g.t.Helper()
+	g.T.Helper()
 	js, err := jetstream.New(g.dial())
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	data, err := json.Marshal(audit.Event{
 		Schema: 1, Time: time.Now(), Type: audit.AppStarting, App: "myapp", Node: "node9@lxw", Epoch: 99, Session: "s", Claim: "c", Run: 1,
 		By: "node9@lxw", Process: "planted", N: 1, Clock: "another", Mono: 1,
 	})
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	if _, err := js.Publish(g.t.Context(), "regent.default.event.app_starting.myapp", data); err != nil {
-		g.t.Fatal(err)
+	if _, err := js.Publish(g.T.Context(), "regent.default.event.app_starting.myapp", data); err != nil {
+		g.T.Fatal(err)
 	}
 }
 
 // plantRecord lowers the epoch in the app's record, as if the store had been
 // rolled back.
 func (g *audited) plantRecord() {
-	g.t.Helper()
+	g.T.Helper()
 	js, err := jetstream.New(g.dial())
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	bucket, err := js.KeyValue(g.t.Context(), "regent_default")
+	bucket, err := js.KeyValue(g.T.Context(), "regent_default")
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	entry, err := bucket.Get(g.t.Context(), "app.myapp")
+	entry, err := bucket.Get(g.T.Context(), "app.myapp")
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	var rec map[string]any
 	if err := json.Unmarshal(entry.Value(), &rec); err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
 	rec["epoch"], rec["high"], rec["owner"] = 1, 1, "node3@lxw"
 	data, err := json.Marshal(rec)
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	if _, err := bucket.Put(g.t.Context(), "app.myapp", data); err != nil {
-		g.t.Fatal(err)
+	if _, err := bucket.Put(g.T.Context(), "app.myapp", data); err != nil {
+		g.T.Fatal(err)
 	}
 }
 
 func (g *audited) findsViolations() {
-	g.t.Helper()
+	g.T.Helper()
 	for _, n := range three {
-		g.nodes[n].says("level=ERROR", "double_owner", "app=myapp")
+		g.nodes[n].Says("level=ERROR", "double_owner", "app=myapp")
 		g.eventually(n+" counts the alarm", func() bool {
 			_, text := g.shown(n, "/metrics")
 			return strings.Contains(text, `regent_double_owner_total{app="myapp"} 1`)
@@ -336,7 +333,7 @@ func (g *audited) findsViolations() {
 	}
 	g.runsOn("node1@lxw", "node2@lxw", 1) // the owner rewrites the record, and the app keeps running
 	var v verdict
-	var r result
+	var r rig.Result
 	by := map[string]bool{}
 	g.eventually("the alarms of all nodes are in the history", func() bool {
 		v, r = g.verify()
@@ -351,21 +348,21 @@ func (g *audited) findsViolations() {
 	for _, f := range v.Findings {
 		kinds = append(kinds, f.Kind)
 		if f.App != "myapp" || f.Text == "" || len(f.Events)+len(f.Records) == 0 {
-			g.t.Errorf("finding %+v", f)
+			g.T.Errorf("finding %+v", f)
 		}
 	}
 	for _, want := range []string{"without_claim", "epoch_back", "alarm"} {
 		if !slices.Contains(kinds, want) {
-			g.t.Errorf("no %s among %v", want, kinds)
+			g.T.Errorf("no %s among %v", want, kinds)
 		}
 	}
-	if r.code != 1 || v.OK || !strings.Contains(r.errOut, "regent: verify: ") {
-		g.t.Errorf("exit code %d, %s", r.code, r.errOut)
+	if r.Code != 1 || v.OK || !strings.Contains(r.ErrOut, "regent: verify: ") {
+		g.T.Errorf("exit code %d, %s", r.Code, r.ErrOut)
 	}
-	text := g.run("verify", "--server", "tls://"+g.clients["node2@lxw"])
+	text := g.Run("verify", "--server", "tls://"+g.clients["node2@lxw"])
 	for _, want := range []string{"VIOLATIONS", "without_claim: node9@lxw started myapp with epoch 99, but had not claimed that epoch", "of node process planted", "highest 1\n"} {
-		if text.code != 1 || !strings.Contains(text.out, want) {
-			g.t.Errorf("exit code %d, no %q in\n%s", text.code, want, text.out)
+		if text.Code != 1 || !strings.Contains(text.Out, want) {
+			g.T.Errorf("exit code %d, no %q in\n%s", text.Code, want, text.Out)
 		}
 	}
 }

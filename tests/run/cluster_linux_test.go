@@ -16,7 +16,7 @@ import (
 
 // withCookie makes the world use a cookie and the default lease, instead of the shared NATS.
 func (w *world) withCookie() {
-	w.env, w.run = append(w.env, "NATS_URL=", "NAME=solo"), "regent run solo "
+	w.Env, w.run = append(w.Env, "NATS_URL=", "NAME=solo"), "regent run solo "
 	w.must("regent cookie init")
 }
 
@@ -53,13 +53,13 @@ func (w *world) checkViews(logins ...string) {
 		w.shows("regent status"+login, "solo +running +"+owner.name()+".*regent run, 1 standby")
 		w.shows("regent why solo"+login, owner.name()+`\S+ +runs it\s+`+standby.name()+`\S+ +stands by`)
 	}
-	owner.signal(syscall.SIGKILL)
+	owner.Signal(syscall.SIGKILL)
 	w.started(2)
 	for _, login := range logins {
 		w.shows("regent why solo"+login, "(?s)solo runs on "+standby.name()+".*failover from "+owner.name()+".*proved by its warden")
 		w.shows("regent events --app solo"+login, "(?s)app_started +solo +"+owner.name()+".*failover +solo +"+standby.name())
 	}
-	standby.signal(syscall.SIGTERM)
+	standby.Signal(syscall.SIGTERM)
 	for _, login := range logins {
 		w.shows("regent why solo"+login, "(?s)solo does not run.*was ended by SIGTERM")
 	}
@@ -69,7 +69,7 @@ func (w *world) checkViews(logins ...string) {
 func TestViewsWithoutNodes(t *testing.T) {
 	w := newWorld(t)
 	w.ownNATS(server.Options{JetStream: true})
-	w.env = append(w.env, "NAME=solo")
+	w.Env = append(w.Env, "NAME=solo")
 	w.checkViews("")
 }
 
@@ -105,7 +105,7 @@ func TestCookieRotation(t *testing.T) {
 	w.must("regent cookie rotate")
 	w.must("mv -f .regent.cookie.next .regent.cookie")
 	w.keepsRunning(1)
-	owner.signal(syscall.SIGKILL)
+	owner.Signal(syscall.SIGKILL)
 	w.started(2)
 	w.shows("regent events", "proved by its warden")
 }
@@ -120,12 +120,12 @@ func TestPeers(t *testing.T) {
 	w.started(1)
 	w.shows("regent status", `(?s)3 servers.*regent run, 2 standbys`)
 	w.start(w.run+"--once -- true").exits(125, "uses the cluster of another")
-	w.ownerOf(w.started(1)).signal(syscall.SIGKILL)
+	w.ownerOf(w.started(1)).Signal(syscall.SIGKILL)
 	second := w.started(2)
 
 	// One voter of three is no majority. The next candidate takes a free seat, and finds the data of that voter.
 	owner := w.ownerOf(second)
-	owner.signal(syscall.SIGKILL)
+	owner.Signal(syscall.SIGKILL)
 	w.awaitEnd(second.pid)
 	w.start(line)
 	w.started(3)
@@ -141,11 +141,11 @@ func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {
 	w.shows("regent status", "regent run, 2 standbys")
 	w.await("the command runs", func() bool { return w.read("pid") != "" })
 	for _, p := range peers {
-		p.signal(syscall.SIGTERM)
+		p.Signal(syscall.SIGTERM)
 	}
 	var codes []int
 	for _, p := range peers {
-		codes = append(codes, p.wait())
+		codes = append(codes, p.Wait())
 	}
 	if slices.Sort(codes); !slices.Equal(codes, []int{0, 143, 143}) || w.read("done") == "" {
 		t.Errorf("the peers have ended with %v, and the command has written %q", codes, w.read("done"))

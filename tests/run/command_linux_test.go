@@ -22,7 +22,7 @@ func TestOutputAndExitCode(t *testing.T) {
 	w.write("no-interpreter", "#!/no/such/shell\n")
 	w.write("no-header", "echo hello\n")
 	w.must("touch not-executable")
-	w.env = append(w.env, "REGENT_COOKIE="+testcookie.Of("run"), "REGENT_EPOCH=0", "BYTES=\xfe\xff")
+	w.Env = append(w.Env, "REGENT_COOKIE="+testcookie.Of("run"), "REGENT_EPOCH=0", "BYTES=\xfe\xff")
 	for _, c := range []struct {
 		args, stdout string
 		code         int
@@ -35,7 +35,7 @@ func TestOutputAndExitCode(t *testing.T) {
 		{"-- printf %s, '\xff\xc3' '' 'a b' --once \"$BYTES\"", "\xff\xc3,,a b,--once,\xfe\xff,", 0, "^$"},
 		{`-- printenv BYTES`, "\xfe\xff\n", 0, "^$"},
 		{`-- sh -c 'echo three >&3; echo seven >&7' 3>&1 7>&1`, "three\nseven\n", 0, "^$"},
-		{`-- ls /proc/self/fd`, w.must("ls /proc/self/fd").stdout(), 0, "^$"},
+		{`-- ls /proc/self/fd`, w.must("ls /proc/self/fd").Stdout(), 0, "^$"},
 		{`-- sh -c 'printf oops >&2; exit 3'`, "", 3, "^oops$"},
 		{`-- sh -c 'exit 255'`, "", 255, "^$"},
 		{`-- sh -c 'kill -9 $$'`, "", 128 + 9, "^$"},
@@ -57,8 +57,8 @@ func TestOutputAndExitCode(t *testing.T) {
 		{`--context none -- true`, "", 125, "none"},
 	} {
 		p := w.start(w.run + c.args)
-		if p.exits(c.code, c.stderr); p.stdout() != c.stdout {
-			t.Errorf("%s has printed %.200q, want %.200q", c.args, p.stdout(), c.stdout)
+		if p.exits(c.code, c.stderr); p.Stdout() != c.stdout {
+			t.Errorf("%s has printed %.200q, want %.200q", c.args, p.Stdout(), c.stdout)
 		}
 	}
 }
@@ -69,12 +69,12 @@ func TestSignalsReachTheCommand(t *testing.T) {
 	var want strings.Builder
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH, syscall.SIGTERM} {
 		w.await("the command waits", func() bool { return state(w.started(1).pid) == "S" })
-		owner.signal(s)
+		owner.Signal(s)
 		fmt.Fprintln(&want, int(s))
-		w.awaitText(owner.stdout, "^"+want.String()+"$")
+		w.awaitText(owner.Stdout, "^"+want.String()+"$")
 	}
 	// The command has survived SIGTERM, so it keeps the lease.
-	owner.says(fmt.Sprint("waiting for the command to end .* kill -9 ", owner.pid))
+	owner.says(fmt.Sprint("waiting for the command to end .* kill -9 ", owner.PID))
 	w.keepsRunning(1)
 	w.must("echo 7 >fifo")
 	owner.exits(7, "")
@@ -89,11 +89,11 @@ func TestSignalsEndAStandby(t *testing.T) {
 	w.started(1)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP} {
 		standby := w.start(w.run + "-- ./app").says("stands by")
-		standby.signal(syscall.SIGUSR1) // means nothing to a standby
-		standby.signal(s)
+		standby.Signal(syscall.SIGUSR1) // means nothing to a standby
+		standby.Signal(s)
 		standby.exits(128+int(s), `^[^\n]*stands by\n$`)
 	}
-	owner.signal(syscall.SIGTERM)
+	owner.Signal(syscall.SIGTERM)
 	owner.exits(128+15, "")
 	w.started(1)
 	w.await("no process is left", func() bool { return len(w.living()) == 0 })
@@ -103,8 +103,8 @@ func TestNohup(t *testing.T) {
 	w := newWorld(t)
 	w.run = "nohup " + w.run
 	owner, standby, first := w.pair("-- ./app")
-	w.signal(syscall.SIGHUP, standby.pid, owner.pid, first.warden, first.pid)
-	owner.signal(syscall.SIGTERM)
+	w.signal(syscall.SIGHUP, standby.PID, owner.PID, first.warden, first.pid)
+	owner.Signal(syscall.SIGTERM)
 	owner.exits(128+15, "")
 	w.started(2)
 }
@@ -116,10 +116,10 @@ func TestOtherProcessesOfTheCommandEnd(t *testing.T) {
 	w.must("flock -n lock true")
 	w.write("child", "#!/bin/sh\ntrap 'sleep 0.2; echo clean; exit' TERM\necho ready\nwhile :; do sleep 0.1; done\n")
 	p := w.start(w.run + `-- ./app 'setsid sleep 1000 & ./child &'`)
-	w.awaitText(p.stdout, "ready")
-	p.signal(syscall.SIGTERM)
-	if p.exits(128+15, ""); p.stdout() != "ready\nclean\n" {
-		t.Errorf("the child has printed %q", p.stdout())
+	w.awaitText(p.Stdout, "ready")
+	p.Signal(syscall.SIGTERM)
+	if p.exits(128+15, ""); p.Stdout() != "ready\nclean\n" {
+		t.Errorf("the child has printed %q", p.Stdout())
 	}
 	w.must("flock -n lock true")
 }
@@ -127,10 +127,10 @@ func TestOtherProcessesOfTheCommandEnd(t *testing.T) {
 func TestTerminal(t *testing.T) {
 	w := newWorld(t)
 	bash := exec.Command("bash", "--norc", "--noediting", "-i")
-	bash.Dir, bash.Env = w.dir, append(w.env, "PS1=prompt$?:", "TERM=dumb", "HISTFILE=")
+	bash.Dir, bash.Env = w.Dir, append(w.Env, "PS1=prompt$?:", "TERM=dumb", "HISTFILE=")
 	terminal, err := pty.Start(bash)
 	check(err)
-	screen, err := os.Create(w.dir + "/screen")
+	screen, err := os.Create(w.Dir + "/screen")
 	check(err)
 	go func() { _, _ = screen.ReadFrom(terminal); _, _, _ = screen.Close(), terminal.Close(), bash.Wait() }()
 	defer func() {

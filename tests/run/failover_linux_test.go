@@ -43,7 +43,7 @@ func TestFailover(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
 			owner, standby, first := w.pair(fmt.Sprintf(`-- ./app 'trap "" TERM HUP INT; %s'`, c.others))
-			pids := map[rune]int{'c': owner.pid, 'w': first.warden, 'a': first.pid}
+			pids := map[rune]int{'c': owner.PID, 'w': first.warden, 'a': first.pid}
 			for _, who := range c.freeze {
 				w.freeze(pids[who])
 			}
@@ -55,13 +55,13 @@ func TestFailover(t *testing.T) {
 				t.Errorf("the second start is %v", second)
 			}
 			// The death of the warden wakes the candidate. On a busy machine, the candidate may free the record before the second kill.
-			if wasQuicker := c.kill == "wc" && strings.Contains(owner.stderr(), "its warden has ended"); c.proof != "" && !wasQuicker {
+			if wasQuicker := c.kill == "wc" && strings.Contains(owner.Stderr(), "its warden has ended"); c.proof != "" && !wasQuicker {
 				w.shows("regent events --node "+first.node, "node_down .*"+c.proof)
 			}
 			if !slices.Contains([]rune(c.kill), 'c') { // the old owner must be a useful standby
-				owner.signal(syscall.SIGCONT)
+				owner.Signal(syscall.SIGCONT)
 				owner.says("was killed, because .* stands by again")
-				w.ownerOf(second).signal(syscall.SIGKILL)
+				w.ownerOf(second).Signal(syscall.SIGKILL)
 				w.started(3)
 			} else if w.ownerOf(second) != standby {
 				t.Errorf("the second start is %v", second)
@@ -87,11 +87,11 @@ func TestOnLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			owner, _, _ := w.pair(fmt.Sprintf(`--on-lost usr1 -- ./app 'trap "%s" USR1; sleep 1000 &' 'until wait; do :; done'`, c.trap))
-			w.freeze(owner.pid)
-			if w.started(2); owner.stdout() != "warned\n" {
-				t.Errorf("the command has printed %q", owner.stdout())
+			w.freeze(owner.PID)
+			if w.started(2); owner.Stdout() != "warned\n" {
+				t.Errorf("the command has printed %q", owner.Stdout())
 			}
-			owner.signal(syscall.SIGCONT)
+			owner.Signal(syscall.SIGCONT)
 			owner.says(c.end + ". This process stands by again")
 		})
 	}
@@ -122,8 +122,8 @@ func TestPriorityThenAge(t *testing.T) {
 		var order []int
 		for i := range all {
 			owner := w.ownerOf(w.started(before + 1 + i))
-			owner.signal(syscall.SIGTERM)
-			owner.wait()
+			owner.Signal(syscall.SIGTERM)
+			owner.Wait()
 			order = append(order, slices.Index(all, owner))
 		}
 		if want := []int{0, 4, 5, 2, 3, 1}; !slices.Equal(order, want) {
@@ -159,14 +159,17 @@ func TestStartAndFailoverAreQuick(t *testing.T) {
 	w.atBest(10, func() error {
 		standby := w.start(w.run + "-- ./app").says("stands by")
 		defer func() { owner = standby }()
-		return timed("a failover", func() { owner.signal(syscall.SIGKILL) })
+		return timed("a failover", func() { owner.Signal(syscall.SIGKILL) })
 	})
 }
 
 func TestStandbyIsLight(t *testing.T) {
+	if !*long {
+		t.Skip("SKIPPED: measures memory and CPU on a quiet machine: make long")
+	}
 	w := newWorld(t)
 	_, standby, _ := w.pair("-- ./app")
-	pids := slices.DeleteFunc(w.living(), func(pid int) bool { f := stat(pid); return f == nil || f[3] != strconv.Itoa(standby.pid) }) // its session
+	pids := slices.DeleteFunc(w.living(), func(pid int) bool { f := stat(pid); return f == nil || f[3] != strconv.Itoa(standby.PID) }) // its session
 	sum := func(fields ...int) (total int) {
 		for _, pid := range pids {
 			for _, field := range fields {
@@ -180,10 +183,7 @@ func TestStandbyIsLight(t *testing.T) {
 	cpu := func() time.Duration { return time.Duration(sum(14, 15)) * 10 * time.Millisecond }
 	const memoryMax = 25e6
 	w.await("the standby returns the memory of its start", func() bool { return memory() <= memoryMax })
-	period, before := 10*time.Second, cpu()
-	if *long {
-		period = 130 * time.Second // Go collects garbage after two minutes at the latest
-	}
+	period, before := 130*time.Second, cpu() // Go collects garbage after two minutes at the latest
 	time.Sleep(period)
 	used := cpu() - before
 	if t.Logf("%d processes, %d bytes, %v of CPU in %v", len(pids), memory(), used, period); len(pids) == 0 || memory() > memoryMax || used > period/100 {

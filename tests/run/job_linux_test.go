@@ -15,7 +15,7 @@ func (w *world) together(line string, codes ...int) {
 	}
 	var got []int
 	for _, p := range all {
-		got = append(got, p.wait())
+		got = append(got, p.Wait())
 	}
 	if slices.Sort(got); !slices.Equal(got, codes) {
 		w.Fatalf("%s\nexit codes %v, want %v", line, got, codes)
@@ -50,7 +50,7 @@ func TestUnfinishedJobIsRepeated(t *testing.T) {
 		t.Run(signal.String(), func(t *testing.T) {
 			w := newWorld(t)
 			owner, standby, _ := w.pair(`--once -- ./app '[ $REGENT_EPOCH = 1 ] || exit 0'`)
-			owner.signal(signal)
+			owner.Signal(signal)
 			standby.exits(0, "runs here now, with epoch 2")
 		})
 	}
@@ -87,10 +87,10 @@ const endsOnRequest = `--once -- ./app 'trap "exit 0" USR1; sleep 1000 &' wait`
 func TestWardenRecordsTheResultForAFrozenCandidate(t *testing.T) {
 	w := newWorld(t)
 	owner, standby, first := w.pair(endsOnRequest)
-	w.freeze(owner.pid)
+	w.freeze(owner.PID)
 	w.signal(syscall.SIGUSR1, first.pid)
 	standby.exits(75, "has run on "+owner.name())
-	owner.signal(syscall.SIGCONT)
+	owner.Signal(syscall.SIGCONT)
 	owner.exits(0, "")
 }
 
@@ -108,9 +108,9 @@ func TestOrSkip(t *testing.T) {
 	w.start(w.run+"--or-skip --window 0"+job).exits(75, "skipped: .* runs on "+next.name())
 
 	// A job that has lost its lease does not run again in the same tick.
-	w.freeze(next.pid)
+	w.freeze(next.PID)
 	w.awaitEnd(second.pid)
-	next.signal(syscall.SIGCONT)
+	next.Signal(syscall.SIGCONT)
 	next.exits(125, "the lease has ended")
 	w.start(w.run+"--or-skip"+job).exits(75, "skipped")
 	w.started(2)

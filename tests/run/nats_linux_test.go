@@ -63,12 +63,12 @@ func TestUselessNATS(t *testing.T) {
 
 func TestNoNATS(t *testing.T) {
 	w := newWorld(t)
-	w.env = append(w.env, "NATS_URL=")
+	w.Env = append(w.Env, "NATS_URL=")
 	w.start(w.run+"-- ./app").exits(125, "hint: name a NATS with --server URL, or three machines with --peers")
 	w.start(w.run+"--peers a,b,c -- ./app").exits(125, "regent cookie init")
 	address := port.Addrs(t, 1)[0]
 	patient, stopped := w.start(w.run+"--server "+address+" -- ./app"), w.start(w.run+"--server "+address+" -- ./app")
-	stopped.says("waiting up to 10s").signal(syscall.SIGINT)
+	stopped.says("waiting up to 10s").Signal(syscall.SIGINT)
 	stopped.exits(128+2, "")
 	patient.exits(125, address)
 }
@@ -77,10 +77,10 @@ func TestNoNATS(t *testing.T) {
 func TestContext(t *testing.T) {
 	w := newWorld(t)
 	s, _ := w.ownNATS(server.Options{JetStream: true, Username: "u", Password: "p"})
-	w.env = append(w.env, "NATS_URL=")
+	w.Env = append(w.Env, "NATS_URL=")
 	w.write(".config/nats/context/work.json", fmt.Sprintf(`{"url": %q, "user": "u", "password": "p"}`, s.ClientURL()))
 	owner, _, _ := w.pair("--context work -- ./app")
-	owner.signal(syscall.SIGKILL)
+	owner.Signal(syscall.SIGKILL)
 	w.started(2)
 	w.shows("regent events --context work", "proved by its warden")
 }
@@ -115,14 +115,14 @@ func TestDeletedRecordKeepsItsEpoch(t *testing.T) {
 	w := newWorld(t)
 	s, _ := w.ownNATS(server.Options{JetStream: true})
 	const line = "regent run job --lease 2s -- sh -c 'echo $REGENT_EPOCH'"
-	first, _ := strconv.Atoi(strings.TrimSpace(w.must(line).stdout()))
+	first, _ := strconv.Atoi(strings.TrimSpace(w.must(line).Stdout()))
 	nc, err := nats.Connect(s.ClientURL())
 	check(err)
 	defer nc.Close()
 	_, err = nc.RequestMsg(&nats.Msg{Subject: "$KV.regent_default.singleton.job", Header: nats.Header{"KV-Operation": {"DEL"}}}, time.Minute)
 	check(err)
 	// A candidate gives up a claim that is confirmed late, and claims again. So an epoch may be skipped.
-	if next, _ := strconv.Atoi(strings.TrimSpace(w.must(line).says("deleted or damaged").stdout())); first == 0 || next <= first {
+	if next, _ := strconv.Atoi(strings.TrimSpace(w.must(line).says("deleted or damaged").Stdout())); first == 0 || next <= first {
 		t.Errorf("epoch %d follows epoch %d", next, first)
 	}
 }
@@ -149,7 +149,7 @@ func TestNATSRestartsWithoutItsData(t *testing.T) {
 			owner, standby, _ := w.pair("-- ./app")
 			frozen := name == "the owner is frozen"
 			if frozen {
-				w.freeze(owner.pid)
+				w.freeze(owner.PID)
 			}
 			s.Shutdown()
 			options.StoreDir = ""
@@ -158,7 +158,7 @@ func TestNATSRestartsWithoutItsData(t *testing.T) {
 			standby.says("NATS has lost its records")
 			if !frozen {
 				w.keepsRunning(1)
-				owner.signal(syscall.SIGKILL)
+				owner.Signal(syscall.SIGKILL)
 			}
 			w.started(2)
 			w.shows("regent events", "app_started")

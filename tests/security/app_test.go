@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // attacker is a malicious app with an ordinary app login.
@@ -34,10 +35,10 @@ func (a attacker) ask(subject string, body any) *nats.Msg {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	m, err := a.nc.Request("$JS.API."+subject, raw, patience)
-	for deadline := time.Now().Add(patience); err == nil && tooEarly.Match(m.Data) && time.Now().Before(deadline); {
+	m, err := a.nc.Request("$JS.API."+subject, raw, rig.Patience)
+	for deadline := time.Now().Add(rig.Patience); err == nil && tooEarly.Match(m.Data) && time.Now().Before(deadline); {
 		time.Sleep(100 * time.Millisecond)
-		m, err = a.nc.Request("$JS.API."+subject, raw, patience)
+		m, err = a.nc.Request("$JS.API."+subject, raw, rig.Patience)
 	}
 	if err != nil {
 		a.t.Fatalf("%s: %v", subject, err)
@@ -62,7 +63,7 @@ type object = map[string]any
 // app's server may not know yet where to send requests for it.
 func (a attacker) until(what string, try func(within time.Duration) (*nats.Msg, error)) *nats.Msg {
 	a.t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(rig.Patience); ; {
 		m, err := try(time.Second)
 		if err == nil {
 			return m
@@ -160,7 +161,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 		others = append(others, listen(t, c.asNode(t, n.URL())), listen(t, c.asOther(t, n.URL())))
 	}
 	for _, attack := range attacks {
-		for _, subject := range []string{"$KV.regent_default.", "regent.default.api.n1=40lxw."} {
+		for _, subject := range []string{"$KV.regent_default.", "regent.default.api.node1=40lxw."} {
 			name := fmt.Sprintf("%s-%d", attack.name, len(subject))
 			hit, err := nc.SubscribeSync(subject + name)
 			if err != nil {
@@ -182,7 +183,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 	for i, e := range others {
 		if i%2 == 0 {
 			e.wait(t, "regent.default.said.last")
-		} else if err := e.nc.FlushTimeout(patience); err != nil {
+		} else if err := e.nc.FlushTimeout(rig.Patience); err != nil {
 			t.Fatal(err)
 		}
 		for _, attack := range attacks {
@@ -237,7 +238,7 @@ func forgeTokens(t *testing.T, c *cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect(c.nodes[0].URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(patience),
+		nc, err := nats.Connect(c.nodes[0].URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(rig.Patience),
 			nats.UserJWT(func() (string, error) { return token, nil }, user.Sign))
 		if err == nil {
 			nc.Close()

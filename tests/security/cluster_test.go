@@ -3,26 +3,18 @@ package security
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
 )
-
-// patience is how long a test waits for something that must happen.
-const patience = 30 * time.Second
 
 // lease is so long that a busy machine causes no election and moves no app.
 const lease = "15s"
@@ -44,59 +36,26 @@ func (v victim) Run(ctx context.Context) error                  { <-ctx.Done(); 
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	secret, err := cred.NewCookie(testcookie.Of("security"), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &cluster{http: port.Addrs(t, 1)[0]}
-	if c.authority, err = cred.Derive(secret, "default"); err != nil {
-		t.Fatal(err)
-	}
-	var yaml strings.Builder
-	yaml.WriteString("distributed: [{app: myapp, timeout: 1s, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\nlease: " + lease + "\nhosts: {lxw: 127.0.0.1}\naddresses:\n")
-	for i, addr := range port.Addrs(t, 6) {
-		if i%2 == 0 {
-			fmt.Fprintf(&yaml, "  n%d@lxw: {client: %q, ", i/2+1, addr)
-		} else {
-			fmt.Fprintf(&yaml, "cluster: %q}\n", addr)
-			c.routes = append(c.routes, addr)
-		}
-	}
-	dir, started := t.TempDir(), make(victim, 10)
-	file := filepath.Join(dir, "cluster.yaml")
-	if err := os.WriteFile(file, []byte(yaml.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	config, err := manager.LoadConfig(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	t.Cleanup(func() { stop(); running.Wait() })
-	for i := range 3 {
-		http := ""
-		if i == 0 {
-			http = c.http
-		}
-		n, err := manager.New(manager.Options{
-			HTTP: http,
-			Name: fmt.Sprintf("n%d@lxw", i+1), Config: config, Cookie: secret, Shared: true, NewCluster: true,
-			DataDir: filepath.Join(dir, fmt.Sprint(i)), Logger: slog.New(slog.DiscardHandler),
-			Apps:  map[string]func() manager.Application{"myapp": func() manager.Application { return started }},
-			Start: []manager.StartRequest{{App: "myapp"}},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.nodes = append(c.nodes, n)
-		running.Go(func() {
-			if exit := n.Run(ctx); exit.Code != 0 {
-				t.Errorf("%s ended: %+v", n.Name(), exit)
+	nodes := rig.NewCluster(t, "distributed: [{app: myapp, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\nlease: "+lease+"\n")
+	c, started := &cluster{authority: nodes.Authority(), http: port.Addrs(t, 1)[0]}, make(victim, 10)
+	for _, name := range []string{"node1", "node2", "node3"} {
+		c.routes = append(c.routes, nodes.Addresses[name+"@lxw"].Cluster)
+		c.nodes = append(c.nodes, nodes.Boot(name, func(o *manager.Options) {
+			if name == "node1" {
+				o.HTTP = c.http
 			}
-		})
+			o.NewCluster, o.Start = true, []manager.StartRequest{{App: "myapp"}}
+			o.Apps = map[string]func() manager.Application{"myapp": func() manager.Application { return started }}
+		}))
 	}
-	embeddedtest.Eventually(t, "the cluster has settled", func() bool { return c.settled(t.Context()) })
+	t.Cleanup(func() {
+		for name, n := range nodes.Nodes {
+			if len(n.Exit) > 0 {
+				t.Errorf("%s has ended: %+v", name, nodes.Halt(name))
+			}
+		}
+	})
+	rig.Await(t, "the cluster has settled", func() bool { return c.settled(t.Context()) })
 	for len(started) > 0 { // another node may have run the app before the first node was up
 		c.app = <-started
 	}
@@ -122,7 +81,7 @@ func (c *cluster) settled(ctx context.Context) bool {
 // connect connects to a server. The end of the test closes the connection.
 func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
-	nc, err := nats.Connect(url, append(opts, nats.IgnoreDiscoveredServers(), nats.Timeout(patience))...)
+	nc, err := nats.Connect(url, append(opts, nats.IgnoreDiscoveredServers(), nats.Timeout(rig.Patience))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +132,7 @@ func listen(t *testing.T, nc *nats.Conn) *recorder {
 		fmt.Fprintf(&e.b, "%s %s\n", m.Subject, m.Data)
 	})
 	if err == nil {
-		err = nc.FlushTimeout(patience)
+		err = nc.FlushTimeout(rig.Patience)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -214,9 +173,5 @@ func (e *recorder) subject(word string) string {
 // wait fails the test if no message with the word arrives.
 func (e *recorder) wait(t *testing.T, word string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !e.heard(word); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not heard: %s", word)
-		}
-	}
+	rig.Await(t, "a message with "+word, func() bool { return e.heard(word) })
 }

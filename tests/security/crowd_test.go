@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An attacker writes records of nodes that don't exist. The status must stay
@@ -37,7 +38,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	}
 	ask := service.Client{Conn: n.conn, Cluster: "default"}
 	var doc status.Document
-	eventually(t, "the node knows of all", func() bool {
+	rig.Await(t, "the node knows of all", func() bool {
 		doc = status.Document{}
 		return ask.Call(t.Context(), nodeName, service.Request{Verb: service.VerbStatus}, &doc) == nil && len(doc.Nodes)+doc.MoreNodes == made+1
 	})
@@ -59,7 +60,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	n.records()
 	ask := service.Client{Conn: n.conn, Cluster: "default"}
 	call := func(request service.Request) string {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 		defer cancel()
 		if err := ask.Call(ctx, nodeName, request, nil); err != nil {
 			return err.Error()
@@ -100,11 +101,11 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 func TestPoisonedRecordsStopNoApp(t *testing.T) {
 	c := startCluster(t)
 	js, err := jetstream.New(c.asNode(t, c.nodes[0].URL()))
-	must(t, err)
+	rig.Check(t, err)
 	bucket, err := js.KeyValue(t.Context(), "regent_default")
-	must(t, err)
+	rig.Check(t, err)
 	value := func(key string) (text string) {
-		eventually(t, "the key "+key+" can be read", func() bool {
+		rig.Await(t, "the key "+key+" can be read", func() bool {
 			e, err := bucket.Get(t.Context(), key)
 			if err == nil {
 				text = string(e.Value())
@@ -113,20 +114,20 @@ func TestPoisonedRecordsStopNoApp(t *testing.T) {
 		})
 		return text
 	}
-	eventually(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
+	rig.Await(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
 	const largest = "18446744073709551615"
 	for key, poison := range map[string]string{
 		"identity":  `{"v":1,"id":"` + largest + `"}`,
 		"app.myapp": regexp.MustCompile(`"high":\d+`).ReplaceAllString(value("app.myapp"), `"high":`+largest),
 	} {
 		var written uint64
-		eventually(t, key+" is poisoned", func() bool { written, err = bucket.PutString(t.Context(), key, poison); return err == nil })
-		eventually(t, key+" is repaired", func() bool {
+		rig.Await(t, key+" is poisoned", func() bool { written, err = bucket.PutString(t.Context(), key, poison); return err == nil })
+		rig.Await(t, key+" is repaired", func() bool {
 			e, err := bucket.Get(t.Context(), key)
 			return err == nil && e.Revision() > written && !strings.Contains(string(e.Value()), largest)
 		})
 	}
-	eventually(t, "the status shows the same instance", func() bool { // the node may see the repair later than this test
+	rig.Await(t, "the status shows the same instance", func() bool { // the node may see the repair later than this test
 		doc, err := c.nodes[0].Status(t.Context())
 		return err == nil && doc.Apps[0].Node != "" && doc.Apps[0].Epoch == c.app.Epoch
 	})

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestDataDirectoryOfOthers: other users could have written files into the data directory. The node
@@ -29,9 +29,9 @@ func TestDataDirectoryOfOthers(t *testing.T) {
 			n := newTarget(t, "{command: [sleep, 1000]}")
 			data, victim := filepath.Join(n.dir, "data"), bystander(t)
 			list := filepath.Join(data, "groups", "run")
-			must(t, os.MkdirAll(filepath.Dir(list), 0o700), os.WriteFile(list, groupsOf(dead(t), dead(t), victim), 0o600),
+			rig.Check(t, os.MkdirAll(filepath.Dir(list), 0o700), os.WriteFile(list, groupsOf(dead(t), dead(t), victim), 0o600),
 				os.Chown(filepath.Dir(list), nobody, nobody), os.Chown(list, nobody, nobody))
-			must(t, c.change(data))
+			rig.Check(t, c.change(data))
 			refusesToStart(t, n, c.say+data)
 			if !alive(victim.PID) {
 				t.Error("the node killed a process that a file of another user names")
@@ -50,7 +50,7 @@ func TestLinksInDataDirectory(t *testing.T) {
 			t.Parallel()
 			n := newTarget(t, "{command: [sleep, 1000]}")
 			link, secret := filepath.Join(n.dir, "data", name), filepath.Join(t.TempDir(), "secret")
-			must(t, os.MkdirAll(filepath.Dir(link), 0o700), os.WriteFile(secret, []byte("text"), 0o600), os.Symlink(secret, link))
+			rig.Check(t, os.MkdirAll(filepath.Dir(link), 0o700), os.WriteFile(secret, []byte("text"), 0o600), os.Symlink(secret, link))
 			refusesToStart(t, n, "rm "+link)
 			if text, err := os.ReadFile(secret); err != nil || string(text) != "text" {
 				t.Errorf("what the link leads to: %q, %v", text, err)
@@ -62,12 +62,7 @@ func TestLinksInDataDirectory(t *testing.T) {
 func refusesToStart(t *testing.T, n *target, say string, env ...string) {
 	t.Helper()
 	n.start(env...)
-	select {
-	case <-n.end:
-	case <-time.After(20 * time.Second):
-		t.Fatal("the node runs")
-	}
-	if code := n.cmd.ProcessState.ExitCode(); code != manager.ExitConfig || !strings.Contains(n.said(), say) {
+	if code := n.Wait(); code != manager.ExitConfig || !strings.Contains(n.said(), say) {
 		t.Errorf("exit code %d, want %d and %q", code, manager.ExitConfig, say)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // rawClient speaks the NATS protocol itself, because the client library refuses to send malformed
@@ -31,17 +32,17 @@ type rawClient struct {
 func greet(t *testing.T, url string, a *cred.Authority, g cred.Grant) (_ net.Conn, connect string, _ *tls.Config) {
 	t.Helper()
 	login, err := a.NewLogin(g)
-	must(t, err)
+	rig.Check(t, err)
 	_, addr, _ := strings.Cut(url, "://")
 	plain, err := net.Dial("tcp", addr)
-	must(t, err)
+	rig.Check(t, err)
 	t.Cleanup(func() { _ = plain.Close() })
 	greeting, err := bufio.NewReader(plain).ReadString('\n')
 	var info struct{ Nonce string }
-	must(t, err, json.Unmarshal([]byte(strings.TrimPrefix(greeting, "INFO")), &info))
+	rig.Check(t, err, json.Unmarshal([]byte(strings.TrimPrefix(greeting, "INFO")), &info))
 	token, tokenErr := login.Token()
 	signature, err := login.Sign([]byte(info.Nonce))
-	must(t, tokenErr, err)
+	rig.Check(t, tokenErr, err)
 	return plain, fmt.Sprintf("CONNECT {\"verbose\":false,\"headers\":true,\"jwt\":%q,\"sig\":%q}\r\n", token, base64.RawURLEncoding.EncodeToString(signature)), login.TLS()
 }
 
@@ -50,7 +51,7 @@ func dialRaw(t *testing.T, url string, a *cred.Authority, g cred.Grant) rawClien
 	plain, connect, config := greet(t, url, a, g)
 	conn := tls.Client(plain, config)
 	_, err := io.WriteString(conn, connect+"SUB _INBOX.raw 1\r\n")
-	must(t, err)
+	rig.Check(t, err)
 	return rawClient{t, conn, bufio.NewReader(conn)}
 }
 
@@ -59,22 +60,22 @@ const honestHeaders = "NATS/1.0\r\nA: b\r\n\r\n"
 func (c rawClient) send(subject, reply, headers string) {
 	c.t.Helper()
 	_, err := fmt.Fprintf(c.conn, "HPUB %s %s %d %[3]d\r\n%s\r\n", subject, reply, len(headers), headers)
-	must(c.t, err)
+	rig.Check(c.t, err)
 }
 
 // answers returns what the server sends within a second.
 func (c rawClient) answers() string {
-	must(c.t, c.conn.SetReadDeadline(time.Now().Add(time.Second)))
+	rig.Check(c.t, c.conn.SetReadDeadline(time.Now().Add(time.Second)))
 	text, _ := io.ReadAll(c.in) // reads until the deadline
 	_, err := io.WriteString(c.conn, "PONG\r\n")
-	must(c.t, err)
+	rig.Check(c.t, err)
 	return string(text)
 }
 
 // expectRefusal waits until the server closes the connection.
 func (c rawClient) expectRefusal() {
 	c.t.Helper()
-	must(c.t, c.conn.SetReadDeadline(time.Now().Add(patience)))
+	rig.Check(c.t, c.conn.SetReadDeadline(time.Now().Add(rig.Patience)))
 	if said, _ := io.ReadAll(c.in); !strings.Contains(string(said), "-ERR 'regent: ") || strings.Contains(string(said), "MSG ") {
 		c.t.Errorf("the server has not refused the message: %s", said)
 	}
@@ -104,7 +105,7 @@ func TestAppCanNotSplitASubject(t *testing.T) {
 			app.expectRefusal()
 		}
 	}
-	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, patience)
+	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, rig.Patience)
 	if err != nil || !strings.Contains(string(answer.Data), "KV_regent_default") {
 		t.Errorf("the records are gone: %v, %v", answer, err)
 	}
@@ -115,7 +116,7 @@ func TestClientPortNeedsTLS(t *testing.T) {
 	c := startCluster(t)
 	conn, connect, _ := greet(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "web", App: "web"})
 	_, err := io.WriteString(conn, connect+"PING\r\n")
-	must(t, err, conn.SetDeadline(time.Now().Add(patience)))
+	rig.Check(t, err, conn.SetDeadline(time.Now().Add(rig.Patience)))
 	if said, _ := io.ReadAll(conn); strings.Contains(string(said), "PONG") {
 		t.Errorf("the server answers in plain text: %s", said)
 	}
@@ -126,9 +127,9 @@ func TestViewerDoesNotFillTheLog(t *testing.T) {
 	n.start()
 	n.records()
 	cookie, err := testCookie()
-	must(t, err)
+	rig.Check(t, err)
 	authority, err := cred.Derive(cookie, "default")
-	must(t, err)
+	rig.Check(t, err)
 	mallory := cred.Grant{Name: "mallory", Role: access.Viewer}
 	for range 250 {
 		viewer := dialRaw(t, n.url, authority, mallory)
@@ -139,7 +140,7 @@ func TestViewerDoesNotFillTheLog(t *testing.T) {
 	for range 2000 {
 		viewer.send("$SRV.INFO.regent", "", honestHeaders) // without a subject for the reply
 	}
-	eventually(t, "an answer to the honest request", func() bool {
+	rig.Await(t, "an answer to the honest request", func() bool {
 		viewer.send("$SRV.INFO.regent", "_INBOX.raw", honestHeaders)
 		return strings.Contains(viewer.answers(), "endpoints")
 	})

@@ -17,13 +17,14 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // dead returns a process that has ended.
 func dead(t *testing.T) samehost.Process {
 	t.Helper()
 	cmd := exec.Command("true")
-	must(t, cmd.Run())
+	rig.Check(t, cmd.Run())
 	return samehost.Process{PID: cmd.Process.Pid, StartTime: 1}
 }
 
@@ -38,7 +39,7 @@ func groupsOf(nodeProcess, warden, app samehost.Process) []byte {
 func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Process, groups string) {
 	t.Helper()
 	host, err := samehost.Host()
-	must(t, err)
+	rig.Check(t, err)
 	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
 		Node: name, Session: policy.Session(uuid.NewString()), Process: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
 		Host: host, PID: nodeProcess.PID, StartTime: nodeProcess.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
@@ -60,14 +61,14 @@ func TestRecordKillsNobody(t *testing.T) {
 	// This file belongs to another user.
 	byOther := bystander(t)
 	foreign := filepath.Join(t.TempDir(), "foreign", "run")
-	must(t, os.Mkdir(filepath.Dir(foreign), 0o700), os.WriteFile(foreign, groupsOf(nodeProcess, nodeProcess, byOther), 0o600),
+	rig.Check(t, os.Mkdir(filepath.Dir(foreign), 0o700), os.WriteFile(foreign, groupsOf(nodeProcess, nodeProcess, byOther), 0o600),
 		os.Chown(foreign, nobody, nobody), os.Chown(filepath.Dir(foreign), nobody, nobody))
 	forge(t, store, "foreign@lxw", nodeProcess, foreign)
 
 	// This file is genuine, but its node (the test process) is still alive.
 	app := bystander(t)
 	living, err := samehost.CreateGroups(filepath.Join(t.TempDir(), "groups"), "living")
-	must(t, err, living.Add(samehost.Group{App: "web", PGID: app.PID, StartTime: app.StartTime}))
+	rig.Check(t, err, living.Add(samehost.Group{App: "web", PGID: app.PID, StartTime: app.StartTime}))
 	defer func() { _ = living.Close() }()
 	forge(t, store, "living@lxw", nodeProcess, living.Path())
 
@@ -75,18 +76,18 @@ func TestRecordKillsNobody(t *testing.T) {
 	// paused warden is killed last, after a delay. By then the node has checked
 	// the other records several times.
 	warden, left := bystander(t), bystander(t)
-	must(t, syscall.Kill(warden.PID, syscall.SIGSTOP))
+	rig.Check(t, syscall.Kill(warden.PID, syscall.SIGSTOP))
 	genuine := filepath.Join(t.TempDir(), "groups", "run")
-	must(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(nodeProcess, warden, left), 0o600))
+	rig.Check(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(nodeProcess, warden, left), 0o600))
 	forge(t, store, "dead@lxw", nodeProcess, genuine)
-	eventually(t, "the death of dead@lxw is certified", func() bool {
+	rig.Await(t, "the death of dead@lxw is certified", func() bool {
 		c, err := store.Read(t.Context(), policy.NodeKey("dead@lxw"))
 		return err == nil && c.Node != nil && c.Node.State == policy.SessionDead
 	})
 	if alive(left.PID) {
 		t.Error("the app of a dead node is alive")
 	}
-	eventually(t, "its warden is killed", func() bool { return !alive(warden.PID) })
+	rig.Await(t, "its warden is killed", func() bool { return !alive(warden.PID) })
 	if !alive(byOther.PID) {
 		t.Error("a process was killed because a file of another user names it")
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/leftover"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -82,8 +82,7 @@ type target struct {
 	dir  string // contains the configuration and the data directory "data"
 	url  string
 	conn *nats.Conn // set by the records method
-	cmd  *exec.Cmd
-	end  chan struct{} // closed when the process has ended
+	*rig.Process
 }
 
 // newTarget writes a node's configuration. The argument holds the settings of
@@ -91,9 +90,8 @@ type target struct {
 func newTarget(t *testing.T, web string) *target {
 	t.Helper()
 	p := port.Free(t, 1)[0]
-	leftover.RemoveAfter(t)
-	n := &target{t: t, dir: t.TempDir(), url: fmt.Sprintf("nats://127.0.0.1:%d", p), end: make(chan struct{})}
-	must(t, os.WriteFile(filepath.Join(n.dir, "node.yaml"), fmt.Appendf(nil, `hosts: {lxw: 127.0.0.1}
+	n := &target{t: t, dir: t.TempDir(), url: fmt.Sprintf("nats://127.0.0.1:%d", p)}
+	rig.Check(t, os.WriteFile(filepath.Join(n.dir, "node.yaml"), fmt.Appendf(nil, `hosts: {lxw: 127.0.0.1}
 addresses: {%s: {client: "127.0.0.1:%d"}}
 distributed: [{app: web, nodes: [%[1]s]}]
 apps: {web: %[3]s}
@@ -104,42 +102,26 @@ lease: %[4]s
 
 func (n *target) start(env ...string) {
 	n.t.Helper()
-	n.cmd = exec.Command(os.Args[0])
-	n.cmd.Env = append(os.Environ(), nodeDir+"="+n.dir)
-	n.cmd.Env = append(n.cmd.Env, env...)
-	log, err := os.Create(filepath.Join(n.dir, "log"))
-	must(n.t, err)
-	n.cmd.Stderr = log
-	must(n.t, n.cmd.Start(), log.Close())
-	go func() { _ = n.cmd.Wait(); close(n.end) }()
-	n.t.Cleanup(func() {
-		_ = n.cmd.Process.Signal(syscall.SIGTERM)
-		<-n.end
-		if n.t.Failed() {
-			n.t.Logf("the node said:\n%s", n.said())
-		}
-	})
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(append(os.Environ(), nodeDir+"="+n.dir), env...)
+	n.Process = rig.Start(n.t, cmd)
+	n.t.Cleanup(func() { n.Terminate() })
 }
 
 // said returns the log of the node, with the output of its app.
-func (n *target) said() string {
-	n.t.Helper()
-	text, err := os.ReadFile(filepath.Join(n.dir, "log"))
-	must(n.t, err)
-	return string(text)
-}
+func (n *target) said() string { return n.Stdout() + n.Stderr() }
 
 // records opens the store with write access. It waits until the app runs, so
 // that no attack hits a node that is still booting.
 func (n *target) records() *kv.Store {
 	n.t.Helper()
 	cookie, err := testCookie()
-	must(n.t, err)
+	rig.Check(n.t, err)
 	a, err := cred.Derive(cookie, "default")
-	must(n.t, err)
+	rig.Check(n.t, err)
 	login := a.Access(cred.Cluster)
 	var store *kv.Store
-	eventually(n.t, "connected to the records", func() bool {
+	rig.Await(n.t, "connected to the records", func() bool {
 		ctx, cancel := context.WithTimeout(n.t.Context(), time.Second)
 		defer cancel()
 		conn, err := bus.Dial(ctx, login.At(n.url), bus.Options{Name: "mallory"})
@@ -154,7 +136,7 @@ func (n *target) records() *kv.Store {
 		n.conn = conn.NATS()
 		return true
 	})
-	eventually(n.t, "the app runs", func() bool { return webRuns(n.t, store) })
+	rig.Await(n.t, "the app runs", func() bool { return webRuns(n.t, store) })
 	return store
 }
 
@@ -167,35 +149,14 @@ func webRuns(t *testing.T, store *kv.Store) bool {
 // bystander starts a process that belongs to no node.
 func bystander(t *testing.T) samehost.Process {
 	t.Helper()
-	cmd := exec.Command("sleep", "1000")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	must(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	p, err := samehost.Find(cmd.Process.Pid)
-	must(t, err)
+	p, err := samehost.Find(rig.Start(t, exec.Command("sleep", "1000")).PID)
+	rig.Check(t, err)
 	return p
 }
 
 func alive(pid int) bool {
 	p, err := samehost.Find(pid)
 	return err == nil && !p.Gone()
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within 20 s: %s", what)
-		}
-	}
-}
-
-// must fails the test if there is an error.
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func needRoot(t *testing.T) {

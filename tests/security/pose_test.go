@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 const evil, subjects = node.Name("evil@x"), bus.Cluster("default")
@@ -36,9 +37,9 @@ func (w wire) MaxFrame() int                          { return int(w.nc.MaxPaylo
 func (w wire) pose(t *testing.T, from string, command ...string) (manager.ExecResult, error) {
 	t.Helper()
 	s, err := proc.New(proc.Options{Node: evil, RunID: proc.RunID(uuid.NewString()), Hidden: true, Transport: w})
-	must(t, err)
+	rig.Check(t, err)
 	_, err = w.nc.Subscribe(from, func(m *nats.Msg) { s.Receive(m.Data) })
-	must(t, err)
+	rig.Check(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); s.Run(ctx) }()
@@ -65,9 +66,9 @@ func tunnel(t *testing.T, nc *nats.Conn) wire {
 func TestAppCanNotPoseAsNode(t *testing.T) {
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
-	must(t, err)
+	rig.Check(t, err)
 	_, err = config.WriteString("allow_exec: true\n")
-	must(t, err, config.Close())
+	rig.Check(t, err, config.Close())
 	n.start()
 	n.records()
 	if r, err := (wire{n.conn, subjects.Messages(nodeName)}).pose(t, subjects.Messages(evil), "echo", "hello"); err != nil || r.Output != "hello\n" {
@@ -76,11 +77,11 @@ func TestAppCanNotPoseAsNode(t *testing.T) {
 	n.find("program=echo")
 
 	cookie, err := testCookie()
-	must(t, err)
+	rig.Check(t, err)
 	authority, err := cred.Derive(cookie, "default")
-	must(t, err)
+	rig.Check(t, err)
 	login, err := authority.NewLogin(cred.Grant{Name: "web", App: "web"})
-	must(t, err)
+	rig.Check(t, err)
 	app := connect(t, n.url, nats.UserJWT(login.Token, login.Sign), nats.Secure(login.TLS()))
 	own := listen(t, app)
 	file := filepath.Join(t.TempDir(), "file")
@@ -98,9 +99,9 @@ func TestAppCanNotPoseAsNode(t *testing.T) {
 func TestNodesRefuseMessagesFromStreams(t *testing.T) {
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
-	must(t, err)
+	rig.Check(t, err)
 	_, err = config.WriteString("allow_exec: true\n")
-	must(t, err, config.Close())
+	rig.Check(t, err, config.Close())
 	n.start()
 	store := n.records()
 
@@ -110,7 +111,7 @@ func TestNodesRefuseMessagesFromStreams(t *testing.T) {
 	}
 	api := subjects.API(nodeName, "stop")
 	heard, err := n.conn.SubscribeSync(api)
-	must(t, err)
+	rig.Check(t, err)
 	a := attacker{t, n.conn}
 	a.ask("STREAM.CREATE.late", object{
 		"name": "late", "storage": "file", "retention": "limits", "num_replicas": 1,
@@ -118,11 +119,11 @@ func TestNodesRefuseMessagesFromStreams(t *testing.T) {
 	})
 	a.consumer("late", object{"deliver_subject": api, "ack_policy": "none"})
 	for _, header := range []nats.Header{nil, {"A": {"\r\n\r\nB"}}} {
-		must(t, n.conn.PublishMsg(&nats.Msg{Subject: "late", Header: header, Data: []byte(`{"app":"web","all":true}`)}))
+		rig.Check(t, n.conn.PublishMsg(&nats.Msg{Subject: "late", Header: header, Data: []byte(`{"app":"web","all":true}`)}))
 	}
 	for range 4 {
 		_, err := heard.NextMsg(20 * time.Second)
-		must(t, err)
+		rig.Check(t, err)
 	}
 	if _, err := n.conn.Request(subjects.API(nodeName, "status"), nil, 20*time.Second); err != nil || !webRuns(t, store) {
 		t.Errorf("a stream has stopped the app, or: %v", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -53,7 +54,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 		t.Helper()
 		want[reason] += n
 		var got map[string]int
-		for deadline := time.Now().Add(patience); !maps.Equal(got, want); time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(rig.Patience); !maps.Equal(got, want); time.Sleep(10 * time.Millisecond) {
 			if got = c.refusals(t); time.Now().After(deadline) {
 				t.Fatalf("counted %v, want %v", got, want)
 			}
@@ -61,7 +62,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	}
 	refused := func(t *testing.T, opts ...nats.Option) {
 		t.Helper()
-		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(patience), nats.IgnoreDiscoveredServers())...); err == nil {
+		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(rig.Patience), nats.IgnoreDiscoveredServers())...); err == nil {
 			nc.Close()
 			t.Fatal("he was let in")
 		}
@@ -124,8 +125,8 @@ func TestRefusalsAreCounted(t *testing.T) {
 	// nobody uses the subjects of another login's key. So the node itself must refuse the request.
 	for range times {
 		m, err := ask.Conn.RequestMsg(&nats.Msg{
-			Subject: "regent.default.api.n1=40lxw.status." + l.Key(),
-		}, patience)
+			Subject: "regent.default.api.node1=40lxw.status." + l.Key(),
+		}, rig.Patience)
 		if err != nil || m.Header.Get("Nats-Service-Error-Code") != "403" {
 			t.Fatalf("%+v, %v", m, err)
 		}

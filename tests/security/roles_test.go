@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // person is a user with a role who uses a NATS client instead of regent.
@@ -39,10 +40,10 @@ func (c *cluster) asPerson(t *testing.T, r access.Role) person {
 // invalid, so no node acts on it.
 func (p person) may(t *testing.T, verb string) bool {
 	t.Helper()
-	subject := "regent.default.api.n1=40lxw." + verb + "." + p.key
+	subject := "regent.default.api.node1=40lxw." + verb + "." + p.key
 	answer := make(chan error, 1)
 	go func() {
-		_, err := p.Request(subject, []byte(`{"nonsense":1}`), patience)
+		_, err := p.Request(subject, []byte(`{"nonsense":1}`), rig.Patience)
 		answer <- err
 	}()
 	for {
@@ -75,7 +76,7 @@ func TestRolesAreEnforced(t *testing.T) {
 			}
 		}
 		other := c.asPerson(t, r)
-		if err := p.Publish("regent.default.api.n1=40lxw.status."+other.key, nil); err != nil {
+		if err := p.Publish("regent.default.api.node1=40lxw.status."+other.key, nil); err != nil {
 			t.Fatal(err)
 		}
 		select {
@@ -83,7 +84,7 @@ func TestRolesAreEnforced(t *testing.T) {
 			if !strings.Contains(why, other.key) {
 				t.Errorf("%s asks in the name of another: %s", r, why)
 			}
-		case <-time.After(patience):
+		case <-time.After(rig.Patience):
 			t.Errorf("%s can ask in the name of another", r)
 		}
 		for _, secret := range []string{"regent.default.hb.>", "regent.default.kv.>", "$KV.regent_default.>", "regent.default.node.>", ">"} {
@@ -97,21 +98,21 @@ func TestRolesAreEnforced(t *testing.T) {
 		// Send every allowed request with each forbidden subject as its reply
 		// subject.
 		for _, request := range []string{
-			"regent.default.api.n1=40lxw.status." + p.key, "regent.default.node.n1=40lxw.ping", "$SRV.INFO.regent",
+			"regent.default.api.node1=40lxw.status." + p.key, "regent.default.node.node1=40lxw.ping", "$SRV.INFO.regent",
 			"$JS.regent.API.STREAM.INFO.KV_regent_default", "$JS.regent.API.STREAM.INFO.regent_default_events", "$JS.regent.API.DIRECT.GET.regent_default_events",
 		} {
 			body := ""
 			if strings.Contains(request, "DIRECT.GET") {
 				body = `{"seq":1}`
 			}
-			for _, target := range []string{"$KV.regent_default.mallory", "regent.default.node.n1=40lxw.mallory", "regent.default.api.n1=40lxw.login", "regent.default.api.n1=40lxw.cookie"} {
+			for _, target := range []string{"$KV.regent_default.mallory", "regent.default.node.node1=40lxw.mallory", "regent.default.api.node1=40lxw.login", "regent.default.api.node1=40lxw.cookie"} {
 				if err := p.PublishMsg(&nats.Msg{Subject: request, Reply: target, Data: []byte(body)}); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
 		// Servers and nodes handle requests in order, so this one comes after the attacks.
-		if _, err := p.Request("regent.default.api.n1=40lxw.status."+p.key, nil, patience); err != nil {
+		if _, err := p.Request("regent.default.api.node1=40lxw.status."+p.key, nil, rig.Patience); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -133,7 +134,7 @@ func TestRolesAreEnforced(t *testing.T) {
 // permit sends a harmless command to n1, and returns the code of the error.
 func (p person) permit(t *testing.T, header nats.Header) string {
 	t.Helper()
-	m, err := p.RequestMsg(&nats.Msg{Subject: "regent.default.api.n1=40lxw.permit." + p.key, Header: header, Data: []byte(`{"app":"myapp","permitted":true}`)}, patience)
+	m, err := p.RequestMsg(&nats.Msg{Subject: "regent.default.api.node1=40lxw.permit." + p.key, Header: header, Data: []byte(`{"app":"myapp","permitted":true}`)}, rig.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line
@@ -22,7 +23,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 	c := startCluster(t)
 	const stop = `{"app":"myapp","all":true}`
 	lines := fmt.Sprintf("%q", fmt.Sprintf("out.x 0 0\r\n\r\nRMSG %s %s + r q %d\r\n%s\r\nHMSG %s x",
-		c.authority.Identity().Cluster, subjects.API("n1@lxw", "stop"), len(stop), stop, c.authority.Identity().AppAccount("other")))
+		c.authority.Identity().Cluster, subjects.API("node1@lxw", "stop"), len(stop), stop, c.authority.Identity().AppAccount("other")))
 	for _, n := range c.nodes {
 		nc := c.asOther(t, n.URL())
 		for _, request := range [][2]string{
@@ -49,7 +50,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
 		} {
-			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), patience)
+			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), rig.Patience)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -68,7 +69,7 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
 	for _, name := range []string{"Nats-Expected-Last-Msg-Id", "Nats-Expected-Stream"} {
-		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, patience)
+		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, rig.Patience)
 		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
 			t.Errorf("%s is not refused: %v, %v", name, answer, err)
 		}
@@ -82,7 +83,7 @@ func TestAppCanNotForgeADeliveryCount(t *testing.T) {
 	a.stream("s", nil)
 	a.consumer("s", object{"ack_policy": "explicit", "backoff": []time.Duration{time.Second}})
 	for _, subject := range []string{"s.c.9223372036854775808.1.1.1.0", "s.c.x.1.1.1.0", "s.c.0.1.1.1.0", "_.a.s.c.9223372036854775808.1.1.1.0"} {
-		answer, err := a.nc.Request("$JS.ACK."+subject, []byte(`-NAK {"delay":1}`), patience)
+		answer, err := a.nc.Request("$JS.ACK."+subject, []byte(`-NAK {"delay":1}`), rig.Patience)
 		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
 			t.Errorf("%s is not refused: %v, %v", subject, answer, err)
 		}
@@ -105,29 +106,29 @@ func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 	here, there := c.nodes[0].URL(), c.nodes[1].URL()
 	viewer := c.asPerson(t, access.Viewer)
 	_, err := viewer.QueueSubscribeSync("regent.default.event.>", "group")
-	must(t, err)
-	eventually(t, "a viewer's queue group is refused", func() bool { return len(viewer.refused) > 0 })
+	rig.Check(t, err)
+	rig.Await(t, "a viewer's queue group is refused", func() bool { return len(viewer.refused) > 0 })
 
 	node, listener, sender := c.asNode(t, here), c.asOther(t, there), c.asOther(t, here)
 	ping := func() error {
-		_, err := node.Request(subjects.Ping("n2@lxw"), nil, 5*time.Second)
+		_, err := node.Request(subjects.Ping("node2@lxw"), nil, 5*time.Second)
 		return err
 	}
-	eventually(t, "n2 answers", func() bool { return ping() == nil })
+	rig.Await(t, "n2 answers", func() bool { return ping() == nil })
 	for i := range 300 {
 		_, err := listener.QueueSubscribeSync("x", fmt.Sprint(strings.Repeat("q", 250), i))
-		must(t, err, listener.Flush())
+		rig.Check(t, err, listener.Flush())
 	}
 	heard, err := listener.SubscribeSync("y")
-	must(t, err)
-	eventually(t, "the subscriptions reach the other server", func() bool {
-		must(t, sender.Publish("y", nil))
+	rig.Check(t, err)
+	rig.Await(t, "the subscriptions reach the other server", func() bool {
+		rig.Check(t, sender.Publish("y", nil))
 		_, err := heard.NextMsg(100 * time.Millisecond)
 		return err == nil
 	})
 	for range 50 {
-		must(t, sender.Publish("x", nil), sender.Publish("y", nil), ping())
-		_, err := heard.NextMsg(patience)
-		must(t, err)
+		rig.Check(t, sender.Publish("x", nil), sender.Publish("y", nil), ping())
+		_, err := heard.NextMsg(rig.Patience)
+		rig.Check(t, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestStrangersDoNotFillTheLog: somebody without a cookie connects to both ports again and again,
@@ -29,7 +30,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+			if err := conn.SetDeadline(time.Now().Add(rig.Patience)); err != nil {
 				t.Fatal(err)
 			}
 			_, _ = conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // find waits for a text in the node's log that matches the pattern. It returns
@@ -19,7 +21,7 @@ import (
 func (n *target) find(pattern string) []string {
 	n.t.Helper()
 	var found []string
-	eventually(n.t, "the node says "+pattern, func() bool {
+	rig.Await(n.t, "the node says "+pattern, func() bool {
 		found = regexp.MustCompile(pattern).FindStringSubmatch(n.said())
 		return found != nil
 	})
@@ -29,7 +31,7 @@ func (n *target) find(pattern string) []string {
 func number(t *testing.T, text string) int {
 	t.Helper()
 	n, err := strconv.Atoi(text)
-	must(t, err)
+	rig.Check(t, err)
 	return n
 }
 
@@ -46,9 +48,9 @@ func TestAppOfAnotherUser(t *testing.T) {
 	}, "; ")+`"]}`)
 	n.start()
 	home, err := exec.Command("sh", "-c", "echo ~nobody").Output()
-	must(t, err)
+	rig.Check(t, err)
 	groups, err := exec.Command("id", "-Gn", "nobody").Output()
-	must(t, err)
+	rig.Check(t, err)
 	want := fmt.Sprintf("%d daemon %s of nobody nobody nobody %s", nobody, strings.TrimSpace(string(groups)), strings.TrimSpace(string(home)))
 	if ids := n.find("ids (.*) end")[0]; ids != want {
 		t.Errorf("the app runs as %q, want %q", ids, want)
@@ -64,13 +66,13 @@ func TestAppOfAnotherUser(t *testing.T) {
 		t.Errorf("another user reads the login of the app: %q, %v", out, err)
 	}
 
-	must(t, syscall.Kill(warden, syscall.SIGKILL), n.cmd.Process.Kill())
+	rig.Check(t, syscall.Kill(warden, syscall.SIGKILL), n.Cmd.Process.Kill())
 	defer func() {
 		if t.Failed() {
 			_ = syscall.Kill(-app, syscall.SIGKILL)
 		}
 	}()
-	eventually(t, "the app has died with node and warden", func() bool { return !alive(app) && !alive(child) })
+	rig.Await(t, "the app has died with node and warden", func() bool { return !alive(app) && !alive(child) })
 }
 
 func TestUnknownUser(t *testing.T) {
@@ -86,7 +88,7 @@ func TestOnlyRootChangesUser(t *testing.T) {
 	needRoot(t)
 	n := newTarget(t, `{user: daemon, command: [sleep, "1000"]}`)
 	data := filepath.Join(n.dir, "data")
-	must(t, os.Chmod(filepath.Dir(n.dir), 0o711), os.Mkdir(data, 0o700), os.Chown(data, nobody, nobody))
+	rig.Check(t, os.Chmod(filepath.Dir(n.dir), 0o711), os.Mkdir(data, 0o700), os.Chown(data, nobody, nobody))
 	refusesToStart(t, n, "app web: ", nodeUser+"="+strconv.Itoa(nobody))
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it,
@@ -24,7 +25,7 @@ import (
 func TestRequestsForVotersTakeTurns(t *testing.T) {
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
-	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(patience))
+	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Patience)
 	defer cancel()
 	var asking sync.WaitGroup
 	var reports atomic.Int32

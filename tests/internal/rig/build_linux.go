@@ -49,7 +49,7 @@ var builds sync.Map
 // stays in bin/test, so that the tests of all packages share one run of the linker.
 func Build(t testing.TB, pkg string) string {
 	t.Helper()
-	program := Path(filepath.Join("bin/test", path.Base(strings.TrimSuffix(pkg, "/v2"))))
+	program := Path(filepath.Join("bin/test", strings.TrimSuffix(pkg, "/v2")))
 	once, _ := builds.LoadOrStore(pkg, sync.OnceValue(func() error {
 		return errors.Join(dependOn(root, pkg), compile(root, pkg, program))
 	}))
@@ -122,6 +122,26 @@ func Overlay(t testing.TB, files map[string]string) string {
 	list := filepath.Join(dir, "overlay.json")
 	Check(t, err, os.WriteFile(list, table, 0o600))
 	return "-overlay=" + list
+}
+
+// RegentWithClock returns a regent whose wall clock is wrong by shift, an expression for a number of
+// seconds. The source of one more file for Go's package time declares what the expression needs.
+func RegentWithClock(t testing.TB, shift, source string) string {
+	t.Helper()
+	goroot, err := output(root, "go", "env", "GOROOT")
+	dir := filepath.Join(strings.TrimSpace(goroot), "src", "time")
+	text, errRead := os.ReadFile(filepath.Join(dir, "time.go"))
+	Check(t, err, errRead)
+	const now = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n"
+	if strings.Count(string(text), now) != 1 {
+		t.Fatal("this version of Go has another time.Now: the test can't change it")
+	}
+	program := Path(fmt.Sprintf("bin/test/clock-%.4x/regent", sha256.Sum256([]byte(source))))
+	Check(t, dependOn(root, "./cmd/regent"), compile(root, "./cmd/regent", program, Overlay(t, map[string]string{
+		filepath.Join(dir, "time.go"):         strings.Replace(string(text), now, now+"\tsec += "+shift+"\n", 1),
+		filepath.Join(dir, "regent_shift.go"): source,
+	})))
+	return program
 }
 
 // Source returns a new directory with the files of a commit, or only with those below some paths.

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -20,15 +21,24 @@ func NATS(t testing.TB, o *server.Options) *server.Server {
 	if o.StoreDir == "" {
 		o.StoreDir = t.TempDir()
 	}
+	s, err := ServeNATS(o)
+	Check(t, err)
+	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
+	return s
+}
+
+// ServeNATS is for a server that many tests share. The caller must shut it down.
+func ServeNATS(o *server.Options) (*server.Server, error) {
 	o.Host, o.NoSigs, o.NoLog = "127.0.0.1", true, true
 	s, err := server.NewServer(o.Clone())
-	Check(t, err)
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(Patience) {
-		t.Fatal("the NATS server does not start")
+	if err != nil {
+		return nil, err
 	}
-	return s
+	if s.Start(); !s.ReadyForConnections(Patience) {
+		s.Shutdown()
+		return nil, errors.New("the NATS server does not start")
+	}
+	return s, nil
 }
 
 // Connect connects to a NATS server. The connection outlasts restarts of the server.

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/regent/regent/tests/port"
@@ -65,6 +66,20 @@ func StartServers(t testing.TB, additions string) (servers []*Server) {
 func (s *Server) Write(conf string) {
 	s.T.Helper()
 	Check(s.T, os.WriteFile(s.Conf, []byte(conf), 0o600))
+}
+
+// Reload replaces a text in the configuration, and waits until the server has read it.
+func (s *Server) Reload(old, text string) {
+	s.T.Helper()
+	conf, err := os.ReadFile(s.Conf)
+	if err != nil || !strings.Contains(string(conf), old) {
+		s.T.Fatalf("the configuration of %s has no\n%s\n%v", s.Name, old, err)
+	}
+	reloads := func() int { return strings.Count(s.Stderr(), "Reloaded server configuration") }
+	before := reloads()
+	s.Write(strings.Replace(string(conf), old, text, 1))
+	s.Signal(syscall.SIGHUP)
+	Await(s.T, s.Name+" has read its configuration", func() bool { return reloads() > before })
 }
 
 // NATSServer returns the path of nats-server, in the version that regent embeds.

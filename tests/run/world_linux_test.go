@@ -12,58 +12,42 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/tests/leftover"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
-const (
-	lease    = 4 * time.Second  // a busy machine can still renew it
-	patience = 40 * time.Second // for something that must happen, if speed does not matter
-)
+const lease = 4 * time.Second // a busy machine can still renew it
 
 var (
 	long = flag.Bool("long", false, "run the long forms of the tests, which take minutes")
 
-	binDir    string // has the program regent
-	sharedURL string // the NATS of all tests that don't need their own
+	// sharedURL is the NATS of all tests that don't need their own. On a new server, the first
+	// candidate waits for a lease.
+	sharedURL string
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	check(flag.Set("test.parallel", "24")) // the tests mostly wait
+	check(flag.Set("test.parallel", "16")) // the tests mostly wait
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		if signal.Ignored(s) { // children would inherit that
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	var err error
-	binDir, err = os.MkdirTemp("", "regent-run-")
+	dir, err := os.MkdirTemp("", "regent-run-")
 	check(err)
-	defer func() { _ = os.RemoveAll(binDir) }()
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", binDir, "github.com/regent/regent/cmd/regent")
-	build.Stderr = os.Stderr
-	check(build.Run())
-	shared := startNATS(server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: binDir})
+	defer func() { _ = os.RemoveAll(dir) }()
+	shared, err := rig.ServeNATS(&server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: dir})
+	check(err)
 	defer shared.Shutdown()
 	sharedURL = shared.ClientURL()
 	m.Run()
 }
-
-// dependOnSources keeps "go test" from using a cached result after a change of the program. It notices only the files
-// that a test reads.
-var dependOnSources = sync.OnceFunc(func() {
-	for _, dir := range []string{"bus", "cmd/regent", "kv", "manager/run/foreground", "manager/singleton/campaign", "policy/candidate"} {
-		_, err := os.ReadDir("../../" + dir)
-		check(err)
-	}
-})
 
 func check(err error) {
 	if err != nil {
@@ -71,21 +55,10 @@ func check(err error) {
 	}
 }
 
-func startNATS(o server.Options) *server.Server {
-	o.Host, o.NoSigs = "127.0.0.1", true
-	s, err := server.NewServer(&o)
-	check(err)
-	if s.Start(); !s.ReadyForConnections(patience) {
-		log.Panic("NATS does not start")
-	}
-	return s
-}
-
 // world is the directory and the environment of one test. $NAME is the name of its singleton.
 type world struct {
 	*testing.T
-	dir       string
-	env       []string
+	*rig.Host
 	run       string // the beginning of a candidate's command line
 	processes []*process
 }
@@ -103,19 +76,14 @@ eval "${2:-exec sleep 1000}"
 // newWorld makes the test parallel. The end of the test kills all its processes, and fails if two copies have run at once.
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	dependOnSources()
-	w := &world{T: t, dir: t.TempDir(), run: fmt.Sprintf("regent run $NAME --lease %v ", lease)}
-	w.env = []string{"HOME=" + w.dir, "TMPDIR=" + w.dir, "PATH=" + binDir + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
+	w := &world{T: t, Host: rig.NewHost(t), run: fmt.Sprintf("regent run $NAME --lease %v ", lease)}
+	w.Env = []string{"HOME=" + w.Dir, "TMPDIR=" + w.Dir, "PATH=" + filepath.Dir(w.Program) + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
 	w.write("app", app)
-	leftover.RemoveAfter(t)
 	t.Cleanup(func() {
 		if overlaps := w.read("overlaps"); overlaps != "" {
 			t.Errorf("another copy was still running at these starts:\n%s", overlaps)
 		}
 		if t.Failed() {
-			for _, p := range slices.CompactFunc(w.processes, func(a, b *process) bool { return a.line == b.line && a.stdout()+a.stderr() == b.stdout()+b.stderr() }) {
-				t.Logf("pid %d: %s\n%.2000s%s", p.pid, p.line, p.stdout(), p.stderr())
-			}
 			t.Logf("starts:\n%s", w.read("starts"))
 		}
 		w.await("all processes are gone", func() bool {
@@ -134,7 +102,7 @@ func (w *world) living() (pids []int) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			if dir, _ := os.Readlink("/proc/" + e.Name() + "/cwd"); dir == w.dir {
+			if dir, _ := os.Readlink("/proc/" + e.Name() + "/cwd"); dir == w.Dir {
 				pids = append(pids, pid)
 			}
 		}
@@ -144,41 +112,24 @@ func (w *world) living() (pids []int) {
 
 // ownNATS gives the world a new server. It also returns the options for a restart.
 func (w *world) ownNATS(o server.Options) (*server.Server, server.Options) {
-	if o.Port == 0 {
-		o.Port = port.Free(w, 1)[0]
-	}
-	if o.StoreDir == "" {
-		o.StoreDir = w.TempDir()
-	}
-	s := startNATS(o)
-	w.Cleanup(s.Shutdown)
-	w.env = append(w.env, "NATS_URL="+s.ClientURL())
+	s := rig.NATS(w.T, &o)
+	w.Env = append(w.Env, "NATS_URL="+s.ClientURL())
 	return s, o
 }
 
 func (w *world) write(name, text string) {
 	syscall.ForkLock.RLock() // a child that inherits the open file would make it "busy" for exec
 	defer syscall.ForkLock.RUnlock()
-	check(os.MkdirAll(filepath.Dir(filepath.Join(w.dir, name)), 0o700))
-	check(os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o700))
+	check(os.MkdirAll(filepath.Dir(filepath.Join(w.Dir, name)), 0o700))
+	check(os.WriteFile(filepath.Join(w.Dir, name), []byte(text), 0o700))
 }
 
 func (w *world) read(name string) string {
-	text, _ := os.ReadFile(filepath.Join(w.dir, name))
+	text, _ := os.ReadFile(filepath.Join(w.Dir, name))
 	return string(text)
 }
 
-func (w *world) await(what string, ok func() bool) { w.Helper(); w.poll(what, 50*time.Millisecond, ok) }
-
-func (w *world) poll(what string, pauseMax time.Duration, ok func() bool) {
-	w.Helper()
-	for deadline, pause := time.Now().Add(patience), pauseMax/16; !ok(); pause = min(2*pause, pauseMax) {
-		if time.Now().After(deadline) {
-			w.Fatalf("not within %v: %s", patience, what)
-		}
-		time.Sleep(pause)
-	}
-}
+func (w *world) await(what string, ok func() bool) { w.Helper(); rig.Await(w.T, what, ok) }
 
 func (w *world) awaitText(text func() string, pattern string) {
 	w.Helper()
@@ -190,9 +141,9 @@ func (w *world) awaitText(text func() string, pattern string) {
 func (w *world) shows(line, pattern string) {
 	w.Helper()
 	re := regexp.MustCompile(pattern)
-	w.poll(line+" shows "+pattern, time.Second, func() bool {
-		p := w.start(line)
-		return p.wait() == 0 && re.MatchString(p.stdout())
+	rig.AwaitSeeing(w.T, line+" shows "+pattern, func() (string, bool) {
+		r := rig.Run(w.T, w.shell(line))
+		return r.Out + r.ErrOut, r.Code == 0 && re.MatchString(r.Out)
 	})
 }
 
@@ -206,35 +157,24 @@ func (w *world) must(line string) *process {
 
 // process is a shell that has replaced itself by the first command of a line.
 type process struct {
-	w    *world
-	line string
-	file string
-	pid  int
-	code int
-	done chan struct{}
+	*rig.Process
+	w *world
+}
+
+func (w *world) shell(line string) *exec.Cmd {
+	cmd := w.Command("sh", "-c", "exec "+line)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return cmd
 }
 
 func (w *world) start(line string) *process {
-	p := &process{w: w, line: line, file: fmt.Sprint("process", len(w.processes)), done: make(chan struct{})}
-	cmd := exec.Command("sh", "-c", fmt.Sprintf("exec >%s.out 2>%[1]s.err; exec %s", p.file, line))
-	cmd.Dir, cmd.Env, cmd.SysProcAttr = w.dir, w.env, &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	check(cmd.Start())
-	p.pid, w.processes = cmd.Process.Pid, append(w.processes, p)
-	go func() {
-		_ = cmd.Wait()
-		p.code = cmd.ProcessState.ExitCode()
-		close(p.done)
-	}()
+	p := &process{rig.Start(w.T, w.shell(line)), w}
+	w.processes = append(w.processes, p)
 	return p
 }
 
-func (p *process) stdout() string { return p.w.read(p.file + ".out") }
-func (p *process) stderr() string { return p.w.read(p.file + ".err") }
-
 // name returns the beginning of a candidate's name.
-func (p *process) name() string { return fmt.Sprintf("pid%d@", p.pid) }
-
-func (p *process) signal(s syscall.Signal) { p.w.Helper(); p.w.signal(s, p.pid) }
+func (p *process) name() string { return fmt.Sprintf("pid%d@", p.PID) }
 
 func (w *world) signal(s syscall.Signal, pids ...int) {
 	w.Helper()
@@ -247,26 +187,16 @@ func (w *world) signal(s syscall.Signal, pids ...int) {
 
 func (p *process) says(pattern string) *process {
 	p.w.Helper()
-	p.w.awaitText(p.stderr, pattern)
+	p.w.awaitText(p.Stderr, pattern)
 	return p
-}
-
-func (p *process) wait() int {
-	p.w.Helper()
-	select {
-	case <-p.done:
-	case <-time.After(patience):
-		p.w.Fatalf("does not end: %s", p.line)
-	}
-	return p.code
 }
 
 // exits checks the exit code and the standard error.
 func (p *process) exits(code int, pattern string) {
 	p.w.Helper()
 	want := regexp.MustCompile(pattern)
-	if p.wait() != code || !want.MatchString(p.stderr()) && !want.MatchString(slowNotice.ReplaceAllString(p.stderr(), "")) {
-		p.w.Fatalf("%s\nhas ended with %d, want %d and %q:\n%s", p.line, p.code, code, pattern, p.stderr())
+	if got := p.Wait(); got != code || !want.MatchString(p.Stderr()) && !want.MatchString(rig.WithoutSlowNotices(p.Stderr())) {
+		p.w.Fatalf("%s\nhas ended with %d, want %d and %q:\n%s", p, got, code, pattern, p.Stderr())
 	}
 }
 
@@ -337,6 +267,3 @@ func (w *world) awaitEnd(pid int) {
 	w.Helper()
 	w.await(fmt.Sprint("the end of process ", pid), func() bool { return state(pid) == "" })
 }
-
-// slowNotice matches the lines that a candidate adds on a busy machine.
-var slowNotice = regexp.MustCompile(`(?m)^regent: .*(waiting for JetStream|runs here now).*\n`)

@@ -80,6 +80,7 @@ type Conn struct {
 	current      atomic.Pointer[serverInfo] // the server of the main connection. It is a copy, because nats.go holds its lock while it dials
 	wanted       atomic.Pointer[url.URL]    // the server for the next attempt to reconnect; nil: any
 	servers      atomic.Pointer[[]string]   // see SetServers
+	dialed       atomic.Pointer[net.Conn]   // the latest socket
 	greeting     atomic.Pointer[[]string]   // the addresses in the latest greeting; see greetedConn
 }
 
@@ -101,7 +102,12 @@ func Dial(ctx context.Context, a cred.Access, o Options) (*Conn, error) {
 	c.keyless.Store(o.Keyless)
 	c.servers.Store(new(a.URLs()))
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, c.cancel) // ctx cancels attempts only while Dial runs
+	stop := context.AfterFunc(ctx, func() { // ctx cancels attempts only while Dial runs
+		c.cancel()
+		if conn := c.dialed.Load(); conn != nil {
+			_ = (*conn).SetDeadline(time.Now()) // nats.go would wait for a silent server until connectMax
+		}
+	})
 	if err := c.connect(ctx); err != nil {
 		c.cancel()
 		return nil, err
@@ -250,10 +256,13 @@ func (f dialFunc) Dial(network, addr string) (net.Conn, error) { return f(networ
 
 func (c *Conn) dialTCP(network, addr string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: connectMax}).DialContext(c.ctx, network, addr)
-	if err == nil && c.access.Embedded {
-		conn = &greetedConn{Conn: conn, named: &c.greeting}
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	if c.dialed.Store(&conn); c.access.Embedded {
+		return &greetedConn{Conn: conn, named: &c.greeting}, nil
+	}
+	return conn, nil
 }
 
 // setKey makes the next attempt use the key of the current cookie.

@@ -157,9 +157,20 @@ func (t *target) dial(ctx context.Context, user cred.User) (*client, error) {
 	return nil, refusal
 }
 
+// derivedKeys is the result of cookieSource.authorities. With a weak cookie that takes seconds on a slow
+// machine. So a command derives the keys once, and before its time to reach a server begins.
+type derivedKeys struct {
+	cookie, next *cred.Authority
+	err          error
+}
+
 // connect finds the servers in the first of these: --server, --context, $NATS_URL, the URL in the directory of
 // --creds, the nodes on this machine.
 func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
+	var keys derivedKeys
+	if !t.login.HasLogin() && (t.server != "" || t.context == "") {
+		keys.cookie, keys.next, keys.err = t.cookie.authorities(t.cluster)
+	}
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	local, localURLs, err := localNodes(t.cluster)
@@ -169,9 +180,9 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	case t.server == "" && t.context != "":
 		err = c.dialContext()
 	case t.namedServer() != "":
-		err = c.dialServers(ctx, t.login.At(t.namedServer()), user)
+		err = c.dialServers(ctx, t.login.At(t.namedServer()), keys, user)
 	case err == nil:
-		err = c.dialLocal(ctx, localURLs, user)
+		err = c.dialLocal(ctx, localURLs, keys, user)
 	}
 	if err != nil {
 		return nil, err
@@ -239,7 +250,7 @@ func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 
 // dialLocal connects to the servers that the nodes on this machine use. A node that is not a voter turns to another
 // server when its own dies. The command then begins again with that server.
-func (c *client) dialLocal(ctx context.Context, urls []string, user cred.User) error {
+func (c *client) dialLocal(ctx context.Context, urls []string, keys derivedKeys, user cred.User) error {
 	attempt, cancel := context.WithCancel(ctx)
 	changed := make(chan []string, 1)
 	go func() {
@@ -251,17 +262,17 @@ func (c *client) dialLocal(ctx context.Context, urls []string, user cred.User) e
 			}
 		}
 	}()
-	err := c.dialServers(attempt, c.login.At(urls...), user)
+	err := c.dialServers(attempt, c.login.At(urls...), keys, user)
 	cancel()
 	if err != nil && len(changed) > 0 {
-		return c.dialLocal(ctx, <-changed, user)
+		return c.dialLocal(ctx, <-changed, keys, user)
 	}
 	return err
 }
 
 // dialServers connects with the given login. If no login is set, it tries the cookie, and then connects
 // anonymously.
-func (c *client) dialServers(ctx context.Context, a cred.Access, user cred.User) error {
+func (c *client) dialServers(ctx context.Context, a cred.Access, keys derivedKeys, user cred.User) error {
 	a, err := a.Checked()
 	if err != nil {
 		return c.dialError(err)
@@ -270,7 +281,7 @@ func (c *client) dialServers(ctx context.Context, a cred.Access, user cred.User)
 	if a.HasLogin() {
 		return c.dialError(c.use(bus.Dial(ctx, a, o)))
 	}
-	cookie, next, err := c.cookie.authorities(c.cluster)
+	cookie, next, err := keys.cookie, keys.next, keys.err
 	switch {
 	case errors.Is(err, os.ErrNotExist) && c.namedServer() != "":
 		c.warn("no cookie and no --creds: connecting without credentials", "")

@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 )
@@ -40,7 +41,7 @@ func newCookieCreds() *cobra.Command {
 		Short: "Make a login for somebody without the cookie, or for other NATS clients",
 		Long: `Makes a login from the cookie. The login is a directory with the files url, creds, ca, cert and
 key (mode 0600), or a context of the nats CLI. The file "url" has the servers from --server or
-NATS_URL, or else all voters that are up.
+NATS_URL, or else all voters.
 
 With --role and --name, the login is for a person or a program. The cluster must be running.
   viewer    sees status and history
@@ -231,7 +232,7 @@ func (f *credsCommand) findServers(ctx context.Context) (cred.Access, error) {
 	}
 	a, voters, err := f.tryCookie(ctx, urls)
 	if len(voters) > 0 {
-		urls = voters
+		urls = append(voters, f.storedVoters(ctx, a.At(voters...))...)
 	}
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
@@ -248,7 +249,7 @@ func isLoopback(addr string) bool {
 
 const tryCookieMax = 3 * time.Second
 
-// tryCookie logs in with the cookie. If a voter answers, it also returns the URLs of all voters.
+// tryCookie logs in with the cookie. If a voter answers, it also returns the URLs that this voter announces.
 func (f *credsCommand) tryCookie(ctx context.Context, urls []string) (a cred.Access, voters []string, err error) {
 	cookie, next, err := f.cookie.authorities(f.cluster)
 	if err != nil {
@@ -277,4 +278,27 @@ func (f *credsCommand) tryCookie(ctx context.Context, urls []string) (a cred.Acc
 		voters = conn.NATS().Servers()
 	}
 	return a, voters, err
+}
+
+// storedVoters returns the URLs in the cluster's list of voters, or none without a quorum. A server itself
+// announces only the voters to which it has a connection at this moment.
+func (f *credsCommand) storedVoters(ctx context.Context, a cred.Access) (urls []string) {
+	ctx, cancel := context.WithTimeout(ctx, reachMax)
+	defer cancel()
+	conn, err := bus.Dial(ctx, a.WithCookie(a.Cookie(), cred.Cluster), bus.Options{Name: clientName})
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	store := kv.Assume(conn.NATS(), kv.Options{Cluster: f.cluster, Node: clientName, AttemptMax: kv.SlowLink})
+	for ok := true; ok; ok = bus.Sleep(ctx, retryPause) { // the store may be changing its leader
+		if roster, _, err := store.ReadRoster(ctx); err == nil {
+			for _, seat := range roster.Seats {
+				urls = append(urls, "tls://"+seat.Client)
+			}
+			return urls
+		}
+	}
+	warnf(f.command, "the list of voters can't be read, so the login names only the voters that are up")
+	return nil
 }

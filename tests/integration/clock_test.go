@@ -4,9 +4,6 @@ package integration
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +30,6 @@ var clockShift = func() (sec int64) {
 	return sign * sec
 }()
 `
-
 
 // TestWrongDates: the dates of the machines are wrong by decades, and outside the validity of the
 // certificates. The cluster must still form, fail over and take over, since no decision uses the

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/roletable"
 )
@@ -106,6 +108,12 @@ func TestRevokedLogin(t *testing.T) {
 	}
 	if code := follows.Wait(); code != 4 {
 		t.Errorf("what alice was following ends with %d:\n%s", code, follows.Stderr())
+	}
+	running["n3@lxw"].Kill()
+	m.Until("n3 is down", urls["n1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK && d.Nodes[2].State == status.NodeDown })
+	m.Must("cookie", "creds", "--dir", "later")
+	if servers := m.Read("later/url"); strings.Count(servers, "tls://") != 3 {
+		t.Errorf("while a voter is down, a login names only these servers: %s", servers)
 	}
 	for _, n := range nodes {
 		running[n].Kill()

@@ -583,7 +583,9 @@ func exitFor(err error, external bool) Exit {
 // clock is the time of this host: CLOCK_BOOTTIME where the system has it.
 type clock struct{}
 
-func (clock) Now() machine.Instant { return machine.Instant(samehost.Boottime()) }
+var boottime = samehost.Boottime // a test in virtual time replaces it
+
+func (clock) Now() machine.Instant { return machine.Instant(boottime()) }
 
 func (clock) Wall() int64 { return time.Now().UnixMilli() }
 

@@ -294,10 +294,12 @@ func TestBrokenBatchEndsConnection(t *testing.T) {
 
 // pipe delivers frames to one System, in order, on a separate goroutine.
 type pipe struct {
-	to chan []byte
+	to     chan []byte
+	frames atomic.Int64
 }
 
 func (p *pipe) Send(_ node.Name, b []byte) error {
+	p.frames.Add(1)
 	p.to <- slices.Clone(b)
 	return nil
 }
@@ -310,14 +312,16 @@ func BenchmarkSend(b *testing.B) { benchmarkSend(b, defaultPace) }
 // BenchmarkSendAlone is like BenchmarkSend, without batches.
 func BenchmarkSendAlone(b *testing.B) { benchmarkSend(b, unbatched) }
 
-func benchmarkSend(b *testing.B, p pace) {
-	ctx, cancel := context.WithCancel(b.Context())
-	toB, toA := &pipe{make(chan []byte, 1<<15)}, &pipe{make(chan []byte, 1<<15)}
+// piped returns a System, and a process on another node that replies to each call. Both run until the test ends.
+func piped(t testing.TB, p pace) (from *System, to PID, frames func() int64) {
+	ctx := t.Context()
+	toB, toA := &pipe{to: make(chan []byte, 1<<15)}, &pipe{to: make(chan []byte, 1<<15)}
 	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
 	system := func(n node.Name, out, in *pipe) *System {
 		s, err := New(Options{Node: n, RunID: "run1", Transport: out, pace: &p, Mailbox: Mailbox{Messages: 1 << 20, Bytes: 1 << 30}})
 		if err != nil {
-			b.Fatal(err)
+			t.Fatal(err)
 		}
 		running.Go(func() { s.Run(ctx) })
 		running.Go(func() {
@@ -332,8 +336,7 @@ func benchmarkSend(b *testing.B, p pace) {
 		})
 		return s
 	}
-	from, to := system(n1, toB, toA), system(n2, toA, toB)
-	pid, err := to.Go(func(ctx context.Context, self *Self) error {
+	to, err := system(n2, toA, toB).Go(func(ctx context.Context, self *Self) error {
 		for {
 			m, err := self.Receive(ctx)
 			if err != nil {
@@ -345,8 +348,14 @@ func benchmarkSend(b *testing.B, p pace) {
 		}
 	})
 	if err != nil {
-		b.Fatal(err)
+		t.Fatal(err)
 	}
+	return system(n1, toB, toA), to, func() int64 { return toA.frames.Load() + toB.frames.Load() }
+}
+
+func benchmarkSend(b *testing.B, p pace) {
+	ctx := b.Context()
+	from, pid, _ := piped(b, p)
 	var dest Dest = pid
 	var message any = Raw(make([]byte, 100))
 	b.ReportAllocs()
@@ -358,6 +367,4 @@ func benchmarkSend(b *testing.B, p pace) {
 	if _, err := Call[Payload](ctx, from, pid, nil); err != nil { // the reply shows that all earlier messages have arrived
 		b.Fatal(err)
 	}
-	cancel()
-	running.Wait()
 }

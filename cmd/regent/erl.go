@@ -19,7 +19,7 @@ func newErl() *cobra.Command {
 -setcookie, -hidden and -eval. You can give -config several times, and leave off ".config".
 All flags of "regent node" work too, with two dashes.
 
--eval understands application:start/1,2, stop/1, takeover/2, permit/2, load/1,
+-eval understands application:start/1,2, stop/1, takeover/2, permit/2, load/1,2,
 ensure_all_started/1 and net_kernel:connect_node/1, joined by commas. The node
 makes these calls one after the other once it is up. If a call fails,
 the node logs the error and continues with the next call.

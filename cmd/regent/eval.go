@@ -11,13 +11,15 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-const evalList = "application:start/1,2, stop/1, takeover/2, permit/2, load/1, ensure_all_started/1 and net_kernel:connect_node/1, joined by commas"
+const evalList = "application:start/1,2, stop/1, takeover/2, permit/2, load/1,2, ensure_all_started/1 and net_kernel:connect_node/1, joined by commas"
 
 // evalCall is one function call in an -eval expression.
 type evalCall struct {
@@ -25,6 +27,8 @@ type evalCall struct {
 	Ensure bool      // ensure_all_started: an app that is already started is no error
 	Node   node.Name // for connect_node/1, which has no Command
 	Text   string    // source text
+
+	Distribution *manager.Distribution // for load/2
 }
 
 // evalArity has the number of arguments of each function.
@@ -33,7 +37,7 @@ var evalArity = map[string]int{
 	"application:stop":               1,
 	"application:takeover":           2,
 	"application:permit":             2,
-	"application:load":               1,
+	"application:load":               1, // and an optional term: see distribution
 	"application:ensure_all_started": 1,
 	"net_kernel:connect_node":        1,
 }
@@ -129,15 +133,43 @@ func (r *evalReader) call() (c evalCall, err error) {
 			return c, err
 		}
 	}
+	if ahead := *r; c.Verb == machine.VerbLoad && ahead.next() == "," {
+		r.next()
+		if c.Distribution, err = r.distribution(c.App); err != nil {
+			return c, fmt.Errorf("%w: %w", manager.ErrBadDistribution, err)
+		}
+	}
 	err = r.take(")")
 	c.Text = r.expr[start:r.end]
 	return c, err
+}
+
+// distribution reads the second argument of application:load/2. It is an entry of the key "distributed".
+func (r *evalReader) distribution(app policy.App) (*manager.Distribution, error) {
+	ahead, begin := *r, r.end
+	for !slices.Contains([]string{")", ""}, ahead.next()) {
+		r.end = ahead.end
+	}
+	p, err := config.ParseParam("kernel", "distributed", "["+r.expr[begin:r.end]+"]")
+	if err != nil {
+		return nil, err
+	}
+	c, err := config.LoadWithParams(nil, nil, []config.Param{p})
+	if all, ok := errors.AsType[config.Diagnostics](err); ok {
+		return nil, errors.New(all[0].Message)
+	}
+	if len(c.Specs) != 1 || c.Specs[0].App != app || c.Specs[0].Timeout == policy.Infinite {
+		return nil, fmt.Errorf("expected {%s, Nodes} or {%[1]s, Milliseconds, Nodes}", app)
+	}
+	return &manager.Distribution{Timeout: time.Duration(c.Specs[0].Timeout), Nodes: c.Specs[0].Groups}, nil
 }
 
 // evalNode is the node on which -eval runs.
 type evalNode interface {
 	// Call sends a command to the node and waits for the answer.
 	Call(ctx context.Context, c machine.Command) error
+	// LoadDistributed sets where an app may run.
+	LoadDistributed(ctx context.Context, a policy.App, d manager.Distribution) error
 	// View returns the status of the cluster as the node sees it.
 	View() *machine.Status
 }
@@ -158,6 +190,9 @@ func runEval(ctx context.Context, n evalNode, calls []evalCall, failed func(eval
 func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 	if c.Node != "" {
 		return awaitPeer(ctx, n, c.Node)
+	}
+	if c.Distribution != nil {
+		return n.LoadDistributed(ctx, c.App, *c.Distribution)
 	}
 	cmd := c.Command
 	cmd.AtBoot = true // like --start: the command stays valid as long as the node runs

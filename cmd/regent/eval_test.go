@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"regexp"
 	"testing"
 	"testing/synctest"
 
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -70,7 +72,9 @@ func TestEvalErrorsShowTheirPosition(t *testing.T) {
 		"application:permit(a)":              "column 21: expected ',' but found )",
 		"application:permit(a, maybe)":       "column 23: expected true or false but found maybe",
 		"application:takeover(a)":            "column 23: expected ',' but found )",
-		"application:load(a, {a, [n@h]})":    "column 19: expected ')' but found ,",
+		"application:load(a, {b, [n@h]})":    "column 19: bad distribution spec: expected {a, Nodes} or {a, Milliseconds, Nodes}",
+		"application:load(a, {a, []})":       "column 19: bad distribution spec: the list of nodes is empty: the app could run nowhere",
+		"application:load(a, {a, [n@h]}":     "column 31: expected ')' but found the end",
 		"net_kernel:connect_node(node2)":     `column 25: invalid node name "node2": no host part, expected name@host`,
 		"application:start(a);":              "column 21: expected a comma or the end but found ;",
 		"application:start(a). b":            "column 23: expected a comma or the end but found b",
@@ -111,6 +115,11 @@ func (f *fakeNode) Call(_ context.Context, c machine.Command) error {
 	return nil
 }
 
+func (f *fakeNode) LoadDistributed(_ context.Context, a policy.App, d manager.Distribution) error {
+	f.told = append(f.told, fmt.Sprintf("distribute %s %v %v", a, d.Timeout, d.Nodes))
+	return nil
+}
+
 func (f *fakeNode) View() *machine.Status { return &f.status }
 
 func evaluate(t *testing.T, n *fakeNode, expr string) (failures []string) {
@@ -134,6 +143,20 @@ func TestEvalContinuesAfterAFailure(t *testing.T) {
 	want := []string{"start a  false", "start a  false", "takeover b permanent false", "permit b  true", "stop c  false"}
 	if !reflect.DeepEqual(n.told, want) {
 		t.Errorf("told %q, want %q", n.told, want)
+	}
+}
+
+// A-5
+func TestEvalLoadWithADistribution(t *testing.T) {
+	n := &fakeNode{}
+	failures := evaluate(t, n, "application:load(a, {a, 500, [n1@h, {'n2@h', n3@h}]}), application:load('b-c', {'b-c', [n1@h]}).")
+	if want := []string{"distribute a 500ms [[n1@h] [n2@h n3@h]]", "distribute b-c 0s [[n1@h]]"}; failures != nil || !reflect.DeepEqual(n.told, want) {
+		t.Errorf("told %q, want %q; failures %q", n.told, want, failures)
+	}
+	for _, bad := range []string{"{a, infinity, [n@h]}", "{a, -1, [n@h]}", "{a, [n@h, n@h]}", "{a, [n@h]}, {b, [n@h]}", "{a, [n@h]", "a", ""} {
+		if _, err := parseEval("application:load(a, " + bad + ")"); !errors.Is(err, manager.ErrBadDistribution) {
+			t.Errorf("%q: %v", bad, err)
+		}
 	}
 }
 

@@ -171,6 +171,7 @@ type App struct {
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
 
 	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
+	Overlap        bool // a file says "takeover: overlap", which acts as "exclusive"
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -224,8 +225,8 @@ func (a *App) keys() []key {
 // policy.Spec, which spec.go fills, prints and compares.
 func (a *App) specKeys() []key {
 	return []key{
-		{"takeover", takeoverMode(&a.Takeover),
-			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays."},
+		{"takeover", takeoverMode(a),
+			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays. `overlap` acts as `exclusive`, with a warning."},
 		{"failback", failback(&a.Failback), ""},
 		{"on_crash_loop", crashLoop(a),
 			"After `restart.max` restarts, the app moves to its next node, stops in the whole cluster, or [ends its node](apps.md#what-happens-when-an-app-crashes)."},

@@ -273,14 +273,3 @@ func signal(dst *string) field {
 	f := oneOf(dst, "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "ABRT", "ALRM", "PIPE", "WINCH", "KILL")
 	return f.before(func(_ *decoder, v *tree.Value) { v.Text = strings.TrimPrefix(v.Text, "SIG") })
 }
-
-func takeoverMode(dst *policy.TakeoverMode) field {
-	return oneOf(dst, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
-		if v.Text == "overlap" { // OTP overlaps instances during a takeover, so users may try this value
-			e := d.errorf(v.At, "takeover overlap does not exist: regent never runs two copies of an app")
-			e.Hint = "remove the key, or write takeover: exclusive (the old copy stops, then the new one starts); " +
-				"docs/state.md says how the new one gets its state"
-			v.Text = string(policy.Exclusive) // avoids a second error
-		}
-	})
-}

@@ -189,3 +189,8 @@ func (p *Self) MonitorGroup(group string) []PID {
 	p.subscribe(topic{group: group}, 1)
 	return p.s.members(group)
 }
+
+// DemonitorGroup ends MonitorGroup (OTP: pg:demonitor/1).
+func (p *Self) DemonitorGroup(group string) {
+	p.s.locked(func() { p.subscribe(topic{group: group}, 0) })
+}

@@ -70,7 +70,9 @@ func (c *conn) receive(f *frame, size int) {
 	case f.op == opProbe, f.number > next: // the other node has sent more than has arrived
 		c.s.stats.Lost++
 		c.reset(ConnectionClosed)
-	case f.number == next: // a lower number is a repeated frame
+	case f.number < next:
+		c.s.stats.Repeated++
+	default:
 		c.received = position{next, c.received.bytes + uint64(size)}
 		c.dispatch(f)
 	}

@@ -82,6 +82,7 @@ func (s *System) receiver(f *frame) *Self {
 func (c *conn) onSend(f *frame) {
 	p := c.s.receiver(f)
 	if p == nil {
+		c.s.stats.NoProcess++
 		return
 	}
 	if crowded := p.deliver(Msg{c.pid(f.from), f.payload}); crowded {
@@ -97,6 +98,7 @@ func (p *Self) deliver(m Message) (crowded bool) {
 	dropped, crowded := p.box.put(m)
 	for _, m := range dropped {
 		p.s.stats.Dropped++
+		p.dropped++
 		if p.box.limit.Full == FullExit {
 			p.terminate(MailboxFull)
 		} else if r, ok := m.(*Request); ok {
@@ -104,6 +106,14 @@ func (p *Self) deliver(m Message) (crowded bool) {
 		}
 	}
 	return crowded
+}
+
+// Waiting returns how many messages are in the mailbox, and how many were dropped because it was full.
+func (p *Self) Waiting() (waiting int, dropped uint64) {
+	p.s.locked(func() { dropped = p.dropped })
+	p.box.mu.Lock()
+	defer p.box.mu.Unlock()
+	return len(p.box.queue) - p.box.head, dropped
 }
 
 // Receive returns the oldest message. If there is none, it waits. The error is the cause of ctx, or

@@ -55,6 +55,9 @@ type Options struct {
 	Names   Names        // stores the global names; nil: no global names
 	Logger  *slog.Logger // nil: no log
 
+	// Deprecated: Use RunID.
+	Life RunID
+
 	pace *pace // nil: defaultPace
 }
 
@@ -95,6 +98,7 @@ type System struct {
 // New returns a System. The caller must keep Run running, pass all frames to Receive, and pass news
 // about other nodes to Heard and Lost.
 func New(o Options) (*System, error) {
+	o.RunID = cmp.Or(o.RunID, o.Life)
 	o.Suspicion = cmp.Or(max(o.Suspicion, 0), 750*time.Millisecond)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.pace = cmp.Or(o.pace, &defaultPace)
@@ -195,6 +199,8 @@ type Stats struct {
 	Stale       uint64 // frames of ended or unknown connections
 	Lost        uint64 // connections that ended because a frame was missing
 	Dropped     uint64 // messages dropped because a mailbox was full
+	Repeated    uint64 // frames that came twice
+	NoProcess   uint64 // messages to processes that don't exist
 }
 
 // Stats returns the counts so far.

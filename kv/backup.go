@@ -36,7 +36,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 
 // belongsToItsBucket reports whether a key would be wrong in any other bucket.
 func belongsToItsBucket(key string) bool {
-	return key == identityKey || key == probeKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix)
+	return key == identityKey || key == probeKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || strings.HasPrefix(key, handoverPrefix)
 }
 
 // Restored says what Restore did with one key.

@@ -15,6 +15,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -76,6 +77,7 @@ type Store struct {
 	prefix  string // subject prefix of all keys
 
 	singletons watchedSingletons
+	handovers  sync.Map // key → the message that Watch has seen last
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -118,6 +119,7 @@ func (w *watch) load(ctx context.Context) error {
 		w.identity = identityOf(snap.created, r.ID)
 		w.store.floor.Store(uint64(r.Floor))
 	}
+	w.store.handovers.Clear()
 	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
 		w.add(&v, key, snap.newest[key])
@@ -129,6 +131,9 @@ func (w *watch) load(ctx context.Context) error {
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
 	w.store.singletons.add(key, m)
+	if strings.HasPrefix(key, handoverPrefix) {
+		w.store.handovers.Store(key, m)
+	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, m.record(k))
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
@@ -77,6 +78,7 @@ type apps struct {
 	otherFiles string // directory for the NATS logins of commands that run as another user
 	runners    map[policy.App]run.Runner
 	pool       *osproc.Pool
+	handovers  *handover.Carrier
 
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
@@ -236,6 +238,7 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.opts.Config.KillGrace(app.Name, g.lease), Checks: app.Checks}
+			r.Handovers, r.Overlap = a.handovers, a.overlapReporter(app)
 			r.Abort = func(reason error) { a.abort(app.Name, reason) }
 			r.Cleanup = addCleanup(func(line string) { a.log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
@@ -249,6 +252,7 @@ func (a *apps) makeRunners(g *guard, logins *appLogins) {
 // print writes a line of an app to the node's own log.
 func (a *apps) print(l Line) {
 	if a.output != nil {
+		l.Stderr = l.Stream == "stderr" //lint:ignore SA1019 old programs read it
 		a.output(l)
 	} else {
 		a.log.Info("output", "app", string(l.App), "epoch", l.Epoch, "stream", l.Stream, "line", l.Text)
@@ -323,7 +327,7 @@ func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
 		return login, err
 	})
 	s.NATS = &run.NATS{
-		URL: strings.Join(l.urls(), ","), Inbox: rights.Inbox, Store: rights.Store,
+		URL: strings.Join(l.urls(), ","), Inbox: rights.Inbox, Store: rights.Store, Stream: rights.Store, //lint:ignore SA1019 old programs read Stream
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
 	}
 	return nil

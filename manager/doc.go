@@ -89,6 +89,8 @@ type (
 	PrepStopper = run.PrepStopper
 	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1).
 	Stopper = run.Stopper
+	// Predecessor is an Application that passes its state to its successor. See docs/state.md.
+	Predecessor = run.Predecessor
 
 	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.
 	ClusterStatus = status.Document

@@ -28,10 +28,11 @@ import (
 // down or lost is decided in policy/machine/storeloss.go.
 
 const (
-	historyOpenMax = 5 * time.Second        // timeout of one attempt to open or create the history
-	externalWait   = 10 * time.Second       // how long the node waits for an external NATS that may still be starting
-	firstLeaderMax = time.Second            // how long the first request waits for a leader; then the node says why it waits
-	askStoreMax    = 400 * time.Millisecond // timeout of an optional query
+	historyOpenMax  = 5 * time.Second        // timeout of one attempt to open or create the history
+	externalWait    = 10 * time.Second       // how long the node waits for an external NATS that may still be starting
+	firstLeaderMax  = time.Second            // how long the first request waits for a leader; then the node says why it waits
+	handoverWaitMax = time.Second            // longest delay of a release or a start for the state that an app hands over
+	askStoreMax     = 400 * time.Millisecond // timeout of an optional query
 )
 
 // store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish

@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/firstrelease"
+	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/samehost"
@@ -151,6 +152,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
 		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.singletonConflict,
+		BeforeWrite: n.apps.handovers.BeforeWrite,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
@@ -327,6 +329,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 		n.appLogins = &appLogins{urls: n.seat.urls, authority: n.cookies.authority}
 	}
 	n.apps.abort = (&aborter{node: n, custom: n.opts.Abort}).abort
+	n.apps.handovers = handover.New(func() (handover.Store, error) { return n.store.bucket() }, min(n.plan.lease.Request/2, handoverWaitMax), n.log)
 	n.onClose(n.apps.prepare(n.guard, n.appLogins))
 	return nil
 }

@@ -101,6 +101,11 @@ type Options struct {
 	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
 	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
 	Abort func(reason string)
+
+	// Deprecated: Use the fields of NATS that have these names.
+	Server, Creds, JetStream, InboxPrefix string
+	// Deprecated: Use NATS.
+	Access Access
 }
 
 // StartRequest is an app to start. See StartApp.
@@ -142,6 +147,9 @@ func (o *Options) complete() (err error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Config == nil {
 		return errors.New("no configuration")
+	}
+	if err := o.forwardDeprecated(); err != nil {
+		return err
 	}
 	if o.Config.Watchdog != "" && (o.Warden == WardenOff || o.Shared || runtime.GOOS != "linux") {
 		return errors.New("a watchdog needs Linux and a warden. Remove the key watchdog, or don't use --warden off")

@@ -92,6 +92,12 @@ func (t Time) UTC() time.Time {
 	return time.UnixMilli(int64(t)).UTC()
 }
 
+// IsZero reports whether the time is unset.
+func (t Time) IsZero() bool { return t == 0 }
+
+// Format is like time.Time.Format, in UTC.
+func (t Time) Format(layout string) string { return t.UTC().Format(layout) }
+
 // Add returns the time d after t.
 func (t Time) Add(d time.Duration) Time { return t + Time(d.Milliseconds()) }
 

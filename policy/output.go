@@ -14,6 +14,9 @@ type Line struct {
 	Epoch  Epoch     `json:"epoch"`
 	Stream string    `json:"stream"` // "stdout", "stderr", or "regent" for a note about dropped lines
 	Text   string    `json:"line"`   // any bytes except a newline
+
+	// Deprecated: Use Stream. Stderr is set only for manager.Options.Output.
+	Stderr bool `json:"-"`
 }
 
 // LogQuery selects lines from the log that one node keeps for an app.

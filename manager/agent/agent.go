@@ -55,7 +55,7 @@ type Metrics interface {
 	CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Dependencies connect an Agent to NATS, processes and the disk. All fields are required.
+// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite are required.
 type Dependencies struct {
 	Store    Store
 	Journal  *Journal
@@ -68,6 +68,9 @@ type Dependencies struct {
 	Prove    func(policy.SessionRecord) bool             // true: all processes of that session are certainly gone
 	Conflict func(policy.App) string                     // why the app must not start; empty: it may
 	KillAt   func(machine.Instant)                       // tells the warden and the kernel when to kill this process; 0: never
+
+	// BeforeWrite is called before each write of a record, outside of the loop. It must return soon.
+	BeforeWrite func(context.Context, policy.Record)
 }
 
 // Store has the cluster's records. Package kv explains the methods.

@@ -243,6 +243,9 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 }
 
 func (l *loop) write(ctx context.Context, a machine.Write) {
+	if l.BeforeWrite != nil {
+		l.BeforeWrite(ctx, a.Write.Record)
+	}
 	ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
 	defer cancel()
 	begun := l.opts.Clock.Now()

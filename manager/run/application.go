@@ -13,8 +13,8 @@ import (
 // start makes a new value.
 //
 // The callbacks run in OTP's order: Start, then the start phases. When the app ends, PrepStop is
-// called, then Run returns, then Stop is called. After a kill, a failed start or a stop during the
-// start, PrepStop and Stop are not called.
+// called, then Run returns, then HandOver and Stop are called. After a kill, a failed start or a stop
+// during the start, these three are not called.
 //
 // A panic in a callback counts as an error, with the stack in its text. A panic in a goroutine that
 // the app has started ends the process, as in any Go program.
@@ -59,6 +59,13 @@ type Stopper interface {
 	Stop(ctx context.Context) error
 }
 
+// Predecessor is an Application that passes its state to its successor, which gets it as Start.Payload. The node
+// calls HandOver after Run has returned and before Stop. ctx is as for Stop. The node reports an error, and
+// then passes nothing on. The state may have at most policy.HandoverMax bytes.
+type Predecessor interface {
+	HandOver(ctx context.Context) (state []byte, err error)
+}
+
 // Func makes an Application of one function. The app is started when the function is called, and
 // ended when it returns. The context and the result are those of Run.
 func Func(run func(ctx context.Context, s Start) error) Application {
@@ -88,6 +95,14 @@ type Start struct {
 	// the cluster uses an external NATS, or if the configuration does not mention the app or turns its
 	// login off.
 	NATS *NATS `json:"-"`
+	// Payload is the state that the instance of the previous epoch has handed over: see Predecessor. It is
+	// nil if there is none, for example because that machine has died. Only apps in Go get it.
+	Payload []byte `json:"-"`
+
+	// Deprecated: Use StartType.
+	Kind policy.StartType `json:"-"`
+	// Deprecated: Provisional is always false, because instances never overlap.
+	Provisional bool `json:"-"`
 }
 
 // NATS has the connection data for the app's own account in the cluster's NATS. The account is
@@ -103,4 +118,7 @@ type NATS struct {
 	Token func() (string, error)
 	Sign  func(nonce []byte) ([]byte, error)
 	TLS   func() *tls.Config
+
+	// Deprecated: Use Store.
+	Stream string
 }

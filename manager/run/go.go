@@ -35,6 +35,19 @@ type Go struct {
 	// Abort must end this process at once and not return. It is called when a killed app has not
 	// returned in time. The reason wraps the cause of the kill. nil means os.Exit(1).
 	Abort func(reason error)
+	// Handovers carries the state between the instances of a distributed app. It may be nil.
+	Handovers Handovers
+	// Overlap is set for an app with "takeover: overlap". If Start fails in a takeover, Overlap gets the error, and
+	// the app is made and started once more, as in a failover.
+	Overlap func(failure error)
+}
+
+// Handovers carries the state of a Predecessor to the instance of the next epoch.
+type Handovers interface {
+	// Inherit returns Start.Payload. expected says that the app is a Predecessor itself.
+	Inherit(ctx context.Context, app policy.App, epoch policy.Epoch, expected bool) []byte
+	// Leave is called at the end of each instance that has started. The state may be nil.
+	Leave(app policy.App, epoch policy.Epoch, state []byte)
 }
 
 // Start implements Runner.
@@ -55,7 +68,11 @@ func (g Go) Start(s Start) *Instance {
 		if err := a.startWith(g); err != nil {
 			return Result{}, err
 		}
-		return a.awaitEnd(), nil
+		result, state := a.awaitEnd()
+		if g.Handovers != nil && s.Epoch > 0 {
+			g.Handovers.Leave(s.App, s.Epoch, state)
+		}
+		return result, nil
 	})
 }
 
@@ -99,8 +116,7 @@ func (a *goApp) startWith(g Go) error {
 				return err
 			}
 		}
-		a.app = g.New()
-		return a.app.Start(a.ctx, a.start)
+		return a.callStart(g)
 	})
 	if err != nil {
 		return err
@@ -120,6 +136,19 @@ func (a *goApp) startWith(g Go) error {
 		}
 	}
 	return err
+}
+
+func (a *goApp) makeAndStart(g Go) error {
+	a.app, a.start.Kind = g.New(), a.start.StartType
+	if g.Handovers != nil && a.start.Epoch > 0 { // a local app has no epoch, and no successor
+		_, handsOver := a.app.(Predecessor)
+		_, returnsPayload := a.app.(payloadStopper)
+		a.start.Payload = g.Handovers.Inherit(a.ctx, a.start.App, a.start.Epoch, handsOver || returnsPayload)
+		if a.untilKill.Err() != nil { // the node may have lost its right while Inherit waited
+			return context.Cause(a.ctx)
+		}
+	}
+	return a.app.Start(a.ctx, a.start)
 }
 
 func (a *goApp) runPhases() error {
@@ -153,8 +182,8 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 }
 
 // awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,
-// waits for Run, and calls Stop.
-func (a *goApp) awaitEnd() Result {
+// waits for Run, and calls HandOver and Stop. It also returns the state that the app hands over.
+func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	began := time.Now()
 	exit := Result{Started: true, Normal: true, Reason: "stopped"}
 	select {
@@ -165,7 +194,7 @@ func (a *goApp) awaitEnd() Result {
 		if err != nil {
 			exit.Normal, exit.Cause.Kind, exit.Reason = false, status.ExitError, ended+" with an error: "+err.Error()
 		}
-		a.instance.Stop() // the stop timeout also limits the last two callbacks
+		a.instance.Stop() // the stop timeout also limits the last callbacks
 	}
 	unlessKilled := func(name string, callback func() error) {
 		if a.instance.Killed() != nil {
@@ -180,13 +209,24 @@ func (a *goApp) awaitEnd() Result {
 	}
 	a.cancel(ErrStopped)
 	<-a.result
-	if app, ok := a.app.(Stopper); ok {
+	if app, ok := a.app.(Predecessor); ok {
+		unlessKilled("HandOver", func() (err error) {
+			if state, err = app.HandOver(a.untilKill); err != nil {
+				state = nil
+			}
+			return err
+		})
+	}
+	switch app := a.app.(type) {
+	case Stopper:
 		unlessKilled("Stop", func() error { return app.Stop(a.untilKill) })
+	case payloadStopper:
+		unlessKilled("Stop", func() (err error) { state, err = app.Stop(a.untilKill); return err })
 	}
 	if a.instance.Killed() != nil {
-		return Result{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}
+		return Result{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}, nil
 	}
-	return exit
+	return exit, state
 }
 
 // call runs a callback in a new goroutine, and turns a panic or a Goexit into an error. The channel

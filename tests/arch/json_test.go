@@ -53,6 +53,7 @@ var messages = map[string]string{
 	"record app, as the demo reads":    "cmd/regent/demo record",
 	"record config":                    "policy SpecRecord",
 	"record config with groups":        "kv groupSpec",
+	"record handover":                  "policy Handover",
 	"record identity":                  "kv identityRecord",
 	"record logins":                    "kv loginsRecord",
 	"record name":                      "kv GlobalName",

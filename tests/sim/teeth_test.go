@@ -724,6 +724,12 @@ var packageTeeth = []tooth{
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},
 	}},
+	{name: "handover: a state reaches later epochs", pkg: "manager/internal/handover", by: "TestStateSkipsNoEpoch", edits: []edit{
+		{"policy/handover.go", "epoch != h.Epoch+1", "epoch <= h.Epoch"},
+	}},
+	{name: "handover: a state is published before the release", pkg: "manager/internal/handover", by: "TestStateOfAnEarlierInstanceOfTheEpochIsNeverPublished", edits: []edit{
+		{"policy/handover.go", " && rec.App.Owner.Empty()", ""},
+	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestDamagedIdentityIsRepaired", edits: []edit{
 		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: cmp.Or(uuid.NewString(), found.ID)"},
 	}},

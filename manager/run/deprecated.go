@@ -1,0 +1,26 @@
+package run
+
+import (
+	"context"
+
+	"github.com/regent/regent/policy"
+)
+
+// This file supports apps that were written before version 0.1.0.
+
+// payloadStopper is the earlier form of Stopper and Predecessor in one method.
+type payloadStopper interface {
+	Stop(ctx context.Context) (payload []byte, err error)
+}
+
+// callStart makes the app and calls Start. With Go.Overlap, the app may fail because it expects that its
+// predecessor still runs. Such an app knows how to start without a predecessor, but only in a failover.
+func (a *goApp) callStart(g Go) error {
+	err := a.makeAndStart(g)
+	if err != nil && g.Overlap != nil && a.start.StartType == policy.StartTakeover && a.ctx.Err() == nil {
+		g.Overlap(err)
+		a.start.StartType = policy.StartFailover
+		err = a.makeAndStart(g)
+	}
+	return err
+}

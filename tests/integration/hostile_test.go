@@ -229,7 +229,7 @@ func (m *mallory) capture() {
 // hostileLease is the lease of the attacked cluster.
 const hostileLease = 3 * time.Second
 
-var long = flag.Bool("long", false, "run TestWrongDates, TestHostile and TestUpgrade, too")
+var long = flag.Bool("long", false, "run TestWrongDates and TestHostile, too")
 
 // TestHostile runs all attacks on one cluster, the harmless ones first.
 func TestHostile(t *testing.T) {

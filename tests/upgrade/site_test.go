@@ -111,31 +111,33 @@ func (s *site) awaitCopies() {
 	})
 }
 
-// run is one instance of web.
+// run is one instance of an app.
 type run struct {
 	node  string
 	epoch policy.Epoch
 }
 
-// runs returns the instances so far. It fails the test if two have overlapped, or if an epoch has fallen.
-func (s *site) runs() (all []run) {
-	s.T.Helper()
-	for line := range strings.Lines(s.Read("web")) {
+// runsIn returns the instances in the log of the program pulse. It fails the test if two have overlapped, or if an epoch has fallen.
+func runsIn(t *testing.T, log string) (all []run) {
+	t.Helper()
+	for line := range strings.Lines(log) {
 		words := strings.Fields(line)
 		if !strings.HasSuffix(line, "\n") {
 			break
 		}
 		epoch, err := strconv.ParseUint(words[2], 10, 64)
-		rig.Check(s.T, err)
+		rig.Check(t, err)
 		switch r := (run{words[1], policy.Epoch(epoch)}); {
 		case len(all) == 0 || r.epoch > all[len(all)-1].epoch:
 			all = append(all, r)
 		case r != all[len(all)-1]:
-			s.T.Fatalf("%v has run after %v", r, all)
+			t.Fatalf("%v has run after %v", r, all)
 		}
 	}
 	return all
 }
+
+func (s *site) runs() []run { return runsIn(s.T, s.Read("web")) }
 
 // epoch returns the highest epoch with which web has run.
 func (s *site) epoch() policy.Epoch {

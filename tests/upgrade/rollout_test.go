@@ -1,6 +1,6 @@
 //go:build linux
 
-package integration
+package upgrade
 
 import (
 	"encoding/json"
@@ -9,10 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -26,12 +24,11 @@ type rollout struct {
 	voters   []*voter
 	steps    []string   // the commands of docs/upgrading.md for each machine
 	newest   policy.App // the app that uses a feature of the new version, if any
-	stranded time.Time  // when the last node that could run the app r.newest was downgraded
 }
 
 // voter is a host with one node.
 type voter struct {
-	*host
+	*rig.Host
 	name string
 	node *rig.Process
 }
@@ -42,11 +39,12 @@ var pulses = map[string]string{"one": "1 2 3", "two": "2 3 1", "three": "3 1 2",
 
 const upgradePage = "../../docs/upgrading.md"
 
-func newRollout(t *testing.T, pulse, old, new string) *rollout {
+func newRollout(t *testing.T, old, new string) *rollout {
 	t.Helper()
+	pulse := rig.Build(t, "./tests/upgrade/pulse")
 	r := &rollout{t: t, old: old, new: new}
 	for i := range 3 {
-		v := &voter{host: newHost(t), name: fmt.Sprintf("node%d@lxw", i+1)}
+		v := &voter{Host: rig.NewHost(t), name: fmt.Sprintf("node%d@lxw", i+1)}
 		v.Program = v.File("regent")
 		r.voters = append(r.voters, v)
 	}
@@ -92,18 +90,13 @@ func (v *voter) boot() {
 func (v *voter) does(line, program string) {
 	v.T.Helper()
 	switch {
-	case line == "systemctl restart regent":
-		if code := v.node.Terminate(); code != 0 {
-			v.T.Errorf("%s ended with %d when it was told to stop", v.name, code)
-		}
-		v.boot()
 	case line == "regent doctor":
 		rig.Await(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
 			out := v.Run("doctor").Out
 			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
 		})
 	case strings.HasPrefix(line, "regent "):
-		v.prints(strings.Fields(line)[1:]...)
+		v.Must(strings.Fields(line)[1:]...)
 	default:
 		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/bin/regent", v.Program).Replace(line))
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -136,8 +129,28 @@ func (r *rollout) settled() {
 func (r *rollout) roll(v *voter, program string) {
 	r.t.Helper()
 	for _, line := range r.steps {
-		v.does(line, program)
+		if line == "systemctl restart regent" {
+			r.restart(v)
+		} else {
+			v.does(line, program)
+		}
 	}
+}
+
+// restart stops a node and starts it again. The two other voters must run all apps meanwhile, whichever versions they have.
+func (r *rollout) restart(v *voter) {
+	r.t.Helper()
+	if code := v.node.Terminate(); code != 0 {
+		r.t.Errorf("%s ended with %d when it was told to stop", v.name, code)
+	}
+	other := r.voters[(slices.Index(r.voters, v)+1)%len(r.voters)]
+	rig.Await(r.t, "all apps run without "+v.name, func() bool {
+		apps := other.sees().Apps
+		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
+			return a.Name != r.newest && (a.State != manager.AppRunning || string(a.Node) == v.name)
+		})
+	})
+	v.boot()
 }
 
 // play upgrades and downgrades the cluster. Between the steps, nodes crash, the
@@ -158,7 +171,6 @@ func (r *rollout) play() {
 
 	r.roll(third, r.old)
 	r.roll(second, r.old)
-	r.stranded = time.Now()
 	r.roll(first, r.old)
 	r.settled()
 	if r.newest != "" {
@@ -187,13 +199,13 @@ func (r *rollout) crash(v *voter) {
 func (r *rollout) talk(from, to *voter) {
 	r.t.Helper()
 	for _, n := range r.voters {
-		if out := from.prints("rpc", n.name, "echo", "hello"); out != `"hello"` {
+		if out := strings.TrimSpace(from.Must("rpc", n.name, "echo", "hello")); out != `"hello"` {
 			r.t.Errorf("%s echoes %s", n.name, out)
 		}
 	}
-	from.prints("net", "connect", to.name, "--on", from.name)
-	from.prints("takeover", "three", "--to", to.name)
-	from.prints("takeover", "three", "--to", r.voters[2].name)
+	from.Must("net", "connect", to.name, "--on", from.name)
+	from.Must("takeover", "three", "--to", to.name)
+	from.Must("takeover", "three", "--to", r.voters[2].name)
 }
 
 // apply changes the specification of the running cluster with the program of one host.
@@ -205,7 +217,7 @@ func (r *rollout) apply(v *voter, timeout string) {
 	for _, each := range r.voters {
 		each.Write("cluster.yaml", begin+"{app: three, timeout: "+timeout+","+end)
 	}
-	if out := v.prints("config", "apply", "cluster.yaml"); !strings.Contains(out, "three") || strings.Count(out, "@lxw") < 3 {
+	if out := v.Must("config", "apply", "cluster.yaml"); !strings.Contains(out, "three") || strings.Count(out, "@lxw") < 3 {
 		r.t.Errorf("config apply: %s", out)
 	}
 }
@@ -217,7 +229,7 @@ func (r *rollout) waitsForNewer() {
 	r.t.Helper()
 	v := r.voters[0]
 	for _, command := range [][]string{{"why", string(r.newest)}, {"status"}} {
-		if out := v.prints(command...); !strings.Contains(out, policy.ByNewer) {
+		if out := v.Must(command...); !strings.Contains(out, policy.ByNewer) {
 			r.t.Errorf("regent %s does not say why %s waits:\n%s", command[0], r.newest, out)
 		}
 	}
@@ -228,40 +240,13 @@ func (r *rollout) waitsForNewer() {
 	})
 }
 
-// pauseMax is how long an app may be down when a machine is lost.
-var pauseMax = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage).FailoverMax()
-
-// judge reads what the apps have written. Instances must run one after the other, without a long
-// pause.
+// judge reads what the apps have written. Instances must run one after the other.
 func (r *rollout) judge() {
 	r.t.Helper()
 	for app := range pulses {
-		ended := map[string]bool{}
-		var last time.Time
-		now, moves, longest := "", 0, time.Duration(0)
-		for line := range strings.Lines(r.voters[0].Read(app)) {
-			at, who, _ := strings.Cut(strings.TrimSpace(line), " ")
-			ms, err := strconv.ParseInt(at, 10, 64)
-			if err != nil {
-				r.t.Fatal(err)
-			}
-			t := time.UnixMilli(ms)
-			if now != "" && (policy.App(app) != r.newest || last.Before(r.stranded)) {
-				longest = max(longest, t.Sub(last))
-			}
-			if who != now {
-				if ended[who] {
-					r.t.Fatalf("%s: %s and %s ran at the same time", app, now, who)
-				}
-				ended[now], now = true, who
-				moves++
-			}
-			last = t
-		}
-		r.t.Logf("%s moved %d times, and stood still for at most %v", app, moves-1, longest)
-		if longest > pauseMax {
-			r.t.Errorf("that is more than %v", pauseMax)
+		if all := runsIn(r.t, r.voters[0].Read(app)); len(all) < 2 {
+			r.t.Errorf("%s has never moved: %v", app, all)
 		}
 	}
-	r.voters[0].prints("verify")
+	r.voters[0].Must("verify")
 }

@@ -1,59 +1,32 @@
 //go:build linux
 
-package integration
+package upgrade
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// TestUpgrade upgrades and downgrades running clusters, following
-// docs/upgrading.md. It pairs this version with an older one (see baseline) and
-// with a simulated future one.
-func TestUpgrade(t *testing.T) {
-	if !*long {
-		t.Skip("SKIPPED: builds the programs of three versions: make upgrade")
+// These tests upgrade and downgrade running clusters, following docs/upgrading.md.
+
+func TestRolloutFromRelease(t *testing.T) {
+	t.Parallel()
+	for _, r := range rig.Releases[1:] { // the first release can't run beside a later one
+		t.Run(r.Name, func(t *testing.T) {
+			t.Parallel()
+			newRollout(t, rig.Release(t, r.Commit), rig.Regent(t)).play()
+		})
 	}
-	present, pulse := rig.Regent(t), rig.BuildIn(t, rig.Path("."), "./tests/upgrade/pulse")
-	t.Run("from the last format", func(t *testing.T) {
-		t.Parallel()
-		newRollout(t, pulse, baseline(t), present).play()
-	})
-	t.Run("to a newer version", func(t *testing.T) {
-		t.Parallel()
-		r := newRollout(t, pulse, present, newerProgram(t))
-		r.newest = "fresh"
-		r.play()
-	})
 }
 
-// baseline builds the program of the last commit that changed a format.
-func baseline(t *testing.T) string {
-	t.Helper()
-	git := func(args ...string) string {
-		cmd := exec.Command("git", args...)
-		cmd.Dir = "../.."
-		out, err := cmd.Output()
-		if err != nil {
-			t.Skipf("SKIPPED: the program of the last format can't be built without the history of the source: git %v: %v", args, err)
-		}
-		return strings.TrimSpace(string(out))
-	}
-	commit := git("log", "-1", "--format=%H", "--", "tests/upgrade/FORMAT")
-	if commit == "" {
-		t.Skip("SKIPPED: no commit has tests/upgrade/FORMAT")
-	}
-	dir := t.TempDir()
-	git("archive", "--output="+filepath.Join(dir, "source.tar"), commit)
-	if out, err := exec.Command("tar", "-x", "-f", filepath.Join(dir, "source.tar"), "-C", dir).CombinedOutput(); err != nil {
-		t.Fatalf("tar: %v\n%s", err, out)
-	}
-	return rig.BuildIn(t, dir, "./cmd/regent")
+func TestRolloutToNewerVersion(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, rig.Regent(t), newerProgram(t))
+	r.newest = "fresh"
+	r.play()
 }
 
 // inNewer lists source edits that simulate a future version. They add unknown
@@ -83,13 +56,9 @@ var inNewer = map[string][][2]string{
 // newerProgram builds regent with the edits in inNewer.
 func newerProgram(t *testing.T) string {
 	t.Helper()
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
 	files := map[string]string{}
 	for name, edits := range inNewer {
-		path := filepath.Join(root, name)
+		path := rig.Path(name)
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -102,5 +71,5 @@ func newerProgram(t *testing.T) string {
 			files[path] = strings.Replace(files[path], e[0], e[1], 1)
 		}
 	}
-	return rig.BuildIn(t, root, "./cmd/regent", rig.Overlay(t, files), "-ldflags", "-X main.release=v99.0.0")
+	return rig.BuildIn(t, rig.Path("."), "./cmd/regent", rig.Overlay(t, files), "-ldflags", "-s -w -X main.release=v99.0.0")
 }

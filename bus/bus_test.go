@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func heartbeatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
@@ -205,6 +206,9 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 }
 
 func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")

@@ -313,10 +313,15 @@ func TestAddressesFromAStrangerAreNotDialed(t *testing.T) {
 	listen := func(serve func(net.Conn)) string {
 		return port.Serve(t, func(conn net.Conn) { serve(conn); _ = conn.Close() })
 	}
-	var greeted, trapped atomic.Bool
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var greeted atomic.Int32
+	var trapped atomic.Bool
 	trap := listen(func(net.Conn) { trapped.Store(true) })
 	stranger := listen(func(conn net.Conn) {
-		greeted.Store(true)
+		if greeted.Add(1) == 4 { // three whole rounds are over
+			cancel()
+		}
 		fmt.Fprintf(conn, "INFO {\"tls_required\":true,\"connect_urls\":[%q]}\r\n", trap)
 	})
 	cookie, _ := cred.NewCookie(testcookie.Of("stranger"), false)
@@ -324,9 +329,7 @@ func TestAddressesFromAStrangerAreNotDialed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	if _, err := Dial(ctx, keys.Access(cred.Cluster).At("tls://"+stranger), Options{}); err == nil || !greeted.Load() || trapped.Load() {
+	if _, err := Dial(ctx, keys.Access(cred.Cluster).At("tls://"+stranger), Options{}); err == nil || greeted.Load() < 4 || trapped.Load() {
 		t.Errorf("greeted: %v, dialed the stranger's address: %v, error: %v", greeted.Load(), trapped.Load(), err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func FuzzChangedNumbersRestoreTheText(f *testing.F) {
@@ -30,6 +31,9 @@ func FuzzChangedNumbersRestoreTheText(f *testing.F) {
 
 // A client must get each change, in order, with or without digests, and while its voter begins to send them.
 func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
 	voter, conn, sender := New(dial(t, s), "c", "voter@h", "p0"), dial(t, s), New(dial(t, s), "c", "other@h", "p1")
 	conn.access.Embedded = true
@@ -85,6 +89,9 @@ func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
 
 // A voter of an older version has no relay. Somebody who watches all subjects hides that from the client.
 func TestClientHearsOthersWithoutARelay(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
 	conn, sender, watcher := dial(t, s), New(dial(t, s), "c", "other@h", "p1"), dial(t, s).NATS()
 	if _, err := watcher.SubscribeSync("regent.>"); err != nil || watcher.Flush() != nil {
@@ -106,6 +113,9 @@ func TestClientHearsOthersWithoutARelay(t *testing.T) {
 
 // Over a narrow link, the answer to a hello takes seconds. Each further hello would fill the link even more.
 func TestClientWaitsForASlowHello(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
 	conn, voter := dial(t, s), dial(t, s).NATS()
 	hellos, err := voter.SubscribeSync(Cluster("c").hello("voter@h"))

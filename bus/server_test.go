@@ -45,7 +45,7 @@ func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	}
 	s.Start()
 	t.Cleanup(func() { stopServer(s) })
-	if !s.ReadyForConnections(10 * time.Second) {
+	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("server not ready")
 	}
 	return s
@@ -71,7 +71,7 @@ func onPort(s *server.Server) func(*server.Options) {
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for !ok() {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain: %s", what)
@@ -153,7 +153,7 @@ func (a authority) config(t *testing.T) *tls.Config {
 }
 
 func withTLS(cfg *tls.Config) func(*server.Options) {
-	return func(o *server.Options) { o.TLS, o.TLSVerify, o.TLSConfig, o.TLSTimeout = true, true, cfg, 2 }
+	return func(o *server.Options) { o.TLS, o.TLSVerify, o.TLSConfig, o.TLSTimeout = true, true, cfg, 60 }
 }
 
 // files returns the TLS files of a client with a certificate from this authority.

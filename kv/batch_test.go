@@ -5,10 +5,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/nats-io/nats-server/v2/server"
-
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/virtual"
 )
 
 type casResult struct {
@@ -31,32 +30,34 @@ func writeAll(t *testing.T, s *kv.Store, count int, write func(i int, app policy
 
 // Each write of a batch must have the outcome and the revision that it would have alone.
 func TestWritesInABatchStayIndependent(t *testing.T) {
-	const count = 300
-	nc := connect(t, []*server.Server{startServer(t)})
-	s := open(t, nc)
-	before := nc.Stats().InMsgs
-	created := writeAll(t, s, count, func(i int, app policy.App) policy.Write { return appWrite(app, 1, 0, fmt.Sprint("create", i)) })
-	if answers := nc.Stats().InMsgs - before; answers > count/4 {
-		t.Errorf("%d writes have needed %d answers", count, answers)
-	}
-	// Every tenth write is outdated, and every tenth repeats one that was applied.
-	second := writeAll(t, s, count, func(i int, app policy.App) policy.Write {
-		switch i % 10 {
-		case 0:
-			return appWrite(app, 2, 0, fmt.Sprint("outdated", i))
-		case 1:
-			return appWrite(app, 1, 0, fmt.Sprint("create", i))
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		const count = 300
+		nc := v.Link().Connect(t)
+		s := open(t, nc)
+		before := nc.Stats().InMsgs
+		created := writeAll(t, s, count, func(i int, app policy.App) policy.Write { return appWrite(app, 1, 0, fmt.Sprint("create", i)) })
+		if answers := nc.Stats().InMsgs - before; answers > count/4 {
+			t.Errorf("%d writes have needed %d answers", count, answers)
 		}
-		return appWrite(app, 2, created[i].rev, fmt.Sprint("claim", i))
+		// Every tenth write is outdated, and every tenth repeats one that was applied.
+		second := writeAll(t, s, count, func(i int, app policy.App) policy.Write {
+			switch i % 10 {
+			case 0:
+				return appWrite(app, 2, 0, fmt.Sprint("outdated", i))
+			case 1:
+				return appWrite(app, 1, 0, fmt.Sprint("create", i))
+			}
+			return appWrite(app, 2, created[i].rev, fmt.Sprint("claim", i))
+		})
+		for i, got := range second {
+			stored, err := s.Read(t.Context(), policy.AppKey(policy.App(fmt.Sprint("app", i))))
+			want := casResult{stored.Rev, policy.OutcomeOK}
+			if i%10 == 0 {
+				want = casResult{0, policy.OutcomeRefused}
+			}
+			if err != nil || got != want || created[i].outcome != policy.OutcomeOK || (stored.Rev == created[i].rev) != (i%10 < 2) {
+				t.Fatalf("app%d: created %+v, then %+v; stored at %d, %v", i, created[i], got, stored.Rev, err)
+			}
+		}
 	})
-	for i, got := range second {
-		stored, err := s.Read(t.Context(), policy.AppKey(policy.App(fmt.Sprint("app", i))))
-		want := casResult{stored.Rev, policy.OutcomeOK}
-		if i%10 == 0 {
-			want = casResult{0, policy.OutcomeRefused}
-		}
-		if err != nil || got != want || created[i].outcome != policy.OutcomeOK || (stored.Rev == created[i].rev) != (i%10 < 2) {
-			t.Fatalf("app%d: created %+v, then %+v; stored at %d, %v", i, created[i], got, stored.Rev, err)
-		}
-	}
 }

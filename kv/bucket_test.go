@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kvtest"
+	"github.com/regent/regent/tests/virtual"
 )
 
 // tryOpen opens the bucket of cluster "test" with a deadline.
@@ -24,13 +26,13 @@ func tryOpen(t *testing.T, nc *nats.Conn, within time.Duration, opts kv.Options)
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	opts.Cluster, opts.Attempt = "test", attempt
+	opts.Cluster, opts.Attempt = "test", cmp.Or(opts.Attempt, attemptAt(nc))
 	return kv.Open(ctx, nc, opts)
 }
 
 func jetStream(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 	t.Helper()
-	js, err := jetstream.New(nc)
+	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(max(attemptAt(nc), 5*time.Second)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,6 +40,7 @@ func jetStream(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 }
 
 func TestOrdinaryKVClientsCanUseTheBucket(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	write := appWrite("my@app", 1, 0, "id-1")
@@ -71,6 +74,7 @@ func TestOrdinaryKVClientsCanUseTheBucket(t *testing.T) {
 }
 
 func TestIdentityIsWrittenOnceAndKept(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	var stores [4]*kv.Store
 	var wg sync.WaitGroup
@@ -99,72 +103,77 @@ func TestIdentityIsWrittenOnceAndKept(t *testing.T) {
 }
 
 func TestDamagedIdentityIsRepaired(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
-	s := open(t, nc)
-	was := s.Identity()
-	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	garbage := func() error { _, err := bucket.PutString(t.Context(), "identity", "xyz"); return err }
-	for what, damage := range map[string]func() error{
-		"deleted": func() error { return bucket.Delete(t.Context(), "identity") },
-		"garbage": garbage,
-		"garbage as the cookie": func() error {
-			_, err := bucket.PutString(t.Context(), "identity", `{"v":1,"id":"00000000-0000-4000-8000-000000000000","cookie_fingerprint":"xyz"}`)
-			return err
-		},
-	} {
-		if err := damage(); err != nil {
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		s := open(t, nc)
+		was := s.Identity()
+		bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Ensure(t.Context()); err != nil || s.Identity() != was {
-			t.Errorf("%s: identity %q, was %q, %v", what, s.Identity(), was, err)
+		garbage := func() error { _, err := bucket.PutString(t.Context(), "identity", "xyz"); return err }
+		for what, damage := range map[string]func() error{
+			"deleted": func() error { return bucket.Delete(t.Context(), "identity") },
+			"garbage": garbage,
+			"garbage as the cookie": func() error {
+				_, err := bucket.PutString(t.Context(), "identity", `{"v":1,"id":"00000000-0000-4000-8000-000000000000","cookie_fingerprint":"xyz"}`)
+				return err
+			},
+		} {
+			if err := damage(); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Ensure(t.Context()); err != nil || s.Identity() != was {
+				t.Errorf("%s: identity %q, was %q, %v", what, s.Identity(), was, err)
+			}
 		}
-	}
-	for _, tt := range []struct {
-		what       string
-		remembered policy.Identity
-		same       bool
-	}{
-		{"a node that has restarted", was, true},
-		{"a node without a memory", "", false},
-		{"a node that knew another bucket of this name", "2026-01-02T15:04:05Z/other", false},
-	} {
-		if err := garbage(); err != nil {
-			t.Fatal(err)
+		for _, tt := range []struct {
+			what       string
+			remembered policy.Identity
+			same       bool
+		}{
+			{"a node that has restarted", was, true},
+			{"a node without a memory", "", false},
+			{"a node that knew another bucket of this name", "2026-01-02T15:04:05Z/other", false},
+		} {
+			if err := garbage(); err != nil {
+				t.Fatal(err)
+			}
+			id := open(t, nc, func(o *kv.Options) { o.Remembered = tt.remembered }).Identity()
+			if id == "" || (id == was) != tt.same {
+				t.Errorf("%s: identity %q, was %q", tt.what, id, was)
+			}
 		}
-		id := open(t, nc, func(o *kv.Options) { o.Remembered = tt.remembered }).Identity()
-		if id == "" || (id == was) != tt.same {
-			t.Errorf("%s: identity %q, was %q", tt.what, id, was)
-		}
-	}
+	})
 }
 
 // The bucket's identity record is damaged. A new node doesn't know the old identity, so it first gives
 // other nodes time to restore it.
 func TestNewNodeLetsOthersRepairTheIdentity(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
-	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
-	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := bucket.PutString(t.Context(), "identity", "xyz"); err != nil {
-		t.Fatal(err)
-	}
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	watching.Go(func() { _ = s.Watch(ctx, func(policy.View) {}) }) // ends with ctx
-	if id := open(t, nc).Identity(); id != s.Identity() {
-		t.Errorf("identity %q, was %q", id, s.Identity())
-	}
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
+		bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := bucket.PutString(t.Context(), "identity", "xyz"); err != nil {
+			t.Fatal(err)
+		}
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		watching.Go(func() { _ = s.Watch(ctx, func(policy.View) {}) }) // ends with ctx
+		if id := open(t, nc).Identity(); id != s.Identity() {
+			t.Errorf("identity %q, was %q", id, s.Identity())
+		}
+	})
 }
 
 // Somebody has deleted the bucket and created an empty one with the nats CLI.
 func TestHandMadeBucketIsReplaced(t *testing.T) {
+	t.Parallel()
 	for _, storage := range []jetstream.StorageType{jetstream.FileStorage, jetstream.MemoryStorage} {
 		t.Run(storage.String(), func(t *testing.T) {
 			srv := startServer(t)
@@ -205,17 +214,20 @@ func replaceByHand(t *testing.T, srv *server.Server, js jetstream.JetStream, sto
 }
 
 func TestLaggingServerCausesNoBucketDeletion(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
-	if _, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := tryOpen(t, nc, 2*time.Second, kv.Options{Current: func() bool { return false }}); err == nil {
-		t.Error("the bucket was replaced")
-	}
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		if _, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := tryOpen(t, nc, 2*time.Second, kv.Options{Current: func() bool { return false }}); err == nil {
+			t.Error("the bucket was replaced")
+		}
+	})
 }
 
 // The bucket has no identity record, and its limits are so tight that writes fail immediately or soon.
 func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
+	t.Parallel()
 	for name, limit := range map[string]func(*jetstream.StreamConfig){
 		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
 		"bytes":    func(c *jetstream.StreamConfig) { c.MaxBytes = 10 },
@@ -224,6 +236,7 @@ func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 		"history":  func(c *jetstream.StreamConfig) { c.DiscardNewPerSubject = true },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			nc := connect(t, []*server.Server{startServer(t)})
 			s, js := open(t, nc, func(o *kv.Options) { o.Recreate = true }), jetStream(t, nc)
 			stream, err := js.Stream(t.Context(), s.Stream())
@@ -251,6 +264,7 @@ func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 // If the bucket contains somebody else's keys, the nodes report the problem instead of replacing the
 // bucket.
 func TestWatchReportsWhyABucketIsUnusable(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t)
 	nc := connect(t, []*server.Server{srv})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
@@ -270,6 +284,7 @@ func TestWatchReportsWhyABucketIsUnusable(t *testing.T) {
 }
 
 func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	foreign, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", History: 5})
 	if err != nil {
@@ -300,6 +315,7 @@ func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
 
 // Another version may choose larger limits or other harmless settings for the bucket.
 func TestSettingsOfAnotherVersionAreAccepted(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	js := jetStream(t, nc)
@@ -326,6 +342,7 @@ func TestSettingsOfAnotherVersionAreAccepted(t *testing.T) {
 }
 
 func TestAnotherCookieIsRefused(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie}); err != nil {
 		t.Fatal(err)
@@ -341,6 +358,7 @@ func TestAnotherCookieIsRefused(t *testing.T) {
 }
 
 func TestBindDoesNotCreateTheBucket(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	if _, err := kv.Bind(t.Context(), nc, kv.Options{Cluster: "test"}); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("without a bucket: %v", err)
@@ -353,6 +371,7 @@ func TestBindDoesNotCreateTheBucket(t *testing.T) {
 }
 
 func TestOpenFailsWithoutJetStream(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
 	var waited []error
 	_, err := tryOpen(t, nc, patience, kv.Options{WaitFor: 200 * time.Millisecond, Waiting: func(err error) { waited = append(waited, err) }})
@@ -365,18 +384,20 @@ func TestOpenFailsWithoutJetStream(t *testing.T) {
 }
 
 func TestOpenFailsWithoutPermissions(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) {
 		o.Users = []*server.User{{Username: "u", Password: "p", Permissions: &server.Permissions{
 			Publish: &server.SubjectPermission{Allow: []string{"other.>"}},
 		}}}
 	})}, nats.UserInfo("u", "p"))
-	_, err := tryOpen(t, nc, patience, kv.Options{})
+	_, err := tryOpen(t, nc, patience, kv.Options{Attempt: 2 * time.Second}) // a forbidden request gets no answer
 	if !errors.Is(err, kv.ErrNoRights) || kv.Hint(err) == "" {
 		t.Errorf("%v, hint %q", err, kv.Hint(err))
 	}
 }
 
 func TestOpenFailsWithMoreReplicasThanServers(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	_, err := tryOpen(t, nc, patience, kv.Options{Replicas: 3, WaitFor: 200 * time.Millisecond})
 	if !errors.Is(err, kv.ErrTooFewServers) {
@@ -385,6 +406,7 @@ func TestOpenFailsWithMoreReplicasThanServers(t *testing.T) {
 }
 
 func TestOpenWaitsForAQuorumUntilTheContextEnds(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, startPartOfCluster(t, 1, 3))
 	_, err := tryOpen(t, nc, time.Second, kv.Options{})
 	if !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
@@ -393,6 +415,7 @@ func TestOpenWaitsForAQuorumUntilTheContextEnds(t *testing.T) {
 }
 
 func TestReplicasFollowTheNumberOfServers(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers))
 	await(t, "a quorum of three", func() bool {
@@ -402,6 +425,7 @@ func TestReplicasFollowTheNumberOfServers(t *testing.T) {
 }
 
 func TestTwoServersKeepOneReplica(t *testing.T) {
+	t.Parallel()
 	s, err := tryOpen(t, connect(t, startCluster(t, 2)), patience, kv.Options{WaitFor: time.Second})
 	if err != nil {
 		t.Fatal(err)

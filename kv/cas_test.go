@@ -26,6 +26,7 @@ func appWrite(app policy.App, epoch policy.Epoch, expect policy.Revision, id str
 }
 
 func TestUnansweredWriteHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	srv := startServer(t)
 	nc := connect(t, []*server.Server{srv})
 	s := open(t, nc)
@@ -54,6 +55,7 @@ func TestUnansweredWriteHasUnknownOutcome(t *testing.T) {
 }
 
 func TestInvalidWriteIsNotSent(t *testing.T) {
+	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	large := appWrite("app", 1, 0, "1")
 	large.Record.App.Error = strings.Repeat("x", kv.MaxValue)
@@ -68,6 +70,7 @@ func TestInvalidWriteIsNotSent(t *testing.T) {
 }
 
 func TestTheLargestValueCanBeReadBack(t *testing.T) {
+	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	value := make([]byte, kv.MaxValue)
 	rev, outcome, err := s.CASKey(t.Context(), "config", value, 0, "1")
@@ -82,6 +85,7 @@ func TestTheLargestValueCanBeReadBack(t *testing.T) {
 
 // A write with Alt must work if either of its two servers hangs, and be applied only once if both work.
 func TestWriteGoesThroughTwoServers(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	first, second := connect(t, servers), connect(t, servers[1:])
 	open(t, first)
@@ -111,6 +115,7 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 
 // A replicated stream briefly refuses a correct write while it finishes the previous write of that key.
 func TestWriteToABusyKeyIsRetried(t *testing.T) {
+	t.Parallel()
 	s := open(t, connect(t, startCluster(t, 3)))
 	const writers, writes = 8, 40
 	var wg sync.WaitGroup
@@ -134,6 +139,7 @@ func TestWriteToABusyKeyIsRetried(t *testing.T) {
 // A write times out, but the server applies it later. Retrying the write must return the revision of
 // the first attempt.
 func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
+	t.Parallel()
 	for name, servers := range map[string][]*server.Server{"one server": {startServer(t)}, "three servers": startCluster(t, 3)} {
 		t.Run(name, func(t *testing.T) {
 			nc := connect(t, servers)
@@ -159,6 +165,7 @@ func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 }
 
 func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {
+	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	rev, _, err := s.CAS(t.Context(), appWrite("app", 1, 0, "1"))
 	if err != nil {
@@ -170,6 +177,7 @@ func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {
 }
 
 func TestDeletedRecordsAreDamagedNotAbsent(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")

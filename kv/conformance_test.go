@@ -13,11 +13,13 @@ import (
 )
 
 func TestStoreOnOneServerConforms(t *testing.T) {
+	t.Parallel()
 	servers := []*server.Server{startServer(t)}
 	conform(t, servers, 1)
 }
 
 func TestStoreOnThreeServersConforms(t *testing.T) {
+	t.Parallel()
 	conform(t, startCluster(t, 3), 3)
 }
 

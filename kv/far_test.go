@@ -18,7 +18,7 @@ func TestSnapshotLoadsDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t)
 	near := open(t, connect(t, []*server.Server{srv}))
-	nc, err := nats.Connect(port.Far(t, srv.Addr().String(), 40*time.Millisecond))
+	nc, err := nats.Connect(port.Far(t, srv.Addr().String(), 40*time.Millisecond), nats.Timeout(patience))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kvtest"
+	"github.com/regent/regent/tests/virtual"
 )
 
 // scripted is a fake responder. It sends its prepared answers in order, and then repeats the last
@@ -51,9 +52,10 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 	return s
 }
 
-// Each server reply to a write must map to the right outcome. The write goes to a second server
+// Each server reply to a write must map to the right outcome. The write goes to a server
 // without JetStream, so the test can fake the replies.
 func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
+	t.Parallel()
 	const (
 		many     = -1
 		ack      = `{"stream":"KV_regent_test","seq":7}`
@@ -93,18 +95,20 @@ func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
-			s := kv.Assume(nc, kv.Options{Cluster: "test", Attempt: 200 * time.Millisecond})
-			writes := script(t, nc, "$KV.regent_test.app.app", tt.write...)
-			script(t, nc, "$JS.API.STREAM.MSG.GET.KV_regent_test", tt.read)
-			w := appWrite("app", 1, 3, "mine")
-			ctx, cancel := context.WithTimeout(t.Context(), attempt)
-			defer cancel()
-			rev, outcome, err := s.CAS(ctx, w)
-			if outcome != tt.outcome || rev != tt.rev || !errors.Is(err, tt.err) {
-				t.Errorf("%v at %d, %v, expected %v at %d, %v", outcome, rev, err, tt.outcome, tt.rev, tt.err)
-			}
-			checkRequests(t, writes, tt.sent)
+			virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+				nc := v.Link().Connect(t)
+				s := kv.Assume(nc, kv.Options{Cluster: "test", Attempt: 200 * time.Millisecond})
+				writes := script(t, nc, "$KV.regent_test.app.app", tt.write...)
+				script(t, nc, "$JS.API.STREAM.MSG.GET.KV_regent_test", tt.read)
+				w := appWrite("app", 1, 3, "mine")
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				rev, outcome, err := s.CAS(ctx, w)
+				if outcome != tt.outcome || rev != tt.rev || !errors.Is(err, tt.err) {
+					t.Errorf("%v at %d, %v, expected %v at %d, %v", outcome, rev, err, tt.outcome, tt.rev, tt.err)
+				}
+				checkRequests(t, writes, tt.sent)
+			}, func(o *server.Options) { o.JetStream = false })
 		})
 	}
 }
@@ -153,6 +157,7 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 // A leader that was cut off still answers reads with stale data. Watch must not conclude that the
 // bucket was rolled back.
 func TestWatchIgnoresStateOfCutOffLeader(t *testing.T) {
+	t.Parallel()
 	servers := []*server.Server{startServer(t)}
 	var mu sync.Mutex
 	var old []byte // the answer of the leader that was cut off
@@ -188,6 +193,7 @@ func TestWatchIgnoresStateOfCutOffLeader(t *testing.T) {
 }
 
 func TestStreamInfoWithoutALeaderIsRejected(t *testing.T) {
+	t.Parallel()
 	servers := []*server.Server{startServer(t)}
 	leaderless := false
 	var mu sync.Mutex
@@ -219,6 +225,7 @@ func TestStreamInfoWithoutALeaderIsRejected(t *testing.T) {
 
 // The leader of a new history stream reports three times that one server has no replica yet.
 func TestAwaitCopiesWaitsForEveryReplica(t *testing.T) {
+	t.Parallel()
 	servers := []*server.Server{startServer(t)}
 	var lacking atomic.Int32
 	proxy(t, servers, func(verb string, answer []byte) []byte {

@@ -56,6 +56,7 @@ func read(t *testing.T, l *kv.History, f kv.EventFilter) []audit.Event {
 }
 
 func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
+	t.Parallel()
 	for name, servers := range map[string][]*server.Server{"one server": {startServer(t)}, "three servers": startCluster(t, 3)} {
 		t.Run(name, func(t *testing.T) {
 			l := openLedger(t, open(t, connect(t, servers)))
@@ -75,6 +76,7 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 }
 
 func TestEventSubjectsAndJSONFormat(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	seq := add(t, l, event(audit.Takeover, "my@app", "n2@h", "n1@h"))
@@ -111,6 +113,7 @@ func TestEventSubjectsAndJSONFormat(t *testing.T) {
 
 // An upgraded node writes fields that the other nodes don't know.
 func TestEventsOfANewerVersionAreRead(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	if _, err := jetStream(t, nc).Publish(t.Context(), "regent.test.event.dreamt.a", []byte(`{"schema":2,"type":"dreamt","app":"a","epoch":{"of":5},"about":"sheep"}`)); err != nil {
@@ -123,6 +126,7 @@ func TestEventsOfANewerVersionAreRead(t *testing.T) {
 }
 
 func TestReadFiltersEvents(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
@@ -157,6 +161,7 @@ func TestReadFiltersEvents(t *testing.T) {
 }
 
 func TestReadSpansBatchesAndStopsOnRequest(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	js, err := jetstream.New(nc)
@@ -187,6 +192,7 @@ func TestReadSpansBatchesAndStopsOnRequest(t *testing.T) {
 }
 
 func TestFollowDeliversOldAndNewEvents(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers[1:]))
 	l := openLedger(t, s)
@@ -232,6 +238,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 }
 
 func TestReadFailsWithoutAHistoryStream(t *testing.T) {
+	t.Parallel()
 	l := kv.BindHistory(open(t, connect(t, []*server.Server{startServer(t)})))
 	if err := l.Read(t.Context(), kv.EventFilter{}, func(audit.Event) error { return nil }); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("no stream: %v", err)
@@ -239,6 +246,7 @@ func TestReadFailsWithoutAHistoryStream(t *testing.T) {
 }
 
 func TestAForeignEventStreamIsRefused(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	if _, err := jetStream(t, nc).CreateStream(t.Context(), jetstream.StreamConfig{Name: "regent_test_events", Subjects: []string{"x"}}); err != nil {
@@ -250,6 +258,7 @@ func TestAForeignEventStreamIsRefused(t *testing.T) {
 }
 
 func TestKnownErrorsHaveHints(t *testing.T) {
+	t.Parallel()
 	for _, err := range []error{
 		kv.ErrNoAnswer, kv.ErrDisconnected, kv.ErrNoQuorum, kv.ErrNoJetStream, kv.ErrNoRights, kv.ErrNoBucket,
 		kv.ErrForeignBucket, kv.ErrOtherCookie, kv.ErrTooFewServers, kv.ErrNoSpace, kv.ErrTooLarge,

@@ -16,6 +16,7 @@ const oldCookie, newCookie = "aaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbb"
 // A node uses a new cookie and still accepts the old cookie. It records the new cookie's fingerprint
 // in the bucket. The bucket keeps its identity, and refuses the old cookie from then on.
 func TestCookieOfABucketIsReplaced(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {
@@ -39,6 +40,7 @@ func TestCookieOfABucketIsReplaced(t *testing.T) {
 // The first node with the new cookie writes that cookie's fingerprint to the bucket. A node that still
 // uses the old cookie does not undo the change.
 func TestCookieChangesWhileNodesRun(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	open := func(own string, accepted ...string) error {
 		_, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: own, Accepted: accepted})
@@ -88,6 +90,7 @@ func TestCookieChangesWhileNodesRun(t *testing.T) {
 
 // If the new cookie can't be written, the store keeps its old cookies.
 func TestFailedCookieChangeKeepsTheOldCookie(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	store, err := tryOpen(t, connect(t, []*server.Server{s}), patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 // Compare-and-set decides which process gets a global name. The name's epoch never goes back, even if
 // the holder or the record is gone.
 func TestGlobalNameHasOneHolderAndKeepsItsEpoch(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	ctx := t.Context()

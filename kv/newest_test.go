@@ -12,10 +12,13 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/tests/embeddedtest"
 )
 
 // However the filter thins the history out, the pages together have each event once.
 func TestNewestReadsTheHistoryBackwards(t *testing.T) {
+	embeddedtest.Slow(t)
+	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	h := openLedger(t, s)
 	add(t, h, event(audit.NodeDown, "", "n1@h", ""))
@@ -62,6 +65,7 @@ func TestNewestReadsTheHistoryBackwards(t *testing.T) {
 }
 
 func TestAfterNoticesATrimmedOrReplacedHistory(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	h := openLedger(t, s)

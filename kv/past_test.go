@@ -12,6 +12,7 @@ import (
 // Past returns the revisions of app records in order, including damaged revisions. It skips all other
 // records.
 func TestPastReturnsAppRevisionsInOrder(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	var rev policy.Revision

@@ -19,6 +19,7 @@ import (
 // A backup is restored into another bucket. App records lose their owner, sessions are skipped, and other
 // keys are copied. Neither a second restore nor a dry run changes anything.
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	from := open(t, connect(t, []*server.Server{startServer(t)}))
 	for _, c := range []policy.Record{
 		{Key: policy.AppKey("a"), App: &policy.AppRecord{App: "a", High: 5, Want: policy.WantRun, Owner: policy.Slot{Node: "n1@h", Session: "s", Epoch: 5}, Phase: policy.PhaseRunning}},
@@ -73,6 +74,7 @@ func TestBackupAndRestore(t *testing.T) {
 // Somebody created a login in the new cluster before the restore. The revocations in the backup must
 // still apply.
 func TestRestoreKeepsRevocations(t *testing.T) {
+	t.Parallel()
 	from := open(t, connect(t, []*server.Server{startServer(t)}))
 	if outcome, err := from.WriteLogins(t.Context(), access.Logins{{Name: "alice", Key: "A", Revoked: true}, {Name: "carol", Key: "C"}}, 0); outcome != policy.OutcomeOK {
 		t.Fatal(err)
@@ -100,6 +102,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 // Grow adds replicas to a bucket that was created with fewer voters. It refuses a bucket that has too
 // many replicas.
 func TestGrowAddsReplicas(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	nc := connect(t, servers)
 	one, err := tryOpen(t, nc, patience, kv.Options{Replicas: 1})
@@ -136,6 +139,7 @@ func TestGrowAddsReplicas(t *testing.T) {
 }
 
 func TestRestoreWarnsOfDifferentNodeLists(t *testing.T) {
+	t.Parallel()
 	with := func(n node.Name) *kv.Store {
 		s := open(t, connect(t, []*server.Server{startServer(t)}))
 		spec := policy.Spec{App: "db", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n}}}

@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"flag"
 	"fmt"
 	"net/url"
 	"slices"
@@ -20,18 +21,27 @@ import (
 // patience is the timeout of these tests. An election with the default timers takes up to 9 s.
 const patience = 30 * time.Second
 
-// attempt is the timeout of one request. The default is too short for a busy machine, and many tests
-// don't retry.
-const attempt = 2 * time.Second
+// attemptAt returns the timeout of one request. The default is too short for a busy machine, and many tests
+// don't retry. Only a cluster leaves requests unanswered, while it has no leader.
+func attemptAt(nc *nats.Conn) time.Duration {
+	if nc.ConnectedClusterName() != "" {
+		return 2 * time.Second
+	}
+	return patience / 3
+}
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "6") // the tests mostly wait
+	goleak.VerifyTestMain(m)
+}
 
 // startServer runs one server with JetStream until the end of the test.
 func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	t.Helper()
 	opts := &server.Options{
 		ServerName: "alone", Host: "127.0.0.1", Port: -1,
-		JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true,
+		JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true, AuthTimeout: patience.Seconds(),
 	}
 	for _, c := range change {
 		c(opts)
@@ -95,7 +105,7 @@ func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.
 	}
 	opts = append([]nats.Option{
 		nats.MaxReconnects(-1), nats.ReconnectWait(50 * time.Millisecond),
-		nats.DontRandomize(), nats.ReconnectJitter(0, 0),
+		nats.Timeout(patience), nats.DontRandomize(), nats.ReconnectJitter(0, 0),
 	}, opts...)
 	nc, err := nats.Connect(strings.Join(urls, ","), opts...)
 	if err != nil {
@@ -109,7 +119,7 @@ func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.
 // intervals.
 func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	t.Helper()
-	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Attempt: attempt, Check: 200 * time.Millisecond}
+	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Attempt: attemptAt(nc), Check: 200 * time.Millisecond}
 	for _, c := range change {
 		c(&opts)
 	}

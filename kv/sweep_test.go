@@ -13,6 +13,7 @@ import (
 // An attacker with the cookie has left a stream, a consumer and a setting behind. These could make the
 // servers write records on the attacker's behalf.
 func TestSweepRemovesForeignStreamsAndConsumers(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	if _, err := kv.OpenHistory(t.Context(), s); err != nil {

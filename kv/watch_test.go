@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kvtest"
 	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/virtual"
 )
 
 // put repeats a write until its outcome is known. The test fails unless the write was applied.
@@ -58,6 +59,7 @@ func bucketOf(t *testing.T, nc *nats.Conn) jetstream.KeyValue {
 }
 
 func TestAWatchSurvivesTheLossOfItsServer(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	writer := open(t, connect(t, servers[1:]))
 	w := watched(t, open(t, connect(t, servers)))
@@ -73,6 +75,7 @@ func TestAWatchSurvivesTheLossOfItsServer(t *testing.T) {
 }
 
 func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers))
 	w := watched(t, s)
@@ -97,6 +100,7 @@ func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
 }
 
 func TestWithoutAQuorumThereIsNoSnapshot(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers))
 	w := watched(t, s)
@@ -127,34 +131,37 @@ func short(t *testing.T) context.Context {
 }
 
 func TestAWatchSeesDamage(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
-	s := open(t, nc)
-	w := watched(t, s)
-	bucket := bucketOf(t, nc)
-	put(t, s, appWrite("app", 1, 0, "1"))
-	for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last key is not a valid record key, so it only advances the sequence number
-		if _, err := bucket.PutString(t.Context(), key, "x"); err != nil {
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		s := open(t, nc)
+		w := watched(t, s)
+		bucket := bucketOf(t, nc)
+		put(t, s, appWrite("app", 1, 0, "1"))
+		for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last key is not a valid record key, so it only advances the sequence number
+			if _, err := bucket.PutString(t.Context(), key, "x"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := bucket.Delete(t.Context(), "app.app"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := bucket.Delete(t.Context(), "app.app"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := bucket.PutString(t.Context(), "node.n1=40h", "x"); err != nil {
-		t.Fatal(err)
-	}
-	w.Await(t, "the damage", func(o kvtest.Observed) bool { return o.Records["node.n1=40h"].Damaged != "" })
-	o := w.Now()
-	if c := o.Records["app.app"]; c.Damaged != "deleted" || c.Rev == 0 {
-		t.Errorf("deleted cell: %+v", c)
-	}
-	if len(o.Records) != 4 || o.Records["config"].Damaged == "" || o.Records["permit.app"].Damaged == "" || o.Losses != 0 {
-		t.Errorf("%d cells, %d times lost", len(o.Records), o.Losses)
-	}
+		if _, err := bucket.PutString(t.Context(), "node.n1=40h", "x"); err != nil {
+			t.Fatal(err)
+		}
+		w.Await(t, "the damage", func(o kvtest.Observed) bool { return o.Records["node.n1=40h"].Damaged != "" })
+		o := w.Now()
+		if c := o.Records["app.app"]; c.Damaged != "deleted" || c.Rev == 0 {
+			t.Errorf("deleted cell: %+v", c)
+		}
+		if len(o.Records) != 4 || o.Records["config"].Damaged == "" || o.Records["permit.app"].Damaged == "" || o.Losses != 0 {
+			t.Errorf("%d cells, %d times lost", len(o.Records), o.Losses)
+		}
+	})
 }
 
 // Purging the stream removes keys without leaving a delete marker that Watch could see.
 func TestWatchNoticesPurgedKeys(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -171,6 +178,7 @@ func TestWatchNoticesPurgedKeys(t *testing.T) {
 }
 
 func TestWatchNoticesAMissingIdentity(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -189,6 +197,7 @@ func TestWatchNoticesAMissingIdentity(t *testing.T) {
 }
 
 func TestWatchReportsADeletedBucketUntilItIsRecreated(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -205,6 +214,7 @@ func TestWatchReportsADeletedBucketUntilItIsRecreated(t *testing.T) {
 
 // Any client of the account can forge a message that looks like the stream's notification of a write.
 func TestWatchIsNotMisledByForgedMessages(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -234,6 +244,7 @@ func TestWatchIsNotMisledByForgedMessages(t *testing.T) {
 // The store was rolled back. It now reuses a revision that Watch has already delivered for another
 // key.
 func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -250,21 +261,24 @@ func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 
 // A writer may forge the headers that the stream adds when it republishes a message.
 func TestAWatchIgnoresForgedRepublishHeaders(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
-	s := open(t, nc)
-	w := watched(t, s)
-	m := nats.NewMsg("$KV.regent_test.app.app")
-	m.Header = nats.Header{"Nats-Stream": {"OTHER"}, "Nats-Subject": {"$KV.regent_test.app.x"}, "Nats-Sequence": {"1"}}
-	if _, err := nc.RequestMsg(m, patience); err != nil {
-		t.Fatal(err)
-	}
-	w.Await(t, "the change", func(o kvtest.Observed) bool { return o.Records["app.app"].Damaged != "" })
-	if o := w.Now(); o.Losses != 0 {
-		t.Errorf("lost %d times", o.Losses)
-	}
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		s := open(t, nc)
+		w := watched(t, s)
+		m := nats.NewMsg("$KV.regent_test.app.app")
+		m.Header = nats.Header{"Nats-Stream": {"OTHER"}, "Nats-Subject": {"$KV.regent_test.app.x"}, "Nats-Sequence": {"1"}}
+		if _, err := nc.RequestMsg(m, patience); err != nil {
+			t.Fatal(err)
+		}
+		w.Await(t, "the change", func(o kvtest.Observed) bool { return o.Records["app.app"].Damaged != "" })
+		if o := w.Now(); o.Losses != 0 {
+			t.Errorf("lost %d times", o.Losses)
+		}
+	})
 }
 
 func TestAWatchEndsWhenItsConnectionIsClosed(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	err := s.Watch(t.Context(), func(policy.View) { nc.Close() })
@@ -277,6 +291,7 @@ func TestAWatchEndsWhenItsConnectionIsClosed(t *testing.T) {
 }
 
 func TestALargeBucketIsLoaded(t *testing.T) {
+	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	const apps = 300
@@ -291,6 +306,7 @@ func TestALargeBucketIsLoaded(t *testing.T) {
 // A watcher's queue has a size limit. When the queue overflows, the watcher gets a new snapshot
 // instead.
 func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
+	t.Parallel()
 	srv := []*server.Server{startServer(t)}
 	s := open(t, connect(t, srv, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))
 	flood := connect(t, srv)
@@ -342,6 +358,7 @@ func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 
 // A store that is restored from an old copy has lost acknowledged writes, and reuses their revisions.
 func TestWatchNoticesARolledBackBucket(t *testing.T) {
+	t.Parallel()
 	dir, copied := t.TempDir(), t.TempDir()
 	free := port.Free(t, 1)[0]
 	start := func() *server.Server {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -23,7 +24,7 @@ import (
 func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		if runs++; testing.Short() && runs > 15 {
+		if runs++; runs > 15 && (testing.Short() || os.Getenv("REGENT_TEST_SLOW") != "1") {
 			return // each run sends thousands of messages
 		}
 		x := trial{

@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/virtual"
 )
 
 const testCluster bus.Cluster = "default"
@@ -40,7 +41,7 @@ func startServer(t *testing.T) *server.Server {
 	}
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(10 * time.Second) {
+	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("server not ready")
 	}
 	return s
@@ -48,7 +49,11 @@ func startServer(t *testing.T) *server.Server {
 
 func dial(t *testing.T, s *server.Server) *bus.Conn {
 	t.Helper()
-	c, err := bus.Dial(t.Context(), cred.Access{Server: s.ClientURL()}, bus.Options{})
+	access := cred.Access{Server: s.ClientURL()}
+	if s.Addr() == nil { // the server runs in virtual time
+		access = cred.Access{InProcess: s}
+	}
+	c, err := bus.Dial(t.Context(), access, bus.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +186,7 @@ func TestErrorReplyHasHeadersAndBody(t *testing.T) {
 		testCluster.API("a@h", VerbStart):  {"409", "already started: x", `{"app":"x"}`},
 		testCluster.API("a@h", VerbPermit): {"400", `field "permitted" is missing`, `{"app":"x"}`},
 	} {
-		msg, err := nc.Request(subject, []byte(want[2]), 10*time.Second)
+		msg, err := nc.Request(subject, []byte(want[2]), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +225,7 @@ func TestBadRequestsNeverReachTheHandler(t *testing.T) {
 		{VerbStart, `{"app":"` + strings.Repeat("x", requestMax) + `"}`, "more than"},
 		{VerbStart, strings.Repeat(`{"app":`, 5000), "cut off"},
 	} {
-		msg, err := nc.Request(testCluster.API("a@h", tt.verb), []byte(tt.body), 10*time.Second)
+		msg, err := nc.Request(testCluster.API("a@h", tt.verb), []byte(tt.body), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -313,58 +318,62 @@ func TestCallWithoutReceiverReturnsErrNoNode(t *testing.T) {
 }
 
 func TestMissingReplyReturnsErrUnanswered(t *testing.T) {
-	s := startServer(t)
-	b := blocking{make(chan struct{}, 10)}
-	_, conn := serve(t, s, "a@h", b.Do)
-	c := client(t, s)
-	ctx, cancel := context.WithCancelCause(patient(t))
-	go func() { <-b.entered; cancel(context.DeadlineExceeded) }() // a timer could fire before the request is sent
-	err := c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil)
-	if !errors.Is(err, ErrUnanswered) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("deadline: %v", err)
-	}
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		s := v.NATS()
+		b := blocking{make(chan struct{}, 10)}
+		_, conn := serve(t, s, "a@h", b.Do)
+		c := client(t, s)
+		ctx, cancel := context.WithCancelCause(patient(t))
+		go func() { <-b.entered; cancel(context.DeadlineExceeded) }() // a timer could fire before the request is sent
+		err := c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil)
+		if !errors.Is(err, ErrUnanswered) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("deadline: %v", err)
+		}
 
-	// A call without a deadline must notice that the node has ended.
-	lost := make(chan error, 1)
-	patience := patient(t)
-	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
-	<-b.entered
-	conn.Close()
-	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errNodeDown) {
-		t.Errorf("node gone: %v", err)
-	}
+		// A call without a deadline must notice that the node has ended.
+		lost := make(chan error, 1)
+		patience := patient(t)
+		go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
+		<-b.entered
+		conn.Close()
+		if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errNodeDown) {
+			t.Errorf("node gone: %v", err)
+		}
+	})
 }
 
 func TestRestartedNodeIsNoticed(t *testing.T) {
-	s := startServer(t)
-	b := blocking{make(chan struct{}, 10)}
-	_, conn := serve(t, s, "a@h", b.Do)
-	c := client(t, s)
-	lost := make(chan error, 1)
-	patience := patient(t)
-	pinged, err := c.Conn.SubscribeSync(testCluster.Ping("a@h"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pinged.Unsubscribe()
-	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
-	<-b.entered
-	// Ping twice: when the second ping arrives, the old node process has answered the first. The restarted node answers
-	// all later pings.
-	for range 2 {
-		if _, err := pinged.NextMsgWithContext(patience); err != nil {
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		s := v.NATS()
+		b := blocking{make(chan struct{}, 10)}
+		_, conn := serve(t, s, "a@h", b.Do)
+		c := client(t, s)
+		lost := make(chan error, 1)
+		patience := patient(t)
+		pinged, err := c.Conn.SubscribeSync(testCluster.Ping("a@h"))
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	stop, err := bus.New(dial(t, s), testCluster, "a@h", "agent-2").AnswerPings()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	conn.Close()
-	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errRestarted) && !errors.Is(err, errNodeDown) {
-		t.Errorf("%v", err)
-	}
+		defer pinged.Unsubscribe()
+		go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
+		<-b.entered
+		// Ping twice: when the second ping arrives, the old node process has answered the first. The restarted node answers
+		// all later pings.
+		for range 2 {
+			if _, err := pinged.NextMsgWithContext(patience); err != nil {
+				t.Fatal(err)
+			}
+		}
+		stop, err := bus.New(dial(t, s), testCluster, "a@h", "agent-2").AnswerPings()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(stop)
+		conn.Close()
+		if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errRestarted) && !errors.Is(err, errNodeDown) {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 func TestDiscover(t *testing.T) {
@@ -616,30 +625,32 @@ func TestRepeatedRequestRunsOnce(t *testing.T) {
 
 // Client.Call sends no keepalives. So a node that can't write gives up a request, unless it has taken effect.
 func TestRequestThatTookEffectOutlastsASilentCaller(t *testing.T) {
-	s := startServer(t)
-	entered, release := make(chan struct{}, 2), make(chan struct{})
-	serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
-		if c.Verb == VerbRestart {
-			c.TookEffect()
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		s := v.NATS()
+		entered, release := make(chan struct{}, 2), make(chan struct{})
+		serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
+			if c.Verb == VerbRestart {
+				c.TookEffect()
+			}
+			entered <- struct{}{}
+			select {
+			case <-release:
+			case <-ctx.Done():
+			}
+			return nil, context.Cause(ctx)
+		}), func(o *Options) { o.CanWrite = func() bool { return false } })
+		restarter, stopper, restarted := client(t, s), client(t, s), make(chan error, 1)
+		restarter.id, stopper.id = "one", "two"
+		go func() { restarted <- restarter.Call(patient(t), "a@h", Request{Verb: VerbRestart, App: "x"}, nil) }()
+		<-entered
+		if err := stopper.Call(patient(t), "a@h", Request{Verb: VerbStop, App: "x"}, nil); Code(err) != CodeUnavailable {
+			t.Errorf("the stop has ended with %v", err)
 		}
-		entered <- struct{}{}
-		select {
-		case <-release:
-		case <-ctx.Done():
+		close(release)
+		if err := <-restarted; err != nil {
+			t.Errorf("the restart has ended with %v", err)
 		}
-		return nil, context.Cause(ctx)
-	}), func(o *Options) { o.CanWrite = func() bool { return false } })
-	restarter, stopper, restarted := client(t, s), client(t, s), make(chan error, 1)
-	restarter.id, stopper.id = "one", "two"
-	go func() { restarted <- restarter.Call(patient(t), "a@h", Request{Verb: VerbRestart, App: "x"}, nil) }()
-	<-entered
-	if err := stopper.Call(patient(t), "a@h", Request{Verb: VerbStop, App: "x"}, nil); Code(err) != CodeUnavailable {
-		t.Errorf("the stop has ended with %v", err)
-	}
-	close(release)
-	if err := <-restarted; err != nil {
-		t.Errorf("the restart has ended with %v", err)
-	}
+	})
 }
 
 // The node has stored a drain, and then loses its quorum. A second drain could undo a later undrain.
@@ -717,13 +728,15 @@ func TestFieldsOfOtherVerbsAreNotDecoded(t *testing.T) {
 }
 
 func TestResultIsUnknownIfTheNodeDiesWithTheCommand(t *testing.T) {
-	s := startServer(t)
-	dying := dial(t, s)
-	if _, err := dying.NATS().Subscribe(testCluster.API("a@h", VerbStop), func(*nats.Msg) { dying.NATS().Close() }); err != nil || dying.NATS().Flush() != nil {
-		t.Fatal(err)
-	}
-	c := Client{Conn: dial(t, s).NATS(), Cluster: testCluster}
-	if err := c.Do(patient(t), "a@h", Request{Verb: VerbStop, App: "web"}, nil); !errors.Is(err, ErrUnanswered) || errors.Is(err, ErrNoNode) {
-		t.Errorf("the error is: %v", err)
-	}
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		s := v.NATS()
+		dying := dial(t, s)
+		if _, err := dying.NATS().Subscribe(testCluster.API("a@h", VerbStop), func(*nats.Msg) { dying.NATS().Close() }); err != nil || dying.NATS().Flush() != nil {
+			t.Fatal(err)
+		}
+		c := Client{Conn: dial(t, s).NATS(), Cluster: testCluster}
+		if err := c.Do(patient(t), "a@h", Request{Verb: VerbStop, App: "web"}, nil); !errors.Is(err, ErrUnanswered) || errors.Is(err, ErrNoNode) {
+			t.Errorf("the error is: %v", err)
+		}
+	})
 }

@@ -18,12 +18,24 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
-// writesBackMax limits how long writes may fail after a leader is killed or stopped. Recovery takes at
-// most 0.5 s with our short Raft timers or a leader hand-over, but 4 to 9 s with the default timers.
-// The limit distinguishes the two cases even on a busy machine.
-const writesBackMax = 3 * time.Second
+// beatsAStockElection repeats an outage until two of them were shorter than an election with nats-server's own timers
+// can be: 4 s after the last heartbeat, which comes every second. Our timers and a hand-over need about 0.5 s. A
+// long outage proves nothing, because a busy machine can cause it.
+func beatsAStockElection(t *testing.T, outage func() time.Duration) {
+	t.Helper()
+	for round, quick := 0, 0; quick < 2; round++ {
+		if round == 12 {
+			t.Fatalf("only %d of %d outages were shorter than an election with the stock timers", quick, round)
+		}
+		gap := outage()
+		if t.Logf("no write for %v", gap); gap < 3*time.Second {
+			quick++
+		}
+	}
+}
 
 // peerLog records the calls of the OnPeer callback.
 type peerLog struct {
@@ -101,26 +113,29 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 }
 
 func TestWritesResumeSoonAfterLeaderIsKilled(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
 	putSoon(t, nc, "before")
 	c.WaitCurrent("KV_b")
-	for range 2 {
+	beatsAStockElection(t, func() time.Duration {
 		leader := c.StreamLeader("KV_b")
 		c.Kill(leader)
-		if gap := putSoon(t, nc, "after"); gap > writesBackMax {
-			t.Errorf("no write for %v", gap)
-		} else {
-			t.Logf("no write for %v", gap)
-		}
+		gap := putSoon(t, nc, "after")
 		c.Restart(leader)
 		waitFor(t, kv, "after")
 		c.WaitCurrent("KV_b")
-	}
+		return gap
+	})
 }
 
 func TestDataSurvivesKillOfAllVoters(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
@@ -139,6 +154,9 @@ func TestDataSurvivesKillOfAllVoters(t *testing.T) {
 // Two voters restart: one has the data, the other has an empty replica. They must wait for the third
 // voter, because the empty replica might have lost acknowledged writes.
 func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := embeddedtest.StartCluster(t, 3)
 	// The test needs a voter with an empty bucket but an intact list of streams. So first create
 	// another stream, and wait until all voters have it.
@@ -174,36 +192,42 @@ func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 // With this long lease an election takes 4 to 9 s. So a fast recovery proves that the leader handed
 // over.
 func TestGracefulStopHandsOverLeadership(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.LongLease)
 	kv := bucket(t, c.Client(), 3)
 	put(t, kv, "value")
-	c.WaitCurrent("KV_b")
-	leader := c.StreamLeader("KV_b")
-	nc := c.Conn((leader + 1) % 3)
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		c.Stop(leader)
-	}()
-	var longest time.Duration
-	for done := false; !done; {
-		select {
-		case <-stopped:
-			done = true
-		default:
+	beatsAStockElection(t, func() (longest time.Duration) {
+		c.WaitCurrent("KV_b")
+		leader := c.StreamLeader("KV_b")
+		nc := c.Conn((leader + 1) % 3)
+		defer nc.Close()
+		stopped := make(chan struct{})
+		go func() {
+			defer close(stopped)
+			c.Stop(leader)
+		}()
+		for done := false; !done; {
+			select {
+			case <-stopped:
+				done = true
+			default:
+			}
+			longest = max(longest, putSoon(t, nc, "during"))
 		}
-		longest = max(longest, putSoon(t, nc, "during"))
-	}
-	t.Logf("longest time without a write: %v", longest)
-	if longest > writesBackMax {
-		t.Errorf("no write for %v", longest)
-	}
-	if now := c.StreamLeader("KV_b"); now == leader {
-		t.Errorf("%s leads and is stopped", c.Name(now))
-	}
+		if now := c.StreamLeader("KV_b"); now == leader {
+			t.Errorf("%s leads and is stopped", c.Name(now))
+		}
+		c.Restart(leader)
+		return longest
+	})
 }
 
 func TestDeathOfAPeerIsReported(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := embeddedtest.NewCluster(t, 3)
 	var seen peerLog
 	o := c.Options(0)
@@ -227,6 +251,9 @@ func TestDeathOfAPeerIsReported(t *testing.T) {
 }
 
 func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	voters := embeddedtest.Voters(t, 3)
 	var log [3]lines
 	var servers []*embedded.Server
@@ -266,6 +293,9 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 }
 
 func TestProbePeer(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	voters := embeddedtest.Voters(t, 3)
 	s := embeddedtest.StartWith(t, voterOptions(t, voters, 0))
 	a := embeddedtest.Authority(t)

@@ -11,9 +11,13 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func TestCompanionAcceptsNobody(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	companion, err := embedded.StartCompanion(voterOptions(t, embeddedtest.Voters(t, 1), 0))
 	if err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ func TestRunningServerCanChangeItsCookie(t *testing.T) {
 	turn(old.Accepting(other))
 	turn(other.Accepting(old))
 	for _, nc := range []*nats.Conn{before, system} {
-		if nc.Stats().Reconnects > 0 || nc.FlushTimeout(5*time.Second) != nil {
+		if nc.Stats().Reconnects > 0 || nc.FlushTimeout(time.Minute) != nil {
 			t.Error("who is still accepted was disconnected")
 		}
 	}

@@ -7,9 +7,13 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
 	complete := func() bool {

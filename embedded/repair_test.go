@@ -14,11 +14,15 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 // The test corrupts the oldest message on one voter's disk. After fetching the stream again, the voter
 // must have all messages.
 func TestRefetchRepairsADamagedCopy(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	embeddedtest.RestartsJetStream(t)
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
@@ -69,6 +73,9 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 // Damaged stream snapshots are left to TestVoterRepairsDamagedSnapshots, because they make
 // nats-server leak a goroutine.
 func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
 	healthy, s, o := servers[0], servers[2], options[2]
@@ -134,6 +141,9 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 // All voters have lost the list of streams. No voter may become leader, because a leader with an empty
 // list would delete the streams.
 func TestNoLeaderWithoutMetaLog(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
 	for _, s := range servers {
@@ -191,6 +201,9 @@ func damage(t *testing.T, dir, stream, subject string) {
 
 // The disk of one voter was full for a while.
 func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	embeddedtest.RestartsJetStream(t)
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()

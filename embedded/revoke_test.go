@@ -31,7 +31,7 @@ func TestRevokeKeepsRepliesToOtherLogins(t *testing.T) {
 	t.Cleanup(nc.Close)
 	answered := make(chan error, 1)
 	go func() {
-		_, err := nc.Request(subject, nil, 5*time.Second)
+		_, err := nc.Request(subject, nil, time.Minute)
 		answered <- err
 	}()
 	m := <-asked

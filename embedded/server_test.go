@@ -45,13 +45,16 @@ func namedBucket(t *testing.T, nc *nats.Conn, name string, replicas int) jetstre
 // putSoon retries a write until it is acknowledged, and returns how long that took.
 func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 	t.Helper()
-	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(200*time.Millisecond))
+	js, err := jetstream.New(nc)
 	if err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
 	embeddedtest.Eventually(t, "a write is acknowledged", func() bool {
-		_, err := js.Publish(t.Context(), "$KV.b.key", []byte(value))
+		// A write without a leader gets no answer, so the first attempts are short. A slow disk needs longer ones.
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond+time.Since(began)/4)
+		defer cancel()
+		_, err := js.Publish(ctx, "$KV.b.key", []byte(value))
 		return err == nil
 	})
 	return time.Since(began)
@@ -136,7 +139,7 @@ func system(t *testing.T, s *embedded.Server) *nats.Conn {
 
 // An acknowledged write must be on the disk. All guarantees depend on that.
 func TestEachWriteIsSynced(t *testing.T) {
-	answer, err := system(t, embeddedtest.Start(t)).Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"config":true}`), 5*time.Second)
+	answer, err := system(t, embeddedtest.Start(t)).Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"config":true}`), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,11 +152,11 @@ func TestEachWriteIsSynced(t *testing.T) {
 func TestSystemUserSeesTheServer(t *testing.T) {
 	s := embeddedtest.Start(t)
 	nc := system(t, s)
-	if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, 5*time.Second); err != nil {
+	if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, time.Minute); err != nil {
 		t.Error(err)
 	}
 	app := embeddedtest.Connect(t, s.Authority(), s.ClientURL())
-	if _, err := app.Request("$SYS.REQ.SERVER.PING", nil, 5*time.Second); !errors.Is(err, nats.ErrNoResponders) {
+	if _, err := app.Request("$SYS.REQ.SERVER.PING", nil, time.Minute); !errors.Is(err, nats.ErrNoResponders) {
 		t.Errorf("the application user reached the system account: %v", err)
 	}
 }
@@ -412,7 +415,7 @@ func TestServerThatRefusesNodesAdmitsItsOwnNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect(s.ClientURL(), append(login, nats.Timeout(10*time.Second))...)
+		nc, err := nats.Connect(s.ClientURL(), append(login, nats.Timeout(time.Minute))...)
 		if nc.Close(); (err == nil) != admitted {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,9 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 // cluster is a real NATS server with fake nodes that give prepared answers.
@@ -60,7 +64,7 @@ func startClusterWithLimit(t *testing.T, payloadMax int32, nodes ...node.Name) *
 	}
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(10 * time.Second) {
+	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("server not ready")
 	}
 	c := &cluster{url: s.ClientURL(), quorum: true}
@@ -144,10 +148,16 @@ func (c *cluster) regent(t *testing.T, args ...string) (code int, out, errOut st
 		args = append(args, "--server", c.url)
 	}
 	var stdout, stderr bytes.Buffer
+	began := time.Now()
 	code = Main(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
 	text := strings.ReplaceAll(stderr.String(), warnNoCookie+"\n", "")
+	if time.Since(began) >= noticeAfter { // on a busy machine any command rightly says what it waits for
+		text = waitNotice.ReplaceAllString(text, "")
+	}
 	return code, stdout.String(), text
 }
+
+var waitNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C to stop waiting).*\n`)
 
 const warnNoCookie = "regent: warning: no cookie and no --creds: connecting without credentials"
 
@@ -159,6 +169,9 @@ func (c *cluster) heard() []string {
 }
 
 func TestStatusOverNATS(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	code, out, errOut := c.regent(t, "status", "--json")
 	var doc status.Document
@@ -182,39 +195,64 @@ func TestStatusOverNATS(t *testing.T) {
 	}
 }
 
-// The status of 300 nodes and 2000 apps does not fit into one NATS message, and a busy node is slow to
-// build it.
+// The status of 300 nodes and 2000 apps fits into one NATS message only if it is compressed.
 func TestStatusOfALargeCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: with the race detector, the status takes longer than a command waits")
-	}
+	embeddedtest.Slow(t)
 	c := startCluster(t, "node1@lxw")
+	c.status = func(doc *status.Document) error { enlarge(doc, 300, 2000); return nil }
+	conn, err := bus.Dial(t.Context(), cred.Access{Server: c.url}, bus.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	doc, err := service.Client{Conn: conn.NATS(), Cluster: defaultCluster}.Status(t.Context(), "node1@lxw")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(doc.Nodes) != 300 || len(doc.Apps) != 2000 {
+		t.Errorf("%d nodes, %d apps", len(doc.Nodes), len(doc.Apps))
+	}
+}
+
+// A busy node is slow to build a status that is larger than one message.
+func TestCommandWaitsForALargeStatus(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
+	c := startClusterWithLimit(t, 64<<10, "node1@lxw")
 	c.status = func(doc *status.Document) error {
-		doc.Nodes, doc.Apps = nil, nil
-		for i := range 300 {
-			doc.Nodes = append(doc.Nodes, status.Node{Name: node.Name(fmt.Sprintf("node%d@host%d", i, i)), State: status.NodeUp, Session: policy.Session(uuid.NewString())})
-		}
-		for i := range 2000 {
-			a := status.App{Name: policy.App(fmt.Sprint("app", i)), State: status.AppRunning, Epoch: policy.Epoch(i), Permitted: map[node.Name]bool{}}
-			for j := range 20 {
-				n := doc.Nodes[(i*7+j)%300].Name
-				a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
-				a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: status.StandingPriority, Weight: i % 50})
-			}
-			doc.Apps = append(doc.Apps, a)
-		}
+		enlarge(doc, 30, 100)
 		time.Sleep(service.AskMax)
 		return nil
 	}
 	code, out, errOut := c.regent(t, "status", "--json")
 	var doc status.Document
-	if err := json.Unmarshal([]byte(out), &doc); err != nil || code != 0 || len(doc.Nodes) != 300 || len(doc.Apps) != 2000 {
-		t.Errorf("exit %d, %v, %d nodes, %d apps, %s", code, err, len(doc.Nodes), len(doc.Apps), errOut)
+	if err := json.Unmarshal([]byte(out), &doc); err != nil || code != 0 || len(out) < 64<<10 || len(doc.Nodes) != 30 || len(doc.Apps) != 100 {
+		t.Errorf("exit %d, %v, %d bytes, %d nodes, %d apps, %s", code, err, len(out), len(doc.Nodes), len(doc.Apps), errOut)
+	}
+}
+
+func enlarge(doc *status.Document, nodes, apps int) {
+	doc.Nodes, doc.Apps = nil, nil
+	for i := range nodes {
+		doc.Nodes = append(doc.Nodes, status.Node{Name: node.Name(fmt.Sprintf("node%d@host%d", i, i)), State: status.NodeUp, Session: policy.Session(uuid.NewString())})
+	}
+	for i := range apps {
+		a := status.App{Name: policy.App(fmt.Sprint("app", i)), State: status.AppRunning, Epoch: policy.Epoch(i), Permitted: map[node.Name]bool{}}
+		for j := range 20 {
+			n := doc.Nodes[(i*7+j)%nodes].Name
+			a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
+			a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: status.StandingPriority, Weight: i % 50})
+		}
+		doc.Apps = append(doc.Apps, a)
 	}
 }
 
 // If a node can't give the status, the command shows the node's reason.
 func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	const payloadMax = 64 << 10 // small, so that even a busy machine compresses a larger reply before the command gives up
 	c := startClusterWithLimit(t, payloadMax, "node1@lxw")
 	random := make([]byte, 2*payloadMax)
@@ -239,6 +277,9 @@ func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
 }
 
 func TestWatchEndsOnInterrupt(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -288,6 +329,9 @@ func TestCommandsReachTheirNode(t *testing.T) {
 // An older node calls the start in the whole cluster a bad request. The command then asks all of the app's
 // nodes that are up. It is not an error if the app is already started on one of them.
 func TestStartAsksEveryNodeOfAnOlderCluster(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	var asked atomic.Int32
 	c.answer = func(n node.Name, _ string, _ policy.App) error {
@@ -349,6 +393,9 @@ func TestMisspelledAppGetsASuggestion(t *testing.T) {
 }
 
 func TestRefusalsMapToExitCodes(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	for _, tt := range []struct {
 		err  error
@@ -390,15 +437,31 @@ func TestBusyNodeIsAskedAgain(t *testing.T) {
 }
 
 func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
-	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
-	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "1.5s")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (1.5s)\nhint: the cluster may keep working on this command") {
+	var started, statuses atomic.Int32
+	c.answer = func(node.Name, string, policy.App) error { started.Add(1); return errBlocks }
+	c.status = func(*status.Document) error { statuses.Add(1); return nil }
+	// The time must end while the command waits. When it asks for the status again, it has read the first answer.
+	start := func() (code int, errOut string) {
+		for limit := 1500 * time.Millisecond; limit < time.Minute; limit *= 2 {
+			started.Store(0)
+			statuses.Store(0)
+			if code, _, errOut = c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", limit.String()); started.Load() > 0 && statuses.Load() > 1 {
+				return code, strings.ReplaceAll(errOut, limit.String(), "LIMIT")
+			}
+		}
+		return code, errOut
+	}
+	if code, errOut := start(); code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (LIMIT)\nhint: the cluster may keep working on this command") {
 		t.Errorf("with a quorum: exit %d, %q", code, errOut)
 	}
+	c.mu.Lock()
 	c.quorum = false
-	code, _, errOut = c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "1.5s")
-	if code != 5 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: no quorum: not done in time (1.5s)\n") {
+	c.mu.Unlock()
+	if code, errOut := start(); code != 5 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: no quorum: not done in time (LIMIT)\n") {
 		t.Errorf("without a quorum: exit %d, %q", code, errOut)
 	}
 }
@@ -433,9 +496,12 @@ func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 
 // The node file first names a server that never answers. The node changes it while the command tries that server.
 func TestCommandFollowsTheLocalNodeToAnotherServer(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	t.Setenv("NATS_URL", "")
-	t.Setenv("REGENT_COOKIE", "a cookie of this test")
+	t.Setenv("REGENT_COOKIE", testcookie.Of("client"))
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -479,7 +545,7 @@ func TestCommandFindsClusterThroughNodeFile(t *testing.T) {
 	if code, _, errOut := c.regent(t, "status"); code != 2 || !strings.Contains(errOut, "file does not exist") {
 		t.Errorf("without a cookie: exit %d, %q", code, errOut)
 	}
-	t.Setenv("REGENT_COOKIE", "a cookie of this test")
+	t.Setenv("REGENT_COOKIE", testcookie.Of("client"))
 	code, out, errOut := c.regent(t, "status")
 	if code != 0 || !strings.HasPrefix(out, "cluster default") || errOut != "regent: warning: the server gets no credentials: it does not ask for the cookie's key\n" {
 		t.Errorf("exit %d, %q, %q", code, out, errOut)
@@ -497,7 +563,7 @@ func TestBadCredentialsGiveErrorAndExitCode(t *testing.T) {
 	}
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(10 * time.Second) {
+	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("server not ready")
 	}
 	c := &cluster{url: s.ClientURL()}

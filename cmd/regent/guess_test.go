@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func TestWrongGuessesGetTheRightWords(t *testing.T) {
@@ -38,6 +40,9 @@ func TestWrongGuessesGetTheRightWords(t *testing.T) {
 }
 
 func TestWrongNodeGetsTheRightOne(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	for _, line := range []string{"takeover myapp --to node2", "reset myapp --on node2@lwx", "reset myapp --on nod2@lxw", "ping nod2"} {
 		if code, _, errOut := c.regent(t, strings.Fields(line)...); code == 0 || !strings.Contains(errOut, "hint: did you mean node2@lxw?") {

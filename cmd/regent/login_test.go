@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/ownprocess"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -42,6 +43,9 @@ func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
 
 // Login files are handed to another person, so they must not contain the password from NATS_URL.
 func TestNewLoginOmitsPasswordOfURL(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	t.Setenv("REGENT_COOKIE", testcookie.Of("roles"))
 	t.Setenv("NATS_URL", "tls://user:hunter2@127.0.0.1:1")
 	f := credsCommand{target: target{cluster: defaultCluster}, dir: t.TempDir(), app: "web"}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/regent/regent/bus/service"
@@ -42,9 +43,10 @@ func document() *status.Document {
 }
 
 func TestStatusFitsOnOneScreen(t *testing.T) {
-	var out bytes.Buffer
-	out.WriteString(statusText(document(), noColours))
-	want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		out.WriteString(statusText(document(), noColours))
+		want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
 
 NODE       STATE      SINCE  VERSION  PID  RUNNING
 admin@lxw  up,hidden  1m30s  v1       -    -
@@ -57,9 +59,10 @@ myapp  running                node1@lxw  12     takeover from node3@lxw  1m30s  
 other  waiting for node2@lxw  -          0      -                        -      -    0         infinity  (node2@lxw)
 myapp: node2@lxw: exit status 1; second line  [31m
 `
-	if out.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
-	}
+		if out.String() != want {
+			t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+		}
+	})
 }
 
 func TestStatusShowsNoQuorumAndMissingNodes(t *testing.T) {
@@ -103,15 +106,17 @@ func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 }
 
 func TestOnlyTroubleHasAColour(t *testing.T) {
-	text := statusText(document(), true)
-	if status.PlainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
-		t.Errorf("colours have changed the text:\n%s", text)
-	}
-	for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[33mother "} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q lacks %q", text, want)
+	synctest.Test(t, func(t *testing.T) {
+		text := statusText(document(), true)
+		if status.PlainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
+			t.Errorf("colours have changed the text:\n%s", text)
 		}
-	}
+		for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[33mother "} {
+			if !strings.Contains(text, want) {
+				t.Errorf("%q lacks %q", text, want)
+			}
+		}
+	})
 }
 
 func TestShortVersion(t *testing.T) {

@@ -6,9 +6,13 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 func TestVotersNamesAnOlderVoter(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	c.status = func(doc *status.Document) error {
 		doc.Quorum.Mode, doc.Quorum.Voters, doc.Quorum.Up = status.Embedded, nil, []node.Name{"node2@lxw"}

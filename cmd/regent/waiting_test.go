@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/ownprocess"
 )
 
 // waiting runs a command in the background. The result waits for a line of standard error with this text.
@@ -43,6 +45,9 @@ func waiting(t *testing.T, args ...string) (expect func(text string)) {
 }
 
 func TestWaitingCommandSaysEachNewReason(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
 	var why status.Why
@@ -71,6 +76,9 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 }
 
 func TestWaitingCommandNamesAFrozenNode(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	conn, err := bus.Dial(t.Context(), cred.Access{Server: c.url}, bus.Options{})
 	if err != nil {
@@ -84,6 +92,9 @@ func TestWaitingCommandNamesAFrozenNode(t *testing.T) {
 }
 
 func TestWaitingCommandNamesTheServerWithoutItsPassword(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	t.Setenv("HOME", t.TempDir())
 	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts nobody
 	if err != nil {
@@ -96,9 +107,27 @@ func TestWaitingCommandNamesTheServerWithoutItsPassword(t *testing.T) {
 }
 
 func TestWatchDoesNotNag(t *testing.T) {
+	if ownprocess.Done(t) {
+		return
+	}
 	c := startCluster(t, "node1@lxw")
 	c.quorum = false
-	if _, _, errOut := c.regent(t, "status", "--watch", "--timeout", "3s"); errOut != "" {
-		t.Error(errOut)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var watching atomic.Bool // before the first screen, the command may say that it waits for a connection
+	screen := writerFunc(func(p []byte) (int, error) {
+		if !watching.Swap(true) {
+			time.AfterFunc(noticeAfter+2*noticeEvery, interrupt)
+		}
+		return len(p), nil
+	})
+	notices := writerFunc(func(p []byte) (int, error) {
+		if watching.Load() {
+			t.Errorf("%s", p)
+		}
+		return len(p), nil
+	})
+	if code := Main(ctx, []string{"status", "--watch", "--server", c.url}, strings.NewReader(""), screen, notices); code != 0 || !watching.Load() {
+		t.Errorf("exit %d, with a screen: %v", code, watching.Load())
 	}
 }

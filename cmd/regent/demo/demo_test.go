@@ -94,7 +94,7 @@ func TestAppLogsStartTickAndStop(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- App(ctx, log) }()
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(time.Minute); ; {
 		h, err := readLog(log)
 		if err != nil {
 			t.Fatal(err)

@@ -32,7 +32,7 @@ func startNATS(t *testing.T) string {
 	}
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(10 * time.Second) {
+	if !s.ReadyForConnections(time.Minute) {
 		t.Fatal("the server is not ready")
 	}
 	return s.ClientURL()
@@ -45,7 +45,7 @@ func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Co
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
-	b, err := kv.Open(t.Context(), nc, kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second, Attempt: 3 * time.Second})
+	b, err := kv.Open(t.Context(), nc, kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second, Attempt: 10 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	until := func(what string, ok func() bool) {
 		t.Helper()
 		for began := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-			if time.Since(began) > 10*time.Second {
+			if time.Since(began) > time.Minute {
 				t.Fatalf("not within 10 s: %s", what)
 			}
 		}

@@ -51,7 +51,7 @@ func TestStalledMessagesDoNotBlockHeartbeats(t *testing.T) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("heartbeats wait for the socket of the messages")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -74,13 +75,15 @@ func TestHTTPIsOffByDefault(t *testing.T) {
 // A node accepts requests shortly before its state machine starts. During that gap it must not report
 // an empty list of apps.
 func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
-	n := nodeWith(t, threeNodes)
-	n.reporter.connected(nil, &store{roster: new(roster)}, n.seat)
-	answer := make(chan ClusterStatus, 1)
-	go func() { answer <- n.reporter.status(t.Context()) }()
-	time.Sleep(50 * time.Millisecond)
-	runAgent(t, n)
-	if st := <-answer; len(st.Apps) == 0 {
-		t.Errorf("the status has no apps: %+v", st)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := nodeWith(t, threeNodes)
+		n.reporter.connected(nil, &store{roster: new(roster)}, n.seat)
+		answer := make(chan ClusterStatus, 1)
+		go func() { answer <- n.reporter.status(t.Context()) }()
+		synctest.Wait() // the request waits now
+		runAgent(t, n)
+		if st := <-answer; len(st.Apps) == 0 {
+			t.Errorf("the status has no apps: %+v", st)
+		}
+	})
 }

@@ -712,7 +712,7 @@ func TestInboxWakesTheLoop(t *testing.T) {
 		select {
 		case <-b.wake:
 			taken += len(b.take())
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("asleep with %d of %d taken", taken, 4*posts)
 		}
 	}

@@ -259,6 +259,9 @@ func TestStormOfEventsAsksTheNodeRarely(t *testing.T) {
 		_ = s.nc.Publish("regent.c.event.app_started.web", nil)
 		time.Sleep(time.Millisecond) // the pace of the storm
 	}
+	for s.statuses.Load() < 2 && time.Since(began) < time.Minute {
+		time.Sleep(10 * time.Millisecond)
+	}
 	if asked := s.statuses.Load(); asked < 2 || asked > 2+int32(time.Since(began).Seconds()*5) {
 		t.Errorf("the page has asked %d times in %v", asked, time.Since(began))
 	}

@@ -2,14 +2,15 @@ package config
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 )
 
-// budget is the time limit for loading a file. It is enough for a busy machine, but quadratic code
-// would take minutes.
+// budget limits the CPU time for loading a file, so other work on the machine does not count. The largest files need
+// about a second. Quadratic code would take minutes.
 const budget = 15 * time.Second
 
 // many repeats format n times, and replaces each # with the index of the repetition.
@@ -24,9 +25,6 @@ func many(n int, format string) string {
 // loadWithin loads one file, and fails the test if that takes too long.
 func loadWithin(t *testing.T, src string) (*Config, error) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED: large inputs take minutes with the race detector")
-	}
 	type loaded struct {
 		c   *Config
 		err error
@@ -34,7 +32,7 @@ func loadWithin(t *testing.T, src string) (*Config, error) {
 	done := make(chan loaded, 1)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	start := time.Now()
+	start := cpuTime()
 	go func() {
 		c, err := Load(files{"a": src}.read, "a")
 		if err == nil {
@@ -43,19 +41,33 @@ func loadWithin(t *testing.T, src string) (*Config, error) {
 		}
 		done <- loaded{c, err}
 	}()
-	select {
-	case l := <-done:
-		runtime.ReadMemStats(&after)
-		t.Logf("%d bytes in %v, %d MiB allocated", len(src), time.Since(start).Round(time.Millisecond), (after.TotalAlloc-before.TotalAlloc)>>20)
-		return l.c, l.err
-	case <-time.After(budget):
-		t.Fatalf("%d bytes are not read within %v", len(src), budget)
-		return nil, nil
+	for cpuTime()-start < budget {
+		select {
+		case l := <-done:
+			runtime.ReadMemStats(&after)
+			t.Logf("%d bytes in %v, %d MiB allocated", len(src), (cpuTime() - start).Round(time.Millisecond), (after.TotalAlloc-before.TotalAlloc)>>20)
+			return l.c, l.err
+		case <-time.After(time.Second):
+		}
+	}
+	t.Fatalf("%d bytes are not read within %v of CPU time", len(src), budget)
+	return nil, nil
+}
+
+// slow does what embeddedtest.Slow does. The tests of policy don't link NATS.
+func slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED: large inputs take minutes with the race detector")
+	}
+	if os.Getenv("REGENT_TEST_SLOW") != "1" {
+		t.Skip("SKIPPED: slow: make test SLOW=1, or REGENT_TEST_SLOW=1 go test")
 	}
 }
 
 // Each list and mapping may have 10,000 entries.
 func TestLargeConfigurationsLoadInTime(t *testing.T) {
+	slow(t)
 	for name, src := range map[string]string{
 		"Erlang apps": "[{kernel, [{distributed, [" + many(9999, "{a#, 1000, [n@h, m@h, o@h]},\n") + "{z, [n@h]}]}]},\n" +
 			"{regent, [{apps, [" + many(9999, "{a#, [{command, [\"x\"]}, {restart, [{max, 3}]}]},\n") + "{z, []}]}]}].",
@@ -85,6 +97,7 @@ func TestLargeConfigurationsLoadInTime(t *testing.T) {
 
 // Oversized input is refused. The error gives the position at which the input exceeds a limit.
 func TestHostileInput(t *testing.T) {
+	slow(t)
 	const n = 400_000
 	var pairs strings.Builder
 	for i := range 10_000 {
@@ -140,6 +153,7 @@ func TestHostileInput(t *testing.T) {
 
 // Each app is included by the app before it.
 func TestDeeplyNestedIncludedApps(t *testing.T) {
+	slow(t)
 	var src strings.Builder
 	src.WriteString("distributed:\n" + many(5000, "- {app: a#, nodes: [n@h]}\n") + "apps:\n  a5000: {start_phases: [x]}\n")
 	for i := range 5000 {

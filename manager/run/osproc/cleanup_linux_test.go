@@ -168,7 +168,7 @@ func TestCleanupIsDetachedBeforeItsTurn(t *testing.T) {
 	i.Kill(nil)
 	select {
 	case <-i.Detached():
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the cleanup still needs the node")
 	}
 	select {

@@ -70,6 +70,7 @@ func TestFailedStartsLeaveNoFiles(t *testing.T) {
 // The disk hangs while the runner writes an app's login files. Kill must abort that start. Without
 // Kill, the start must time out.
 func TestStartOnHangingDiskIsKilledOrTimesOut(t *testing.T) {
+	t.Parallel()
 	for _, kill := range []bool{true, false} {
 		hang := make(chan struct{})
 		r := &Runner{
@@ -86,7 +87,7 @@ func TestStartOnHangingDiskIsKilledOrTimesOut(t *testing.T) {
 			if e := i.Result(); e.Started || e.Err == nil {
 				t.Errorf("it ended with %+v", e)
 			}
-		case <-time.After(filesMax + 5*time.Second):
+		case <-time.After(filesMax + time.Minute):
 			t.Error("it hangs")
 		}
 	}

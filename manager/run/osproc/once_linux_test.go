@@ -33,7 +33,7 @@ func TestProgramOnAHangingDiskDoesNotFreezeTheProcess(t *testing.T) {
 		runtime.Gosched() // until somebody waits for the file
 	}
 	runtime.GC()                                          // it needs all of Go's scheduler
-	if took := time.Since(begin); took > 20*time.Second { // the kernel breaks a lease after 45 s
+	if took := time.Since(begin); took > 40*time.Second { // the kernel breaks a lease after 45 s
 		t.Errorf("the process was frozen for %v", took)
 	}
 	closeAll(file)

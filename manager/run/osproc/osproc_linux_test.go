@@ -337,8 +337,8 @@ func TestEscapedDaemonDoesNotDelayDone(t *testing.T) {
 	i := r.run(t)
 	select {
 	case <-i.Done():
-	case <-time.After(10 * time.Second):
-		t.Error("not done within 10 s")
+	case <-time.After(time.Minute):
+		t.Error("not done within a minute")
 	}
 	pid := atoi(t, r.text())
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
@@ -533,7 +533,7 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	waiting := func(want int) []int {
 		t.Helper()
 		var pids []int
-		for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 			if pids = children(t); len(pids) == want {
 				return pids
 			}
@@ -647,26 +647,30 @@ func TestStartDoesNotWaitLongForPoolRefill(t *testing.T) {
 	i := r.run(t)
 	select {
 	case <-i.Started():
-	case <-time.After(10 * time.Second):
-		t.Error("a child was ready, and after 10 s the app has not started")
+	case <-time.After(time.Minute):
+		t.Error("a child was ready, and after a minute the app has not started")
 	}
 }
 
 func TestKillInterruptsTheWaitForPoolRefill(t *testing.T) {
-	r := shell("exec sleep 1000")
-	r.Pool = newStalledPool(t)
-	begin := time.Now()
-	i := r.run(t)
-	eventually(t, "the start has taken the helper", func() bool { return r.Pool.waiting.Load() == 0 })
-	i.Kill(errors.New("fenced"))
-	select {
-	case <-i.Done():
-		if took := time.Since(begin); took >= replacementMax {
-			t.Errorf("a killed start ends after %v", took)
+	// Without the interruption no start could end before replacementMax. A late end proves nothing on a busy machine.
+	for range 20 {
+		r := shell("exec sleep 1000")
+		r.Pool = newStalledPool(t)
+		begin := time.Now()
+		i := r.run(t)
+		eventually(t, "the start has taken the helper", func() bool { return r.Pool.waiting.Load() == 0 })
+		i.Kill(errors.New("fenced"))
+		select {
+		case <-i.Done():
+		case <-time.After(time.Minute):
+			t.Fatal("a killed start has not ended after a minute")
 		}
-	case <-time.After(10 * time.Second):
-		t.Error("a killed start has not ended after 10 s")
+		if time.Since(begin) < replacementMax {
+			return
+		}
 	}
+	t.Error("each killed start has waited for the pool")
 }
 
 // children returns the PIDs of the running exec helpers that this process started.

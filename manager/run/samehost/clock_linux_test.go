@@ -54,6 +54,7 @@ func startTimerChild(t *testing.T, d string) (*exec.Cmd, func()) {
 }
 
 func TestKillTimerEndsAStoppedProcess(t *testing.T) {
+	t.Parallel()
 	cmd, _ := startTimerChild(t, "2s")
 	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)

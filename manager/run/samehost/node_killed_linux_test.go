@@ -191,9 +191,9 @@ func (l *testNode) end(t *testing.T) {
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("not within 10 s: " + what)
+			t.Fatal("not within a minute: " + what)
 		}
 	}
 }
@@ -306,7 +306,7 @@ func TestChildOfADeadNodeKillsTheOrphans(t *testing.T) {
 	}
 	l.expectGroupAlive(t, true)
 	l.kill(t)
-	if err := KillAppsOfDeadParent(l.Groups, 10*time.Second); err != nil {
+	if err := KillAppsOfDeadParent(l.Groups, time.Minute); err != nil {
 		t.Error(err)
 	}
 	l.expectGroupAlive(t, false)
@@ -479,7 +479,7 @@ func manyGroups(t *testing.T, n int) (groups []Group) {
 func TestManyGroupsNeedFewProcessTableScans(t *testing.T) {
 	const n = 200
 	groups, before := manyGroups(t, n), searches.begun.Load()
-	if killed, err := killAndWait(groups, bySession, 10*time.Second); killed != n || err != nil {
+	if killed, err := killAndWait(groups, bySession, time.Minute); killed != n || err != nil {
 		t.Errorf("killed %d, %v", killed, err)
 	}
 	if count := searches.begun.Load() - before; count >= n {

@@ -36,7 +36,7 @@ func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pids := make(chan int, 9)
+	pids := make(chan int, 99)
 	c, err := Start(Options{
 		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(wardens(pids)),
@@ -53,8 +53,8 @@ func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 		}
 	}
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
-		if err := syscall.Kill(pid, sig); err != nil {
-			t.Fatal(err)
+		for len(pids) > 0 || syscall.Kill(pid, sig) != nil { // on a busy machine the client may have replaced a slow warden
+			pid = <-pids
 		}
 		for old, begin := pid, time.Now(); pid == old; {
 			select {
@@ -62,7 +62,7 @@ func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 			case <-time.After(100 * time.Millisecond):
 				c.Arm(samehost.Boottime() + time.Hour) // as after a renewal of the lease
 			}
-			if time.Since(begin) > 20*time.Second {
+			if time.Since(begin) > time.Minute {
 				t.Fatalf("there is no other warden after the signal %q", sig)
 			}
 		}

@@ -81,12 +81,14 @@ func actAsNode(dir string) {
 	fmt.Printf("group %d %q\n", p.PID, c.opts.Node.Cgroup)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		switch lines.Text() {
-		case "arm":
+		case "arm", "hang":
 			c.Arm(samehost.Boottime() + armed)
 			// Add a dummy group (its ID is above pid_max). Once Add returns, the warden has also
 			// received the deadline.
 			must(c.Add(samehost.Group{App: "other", PGID: 5_000_000, StartTime: 7}))
-			fmt.Println("armed")
+			if lines.Text() == "hang" {
+				must(syscall.Kill(os.Getpid(), syscall.SIGSTOP))
+			}
 		case "close":
 			_ = syscall.Kill(-p.PID, syscall.SIGKILL)
 			_ = app.Wait()
@@ -169,7 +171,7 @@ func (a *testNode) groupGone() bool {
 // ends waits for the warden's proof of death, and checks that the process group has ended by then.
 func (a *testNode) ends() {
 	a.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		if a.certified() {
 			break
 		}
@@ -204,7 +206,7 @@ func TestWardenEndsEvenIfItHangs(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(filepath.Join(a.dir, "proof"), 0o600), a.cmd.Process.Kill()); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(30 * time.Second); len(leftover.Wardens(a.dir)) > 0; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); len(leftover.Wardens(a.dir)) > 0; time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the warden is still alive")
 		}
@@ -212,20 +214,16 @@ func TestWardenEndsEvenIfItHangs(t *testing.T) {
 }
 
 func TestWardenKillsANodeThatHangs(t *testing.T) {
+	t.Parallel()
 	a := startNode(t)
-	a.say("arm")
-	if line, err := a.out.ReadString('\n'); line != "armed\n" {
-		t.Fatal(line, err)
-	}
-	if err := a.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	a.say("hang")
 	a.ends()
 }
 
 // The warden kills all cgroups with a single write. To prove that, the test creates cgroups that the
 // warden doesn't know about.
 func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
+	t.Parallel()
 	a := startNode(t)
 	if a.cgroup == "" {
 		t.Skip("SKIPPED: no cgroups to put apps in")

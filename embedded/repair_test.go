@@ -73,6 +73,7 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 // Damaged stream snapshots are left to TestVoterRepairsDamagedSnapshots, because they make
 // nats-server leak a goroutine.
 func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
+	embeddedtest.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -201,6 +202,7 @@ func damage(t *testing.T, dir, stream, subject string) {
 
 // The disk of one voter was full for a while.
 func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
+	embeddedtest.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

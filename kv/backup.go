@@ -64,11 +64,16 @@ func (s *Store) Restore(ctx context.Context, entries []Entry, dryRun bool) (all 
 	if dryRun {
 		return all, nil
 	}
-	return all, wrap(s.raiseFloor(ctx, entries), "restore %s", identityKey)
+	floor, err := s.raiseFloor(ctx, entries)
+	if err != nil {
+		return all, wrap(err, "restore %s", identityKey)
+	}
+	return all, wrap(s.restoreHandovers(ctx, entries, floor), "restore the state of an app")
 }
 
 // raiseFloor protects the apps whose first start came after the backup. The backup has no record of them.
-func (s *Store) raiseFloor(ctx context.Context, entries []Entry) error {
+// It returns the bucket's floor.
+func (s *Store) raiseFloor(ctx context.Context, entries []Entry) (policy.Epoch, error) {
 	floor := policy.RestoreGap
 	for _, e := range entries {
 		if key, isRecord := keyOf(e.Key); isRecord {
@@ -79,10 +84,10 @@ func (s *Store) raiseFloor(ctx context.Context, entries []Entry) error {
 	}
 	id, err := s.readIdentity(ctx)
 	if err != nil || !id.valid || id.Floor >= floor {
-		return err
+		return id.Floor, err
 	}
 	id.Floor = floor
-	return mustWrite(s.writeJSON(ctx, identityKey, id, id.extra, id.rev))
+	return floor, mustWrite(s.writeJSON(ctx, identityKey, id, id.extra, id.rev))
 }
 
 func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, error) {

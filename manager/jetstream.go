@@ -105,7 +105,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		b, err = firstrelease.OpenBucket(ctx, s.nc, opts, slices.Collect(maps.Keys(s.firstFingerprints())), s.log)
 	}
 	if err == nil {
-		err = firstrelease.ConvertSpec(ctx, b, opts, s.files)
+		err = firstrelease.ConvertRecords(ctx, b, opts, s.files)
 	}
 	if err != nil {
 		return err

@@ -33,3 +33,23 @@ func FromFirstRelease(value []byte, cluster string, present []Spec) (*SpecRecord
 	r.Digest = Digest(cluster, r.Voters, r.Specs)
 	return &r, true
 }
+
+// HandoverOfFirstRelease returns the state that the first release has kept in the stored record of an app, and
+// that record without the state. The state is empty if the record has none.
+func HandoverOfFirstRelease(value []byte) (h Handover, rest []byte) {
+	var old struct {
+		App         App
+		Epoch, High Epoch
+		Payload     string // a state that is text
+	}
+	var members map[string]json.RawMessage
+	if json.Unmarshal(value, &old) != nil || json.Unmarshal(value, &members) != nil {
+		return h, value
+	}
+	h = Handover{App: old.App, Epoch: max(old.Epoch, old.High), State: []byte(old.Payload)}
+	_ = json.Unmarshal(members["payload_base64"], &h.State) // any other state; fails if there is none
+	delete(members, "payload")
+	delete(members, "payload_base64")
+	rest, _ = EncodeJSON(members) // it was JSON before
+	return h, rest
+}

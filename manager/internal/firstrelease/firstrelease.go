@@ -106,24 +106,32 @@ func liveSessions(entries []kv.Entry) (live map[string]policy.Revision, longest 
 	return live, longest
 }
 
-// ConvertSpec rewrites the cluster's specification if the first release has written it. Otherwise it would
-// differ from the same files that it was made from, and the nodes would drop the apps that were loaded at run time.
-func ConvertSpec(ctx context.Context, b *kv.Store, opts kv.Options, files []policy.Spec) error {
-	for len(files) > 0 { // a node without specs can't know the rules, so it leaves this to the others
-		value, rev, err := b.ReadKey(ctx, policy.ConfigKey().String())
-		if next, old := policy.FromFirstRelease(value, opts.Cluster, files); old {
-			_, _, err = b.CAS(ctx, policy.Write{Record: policy.Record{Key: policy.ConfigKey(), Config: next}, Expect: rev})
-		} else if err == nil {
-			break
-		}
-		if errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrNoRights) {
+// ConvertRecords converts the records if the first release has written the cluster's specification. That would
+// differ from the very files that it was made from, and the nodes would drop the apps that were loaded at run time.
+func ConvertRecords(ctx context.Context, b *kv.Store, opts kv.Options, files []policy.Spec) error {
+	for {
+		done, err := convertRecords(ctx, b, opts.Cluster, files)
+		switch {
+		case done, errors.Is(err, kv.ErrTooLarge), errors.Is(err, kv.ErrNoRights):
 			return err
-		}
-		if err != nil {
+		case err != nil:
 			if opts.Waiting(err); !agent.Sleep(ctx, 50*time.Millisecond) {
 				return err
 			}
 		}
 	}
-	return nil
+}
+
+// convertRecords writes the specification last, so that the next node repeats whatever was interrupted.
+func convertRecords(ctx context.Context, b *kv.Store, cluster string, files []policy.Spec) (done bool, _ error) {
+	value, rev, err := b.ReadKey(ctx, policy.ConfigKey().String())
+	spec, old := policy.FromFirstRelease(value, cluster, files)
+	if old {
+		err = b.MoveHandovers(ctx)
+	}
+	if err != nil || !old || len(files) == 0 && len(spec.Specs) > 0 { // only a node with files knows the rules
+		return err == nil, err
+	}
+	_, outcome, err := b.CAS(ctx, policy.Write{Record: policy.Record{Key: policy.ConfigKey(), Config: spec}, Expect: rev})
+	return outcome == policy.OutcomeOK, err
 }

@@ -1,0 +1,63 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"context"
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// heir is an app that reports what it has inherited.
+type heir chan string
+
+func (h heir) Start(_ context.Context, s manager.Start) error { h <- string(s.Payload); return nil }
+func (h heir) Run(ctx context.Context) error                  { <-ctx.Done(); return nil }
+
+// The first release kept the state that an app hands over in the app's record, and so in backups.
+func TestStateOfFirstReleaseIsHandedOver(t *testing.T) {
+	s := firstSite(t, 1)
+	s.Configure("cluster.yaml", "distributed: [{app: counter, timeout: 0s, nodes: [node1@lxw]}]", "node1@lxw")
+	example := rig.BuildIn(t, rig.Source(t, first.Commit), "./examples/embedded")
+	old := rig.Start(t, s.Command(example, "-name", "node1@lxw", "-config", "cluster.yaml", "-data", "data", "-cookie-file", "cookie"))
+	rig.Await(t, "the example counts", func() bool { return strings.Contains(old.Stdout(), "count 1\n") })
+	config, err := manager.LoadConfig(s.File("cluster.yaml"))
+	rig.Check(t, err)
+	s.flags = []string{"--server", "tls://" + config.Addresses["node1@lxw"].Client}
+	s.do("stop", "counter", "--on", "node1@lxw")
+	rig.Await(t, "the record has the count", func() bool { return strings.Contains(s.records()["app.counter"], `"payload"`) })
+	s.do("backup", "backup.json")
+	old.Terminate()
+	count := regexp.MustCompile(`stopped at (\d+)`).FindStringSubmatch(old.Stdout())[1]
+
+	s.upgrade()
+	for _, dir := range []string{"data", "restored"} {
+		inherited := make(heir, 10)
+		n, err := manager.New(manager.Options{
+			Name: "node1@lxw", Config: config, Cookie: rig.Cookie(t, s.Read("cookie")), DataDir: s.File(dir), Shared: true, NewCluster: dir == "restored",
+			Apps:   map[string]func() manager.Application{"counter": func() manager.Application { return inherited }},
+			Logger: slog.New(slog.DiscardHandler),
+		})
+		rig.Check(t, err)
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan manager.Exit, 1)
+		go func() { ended <- n.Run(ctx) }()
+		if dir == "restored" {
+			s.do("restore", "backup.json")
+		}
+		s.do("start", "counter", "--on", "node1@lxw")
+		if got := <-inherited; got != count {
+			t.Errorf("%s: the app has inherited %q, want %q", dir, got, count)
+		}
+		if record := s.records()["app.counter"]; strings.Contains(record, "payload") {
+			t.Errorf("%s: the record still has the state: %s", dir, record)
+		}
+		stop()
+		<-ended
+	}
+}

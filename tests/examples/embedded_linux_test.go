@@ -16,8 +16,7 @@ import (
 func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	t.Parallel()
 	h, program := rig.NewHost(t), rig.Build(t, "./examples/embedded")
-	// node1 must keep its lease while the other two stop.
-	h.Write("ports.yaml", "lease: 20s\n"+rig.NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw").YAML())
+	h.Write("ports.yaml", rig.LongLease+rig.NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw").YAML())
 	nodes := map[int]*rig.Process{}
 	start := func(i int) {
 		nodes[i] = rig.Start(t, h.Command(program, "-name", fmt.Sprintf("node%d@lxw", i), "-config", rig.Path("examples/embedded/cluster.yaml"),

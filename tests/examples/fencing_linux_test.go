@@ -198,7 +198,7 @@ const escaping = `apps:
 // TestPausedWriterIsRefusedAfterFailover pauses a writer together with its node until another instance
 // has taken over. Then the writer continues. Nothing has killed it, so only the fence can stop it.
 func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
-	r := newLedger(t, escaping)
+	r := newLedger(t, rig.ShortLease+escaping)
 	r.flags = []string{"--warden", "off"}
 	for i := range 3 {
 		r.start(i + 1)
@@ -251,7 +251,7 @@ func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 // TestPausedNodeIsKilledWithItsApp pauses a node whose app is an ordinary child process. The kernel
 // kills the node and its app. After a restart, the node takes the ledger app back.
 func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
-	r := newLedger(t, "")
+	r := newLedger(t, rig.ShortLease)
 	for i := range 3 {
 		r.start(i + 1)
 	}
@@ -289,7 +289,7 @@ func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 
 // The ledger has no gap when a command moves the app.
 func TestTakeoverLeavesNoGapInTheLedger(t *testing.T) {
-	r := newLedger(t, "lease: 10s") // a long lease, because losing the lease would start an extra epoch
+	r := newLedger(t, rig.LongLease)
 	for i := range 3 {
 		r.start(i + 1)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-const apiYAML = longLease + `distributed:
+const apiYAML = `distributed:
   - {app: myapp, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 application_env:
   myapp: {port: 8080}

@@ -15,9 +15,7 @@ import (
 // again with "nats kv add". The nodes correct its settings, and the app runs again.
 func TestRecreatedBucketIsRepaired(t *testing.T) {
 	t.Parallel()
-	c := configuredCluster(t, `lease: 2s
-kv_outage: 500ms
-sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 20s}
+	c := configuredCluster(t, rig.ShortLease+`sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 90s}
 distributed:
   - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 `)

@@ -65,7 +65,7 @@ func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	at := m.Configure("two.yaml", "lease: 20s\nservers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]
+	at := m.Configure("two.yaml", "servers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]
 	m.Begin("node", "--sname", "n1@lxw", "--config", "two.yaml", "--start", "myapp")
 	n2 := m.Begin("node", "--sname", "n2@lxw", "--config", "two.yaml", "--start", "myapp")
 	m.Until("the app runs", at, rig.RunsOn("myapp", "n1@lxw"))

@@ -19,7 +19,7 @@ func TestReadyAndHealthChecks(t *testing.T) {
 	m.Write("sockets", "")
 	m.Write("checks", "")
 	m.Write("check.sh", "")
-	client := m.Configure("one.yaml", longLease+oneNode+`
+	client := m.Configure("one.yaml", oneNode+`
 apps:
   myapp:
     command: [sh, -c, "echo $NOTIFY_SOCKET >>sockets; exec sleep 1000"]
@@ -69,7 +69,7 @@ apps:
 func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.Configure("one.yaml", longLease+oneNode+`
+	m.Configure("one.yaml", oneNode+`
 apps:
   myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
 	m.beginNode1()

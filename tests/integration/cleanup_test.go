@@ -153,7 +153,7 @@ func TestFailedCleanupNeedsReset(t *testing.T) {
 
 func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
 	t.Parallel()
-	c := newCleaned(t, longLease+`apps: {myapp: {command: [sh, app.sh], cleanup: {command: ["yes"], timeout: 100ms}}}`, "node1@lxw")
+	c := newCleaned(t, `apps: {myapp: {command: [sh, app.sh], cleanup: {command: ["yes"], timeout: 100ms}}}`, "node1@lxw")
 	c.did("start myapp node1")
 	c.crash()
 	c.blocked("timed out after 100ms")

@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-const inOrder = longLease + "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]"
+const inOrder = "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]"
 
 // threeWith starts three nodes with the given configuration file, and starts
 // myapp on them.

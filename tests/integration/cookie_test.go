@@ -22,7 +22,7 @@ import (
 // is refused and changes nothing.
 func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	t.Parallel()
-	c := configuredCluster(t, longLease+"distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
+	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
 	second := rig.Cookie(t, testcookie.Of("next"))
 	conns := make(chan *nats.Conn, 1)
 	app := manager.Func(func(ctx context.Context, s manager.Start) error {

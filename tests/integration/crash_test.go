@@ -18,7 +18,7 @@ import (
 func TestCrashesAreReportedAndAffectNoOtherApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	client := m.Configure("one.yaml", longLease+`distributed:
+	client := m.Configure("one.yaml", `distributed:
   - {app: crasher, nodes: [node1@lxw]}
   - {app: daemon, nodes: [node1@lxw]}
   - {app: good, nodes: [node1@lxw]}

@@ -34,7 +34,7 @@ import (
 func TestVoterReplacesDamagedRecords(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
 	nodes := map[string]*rig.Process{}
 	boot := func(n string) {
 		nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
@@ -107,7 +107,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	nodes := map[string]*rig.Process{}
 	boot := func(names ...string) {
 		for _, n := range names {

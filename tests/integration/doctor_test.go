@@ -39,7 +39,7 @@ func (m *host) script(name, text string) string {
 func TestDoctorFollowsAClusterThatBreaks(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", longLease+threeOnes, three...)
+	clients := m.Configure("three.yaml", threeOnes, three...)
 	nodes := map[string]*rig.Process{}
 	for _, n := range three {
 		const nothing = "#!/bin/sh\n"
@@ -85,7 +85,7 @@ func TestDoctorFollowsAClusterThatBreaks(t *testing.T) {
 func TestDoctorNamesAFullDisk(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	small := m.File("data-node3@lxw")
 	if os.Mkdir(small, 0o700) != nil || syscall.Mount("tmpfs", small, "tmpfs", 0, "size=32m,mode=700") != nil {
 		t.Skip("SKIPPED: only root can mount a small disk")
@@ -127,7 +127,7 @@ func TestDoctorFindsAFastClock(t *testing.T) {
 		text = strings.Replace(text, right, wrong, 1)
 	}
 	skewed := rig.BuildIn(t, rig.Path("."), "./cmd/regent", rig.Overlay(t, map[string]string{source: text}))
-	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	for i, program := range []string{m.Program, m.Program, skewed} {
 		rig.Start(t, m.Command(program, "node", "--sname", three[i], "--config", "three.yaml", "--start", "myapp"))
 	}

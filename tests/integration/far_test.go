@@ -14,7 +14,7 @@ import (
 func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	const config = "lease: 20s\nservers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper
+	const config = "servers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper
 	voter := m.Configure("near.yaml", config, "node1@lxw")["node1@lxw"]
 	far := port.Far(t, voter, 420*time.Millisecond)
 	m.Write("far.yaml", strings.Replace(m.Read("near.yaml"), voter, far, 1))

@@ -13,10 +13,6 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// longLease is for tests that are not about leases. On a busy machine the default lease can run
-// out. Then the app stops, and starts again with another epoch.
-const longLease = "lease: 10s\n"
-
 // The kinds of journal entries.
 const (
 	started = "start"
@@ -143,7 +139,7 @@ type cluster struct {
 // newCluster makes the three-node example cluster, with a long lease.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return leasedCluster(t, 10*time.Second)
+	return leasedCluster(t, 20*time.Second)
 }
 
 // leasedCluster is newCluster with another lease.

@@ -150,7 +150,7 @@ func (i *insider) may(person *nats.Conn) {
 }
 
 // rightsConfig is a configuration with a single node.
-const rightsConfig = longLease + `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
+const rightsConfig = `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
 servers: [node1@lxw]
 `
 

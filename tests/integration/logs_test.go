@@ -18,7 +18,7 @@ import (
 func TestLogsFollowTheApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	url := m.Configure("cluster.yaml", longLease+`servers: [n1@lxw]
+	url := m.Configure("cluster.yaml", `servers: [n1@lxw]
 distributed: [{app: web, nodes: [n1@lxw, n2@lxw]}]
 apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infinity']}}`, "n1@lxw", "n2@lxw")["n1@lxw"]
 	n1 := m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
@@ -72,7 +72,7 @@ apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infini
 func TestBadOutputHarmsNothing(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	url := m.Configure("cluster.yaml", longLease+`distributed: [{app: closes, nodes: [n1@lxw]}]
+	url := m.Configure("cluster.yaml", `distributed: [{app: closes, nodes: [n1@lxw]}]
 apps:
   floods: {command: [sh, -c, 'yes | head -n 4000000; head -c 100000000 /dev/zero; echo; echo done; exec sleep infinity'], logs: {size: 100K, files: 2}}
   binary: {command: [sh, -c, 'printf "\033[31mred\033[2J\377\000\n"; exec sleep infinity']}

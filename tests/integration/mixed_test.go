@@ -25,7 +25,7 @@ type mixed struct {
 	aborted chan string   // receives the reason when a node would abort the program
 }
 
-const mixedYAML = longLease + `servers: [node1@lxw, node2@lxw, node3@lxw]
+const mixedYAML = `servers: [node1@lxw, node2@lxw, node3@lxw]
 distributed:
   - {app: byclient, timeout: 500ms, nodes: [node4@lxw, [node1@lxw, node2@lxw]]}
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}

@@ -18,7 +18,7 @@ import (
 func TestOrdersLastThroughRestarts(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("c.yaml", `servers: [node1@lxw]
 distributed:
   - {app: web, timeout: 0s, nodes: [node2@lxw, node1@lxw]}
 apps:
@@ -96,7 +96,7 @@ func TestVanishedProgramIsNoticed(t *testing.T) {
 	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	at := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
+	at := m.Configure("c.yaml", `servers: [node1@lxw]
 distributed: [{app: web, nodes: [node1@lxw, node2@lxw]}]
 apps: {web: {command: [`+program+`]}}
 `, "node1@lxw", "node2@lxw")["node1@lxw"]

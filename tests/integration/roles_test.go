@@ -55,7 +55,7 @@ func TestRevokedLogin(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	nodes := []string{"n1@lxw", "n2@lxw", "n3@lxw"}
-	urls := m.Configure("cluster.yaml", longLease+"sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
+	urls := m.Configure("cluster.yaml", "sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 90s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
 	running := map[string]*rig.Process{}
 	for _, n := range nodes {
 		running[n] = m.Begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")

@@ -20,7 +20,7 @@ import (
 func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 	t.Parallel()
 	m, nodes := newHost(t), map[string]*rig.Process{}
-	clients := m.Configure("three.yaml", "lease: 20s\narbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
+	clients := m.Configure("three.yaml", "arbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
 	for _, n := range three {
 		nodes[n] = m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
@@ -46,7 +46,7 @@ func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 // The warden reads the node's record when the kernel warns it. That record may be outdated when the node really dies.
 func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, longLease)
+	g := newGuarded(t, rig.LongLease)
 	signal(t, syscall.SIGWINCH, g.warden("node1@lxw"))
 	time.Sleep(2 * time.Second) // longer than the interval of renewals
 	old := g.runsOn("node1@lxw")
@@ -62,7 +62,7 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 // The node's own server dies with the node. A warden that stayed there would need a new connection for its proof.
 func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, longLease)
+	g := newGuarded(t, rig.LongLease)
 	warden, own := g.warden("node1@lxw"), g.clients["node1@lxw"]
 	awaitWarden := func(what string, atOwn bool) {
 		t.Helper()

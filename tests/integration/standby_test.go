@@ -18,7 +18,7 @@ import (
 func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", longLease+threeOnes, three...)
+	clients := m.Configure("three.yaml", threeOnes, three...)
 	web := port.Addrs(t, len(three))
 	for i, apps := range []string{"apps: {myapp: {command: [/no/such/program]}}", sleeper, "apps: {}"} {
 		n := three[i]

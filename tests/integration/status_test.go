@@ -19,7 +19,7 @@ func TestStatusTellsTheTruthWhileVotersDie(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	names := []string{"node1@lxw", "node2@lxw", "node3@lxw"}
-	clients := m.Configure("three.yaml", `distributed:
+	clients := m.Configure("three.yaml", rig.ShortLease+`distributed:
   - {app: web, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 apps:
   web: {command: [sleep, "1000"]}
@@ -38,7 +38,7 @@ apps:
 	m.Ready(clients, "web")
 	says(0, `^all is well\n$`, "status --check")
 	says(0, `(?s)node1@lxw +up +\w+ +\S+ +`+fmt.Sprint(nodes[0].PID)+` +web\n.*web +running .* normal +\w+ +\d+ +0 +1s`, "status")
-	says(0, `web would move to node2@lxw, and be down for 1s to 4s`, "why web --without node1@lxw")
+	says(0, `web would move to node2@lxw, and be down for 1s to 9s`, "why web --without node1@lxw")
 	says(0, `(?s)the quorum would be lost.*web +no_home`, "plan --down node2@lxw,node3@lxw")
 	says(1, `Did you mean "node1@lxw"`, "plan --down node1@lwx")
 	says(0, `(?s)^\d{4}-\d\d-\d\d \d\d:.*last events:.*app_started +web`, "status --watch --timeout 2s")
@@ -56,7 +56,7 @@ apps:
 func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	for _, n := range three {
 		m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}

@@ -21,7 +21,7 @@ import (
 func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("three.yaml", longLease+threeOnes+sleeper, three...)
+	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	boot := func(n string) *rig.Process {
 		return m.Begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}

@@ -21,7 +21,7 @@ import (
 func talkers(t *testing.T) *host {
 	t.Helper()
 	m := newHost(t)
-	clients := m.Configure("two.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("two.yaml", `servers: [node1@lxw]
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw]}
 apps: {myapp: {command: [sleep, "1000"]}}

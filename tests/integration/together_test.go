@@ -17,7 +17,7 @@ import (
 func TestAppsStayTogether(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("c.yaml", longLease+`servers: [node1@lxw]
+	clients := m.Configure("c.yaml", `servers: [node1@lxw]
 distributed:
   - {app: web, timeout: 0s, nodes: [node1@lxw, node2@lxw]}
   - {app: worker, nodes: [node1@lxw]}

@@ -14,7 +14,7 @@ import (
 func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	client := m.Configure("one.yaml", longLease+oneNode, "node1@lxw")["node1@lxw"]
+	client := m.Configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]
 	var epoch manager.Epoch // epoch of the previous case, which a booting node still shows
 	for _, tt := range []struct {
 		kind, command string

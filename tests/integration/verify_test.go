@@ -34,7 +34,7 @@ type audited struct {
 
 func newAudited(t *testing.T) *audited {
 	t.Helper()
-	return newAuditedWith(t, longLease)
+	return newAuditedWith(t, rig.LongLease)
 }
 
 func newAuditedWith(t *testing.T, lease string) *audited {

@@ -38,9 +38,6 @@ type guarded struct {
 	nodes   map[string]*rig.Process
 }
 
-// defaultLease is for tests that wait for the end of a lease.
-const defaultLease = ""
-
 func newGuarded(t *testing.T, lease string) *guarded {
 	t.Helper()
 	g := &guarded{host: newHost(t), nodes: map[string]*rig.Process{}}
@@ -283,7 +280,7 @@ func pause(t *testing.T, pids ...int) {
 // history must record the node's death.
 func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, longLease)
+	g := newGuarded(t, rig.LongLease)
 	if !g.cgroups() {
 		t.Log("SKIPPED in part: no cgroup of version 2 is writable, so daemons are not ended")
 	}
@@ -313,7 +310,7 @@ func (g *guarded) certified(node, client string) {
 // and its app must be killed, before another node starts the app.
 func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, defaultLease)
+	g := newGuarded(t, rig.ShortLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, append(old, g.nodes["node1@lxw"].PID)...)
 	begin := time.Now()
@@ -332,7 +329,7 @@ func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 // apps are running. The app keeps running.
 func TestKilledWardenIsReplaced(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, longLease)
+	g := newGuarded(t, rig.LongLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
@@ -371,7 +368,7 @@ func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
-			g := newGuarded(t, defaultLease)
+			g := newGuarded(t, rig.ShortLease)
 			old := g.runsOn("node1@lxw")
 			w := watch(t, old...)
 			if !g.cgroups() {
@@ -458,7 +455,7 @@ func newSingleNode(t *testing.T) *guarded {
 	g := &guarded{host: newHost(t), nodes: map[string]*rig.Process{}}
 	g.Write("tree.sh", tree)
 	g.Write("pids", "")
-	g.clients = g.Configure("three.yaml", longLease+oneNode+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.Dir), "node1@lxw")
+	g.clients = g.Configure("three.yaml", oneNode+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.Dir), "node1@lxw")
 	t.Cleanup(g.sweep)
 	g.boot("node1@lxw")
 	return g
@@ -475,7 +472,7 @@ func (g *guarded) waiting(node int) (pids []int) {
 // The other nodes wait for the end of the lease.
 func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t, defaultLease)
+	g := newGuarded(t, rig.ShortLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	if !g.cgroups() {

@@ -16,8 +16,6 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// lease is so long that a busy machine causes no election and moves no app.
-const lease = "15s"
 
 // cluster has three nodes, each with a server. myapp runs on the first node.
 type cluster struct {
@@ -36,7 +34,7 @@ func (v victim) Run(ctx context.Context) error                  { <-ctx.Done(); 
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	nodes := rig.NewCluster(t, "distributed: [{app: myapp, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\nlease: "+lease+"\n")
+	nodes := rig.NewCluster(t, "distributed: [{app: myapp, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]")
 	c, started := &cluster{authority: nodes.Authority(), http: port.Addrs(t, 1)[0]}, make(victim, 10)
 	for _, name := range []string{"node1", "node2", "node3"} {
 		c.routes = append(c.routes, nodes.Addresses[name+"@lxw"].Cluster)

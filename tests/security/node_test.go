@@ -95,8 +95,7 @@ func newTarget(t *testing.T, web string) *target {
 addresses: {%s: {client: "127.0.0.1:%d"}}
 distributed: [{app: web, nodes: [%[1]s]}]
 apps: {web: %[3]s}
-lease: %[4]s
-`, nodeName, p, web, lease), 0o600))
+%[4]s`, nodeName, p, web, rig.LongLease), 0o600))
 	return n
 }
 

@@ -10,6 +10,20 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
+// The default lease of 3 s can run out on a busy machine. Then the app starts again with another epoch.
+const (
+	LongLease  = "lease: 20s\n" // a configuration of the rig has this lease unless it names another
+	ShortLease = "lease: 8s\n"  // for a test that waits for the end of a lease
+)
+
+// complete adds the lease, the host lxw and the addresses to a YAML configuration.
+func complete(yaml string, a Addresses) string {
+	if yaml += "\n"; !strings.Contains("\n"+yaml, "\nlease:") {
+		yaml += LongLease
+	}
+	return yaml + "hosts: {lxw: 127.0.0.1}\n" + a.YAML()
+}
+
 // Addresses has the addresses of voters, by their full names.
 type Addresses map[string]Address
 

@@ -44,7 +44,7 @@ func NewCluster(t *testing.T, yaml string) *Cluster {
 		T: t, Dir: t.TempDir(), Cookie: Cookie(t, testcookie.Of("cluster")), Nodes: map[string]*Node{},
 		Addresses: NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw"), log: &testLog{w: t.Output()},
 	}
-	Check(t, os.WriteFile(filepath.Join(c.Dir, "cluster.yaml"), []byte(yaml+"hosts: {lxw: 127.0.0.1}\n"+c.Addresses.YAML()), 0o600))
+	Check(t, os.WriteFile(filepath.Join(c.Dir, "cluster.yaml"), []byte(complete(yaml, c.Addresses)), 0o600))
 	t.Cleanup(func() {
 		for _, n := range c.Nodes {
 			n.Stop()

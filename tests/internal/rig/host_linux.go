@@ -93,7 +93,7 @@ func (h *Host) Remove(name string) {
 func (h *Host) Configure(name, text string, nodes ...string) (clients map[string]string) {
 	h.T.Helper()
 	a := NewAddresses(h.T, nodes...)
-	h.Write(name, text+"\nhosts: {lxw: 127.0.0.1}\n"+a.YAML())
+	h.Write(name, complete(text, a))
 	clients = map[string]string{}
 	for n := range a {
 		clients[n] = a[n].Client

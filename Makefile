@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test external screens pictures freeze scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -36,15 +36,27 @@ demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 demo-fast: build ## the same with shortened timeouts
 	bin/regent demo --fast
 
-# Several packages run whole clusters in real time. Their tests mostly wait, so a few more of them
-# run in parallel than there are cores. The longest packages start first.
-# "make lint" runs vet. More flags for go test: make test TESTFLAGS=-v
-LONGEST = ./tests/integration ./kv ./tests/security ./examples/fencing
-test: ## run this after each change; needs only Go, takes four to five minutes
-	go test -vet=off -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
+# SLOW=1 adds the tests that are slow and cover rare cases. More flags for go test: make test TESTFLAGS=-v
+# "make lint" runs vet.
+GOTEST = go test -vet=off -timeout 20m $(if $(SLOW),,-short) $(TESTFLAGS)
+test: ## run this after each change; needs only Go, takes under three minutes on two cores
+	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
 
-external: ## whole clusters: external NATS, other voters, new cookies
-	go test ./tests/external -count=1 -parallel 4 -timeout 15m $(TESTFLAGS)
+# These packages only compute. At the lowest priority, they use the time that the clusters leave.
+COMPUTING = ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
+test-computing:
+	nice -n 19 $(GOTEST) -p 2 $(COMPUTING)
+
+# The others run in real time and mostly wait, so more of them run in parallel than there are cores.
+# The longest start first.
+LONGEST  = ./tests/integration ./tests/external ./kv
+RELEASES = ./tests/api ./tests/compat ./tests/upgrade
+WAITING  = $(filter-out $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...))
+test-waiting:
+	@$(GOTEST) -p 3 -parallel 4 $(WAITING)
+
+external: ## a part of "make test SLOW=1": external NATS, other voters, new cookies
+	go test ./tests/external -count=1 -parallel 6 -timeout 20m $(TESTFLAGS)
 
 # Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
 SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m
@@ -61,8 +73,9 @@ freeze: ## adds new flags, fields, keys, subjects and metrics to tests/frozen
 scripted-night: ## an operator's bad night, with the words that the operator sees
 	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
 
-upgrade: ## upgrades from the last version with another format, and to a future version
-	go test ./tests/integration -count=1 -run 'TestUpgrade$$' -long -timeout 5m $(TESTFLAGS)
+# Needs a clone with the whole history.
+upgrade: ## the Go API, the programs and the data of each release, and upgrades of running clusters
+	go test -vet=off -p 2 -count=1 -parallel 4 -timeout 15m $(TESTFLAGS) $(RELEASES)
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
 long: ## wrong dates, attacks with messages, every change of the voters, and long waits of regent run
@@ -73,11 +86,9 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
-RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/run$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
-# "make race QUICK=1" also leaves these out. CI does so to stay within its time.
-RACE_SLOWEST = /tests/security$$|/cmd/regent$$
-race: ## the tests with the race detector, in a shorter form
-	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)$(if $(QUICK),|$(RACE_SLOWEST))')
+RACELESS = ./tests/external ./tests/run ./tests/examples ./examples/... ./cmd/regent/demo
+race: ## the tests with the race detector; SLOW=1 works here too
+	@$(GOTEST) -race -p 2 -parallel 4 $(filter-out $(shell go list $(RACELESS)),$(WAITING))
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
@@ -166,9 +177,9 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external screens scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
+NIGHT = test screens scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
 night: ## runs everything above
-	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
+	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite SLOW=1 || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 
 clean:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // repeats is how often each loss of a host is measured.
@@ -84,7 +85,7 @@ func (r *run) joined(*member) { r.heal() }
 func (r *run) thawed(m *member) {
 	r.t.Helper()
 	r.must(m.host.freeze(false))
-	r.must(m.wait(5 * time.Second))
+	r.must(m.wait(rig.Patience))
 	r.boot(m.host.i)
 	r.heal()
 }
@@ -98,7 +99,7 @@ func (r *run) powerOff(m *member) {
 
 func (r *run) powered(m *member) {
 	r.t.Helper()
-	r.must(m.wait(5 * time.Second))
+	r.must(m.wait(rig.Patience))
 	r.must(r.net.heal())
 	r.boot(m.host.i)
 	r.heal()

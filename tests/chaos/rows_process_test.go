@@ -130,7 +130,7 @@ func (r *run) stops(which func(*member) []int) {
 func (r *run) returns() {
 	r.t.Helper()
 	m := r.nodes[r.victim]
-	r.must(m.wait(5 * time.Second))
+	r.must(m.wait(rig.Patience))
 	r.boot(r.victim)
 	r.heal()
 	r.rest(1)

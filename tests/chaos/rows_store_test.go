@@ -26,7 +26,7 @@ func storeRows() []row {
 		{name: "kill-leader", short: true, what: "kill -9: a node that leads the store and runs nothing", do: func(r *run) {
 			r.leaderFails(syscall.SIGKILL)
 			r.stays(2 * lease.TTL)
-			r.must(r.nodes[r.victim].wait(5 * time.Second))
+			r.must(r.nodes[r.victim].wait(rig.Patience))
 			r.boot(r.victim)
 			r.heal()
 			r.rest()
@@ -90,7 +90,7 @@ func storeRows() []row {
 				}
 			})
 			for _, m := range r.nodes[1:] {
-				r.must(m.wait(5 * time.Second))
+				r.must(m.wait(rig.Patience))
 			}
 			r.nodes[1].away = true
 			r.boot(2)
@@ -143,7 +143,7 @@ func storeRows() []row {
 			r.moves()
 			r.returns()
 			m.host.powerOff()
-			r.must(m.wait(5 * time.Second))
+			r.must(m.wait(rig.Patience))
 			r.must(os.RemoveAll(m.data))
 			r.must(os.Rename(copied, m.data))
 			r.boot(3)

@@ -198,6 +198,7 @@ const escaping = `apps:
 // TestPausedWriterIsRefusedAfterFailover pauses a writer together with its node until another instance
 // has taken over. Then the writer continues. Nothing has killed it, so only the fence can stop it.
 func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
+	rig.Slow(t)
 	r := newLedger(t, rig.ShortLease+escaping)
 	r.flags = []string{"--warden", "off"}
 	for i := range 3 {
@@ -251,6 +252,7 @@ func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 // TestPausedNodeIsKilledWithItsApp pauses a node whose app is an ordinary child process. The kernel
 // kills the node and its app. After a restart, the node takes the ledger app back.
 func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
+	rig.Slow(t)
 	r := newLedger(t, rig.ShortLease)
 	for i := range 3 {
 		r.start(i + 1)

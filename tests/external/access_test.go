@@ -31,6 +31,7 @@ func least(cluster string) jwt.Permissions {
 // mode. Nodes, wardens and commands have only the minimal permissions. No server and no node may
 // report a missing permission.
 func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	op := newOperator(t)
 	servers := rig.StartServers(t, op.conf)
@@ -136,6 +137,7 @@ func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 // TestNodeUsesNATSCLIContext: a node uses a context of the nats CLI. The context has a user with a
 // password, TLS certificates for both sides, and its own inbox prefix.
 func TestNodeUsesNATSCLIContext(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	files := newTLSFiles(t, w.Dir)
@@ -202,6 +204,7 @@ func TestNodeLogsInWithNKeyFile(t *testing.T) {
 // TestNodeOnLeafUsesBucketOnHub: a hub and a leaf server both have JetStream, each with its own
 // domain. One node uses the hub and one the leaf. The bucket is on the hub.
 func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	p := port.Free(t, 1)
 	hub := rig.NewServer(t, "hub", strings.Replace(rig.JetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))
@@ -231,6 +234,7 @@ func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 
 // TestLeafWithoutJetStreamForwardsToHub: a leaf server without JetStream passes requests on to the hub.
 func TestLeafWithoutJetStreamForwardsToHub(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	p := port.Free(t, 1)
 	hub := rig.NewServer(t, "hub", strings.Replace(rig.JetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))

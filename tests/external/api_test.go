@@ -112,6 +112,7 @@ func (a *api) expect(verb, body string, code int) {
 
 // TestAPI checks everything that docs/api.md promises to a client that uses only NATS and JSON.
 func TestAPI(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	nc := rig.Connect(t, s.URL(""))

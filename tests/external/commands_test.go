@@ -16,6 +16,7 @@ import (
 // A file that is not a backup of this cluster causes a usage error before any server is asked. A
 // failed backup leaves no file.
 func TestBadBackupsAndRestoresFailCleanly(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	for name, c := range map[string]struct{ text, says string }{
@@ -63,6 +64,7 @@ func TestEveryAPICommandHasARequestSchema(t *testing.T) {
 
 // "doctor --json" reports the same results as the text output of "doctor".
 func TestDoctorJSONMatchesTextOutput(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	out, errOut, code := w.run("doctor", "--json", "--config", w.File("cluster.yaml"), "--sname", "node1@lxw")

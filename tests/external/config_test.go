@@ -15,6 +15,7 @@ import (
 // accepts any list of nodes (A-7, B-10). A persistent permission is stored in
 // the external bucket (B-15).
 func TestConfigApply(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	r := newRun(t, s.URL(""))

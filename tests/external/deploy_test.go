@@ -52,6 +52,7 @@ func TestDeploySingle(t *testing.T) {
 // TestDeployOperator checks the transcript in docs/deploy.md for three external servers in operator
 // mode. The nodes have the minimal permissions.
 func TestDeployOperator(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	op := newOperator(t)
 	servers := rig.StartServers(t, op.conf)
@@ -93,6 +94,7 @@ type computer struct {
 // TestDeployMachines checks the documented transcript for three machines. The machines are network
 // namespaces, connected by a switch. They share only the program.
 func TestDeployMachines(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
 		t.Skip("SKIPPED: machines are network namespaces, which need root and iproute2")

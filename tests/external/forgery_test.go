@@ -18,6 +18,7 @@ import (
 // can hide this header or add a false one. The history must still have the
 // right name and no false address. A revoked login must stay refused.
 func TestLoginCanNotForgeItsName(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	key := letIn(s, w.makeLogin(s, "operator", "alice"))

@@ -108,6 +108,7 @@ func checkSecret(t *testing.T, secret, dir string) {
 // A server in operator mode needs a credentials file. It accepts the right one and refuses that of
 // another operator.
 func TestOperatorModeNeedsTheRightCredsFile(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	op := newOperator(t)
 	s := rig.StartServer(t, rig.JetStream+op.conf)
@@ -169,6 +170,7 @@ func TestUsageErrorsNeedNoServer(t *testing.T) {
 
 // A server without JetStream may still be starting. After ten seconds the node gives up.
 func TestNodeGivesUpWithoutJetStream(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, "")
 	n := newWorld(t, "", "node1").node("node1", "--server", s.URL(""))
@@ -185,6 +187,7 @@ func checkHint(t *testing.T, n *rig.Process) {
 
 // If a server is down, a node waits for it and says so. A command gives up.
 func TestNodeWaitsForUnreachableServer(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.NewServer(t, "late", rig.JetStream)
 	w := newWorld(t, "", "node1")

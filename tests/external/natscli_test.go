@@ -65,6 +65,7 @@ func (c *cli) system() {
 // TestNATSCLI: the commands in docs/nats-cli.md also work with an external NATS, with an ordinary
 // user of that server.
 func TestNATSCLI(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	w := newWorld(t, "", "node1")

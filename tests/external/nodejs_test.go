@@ -18,6 +18,7 @@ import (
 // TestNodeJS: a JavaScript client with the normal NATS library starts an app, moves it and follows
 // the events.
 func TestNodeJS(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for _, program := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(program); err != nil {

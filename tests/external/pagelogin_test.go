@@ -13,6 +13,7 @@ import (
 // These tests use the page without a browser, so also without JavaScript. page_test.go has those with a browser.
 
 func TestPageOfANodeKeepsToTheRoles(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := newShop(t).open()
 	login := func(role, name string) *visitor {
@@ -50,6 +51,7 @@ func TestPageOfANodeKeepsToTheRoles(t *testing.T) {
 }
 
 func TestPageOnAnExternalNATS(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	letIn(s, w.makeLogin(s, "operator", "otto"))

@@ -67,6 +67,7 @@ func TestForeignBucketIsLeftAlone(t *testing.T) {
 // Another stream already stores the subjects of regent's history. The node must
 // remove the bucket that it created before it found the conflict.
 func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	js, err := jetstream.New(rig.Connect(t, s.URL("")))
@@ -87,6 +88,7 @@ func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 // Somebody has changed the settings of regent's own bucket. The node names the settings and the
 // command that restores them.
 func TestChangedBucketSettingsAreReported(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	nc := rig.Connect(t, s.URL(""))
@@ -116,6 +118,7 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 // A bucket with one replica is unavailable whenever its server is down. On a
 // cluster of servers the node must warn about that.
 func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	servers := rig.StartServers(t, "")
 	nc := rig.Connect(t, rig.URLs(servers))
@@ -166,6 +169,7 @@ var doctorFinds = map[string]string{
 // A node reports missing NATS permissions when it starts, not when it first
 // needs them.
 func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream+`authorization { users: [
   {user: api, password: p, permissions: { publish: { deny: ["$JS.API.>"] } }},
@@ -232,6 +236,7 @@ func relay(client net.Conn, to string) {
 // A server accepts connections but sends nothing. A command gives up after ten seconds. A node
 // waits and says so.
 func TestNodeWaitsForSilentServer(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -54,6 +54,7 @@ func letIn(s *rig.Server, said string) string {
 // Each role must have exactly the rights that the table in docs/access.md
 // lists.
 func TestRolesTable(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	for _, role := range roletable.Who[:3] {
@@ -84,6 +85,7 @@ func TestRolesTable(t *testing.T) {
 // also be unable to use a reply subject to reach a subject that is forbidden to
 // the role.
 func TestRolesAreEnforced(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	w.must("cookie", "creds", "--dir", "nodes", "--server", s.URL(""))
@@ -151,6 +153,7 @@ func nkeyIn(t *testing.T, file string) nats.Option {
 // A login with a role works until it is revoked or expires. Then the nodes must
 // refuse the login, although the server still has its key.
 func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	files := newTLSFiles(t, t.TempDir())
 	for name, c := range map[string]struct {
@@ -201,6 +204,7 @@ func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
 // TestDoctorChecksTheAccountOfApps: doctor reports whether an app can reach the account of the
 // nodes.
 func TestDoctorChecksTheAccountOfApps(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	stanza := w.must("cookie", "creds", "--stanza")
@@ -238,6 +242,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 // A login for the nodes' embedded servers must never be sent to a server
 // without TLS.
 func TestLoginNeedsTLS(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")
@@ -254,6 +259,7 @@ func TestLoginNeedsTLS(t *testing.T) {
 // An operator's key must be refused if it was put into the nodes' account,
 // because it would have all rights there.
 func TestOperatorKeyInTheNodeAccountIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	line := newUser.FindStringSubmatch(w.makeLogin(s, "operator", "alice"))[2]
@@ -273,6 +279,7 @@ func (w *world) creds(s *rig.Server) string {
 // app on node2, and her next command stops it again. The history must name alice for that stop. Two
 // different commands of the same kind must both be recorded.
 func TestEachCommandIsRecorded(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1", "node2")
 	s := rig.StartServer(t, rig.JetStream+w.must("cookie", "creds", "--stanza"))
@@ -307,6 +314,7 @@ func TestEachCommandIsRecorded(t *testing.T) {
 // An admin opens as many connections as possible. A user with the cookie must
 // still be able to run commands.
 func TestAdminCannotUseUpAllConnections(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")

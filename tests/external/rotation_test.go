@@ -37,6 +37,7 @@ var (
 // If a node has no new cookie, the rotation stops at that step. A node that was
 // left out is refused when it returns.
 func TestCookieRotation(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
@@ -254,6 +255,7 @@ func (w *world) stays(sessions map[string]string, starts []instance, login ...st
 // After the rotation nobody uses the old key, so it can be removed from the servers. A node with
 // the old cookie is refused before and after that.
 func TestCookieRotationOutside(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", three...)
 	first := w.must("cookie", "creds", "--stanza")
@@ -348,6 +350,7 @@ func TestCookieRotationOutside(t *testing.T) {
 // The nodes must not switch to a new key that is outside the bucket's account
 // or lacks a node's permissions, even if the servers accept that key.
 func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	key := func(file string) string {
@@ -387,6 +390,7 @@ func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 // the new cookie when a node restarts with the new cookie and also accepts the
 // old one.
 func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first := w.must("cookie", "creds", "--stanza")
@@ -423,6 +427,7 @@ func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 // If the nodes do not use the cookie to log in, a rotation only ties the bucket
 // to the new cookie. No node reconnects.
 func TestCookieRotationBesideCredentials(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	t.Run("credentials file", func(t *testing.T) {
 		t.Parallel()
@@ -485,6 +490,7 @@ func besideCredentials(w *world, s *rig.Server, login ...string) {
 // TestRotationWaitsForStoppedNodes: a node was shut down for maintenance. Before the cookie is
 // replaced, the node must return, or the command must name it with --without.
 func TestRotationWaitsForStoppedNodes(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)
@@ -505,6 +511,7 @@ func TestRotationWaitsForStoppedNodes(t *testing.T) {
 // TestCookieOfAbandonedRotationIsRefused: a rotation stops after its first step. Then the new
 // cookie leaks, so the operator makes a third one. The leaked cookie must not be accepted.
 func TestCookieOfAbandonedRotationIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1", "node2")
 	v.configure("node1")
@@ -545,6 +552,7 @@ func TestCookieOfAbandonedRotationIsRefused(t *testing.T) {
 // TestCommandsWorkDuringCookieRotation: in the middle of a rotation the nodes use the new cookie
 // and accept both. Every command must work while the user still has both files.
 func TestCommandsWorkDuringCookieRotation(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")
@@ -574,6 +582,7 @@ func TestCommandsWorkDuringCookieRotation(t *testing.T) {
 // and starts a node with the copy. The second node is refused, since the name is taken. It must not
 // touch the app of the first.
 func TestNodeWithCopiedDataDirectoryIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")

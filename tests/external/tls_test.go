@@ -81,6 +81,7 @@ func read(t *testing.T, path string) []byte {
 // three steps. Each step only replaces files and restarts the server. No node restarts and no app
 // stops, since each restart of the server is shorter than the lease.
 func TestCertificateRenewalStopsNoApp(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first, second, servers, nodes := newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, w.Dir)
@@ -130,6 +131,7 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 
 // A command that has only the cookie trusts the operating system's CAs.
 func TestCookieLoginTrustsSystemCAs(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
 	s := rig.StartServer(t, rig.JetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))

@@ -164,6 +164,7 @@ func (v *voters) refuses(code int, text string, args ...string) {
 }
 
 func TestVotersChangeWhileEverythingRuns(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
 	v := newVoters(t, five...)
@@ -232,6 +233,7 @@ func TestVotersChangeWhileEverythingRuns(t *testing.T) {
 
 // A spare replaces a lost voter, but not while that voter has the only copy of an app's stream.
 func TestSpareReplacesALostVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
 	v := newVoters(t, five...)
@@ -265,6 +267,7 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 }
 
 func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
@@ -304,6 +307,7 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 
 // The new nodes come first by name, so the new file has other default voters and other ports.
 func TestNewNodesChangeNeitherVotersNorPorts(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := &voters{world: newWorld(t, "", "node3"), nodes: map[string]*rig.Process{}}
 	client, cluster := port.Consecutive(t, 4), port.Consecutive(t, 4)
@@ -333,6 +337,7 @@ func TestNewNodesChangeNeitherVotersNorPorts(t *testing.T) {
 
 // node4 has only the address of a voter. It joins an app's list while it runs.
 func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := &voters{world: newWorld(t, "", three...), nodes: map[string]*rig.Process{}}
 	client, cluster := port.Consecutive(t, 4), port.Consecutive(t, 4)
@@ -371,6 +376,7 @@ func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
 
 // An older regent ran a single voter without a cluster port.
 func TestStandaloneStoreKeepsWorking(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure("node1")
@@ -386,6 +392,7 @@ func TestStandaloneStoreKeepsWorking(t *testing.T) {
 }
 
 func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	all := append(slices.Clone(three), "node4")
 	v := newVoters(t, all...)

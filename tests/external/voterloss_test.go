@@ -91,6 +91,7 @@ func (v *voters) recoverSays(texts ...string) {
 
 // The file still names node1 as the only voter. So node1 founds a new cluster if it has lost its disk and reaches nobody.
 func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
@@ -125,6 +126,7 @@ func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
 }
 
 func TestSpareReplacesASpareThatNeverJoins(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
@@ -140,6 +142,7 @@ func TestSpareReplacesASpareThatNeverJoins(t *testing.T) {
 
 // The new voters have joined, but have no copies yet. So most servers are up, while the records have no majority.
 func TestRecoverDuringAChange(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
 	v := newVoters(t, five...)
@@ -165,6 +168,7 @@ func TestRecoverDuringAChange(t *testing.T) {
 
 // The only voter dies before the new ones have joined. It would give its store up if they could recover.
 func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := oneVoter(t)
 	roster := v.changeTo("node1 node2 node3")
@@ -188,6 +192,7 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 
 // The survivor has not restarted since it became a voter, so it reaches its own server through the client port.
 func TestRecoverOnANewVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := oneVoter(t)
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
@@ -199,6 +204,7 @@ func TestRecoverOnANewVoter(t *testing.T) {
 
 // The survivor was down at the app's first start, so its copy has no record of the app.
 func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := votersToLose(t)
 	v.nodes["node3"].Kill()
@@ -221,6 +227,7 @@ func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
 
 // Two of three voters are up, but the vote of an empty voter does not count.
 func TestRecoverBesideAnEmptyVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
 	v.restarted(v.tls("node1"), 0)
@@ -239,6 +246,7 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 
 // The only copy of the records lacks a takeover. The empty voters could also outvote the only copy of a stream.
 func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
 	v.restarted(v.tls("node1"), 0)
@@ -298,6 +306,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 
 // The new node reaches only the client ports.
 func TestNodeBehindAFirewallGetsNoSeat(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure("node1")
@@ -311,6 +320,7 @@ func TestNodeBehindAFirewallGetsNoSeat(t *testing.T) {
 }
 
 func TestSpareBehindAFirewallIsNotPromised(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
@@ -333,6 +343,7 @@ func TestSpareBehindAFirewallIsNotPromised(t *testing.T) {
 
 // JetStream keeps the leader's copy when it drops copies.
 func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
@@ -362,6 +373,7 @@ func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
 
 // JetStream has two members and no majority, while the records still have their only copy.
 func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := oneVoter(t, "--start", app)
 	v.restarted(v.tls("node1"), 0)
@@ -384,6 +396,7 @@ func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
 
 // The roster's ID tells other voters that this voter has its data. They then admit a second empty voter.
 func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
 	const count, size = 8, 2 << 20
@@ -425,6 +438,7 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 
 // Beside a dead voter, JetStream needs the vote of the new one. That voter must not read its own earlier removal.
 func TestFormerVoterReplacesADeadOne(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	all := append(slices.Clone(three), "node4")
 	v := newVoters(t, all...)
@@ -446,6 +460,7 @@ func TestFormerVoterReplacesADeadOne(t *testing.T) {
 
 // Two voters have the copies of a stream. One is down, and the other returns with an empty disk.
 func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
 	v := newVoters(t, five...)
@@ -482,6 +497,7 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 
 // node1 knows only voters that are gone. Without news from node4, an operator could recover a second cluster there.
 func TestVoterThatWasDismissedWhileDownFindsTheCluster(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, "node1", "node2", "node3", "node4")
 	v.config = strings.ReplaceAll(v.config, ", node4@lxw", "")

@@ -130,6 +130,7 @@ func (w *world) restarted(url string, before uint64) {
 // TestBackupMovesClusterToExternalNATS moves a cluster from embedded servers to an external NATS,
 // with backup and restore. Only the backup file still has the epochs.
 func TestBackupMovesClusterToExternalNATS(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)
@@ -164,6 +165,7 @@ func TestBackupMovesClusterToExternalNATS(t *testing.T) {
 // and an empty disk takes its place. No other node restarts and no app stops. Then the voter moves
 // to another address, and the other nodes restart one after the other.
 func TestReplacingAVoterStopsNoApp(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)
@@ -210,6 +212,7 @@ func (v *voters) waitForCopies(asked string, servers int) {
 // TestRestartWithNewCookieKeepsRecords restarts all nodes with another cookie. The records stay, and the old cookie
 // is refused.
 func TestRestartWithNewCookieKeepsRecords(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)

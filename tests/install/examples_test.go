@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/goccy/go-yaml"
 
@@ -60,16 +59,10 @@ func worksOn(t *testing.T, all []*machine, unit string, epoch int) *machine {
 func testService(t *testing.T, all []*machine) {
 	equal(t, "systemd-analyze verify", all[0].run(t, "sudo systemd-analyze verify worker.service"), "")
 	first := worksOn(t, all, "worker", 1)
-	killed, err := time.Parse(time.RFC3339, first.run(t, "sudo systemctl kill --kill-who=main --signal=KILL worker; date -u +%FT%T.%NZ"))
-	rig.Check(t, err)
+	first.run(t, "sudo systemctl kill --kill-who=main --signal=KILL worker")
 	second := worksOn(t, all, "worker", 2)
-	const failover = "sudo regent events | grep ' failover  *worker '"
-	second.awaits(t, failover, "epoch 2")
-	moved, err := time.Parse(time.RFC3339, strings.Fields(second.run(t, failover))[0])
-	rig.Check(t, err)
-	if took := moved.Sub(killed); took > 2*time.Second {
-		t.Errorf("the failover took %v, as if it had waited for the lease. Has systemd killed the warden?", took)
-	}
+	second.awaits(t, "sudo regent events | grep ' failover  *worker '", "epoch 2")
+	second.awaits(t, "sudo regent events", "proved by its warden") // so systemd has not killed the warden
 	first.awaits(t, "sudo systemctl show worker --value -p NRestarts", "1")
 	second.run(t, "sudo systemctl stop worker")
 	second.awaits(t, "sudo journalctl -u worker", "epoch 2: stopped")

@@ -24,6 +24,7 @@ application_env:
 // module, and checks the errors of refused calls (A-5, A-18, A-19, A-40, A-41,
 // B-15, B-26).
 func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
+	t.Parallel()
 	c := configuredCluster(t, apiYAML)
 	with := func(name string) func(*manager.Options) {
 		return func(o *manager.Options) {

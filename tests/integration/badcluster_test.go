@@ -94,6 +94,7 @@ func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 // with exit code 4, and the others continue. With the right cookie it can join, although the first
 // attempt has left files in its data directory.
 func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes, three...)

@@ -14,6 +14,7 @@ import (
 // TestRecreatedBucketIsRepaired: somebody deletes the bucket while the nodes run, and creates it
 // again with "nats kv add". The nodes correct its settings, and the app runs again.
 func TestRecreatedBucketIsRepaired(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := configuredCluster(t, rig.ShortLease+`sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 90s}
 distributed:

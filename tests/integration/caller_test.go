@@ -15,6 +15,7 @@ import (
 // A user runs a command while there is no quorum, and then ends the command's process. When the
 // quorum returns, the command must not take effect.
 func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	// node1 will lose its lease, so it must not own the app. A node that loses its

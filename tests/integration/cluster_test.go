@@ -14,6 +14,7 @@ import (
 // TestInProcessNodesFailOverAndTakeOver runs the example app: a start on node1, a graceful stop of node1, a
 // failover after the failover timeout, and a takeover when node1 returns.
 func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	begin := time.Now()
 	for _, name := range []string{"node1", "node2", "node3"} {

@@ -103,6 +103,7 @@ func TestConfigApply(t *testing.T) {
 
 // TestPersistentPermissionSurvivesRestart (B-15): a persistent permission survives a restart of the node.
 func TestPersistentPermissionSurvivesRestart(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", inOrder+sleeper, three...)

@@ -32,6 +32,7 @@ import (
 // becomes the store's leader in turn and must have the same records. The app
 // runs all the time.
 func TestVoterReplacesDamagedRecords(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
@@ -105,6 +106,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 // The disk of node3 damages the raft snapshots of its streams. node3 repairs its logs when all
 // voters are up.
 func TestVoterRepairsDamagedSnapshots(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
@@ -287,6 +289,7 @@ func damageRecords(t *testing.T, data string, keys ...string) (dir string) {
 // All voters restart, and the voter that wins the election has a damaged disk.
 // Another voter must notice the damage and become the leader.
 func TestDamagedLeaderIsReplaced(t *testing.T) {
+	rig.Slow(t)
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
 	// The other nodes wait for node1 at boot, so they don't write the
@@ -323,6 +326,7 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 // The voters stop cleanly, so each loses only the damaged record. After a crash, nats-server would
 // also drop all later records, and might need the third voter to get them back.
 func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
@@ -359,6 +363,7 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 // the longest raft log, but it can't lead. The other two must elect a leader,
 // and repair the damaged voter.
 func TestClusterReturnsAfterACrashWithOneDamagedVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
@@ -395,6 +400,7 @@ func TestVoterRecoversFromDeletedRaftLogs(t *testing.T) {
 func TestTwoVotersRefetchDeletedFiles(t *testing.T) { removeCopies(t, "node[12]/nats") }
 
 func removeCopies(t *testing.T, pattern string) {
+	rig.Slow(t)
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
 	c := leasedCluster(t, 3*time.Second)
@@ -431,6 +437,7 @@ func removeCopies(t *testing.T, pattern string) {
 // A voter that can't create files can't vote or take over an app. It must be
 // reported as incomplete, so that operators don't stop another voter.
 func TestVoterWithUnwritableDiskIsIncomplete(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
 	c.Boot("node1")

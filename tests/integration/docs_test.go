@@ -24,6 +24,7 @@ import (
 // operations.md, in the order of the pages. If a page shows output, the real
 // output must match.
 func TestTypedCommands(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	d := &documented{cli: &cli{host: newHost(t), nats: natscli.Path(t)}}
 	d.classic()
@@ -170,7 +171,7 @@ func (d *documented) everyday(p page) {
 	d.T.Helper()
 	for _, args := range p.commands("Everyday") {
 		if i := slices.Index(args, "*.config"); i >= 0 {
-			files, _ := filepath.Glob(d.File("*.config"))
+			files, _ := filepath.Glob(d.File("[^.]*.config"))
 			args = slices.Replace(args, i, i+1, files...)
 		}
 		if slices.Contains(args, "--follow") {

@@ -37,6 +37,7 @@ func (m *host) script(name, text string) string {
 
 // A healthy cluster gives no alarm. Then programs break on a standby, a voter dies, and the quorum is lost.
 func TestDoctorFollowsAClusterThatBreaks(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes, three...)
@@ -83,6 +84,7 @@ func TestDoctorFollowsAClusterThatBreaks(t *testing.T) {
 }
 
 func TestDoctorNamesAFullDisk(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
@@ -110,6 +112,7 @@ func TestDoctorNamesAFullDisk(t *testing.T) {
 
 // One node runs a build whose clock is 2 % too fast, and whose date is an hour ahead.
 func TestDoctorFindsAFastClock(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	source, err := filepath.Abs("../../manager/node.go")

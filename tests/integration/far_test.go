@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
 // The node must find its voter, read the records and claim the app, although each answer takes longer than the usual timeout.
 func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	const config = "servers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node2@lxw]}]" + sleeper

@@ -33,6 +33,7 @@ func eventsOf(t *testing.T, out string, what audit.EventType, node string) (even
 // Two of three voters die, one after the other. The last one tells the history from its own files. Then it
 // stops without a quorum, and all come back. Each death is one event, and the stop is none.
 func TestHistoryThroughALostQuorum(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const first, last, second = "node1@lxw", "node2@lxw", "node3@lxw"
 	g := newAuditedWith(t, outlastingLease)

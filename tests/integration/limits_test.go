@@ -62,6 +62,7 @@ func cgroupOf(m *host, pid, controller string) string {
 }
 
 func TestLimitsAreInForce(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	needControllers(t)
 	for _, warden := range []string{"auto", "off"} {
@@ -99,6 +100,7 @@ func TestLimitsAreInForce(t *testing.T) {
 // The kernel's OOM killer kills only dd. Unless regent notices, the script keeps running or exits with
 // 0.
 func TestLimitsOutOfMemory(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	needControllers(t)
 	m := newHost(t)
@@ -152,6 +154,7 @@ func TestLimitsOfAppInGo(t *testing.T) {
 }
 
 func TestLimitsApplyToExecChecks(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	needControllers(t)
 	m := newHost(t)

@@ -176,6 +176,7 @@ func personConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 
 // A Go app gets its own NATS login with limited permissions.
 func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
+	t.Parallel()
 	c := configuredCluster(t, rightsConfig)
 	n := c.Boot("node1")
 	c.StartOn("myapp", "node1")
@@ -197,6 +198,7 @@ func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 // An app that runs as a process gets its own NATS login. Any NATS client can
 // use the login, which is deleted when the app stops.
 func TestCommandsHaveTheirOwnRights(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	h := newHost(t)
 	at := h.Configure("one.yaml", rightsConfig+"apps: {myapp: {command: [sleep, \"1000\"]}}", "node1@lxw")["node1@lxw"]

@@ -70,6 +70,7 @@ apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infini
 // TestBadOutputHarmsNothing runs apps that flood, print binary, and close their output. Nobody reads
 // the node's standard output.
 func TestBadOutputHarmsNothing(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	url := m.Configure("cluster.yaml", `distributed: [{app: closes, nodes: [n1@lxw]}]

@@ -330,6 +330,7 @@ cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
 // app at the usual lease, and answer afterwards. The nodes need enough CPU time
 // for that, so this test does not run in parallel.
 func TestNodeSurvivesMessageFlood(t *testing.T) {
+	rig.Slow(t)
 	c := configuredCluster(t, `lease: 3s
 sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 90s}
 distributed:

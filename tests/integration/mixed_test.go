@@ -291,6 +291,7 @@ func (m *mixed) clientLeaves(t *testing.T) {
 // TestBootErrorNamesMissingMandatoryNode: a mandatory node runs with another cookie, so it is not a member.
 // The other nodes report its name and the reason. The refused node exits.
 func TestBootErrorNamesMissingMandatoryNode(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	// node3 gives up after four seconds or more. The other nodes must wait longer
 	// than that at boot.

@@ -56,6 +56,7 @@ func (c *cli) matches(what, out string, patterns []string) {
 // TestNATSCLI: the normal nats CLI shows the state of the cluster, with a context from "regent
 // cookie creds".
 func TestNATSCLI(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t), context: "regent"}
 	cluster := newCluster(t)
@@ -175,6 +176,7 @@ func (c *cli) requests() {
 
 // TestBackupAndRestoreOfAppData follows "Backup and restore" of docs/procedures.md.
 func TestBackupAndRestoreOfAppData(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t)}
 	url := c.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]

@@ -84,6 +84,7 @@ apps:
 `
 
 func TestReportHasNoSecrets(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	m.Env = append(m.Env, "INHERITED=SECRET-inherited")

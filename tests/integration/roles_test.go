@@ -17,6 +17,7 @@ import (
 // TestRolesTable checks that each role can run exactly the commands listed in
 // docs/access.md. tests/security checks that the servers enforce the table.
 func TestRolesTable(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	url := m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]

@@ -18,6 +18,7 @@ import (
 
 // The store has no quorum at the time when the failover is due.
 func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m, nodes := newHost(t), map[string]*rig.Process{}
 	clients := m.Configure("three.yaml", "arbiter: node3@lxw\ndistributed: [{app: myapp, timeout: 4s, nodes: [node1@lxw, node2@lxw]}]"+sleeper, three...)
@@ -45,6 +46,7 @@ func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 
 // The warden reads the node's record when the kernel warns it. That record may be outdated when the node really dies.
 func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	g := newGuarded(t, rig.LongLease)
 	signal(t, syscall.SIGWINCH, g.warden("node1@lxw"))
@@ -61,6 +63,7 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 
 // The node's own server dies with the node. A warden that stayed there would need a new connection for its proof.
 func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	g := newGuarded(t, rig.LongLease)
 	warden, own := g.warden("node1@lxw"), g.clients["node1@lxw"]

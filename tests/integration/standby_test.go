@@ -10,12 +10,14 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
 // The app fails to start on node1, and node3 has no command for it. "regent
 // status", "regent doctor" and the metrics must name both nodes.
 func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes, three...)

@@ -16,6 +16,7 @@ import (
 
 // An operator looks at a cluster that loses one voter, and then its quorum.
 func TestStatusTellsTheTruthWhileVotersDie(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	names := []string{"node1@lxw", "node2@lxw", "node3@lxw"}
@@ -54,6 +55,7 @@ apps:
 
 // The store gets another leader after most moves of apps. That is no loss of the quorum.
 func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)

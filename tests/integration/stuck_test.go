@@ -64,6 +64,7 @@ func (w *watchedNode) freeze(app string) (pid string, thaw func()) {
 }
 
 func TestStuckProcessBlocksItsApp(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWatchedNode(t)
 	pid, thaw := w.freeze("myapp")
@@ -92,6 +93,7 @@ func TestStuckProcessBlocksItsApp(t *testing.T) {
 }
 
 func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	w := newWatchedNode(t)
 	w.freeze("side") // a stuck local app must not reset the machine
@@ -124,6 +126,7 @@ func TestUnusableWatchdogIsRefused(t *testing.T) {
 }
 
 func TestNodeBootsWhileACleanupWaitsForAStuckProcess(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+"}}", "node1@lxw")
 	c.did("start myapp node1")

@@ -7,11 +7,13 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestAppTypeDecidesWhetherNodeExits: an app ends by itself. Depending on the type of
 // the app, its node continues, or ends with exit code 8 and says why.
 func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	client := m.Configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]

@@ -178,6 +178,9 @@ func TestNoTakeoverWithAFullDisk(t *testing.T) {
 
 // The app fails to start on all nodes for a while. An operator's start command must not end the retries.
 func TestRetriesSurviveAStartByHand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	for _, manual := range []bool{false, true} {
 		t.Run(fmt.Sprint(manual), func(t *testing.T) {
 			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))

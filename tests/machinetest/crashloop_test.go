@@ -136,6 +136,9 @@ func TestPausesGrowBetweenSlowCrashes(t *testing.T) {
 
 // myapp crashes 20 s into each start, on every node.
 func TestPausesGrowIfAMemberFailsSlowly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	t.Parallel()
 	withAndWithout(t, "group", func(t *testing.T, with bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))

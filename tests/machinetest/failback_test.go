@@ -72,6 +72,9 @@ func TestAppDoesNotWaitForADependencyThatCannotMove(t *testing.T) {
 
 // After random kills and commands, each app must run on one node, and no move may be pending.
 func TestRandomFailbacksComeToAnEnd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))

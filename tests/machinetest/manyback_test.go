@@ -56,6 +56,9 @@ func withoutEqualNodes(t *testing.T, apps []machine.AppConfig) (c *cluster, n1, 
 }
 
 func TestEqualNodesTakeAllAppsBackAfterAnApply(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	withAndWithout(t, "moves under way", func(t *testing.T, underWay bool) {
 		c, n1, n2, n3 := withoutEqualNodes(t, numberedApps(70, "n1+n2", "n3"))
 		n3.slowStop = 2 * time.Second
@@ -103,6 +106,9 @@ func TestAppMovesBackAfterItsSlowDependency(t *testing.T) {
 }
 
 func TestPermitDoesNotWaitForOtherMoves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	withAndWithout(t, "dependencies", func(t *testing.T, depends bool) {
 		apps, moves := numberedApps(120, "n1", "n2"), time.Duration(1)
 		if depends {
@@ -384,6 +390,9 @@ func TestHeldDependencyOfEqualNodesHoldsNoAppBack(t *testing.T) {
 }
 
 func TestEqualNodesShareManyWavesEvenly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	c, n1, n2, n3 := withoutEqualNodes(t, numberedApps(80, "n1+n2", "n3"))
 	c.order("n3", pause, "ok")
 	n1.boot()

@@ -142,6 +142,9 @@ func (c *cluster) recovers(after string) {
 
 // One field of one record gets a wrong value once. The cluster fails the test if two instances run.
 func TestOneWrongValueStartsNoSecondCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	for name, key := range map[string]policy.Key{
 		"app": appKey, "owner": policy.NodeKey("n2@h"), "standby": policy.NodeKey("n1@h"),
 		"config": policy.ConfigKey(), "applied": policy.ConfigKey(),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -98,6 +99,7 @@ func TestAppsAndSingletonsKeepTheirNamesApart(t *testing.T) {
 }
 
 func TestCookieRotation(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	w.startNode()
 	owner, _, _ := w.pair("-- ./app")
@@ -133,6 +135,7 @@ func TestPeers(t *testing.T) {
 }
 
 func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	w.withCookie()
 	w.write("slow", "#!/bin/sh\ntrap 'sleep 5; echo cleaned >done; exit 0' TERM\necho $$ >pid\nwhile :; do sleep 0.1; done\n")
@@ -163,6 +166,7 @@ func TestJobEndsIfItsPeersAreGone(t *testing.T) {
 
 // TestDocumentedLines starts each "regent run" of the pages three times, and then runs the other commands.
 func TestDocumentedLines(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	find := func(page, pattern string) []string {
 		text, err := os.ReadFile("../../" + page)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/creack/pty"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -125,6 +126,7 @@ func TestOtherProcessesOfTheCommandEnd(t *testing.T) {
 }
 
 func TestTerminal(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	bash := exec.Command("bash", "--norc", "--noediting", "-i")
 	bash.Dir, bash.Env = w.Dir, append(w.Env, "PS1=prompt$?:", "TERM=dumb", "HISTFILE=")

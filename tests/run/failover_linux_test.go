@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // freeze returns when the processes have stopped.
@@ -110,6 +112,7 @@ func (w *world) atBest(attempts int, attempt func() error) {
 
 // The best standby has 200 ms for its claim.
 func TestPriorityThenAge(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	w.atBest(3, func() error {
 		before := len(w.starts())

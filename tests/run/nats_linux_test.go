@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -62,6 +63,7 @@ func TestUselessNATS(t *testing.T) {
 }
 
 func TestNoNATS(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	w.Env = append(w.Env, "NATS_URL=")
 	w.start(w.run+"-- ./app").exits(125, "hint: name a NATS with --server URL, or three machines with --peers")
@@ -128,6 +130,7 @@ func TestDeletedRecordKeepsItsEpoch(t *testing.T) {
 }
 
 func TestOutageRepeatsNoJob(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	s, options := w.ownNATS(server.Options{JetStream: true})
 	owner, standby, first := w.pair(endsOnRequest)
@@ -141,6 +144,7 @@ func TestOutageRepeatsNoJob(t *testing.T) {
 }
 
 func TestNATSRestartsWithoutItsData(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"the owner notices", "the owner is frozen"} {
 		t.Run(name, func(t *testing.T) {
@@ -167,6 +171,7 @@ func TestNATSRestartsWithoutItsData(t *testing.T) {
 }
 
 func TestLoginIsTakenAway(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	s, options := w.ownNATS(server.Options{JetStream: true})
 	owner := w.start(w.run + "-- ./app")

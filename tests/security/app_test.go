@@ -153,6 +153,7 @@ var attacks = []struct {
 // as records and commands. The messages must stay in the app's own account. No node and no other
 // app may get them.
 func TestAppCanNotReachTheCluster(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	nc := c.asApp(t)
 	own := listen(t, nc)

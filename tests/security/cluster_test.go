@@ -16,7 +16,6 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-
 // cluster has three nodes, each with a server. myapp runs on the first node.
 type cluster struct {
 	authority *cred.Authority

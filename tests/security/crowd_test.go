@@ -23,6 +23,8 @@ import (
 // An attacker writes records of nodes that don't exist. The status must stay
 // limited in size and still show the real node.
 func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	store := n.records()
@@ -55,6 +57,8 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 // TestLoadedAppsAreBounded: an admin loads apps until the record of the specification is full. The
 // admin gets an error, and others can still change the record.
 func TestLoadedAppsAreBounded(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	n.records()
@@ -99,6 +103,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 // An attacker overwrites the bucket's identity with garbage, and writes the
 // largest possible epoch into an app's record. The app must keep running.
 func TestPoisonedRecordsStopNoApp(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	js, err := jetstream.New(c.asNode(t, c.nodes[0].URL()))
 	rig.Check(t, err)

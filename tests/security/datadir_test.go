@@ -15,6 +15,7 @@ import (
 // TestDataDirectoryOfOthers: other users could have written files into the data directory. The node
 // must refuse to start, and must not kill processes that these files name.
 func TestDataDirectoryOfOthers(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	for name, c := range map[string]struct {
 		change func(data string) error
@@ -43,6 +44,7 @@ func TestDataDirectoryOfOthers(t *testing.T) {
 // TestLinksInDataDirectory: somebody has left a link in the data directory, in place of a file that
 // the node opens. The node must refuse to start and must not touch the target of the link.
 func TestLinksInDataDirectory(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{
 		"lock", "state.json", "state.json.next", "history.jsonl", "history-left.jsonl", "cookie.json.next", "starts", "groups", "nats", "nats/server.json.new",
 	} {

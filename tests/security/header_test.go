@@ -84,6 +84,8 @@ func (c rawClient) expectRefusal() {
 // An app requests a NATS message trace. Its headers try to make nats-server
 // treat the message as coming from the cluster's account.
 func TestAppCanNotForgeItsAccount(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	app := dialRaw(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
 	forged := "NATS/1.0\r\nNats-Trace-Dest: x\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" +
@@ -96,6 +98,8 @@ func TestAppCanNotForgeItsAccount(t *testing.T) {
 // app's server would accept the subject. The next server would split it and send its answer to the
 // second part, in the system account.
 func TestAppCanNotSplitASubject(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	purge := "$JS.API.STREAM.NAMES\r$JS.API.ACCOUNT.PURGE." + c.authority.Identity().Cluster
 	for _, n := range c.nodes {
@@ -113,6 +117,7 @@ func TestAppCanNotSplitASubject(t *testing.T) {
 
 // TestClientPortNeedsTLS: a valid login is not enough without a certificate.
 func TestClientPortNeedsTLS(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	conn, connect, _ := greet(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "web", App: "web"})
 	_, err := io.WriteString(conn, connect+"PING\r\n")
@@ -123,6 +128,8 @@ func TestClientPortNeedsTLS(t *testing.T) {
 }
 
 func TestViewerDoesNotFillTheLog(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	n.records()

@@ -53,6 +53,7 @@ func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Proce
 // dies. An attacker who can write records must not be able to choose those
 // processes.
 func TestRecordKillsNobody(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()

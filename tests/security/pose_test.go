@@ -64,6 +64,7 @@ func tunnel(t *testing.T, nc *nats.Conn) wire {
 // With allow_exec, a node runs commands for other nodes. An app that pretends
 // to be a node must not be able to run commands.
 func TestAppCanNotPoseAsNode(t *testing.T) {
+	t.Parallel()
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	rig.Check(t, err)
@@ -97,6 +98,7 @@ func TestAppCanNotPoseAsNode(t *testing.T) {
 // A stream may still exist after the cookie of its creator was replaced.
 // So nodes must not accept messages or commands from a stream.
 func TestNodesRefuseMessagesFromStreams(t *testing.T) {
+	t.Parallel()
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	rig.Check(t, err)

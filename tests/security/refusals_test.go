@@ -44,6 +44,8 @@ func (c *cluster) refusals(t *testing.T) map[string]int {
 // The metrics count every refused request, even those that are not logged.
 // Without attacks the count stays at zero.
 func TestRefusalsAreCounted(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	want := map[string]int{"certificate": 0, "login": 0, "subject": 0, "message": 0, "full": 0, "command": 0}
 	if got := c.refusals(t); !maps.Equal(got, want) {

@@ -65,6 +65,7 @@ func (p person) may(t *testing.T, verb string) bool {
 // that it needs. A user must also be unable to set a reply subject on which the
 // role may not publish.
 func TestRolesAreEnforced(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	node := c.asNode(t, c.nodes[1].URL())
 	nodes := listen(t, node)
@@ -142,6 +143,8 @@ func (p person) permit(t *testing.T, header nats.Header) string {
 }
 
 func TestHeadersCanNotHideWhoSentACommand(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	p := startCluster(t).asPerson(t, access.Operator)
 	embeddedtest.Eventually(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
 	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
@@ -150,6 +153,8 @@ func TestHeadersCanNotHideWhoSentACommand(t *testing.T) {
 // All users of the cookie share one login. That login must have no limits, or
 // they could lock each other out.
 func TestCookieHasNoLimits(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	for range 40 {
 		login, err := c.authority.Access(cred.Holder).Options("test")

@@ -20,6 +20,8 @@ import (
 // cluster's account. A very long subject would close the connection between the
 // servers.
 func TestAppCanNotWriteToARoute(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	const stop = `{"app":"myapp","all":true}`
 	lines := fmt.Sprintf("%q", fmt.Sprintf("out.x 0 0\r\n\r\nRMSG %s %s + r q %d\r\n%s\r\nHMSG %s x",
@@ -66,6 +68,8 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 // check, nats-server would quote the header in an error, believe that its disk is full, and turn
 // JetStream off.
 func TestAppCanNotFakeAFullDisk(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
 	for _, name := range []string{"Nats-Expected-Last-Msg-Id", "Nats-Expected-Stream"} {
@@ -79,6 +83,8 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 // An app forges a message's delivery count. Without a check, the servers would
 // store that count and then panic at every start.
 func TestAppCanNotForgeADeliveryCount(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
 	a.consumer("s", object{"ack_policy": "explicit", "backoff": []time.Duration{time.Second}})
@@ -91,6 +97,7 @@ func TestAppCanNotForgeADeliveryCount(t *testing.T) {
 }
 
 func TestAppWithoutLogin(t *testing.T) {
+	t.Parallel()
 	for setting, want := range map[string]string{"true": "login=yes.", "false": "login=."} {
 		n := newTarget(t, `{nats: `+setting+`, command: [sh, -c, "echo login=${REGENT_NATS_CREDS:+yes}.; exec sleep 1000"]}`)
 		n.start()
@@ -102,6 +109,8 @@ func TestAppWithoutLogin(t *testing.T) {
 // that is too long closes the connection between two servers. An attacker must
 // not be able to cause message loss that way.
 func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	here, there := c.nodes[0].URL(), c.nodes[1].URL()
 	viewer := c.asPerson(t, access.Viewer)

@@ -20,6 +20,7 @@ import (
 // TestStrangersDoNotFillTheLog: somebody without a cookie connects to both ports again and again,
 // with and without TLS. The log must stay short.
 func TestStrangersDoNotFillTheLog(t *testing.T) {
+	rig.Slow(t)
 	c := embeddedtest.NewCluster(t, 3)
 	c.Restart(0)
 	o := c.Options(0)
@@ -50,6 +51,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 // TestStrangersDoNotTakeAllFiles: somebody without a cookie opens many idle connections to both
 // ports. The server must still be able to open the files of its streams.
 func TestStrangersDoNotTakeAllFiles(t *testing.T) {
+	rig.Slow(t)
 	const files = 200
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.Files(files), embeddedtest.LongLease)
 	js, err := jetstream.New(c.Client())

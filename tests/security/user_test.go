@@ -39,6 +39,7 @@ func number(t *testing.T, text string) int {
 // other users can't. If node and warden are killed, the app dies with them. So does its child
 // process, although the child has an empty environment.
 func TestAppOfAnotherUser(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	n := newTarget(t, `{user: nobody, group: daemon, command: [sh, -c, "`+strings.Join([]string{
 		`echo ids $(id -u) $(id -Gn) of $(sh -c 'id -un') $USER $LOGNAME $HOME end`,
@@ -76,6 +77,7 @@ func TestAppOfAnotherUser(t *testing.T) {
 }
 
 func TestUnknownUser(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	n := newTarget(t, `{user: no-such-user, command: [sleep, "1000"]}`)
 	n.start()
@@ -85,6 +87,7 @@ func TestUnknownUser(t *testing.T) {
 // TestOnlyRootChangesUser: a node that does not run as root can't start apps as another user, so it
 // refuses to start.
 func TestOnlyRootChangesUser(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	n := newTarget(t, `{user: daemon, command: [sleep, "1000"]}`)
 	data := filepath.Join(n.dir, "data")
@@ -95,6 +98,7 @@ func TestOnlyRootChangesUser(t *testing.T) {
 // An app must not inherit the node's terminal, because it could type commands
 // into the operator's shell.
 func TestAppHasNoTerminalOfTheNode(t *testing.T) {
+	t.Parallel()
 	n := newTarget(t, `{command: [sh, -c, "read -r _ _ _ _ _ session _ < /proc/$$/stat; echo difference $((session - $$)) end; exec sleep 1000"]}`)
 	n.start()
 	if n.find(`difference (-?\d+) end`)[0] != "0" {

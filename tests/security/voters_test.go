@@ -23,6 +23,8 @@ import (
 // An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it,
 // and must not wait for one another without end.
 func TestRequestsForVotersTakeTurns(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
 	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience))
@@ -67,6 +69,8 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 }
 
 func TestVotersRepairADamagedRoster(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
 	c := startCluster(t)
 	store, err := kv.Bind(t.Context(), c.asNode(t, c.nodes[0].URL()), kv.Options{Cluster: "default", Node: "test"})
 	if err != nil {

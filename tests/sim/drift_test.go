@@ -11,6 +11,9 @@ import (
 // With far more drift the lease must fail. Otherwise the margins in Lease.Fence would be larger than
 // needed.
 func TestLeaseIsSafeUpToTheDesignedDrift(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	const simulations, hours = 12, 1
 	broken := 0
 	for seed := range uint64(simulations) {

@@ -110,6 +110,9 @@ func TestLargeCluster(t *testing.T) {
 
 // When the quorum returns, the nodes get their leases one after the other. The first one must not take all free apps.
 func TestAppsSpreadWhenTheQuorumReturns(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	const nodes, apps, lease = 5, 100, 10 * time.Second
 	for seed := range uint64(4) {
 		w := New(seed+1, slowDisks(nodes, apps, time.Millisecond, lease))

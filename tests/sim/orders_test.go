@@ -177,7 +177,7 @@ func sequences(alphabet []incident, n int, f func([]incident)) {
 // An incident may also happen while the cluster is still reacting to the previous one.
 func TestClusterSettlesAfterIncidentsInAnyOrder(t *testing.T) {
 	if testing.Short() {
-		t.Skip("ten seconds")
+		t.Skip("SKIPPED: slow: make test SLOW=1")
 	}
 	count := 0
 	try := func(k *Knobs, gap time.Duration) func([]incident) {

@@ -58,6 +58,9 @@ func (k *Knobs) simulate(t *testing.T, d time.Duration) (fenced int, began, rene
 // TestLeasesHoldWithSlowDisks gives all voters slow disks. Ten nodes keep the default lease with disks
 // that need up to 100 ms for a write. With slower disks they need the longer lease that they ask for.
 func TestLeasesHoldWithSlowDisks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	for _, sync := range []time.Duration{20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond} {
 		fenced, began, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).simulate(t, 5*time.Minute)
 		t.Logf("%v: all run after %v, renewals take up to %v", sync, began, renewal)

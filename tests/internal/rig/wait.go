@@ -43,7 +43,7 @@ func Within(limit time.Duration, ok func() bool) bool {
 	}
 }
 
-// Slow skips a test that is slow and covers a rare case, unless it runs under "make test SLOW=1".
+// Slow skips a test that is slow and covers a rare case. "make test SLOW=1" runs it.
 func Slow(t testing.TB) {
 	t.Helper()
 	embeddedtest.Slow(t)

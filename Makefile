@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -50,7 +50,7 @@ test-computing:
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first.
 LONGEST  = ./tests/integration ./tests/external ./kv
-RELEASES = ./tests/api ./tests/compat ./tests/upgrade
+RELEASES = ./tests/compat ./tests/upgrade
 WAITING  = $(filter-out $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...))
 test-waiting:
 	@$(GOTEST) -p 3 -parallel 4 $(WAITING)
@@ -73,8 +73,11 @@ freeze: ## adds new flags, fields, keys, subjects and metrics to tests/frozen
 scripted-night: ## an operator's bad night, with the words that the operator sees
 	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
 
-# Needs a clone with the whole history.
-upgrade: ## the Go API, the programs and the data of each release, and upgrades of running clusters
+# These two need a clone with the whole history.
+api: ## fails if an exported name of a release is removed or changed
+	go -C tests/api test -count=1 $(TESTFLAGS) .
+
+upgrade: ## the programs and the data of each release, and upgrades of running clusters
 	go test -vet=off -p 2 -count=1 -parallel 4 -timeout 15m $(TESTFLAGS) $(RELEASES)
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
@@ -98,6 +101,7 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	GOOS=windows go vet ./...
 	GOOS=darwin go vet ./manager/run/... # the rest is that of Linux or of Windows
 	go tool staticcheck ./...
+	staticcheck="$$(go tool -n staticcheck)" && cd tests/api && go vet . && "$$staticcheck" .
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
 model: ## checks every state of the protocol's models; takes minutes
@@ -177,7 +181,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test screens scripted-night upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
+NIGHT = test screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite SLOW=1 || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -19,7 +19,7 @@ var ranBy = map[string]string{
 	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run",
 	"docs/operations.md":          "TestNight… in tests/external, and TestTypedCommands; see TestOperationsCommandsAreRun",
 	"docs/procedures.md":          "TestDeployMachines and the tests of voters in tests/external; TestBackupAndRestoreOfAppData",
-	"docs/upgrading.md":           "TestUpgrade in tests/integration",
+	"docs/upgrading.md":           "tests/upgrade",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/deploy.md":              "TestDeploy… in tests/external",
 	"docs/install.md":             "TestInstall in tests/install",

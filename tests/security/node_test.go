@@ -25,7 +25,6 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
 
@@ -89,13 +88,12 @@ type target struct {
 // the app "web".
 func newTarget(t *testing.T, web string) *target {
 	t.Helper()
-	p := port.Free(t, 1)[0]
-	n := &target{t: t, dir: t.TempDir(), url: fmt.Sprintf("nats://127.0.0.1:%d", p)}
+	a := rig.NewAddresses(t, nodeName)
+	n := &target{t: t, dir: t.TempDir(), url: "nats://" + a[nodeName].Client}
 	rig.Check(t, os.WriteFile(filepath.Join(n.dir, "node.yaml"), fmt.Appendf(nil, `hosts: {lxw: 127.0.0.1}
-addresses: {%s: {client: "127.0.0.1:%d"}}
-distributed: [{app: web, nodes: [%[1]s]}]
-apps: {web: %[3]s}
-%[4]s`, nodeName, p, web, rig.LongLease), 0o600))
+distributed: [{app: web, nodes: [%s]}]
+apps: {web: %s}
+%s%s`, nodeName, web, a.YAML(), rig.LongLease), 0o600))
 	return n
 }
 

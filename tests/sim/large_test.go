@@ -55,6 +55,9 @@ func (c costs) String() string {
 
 // The usual faults and invariants, and what a step costs.
 func TestLargeCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	nodes, apps := *flagNodes, *flagApps
 	w := New(*flagFrom, large(*flagFrom, nodes, apps))
 	var steps costs

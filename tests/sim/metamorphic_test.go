@@ -22,7 +22,7 @@ func sameSimulations(t *testing.T, change func(*Knobs) (changed bool), disturb f
 	t.Helper()
 	changed, simulations := 0, uint64(metamorphicSeeds)
 	if raceDetector || testing.Short() {
-		simulations = 5
+		simulations = 3
 	}
 	for seed := uint64(1); seed <= simulations; seed++ {
 		plain := New(seed, NewKnobs(seed))

@@ -108,6 +108,9 @@ func demandEvents(t *testing.T, s *Stats) {
 
 // TestSeeds repeats simulations that failed in the past.
 func TestSeeds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
+	}
 	for line := range strings.Lines(seedsAlways) {
 		f := strings.Fields(line)
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {

@@ -21,9 +21,9 @@ func TestCostOfAMessage(t *testing.T) {
 			do             func() error
 			allocs, frames float64 // the limits for one message
 		}{
-			{"call", call, 7, 2.1},
-			{"apply", func() error { _, err := Apply[Payload](ctx, from, n2, FunctionEcho, message); return err }, 23, 2.1},
-			{"spawn", func() error { _, err := from.Spawn(ctx, n2, FunctionEcho, message); return err }, 25, 2.1},
+			{"call", call, 6.5, 2.1},
+			{"apply", func() error { _, err := Apply[Payload](ctx, from, n2, FunctionEcho, message); return err }, 19.5, 2.1},
+			{"spawn", func() error { _, err := from.Spawn(ctx, n2, FunctionEcho, message); return err }, 18.5, 2.1},
 			{"send", func() error { return from.Send(ctx, dest, message) }, 2.5, 0.1},
 		} {
 			const count = 2000
@@ -33,6 +33,9 @@ func TestCostOfAMessage(t *testing.T) {
 				for range count {
 					if err := c.do(); err != nil {
 						t.Fatal(err)
+					}
+					if c.what == "spawn" { // the new process runs now, and not in the middle of a later count
+						synctest.Wait()
 					}
 				}
 				if err := call(); err != nil { // the reply shows that all earlier messages have arrived

@@ -45,7 +45,7 @@ test: ## run this after each change; needs only Go, takes under three minutes on
 # These packages only compute. At the lowest priority, they use the time that the clusters leave.
 COMPUTING = ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
 test-computing:
-	nice -n 19 $(GOTEST) -p 2 $(COMPUTING)
+	GOGC=400 nice -n 19 $(GOTEST) -p 2 $(COMPUTING)
 
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -24,7 +23,7 @@ import (
 func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		if runs++; runs > 15 && (testing.Short() || os.Getenv("REGENT_TEST_SLOW") != "1") {
+		if runs++; runs > 15 && testing.Short() {
 			return // each run sends thousands of messages
 		}
 		x := trial{

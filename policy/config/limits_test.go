@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -60,8 +59,8 @@ func slow(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED: large inputs take minutes with the race detector")
 	}
-	if os.Getenv("REGENT_TEST_SLOW") != "1" {
-		t.Skip("SKIPPED: slow: make test SLOW=1, or REGENT_TEST_SLOW=1 go test")
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make test SLOW=1")
 	}
 }
 

@@ -94,6 +94,7 @@ func (r *threeNodes) talks(login ...string) {
 // own name and cookie can share the servers, and neither cluster sees the
 // other.
 func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {

@@ -18,6 +18,7 @@ import (
 
 // The node ends its process, so it runs in a copy of the test program.
 func TestHangingAppInGoLetsTheOtherAppsStopFirst(t *testing.T) {
+	rig.Slow(t)
 	if when := os.Getenv("HANGING_NODE"); when != "" {
 		runNodeWithHangingApp(t, when)
 		return

@@ -16,6 +16,7 @@ import (
 // One app crashes in a loop, one goes to the background, and one names an unknown user. Status explains
 // each failure, and the fourth app keeps running.
 func TestCrashesAreReportedAndAffectNoOtherApp(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	client := m.Configure("one.yaml", `distributed:

@@ -63,6 +63,7 @@ func (m *mixed) apps(name string) func(*manager.Options) {
 }
 
 func TestClusterWithANonVoter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newMixed(t)
 	for _, test := range []struct {

@@ -90,6 +90,7 @@ apps:
 }
 
 func TestVanishedProgramIsNoticed(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	program := filepath.Join(t.TempDir(), "web")

@@ -119,6 +119,7 @@ func TestReload(t *testing.T) {
 
 // The node applies the files as they were when it made the plan, and its replies contain no value.
 func TestReloadAppliesWhatWasShown(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	withEnv := func(value string) *manager.Config {

@@ -129,6 +129,7 @@ func (m *host) exec() {
 // TestNet checks "net connect", "disconnect" and "allow". An allow list affects
 // only the node on which it was set.
 func TestNet(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := talkers(t)
 	if out := m.prints("net", "connect", "node2@lxw", "--on", "node1@lxw"); out != "node2@lxw connected with node1@lxw" {
@@ -197,6 +198,7 @@ func TestRemsh(t *testing.T) {
 
 // TestRemshReadsLines: without a terminal, remsh reads a script and prints no prompt.
 func TestRemshReadsLines(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := talkers(t)
 	cmd := m.Command(m.Program, "remsh", "node1@lxw")

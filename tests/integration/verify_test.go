@@ -141,6 +141,7 @@ func (g *audited) verify() (v verdict, r rig.Result) {
 // no violation. Then the test injects violations, and the command must find
 // them. A node that can see a violation must report it at once.
 func TestVerifyReportsOnlyInjectedViolations(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	g := newAudited(t)
 	g.moveApp()

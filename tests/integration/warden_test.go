@@ -390,6 +390,7 @@ func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 // warden and no other node is left on the host. They are killed by the spare process that waits for
 // the node's next command. So the node must always replace a spare process that is used or lost.
 func TestAllAppProcessesDieWithNode(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for name, kill := range map[string]func(g *guarded, node, warden int){
 		"node and warden are killed": func(g *guarded, node, warden int) {
@@ -432,6 +433,7 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 // together. The kernel then kills the first process of the app. The node kills the rest when it
 // starts again.
 func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	g := newSingleNode(t)
 	old := g.runsOn("node1@lxw")
@@ -496,6 +498,7 @@ func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 // TestWardenModeDecidesWhetherAWardenStarts: "off" starts no warden, "require" starts one before the first app, and other
 // values are errors.
 func TestWardenModeDecidesWhetherAWardenStarts(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m, client := alone(t)
 	for mode, wanted := range map[string]bool{"off": false, "require": true} {

@@ -27,8 +27,9 @@ const (
 	pingsMax        = 2                      // the connection is broken after this many unanswered pings
 	reconnectWait   = 100 * time.Millisecond // after each round over all servers
 	reconnectJitter = 50 * time.Millisecond  // so that not all nodes reconnect at the same moment
-	connectMax      = 2 * time.Second        // for one attempt: TCP, TLS and login
 )
+
+var connectMax = 2 * time.Second // for one attempt: TCP, TLS and login; a test changes it
 
 // Options say how a connection behaves. Callbacks may be nil. They must not block or close the
 // connection.

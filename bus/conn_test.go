@@ -105,6 +105,34 @@ func TestDialErrorNamesTheCause(t *testing.T) {
 	}
 }
 
+func TestCancelledDialLeavesASilentServer(t *testing.T) {
+	defer func(old time.Duration) { connectMax = old }(connectMax)
+	connectMax = time.Hour
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = silent.Close() }()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		if conn, err := silent.Accept(); err == nil {
+			context.AfterFunc(t.Context(), func() { _ = conn.Close() })
+			// The client answers a greeting only after it has set its own deadline.
+			_, _ = conn.Write([]byte("INFO {}\r\n"))
+			_, _ = conn.Read(make([]byte, 1))
+		}
+	}()
+	var ended atomic.Bool
+	go func() {
+		_, err = Dial(ctx, cred.Access{Server: silent.Addr().String()}, Options{})
+		ended.Store(true)
+	}()
+	if eventually(t, "the end of Dial", ended.Load); !errors.Is(err, context.Canceled) {
+		t.Errorf("Dial returns %v", err)
+	}
+}
+
 func TestDialWithMutualTLS(t *testing.T) {
 	checkLeaks(t)
 	ours := newAuthority(t)

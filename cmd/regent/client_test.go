@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -520,6 +521,7 @@ func TestCommandFollowsTheLocalNodeToAnotherServer(t *testing.T) {
 		defer close(done)
 		if conn, err := silent.Accept(); err == nil {
 			t.Cleanup(func() { _ = conn.Close() })
+			_ = os.Unsetenv("REGENT_COOKIE") // the keys of a weak cookie take seconds, so the command may derive them only once
 			name(live)
 		}
 	}()

@@ -285,18 +285,16 @@ func (f *credsCommand) tryCookie(ctx context.Context, urls []string) (a cred.Acc
 func (f *credsCommand) storedVoters(ctx context.Context, a cred.Access) (urls []string) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
-	conn, err := bus.Dial(ctx, a.WithCookie(a.Cookie(), cred.Cluster), bus.Options{Name: clientName})
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	store := kv.Assume(conn.NATS(), kv.Options{Cluster: f.cluster, Node: clientName, AttemptMax: kv.SlowLink})
-	for ok := true; ok; ok = bus.Sleep(ctx, retryPause) { // the store may be changing its leader
-		if roster, _, err := store.ReadRoster(ctx); err == nil {
-			for _, seat := range roster.Seats {
-				urls = append(urls, "tls://"+seat.Client)
+	if conn, err := bus.Dial(ctx, a.WithCookie(a.Cookie(), cred.Cluster), bus.Options{Name: clientName}); err == nil {
+		defer conn.Close()
+		store := kv.Assume(conn.NATS(), kv.Options{Cluster: f.cluster, Node: clientName, AttemptMax: kv.SlowLink})
+		for ok := true; ok; ok = bus.Sleep(ctx, retryPause) { // the store may be changing its leader
+			if roster, _, err := store.ReadRoster(ctx); err == nil {
+				for _, seat := range roster.Seats {
+					urls = append(urls, "tls://"+seat.Client)
+				}
+				return urls
 			}
-			return urls
 		}
 	}
 	warnf(f.command, "the list of voters can't be read, so the login names only the voters that are up")

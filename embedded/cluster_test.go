@@ -21,18 +21,20 @@ import (
 	"github.com/regent/regent/tests/ownprocess"
 )
 
-// beatsAStockElection repeats an outage until two of them were shorter than an election with nats-server's own timers
+// beatsAStockElection repeats an outage until two in a row were shorter than an election with nats-server's own timers
 // can be: 4 s after the last heartbeat, which comes every second. Our timers and a hand-over need about 0.5 s. A
 // long outage proves nothing, because a busy machine can cause it.
 func beatsAStockElection(t *testing.T, outage func() time.Duration) {
 	t.Helper()
 	for round, quick := 0, 0; quick < 2; round++ {
 		if round == 12 {
-			t.Fatalf("only %d of %d outages were shorter than an election with the stock timers", quick, round)
+			t.Fatalf("of %d outages, no two in a row were shorter than an election with the stock timers", round)
 		}
 		gap := outage()
 		if t.Logf("no write for %v", gap); gap < 3*time.Second {
 			quick++
+		} else {
+			quick = 0
 		}
 	}
 }

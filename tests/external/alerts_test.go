@@ -20,7 +20,6 @@ import (
 
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 const monitoring = "../../packaging/monitoring/"
@@ -185,7 +184,7 @@ func TestAlertRules(t *testing.T) {
 
 // setEpochBack writes an app's record by hand, as nobody should.
 func (s *shop) setEpochBack(app string) {
-	js, ctx := streams(s.T, s.holder(testcookie.Of("external"), "node3")), s.T.Context()
+	js, ctx := streams(s.T, s.holder(rig.HostCookie, "node3")), s.T.Context()
 	rig.Await(s.T, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
 		bucket, err := js.KeyValue(ctx, "regent_default")
 		if err != nil {

@@ -5,6 +5,7 @@ package external
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -33,24 +34,24 @@ func newCLI(w *world, url string) *cli {
 // output returns the output of a command of the nats CLI.
 func (c *cli) output(args ...string) string {
 	c.T.Helper()
-	cmd := exec.CommandContext(c.T.Context(), c.nats, append([]string{"--context", c.context}, args...)...)
-	cmd.Dir, cmd.Env = c.Dir, c.Env
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		c.T.Errorf("nats %s: %v\n%s", strings.Join(args, " "), err, out)
+	var r rig.Result
+	rig.Within(rig.Patience, func() bool {
+		r = rig.Run(c.T, c.Command(c.nats, append([]string{"--context", c.context}, args...)...))
+		return r.Code == 0 || !natscli.CameTooEarly(r.ErrOut)
+	})
+	if r.Code != 0 {
+		c.T.Errorf("nats %s: %+v", strings.Join(args, " "), r)
 	}
-	return string(out)
+	return r.Out + r.ErrOut
 }
 
-// shows runs a command. Its output must match all patterns.
+// shows repeats a command until its output matches all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.T.Helper()
-	out := c.output(args...)
-	for _, p := range patterns {
-		if !regexp.MustCompile(p).MatchString(out) {
-			c.T.Errorf("nats %s: no %q in\n%s", strings.Join(args, " "), p, out)
-		}
-	}
+	rig.AwaitSeeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
+		out := c.output(args...)
+		return out, !slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(out) })
+	})
 }
 
 // system runs the nats CLI's server commands with the system account's login.

@@ -27,7 +27,7 @@ import (
 )
 
 var (
-	oldCookie = testcookie.Of("external")
+	oldCookie = rig.HostCookie
 	newCookie = testcookie.Of("another")
 )
 

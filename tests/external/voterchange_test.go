@@ -24,7 +24,6 @@ import (
 	policyvoters "github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 var long = flag.Bool("long", false, "try every kind of change of the voters")
@@ -102,7 +101,7 @@ func (w *writer) check(t *testing.T) {
 }
 
 func (v *voters) writeRecords(at string) *writer {
-	return write(v.T, v.reconnecting(v.holder(testcookie.Of("external"), at)), "KV_regent_default", "$KV.regent_default.test.")
+	return write(v.T, v.reconnecting(v.holder(rig.HostCookie, at)), "KV_regent_default", "$KV.regent_default.test.")
 }
 
 // writeAsApp makes a stream in the app's account, and writes to it.

@@ -23,7 +23,6 @@ import (
 	policyvoters "github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // This file has the losses that hit a cluster during or after a change of its voters.
@@ -51,7 +50,7 @@ func (v *voters) changeTo(names string) []byte {
 
 func (v *voters) beginChange(names string) {
 	v.T.Helper()
-	js, roster := streams(v.T, v.holder(testcookie.Of("external"), "node1")), v.changeTo(names)
+	js, roster := streams(v.T, v.holder(rig.HostCookie, "node1")), v.changeTo(names)
 	rig.Await(v.T, "the change is stored", func() bool {
 		_, err := js.Publish(v.T.Context(), "$KV.regent_default.voters", roster)
 		return err == nil
@@ -351,7 +350,7 @@ func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
 	v.boot(four)
 	v.healthy("node1", 3, four...)
 	v.awaitVoters("node1 node2 node3")
-	js := streams(t, v.holder(testcookie.Of("external"), "node1"))
+	js := streams(t, v.holder(rig.HostCookie, "node1"))
 	v.beginChange("node4")
 	for _, name := range []string{"KV_regent_default", "regent_default_events"} {
 		rig.Await(t, name+" has one copy", func() bool {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // The tests below start nodes with a faulty setup. If waiting can't help, the
@@ -146,7 +145,7 @@ func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 func TestReadableOrWeakCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
-	m.Write("open", testcookie.Of("host"))
+	m.Write("open", rig.HostCookie)
 	if err := os.Chmod(m.File("open"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -201,8 +200,8 @@ func TestMissingFilePermissionsAreReported(t *testing.T) {
 	t.Parallel()
 	m := unprivileged(t)
 	m.Configure("one.yaml", oneNode, "node1@lxw")
-	m.Write("cookie", testcookie.Of("host"))
-	m.Write("closed", testcookie.Of("host"))
+	m.Write("cookie", rig.HostCookie)
+	m.Write("closed", rig.HostCookie)
 	for _, f := range []string{"one.yaml", "cookie", "closed"} {
 		m.give(f)
 	}

@@ -121,8 +121,8 @@ func TestDoctorFindsAFastClock(t *testing.T) {
 	}
 	text := m.Read(source)
 	for right, wrong := range map[string]string{
-		"return machine.Instant(samehost.Boottime())": "return machine.Instant(samehost.Boottime() / 50 * 51)",
-		"return time.Now().UnixMilli()":               "return time.Now().Add(time.Hour).UnixMilli()",
+		"return machine.Instant(boottime())": "return machine.Instant(boottime() / 50 * 51)",
+		"return time.Now().UnixMilli()":      "return time.Now().Add(time.Hour).UnixMilli()",
 	} {
 		if strings.Count(text, right) != 1 {
 			t.Fatalf("%s must have %q once", source, right)

@@ -4,9 +4,11 @@ package integration
 
 import (
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,7 +32,11 @@ func (c *cli) run(args ...string) string {
 
 func (c *cli) output(path string, args ...string) string {
 	c.T.Helper()
-	r := rig.Run(c.T, c.Command(path, args...))
+	var r rig.Result
+	rig.Within(rig.Patience, func() bool {
+		r = rig.Run(c.T, c.Command(path, args...))
+		return r.Code == 0 || !natscli.CameTooEarly(r.ErrOut)
+	})
 	if r.Code != 0 {
 		c.T.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.Code, r.Out, r.ErrOut)
 	}
@@ -38,10 +44,13 @@ func (c *cli) output(path string, args ...string) string {
 	return r.Out
 }
 
-// shows runs a command. Its output must match all patterns.
+// shows repeats a command until its output matches all patterns. The nats CLI collects answers only for a moment.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.T.Helper()
-	c.matches(strings.Join(args, " "), c.run(args...), patterns)
+	rig.AwaitSeeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
+		out := c.run(args...)
+		return out, !slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(out) })
+	})
 }
 
 func (c *cli) matches(what, out string, patterns []string) {

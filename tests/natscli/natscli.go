@@ -22,6 +22,11 @@ const (
 // module proxy.
 var unreachable = regexp.MustCompile(`dial tcp|no such host|connection refused|i/o timeout|TLS handshake timeout|proxyconnect|network is unreachable|module lookup disabled`)
 
+var tooEarly = regexp.MustCompile(`temporarily unavailable|deadline exceeded|no responders|timeout|no results received`)
+
+// CameTooEarly reports whether an error of the nats CLI says that the servers were busy, or were electing a leader.
+func CameTooEarly(errOut string) bool { return tooEarly.MatchString(errOut) }
+
 var building sync.Mutex
 
 // Path returns the path of the nats CLI. If it can't be downloaded, the test is

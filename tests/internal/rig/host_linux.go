@@ -36,6 +36,9 @@ type Host struct {
 	User    int      // the UID of the programs; 0 means the test's own user
 }
 
+// HostCookie is the cookie of a new host.
+var HostCookie = testcookie.Of("host")
+
 // NewHost makes a host. It skips the test under the race detector, which can't look into processes.
 func NewHost(t *testing.T) *Host {
 	t.Helper()
@@ -47,7 +50,7 @@ func NewHost(t *testing.T) *Host {
 	leftover.RemoveAfter(t)
 	h.Env = append(WithoutSettings(os.Environ()), "HOME="+h.Dir, "TMPDIR="+h.File("tmp"), "XDG_STATE_HOME="+h.File("state"),
 		"XDG_RUNTIME_DIR="+h.File("run"), "XDG_CONFIG_HOME="+h.File(".config"), "REGENT_COOKIE_FILE="+h.File("cookie"))
-	h.Write("cookie", testcookie.Of("host"))
+	h.Write("cookie", HostCookie)
 	Check(t, os.Mkdir(h.File("run"), 0o700), os.Mkdir(h.File("tmp"), 0o700))
 	return h
 }

@@ -36,7 +36,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 
 // belongsToItsBucket reports whether a key would be wrong in any other bucket.
 func belongsToItsBucket(key string) bool {
-	return key == identityKey || key == probeKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || strings.HasPrefix(key, handoverPrefix)
+	return key == identityKey || key == probeKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || isHandover(key)
 }
 
 // Restored says what Restore did with one key.
@@ -68,7 +68,8 @@ func (s *Store) Restore(ctx context.Context, entries []Entry, dryRun bool) (all 
 	if err != nil {
 		return all, wrap(err, "restore %s", identityKey)
 	}
-	return all, wrap(s.restoreHandovers(ctx, entries, floor), "restore the state of an app")
+	dropped, err := s.restoreHandovers(ctx, entries, floor)
+	return append(all, dropped...), wrap(err, "restore the state of an app")
 }
 
 // raiseFloor protects the apps whose first start came after the backup. The backup has no record of them.

@@ -119,7 +119,7 @@ func (s *Store) noteFailure(via stream, err error) {
 
 // write publishes value to key. The key's last revision must be *expect, unless that pointer is nil.
 func (s *Store) write(ctx context.Context, via stream, key string, value []byte, expect *policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
-	if len(value) > MaxValue {
+	if len(value) > MaxValue && !isHandover(key) { // the first line of a handover fits into headerRoom
 		return 0, policy.OutcomeUnknown, fmt.Errorf("write %s: %w: %d bytes, at most %d", key, ErrTooLarge, len(value), MaxValue)
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
@@ -157,6 +157,9 @@ func (s *Store) message(key string, value []byte, expect *policy.Revision, id st
 	msg := &nats.Msg{Subject: s.prefix + key, Data: value, Header: nats.Header{jetstream.MsgIDHeader: {id}}}
 	if s.opts.APIPrefix != "" {
 		msg.Subject = s.opts.APIPrefix + "." + msg.Subject
+	}
+	if isHandover(key) {
+		msg.Header.Set(jetstream.MsgRollup, jetstream.MsgRollupSubject)
 	}
 	if expect != nil {
 		msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))

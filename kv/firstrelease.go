@@ -13,8 +13,12 @@ func (s *Store) MoveHandovers(ctx context.Context) error {
 	entries, err := s.Entries(ctx)
 	for _, e := range entries {
 		if h, rest := firstHandover(e); len(h.State) > 0 && err == nil {
-			if err = s.createHandover(ctx, h); err == nil {
+			var dropped string
+			if dropped, err = s.createHandover(ctx, h); err == nil {
 				_, _, err = s.CASKey(ctx, e.Key, rest, e.Revision, "")
+			}
+			if dropped != "" && s.opts.Warn != nil {
+				s.opts.Warn(dropped, "check the limits of the bucket: nats stream info "+s.records.name)
 			}
 		}
 	}
@@ -22,7 +26,8 @@ func (s *Store) MoveHandovers(ctx context.Context) error {
 }
 
 // restoreHandovers gives the states in a backup to the next instances, unless the app has run since the loss.
-func (s *Store) restoreHandovers(ctx context.Context, entries []Entry, floor policy.Epoch) error {
+// It reports the states that the bucket has refused.
+func (s *Store) restoreHandovers(ctx context.Context, entries []Entry, floor policy.Epoch) (dropped []Restored, _ error) {
 	for _, e := range entries {
 		h, _ := firstHandover(e)
 		if len(h.State) == 0 {
@@ -31,13 +36,16 @@ func (s *Store) restoreHandovers(ctx context.Context, entries []Entry, floor pol
 		now, err := s.Read(ctx, policy.AppKey(h.App))
 		if err == nil && now.App != nil && now.App.Owner.Epoch == 0 {
 			h.Epoch = max(now.App.High, floor)
-			err = s.createHandover(ctx, h)
+			r := Restored{Key: handoverKey(h.App), What: "skipped: the bucket refuses it"}
+			if r.Warning, err = s.createHandover(ctx, h); r.Warning != "" {
+				dropped = append(dropped, r)
+			}
 		}
 		if err != nil {
-			return err
+			return dropped, err
 		}
 	}
-	return nil
+	return dropped, nil
 }
 
 func firstHandover(e Entry) (h policy.Handover, rest []byte) {
@@ -47,8 +55,12 @@ func firstHandover(e Entry) (h policy.Handover, rest []byte) {
 	return h, rest
 }
 
-// createHandover does nothing if the app has a handover already.
-func (s *Store) createHandover(ctx context.Context, h policy.Handover) error {
-	_, err := s.writeJSON(ctx, handoverKey(h.App), h, "", 0)
-	return err
+// createHandover does nothing if the app has a handover already. If the bucket refuses the state, the result is a
+// warning and no error: a state must not end a node or a restore.
+func (s *Store) createHandover(ctx context.Context, h policy.Handover) (warning string, _ error) {
+	err := s.writeHandover(ctx, h, new(policy.Revision))
+	if isAny(err, ErrTooLarge, ErrNoSpace, ErrRejected) {
+		return string(h.App) + " starts without the state that it has handed over: " + err.Error(), nil
+	}
+	return "", err
 }

@@ -190,6 +190,7 @@ type message struct {
 	Data    []byte
 	Time    time.Time // when the server stored the message; unset if it was republished
 	header  nats.Header
+	unread  bool // a snapshot has skipped the message: Data is unset, and the true Seq may be lower
 }
 
 func (s stream) get(ctx context.Context, req object) (message, error) {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -131,7 +130,7 @@ func (w *watch) load(ctx context.Context) error {
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
 	w.store.singletons.add(key, m)
-	if strings.HasPrefix(key, handoverPrefix) {
+	if isHandover(key) {
 		w.store.handovers.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {

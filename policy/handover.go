@@ -1,16 +1,15 @@
 package policy
 
-// HandoverMax is the largest state that an app may hand over, in bytes. Every node gets a copy, over the
-// connection that also renews its lease.
-const HandoverMax = 256 << 10
+// HandoverMax is the largest state that an app may hand over, in bytes. The first release had the same limit.
+// Every node gets a copy, over the connection that also renews its lease.
+const HandoverMax = 512 << 10
 
 // Handover is the value of the key handover.APP: the state that the last instance of an epoch has left for
 // its successor. It gives no right to run the app, and no decision of the protocol reads it.
 type Handover struct {
-	App   App          `json:"app"`
-	Epoch Epoch        `json:"epoch"` // of the instance that has left the state
-	V     VersionField `json:"v"`
-	State []byte       `json:"state,omitempty"` // empty: a later epoch has begun
+	App   App
+	Epoch Epoch  // of the instance that has left the state
+	State []byte // empty: a later epoch has begun
 }
 
 // DueWith reports whether the node may publish the state before it writes a record. The write must end the

@@ -53,7 +53,6 @@ var messages = map[string]string{
 	"record app, as the demo reads":    "cmd/regent/demo record",
 	"record config":                    "policy SpecRecord",
 	"record config with groups":        "kv groupSpec",
-	"record handover":                  "policy Handover",
 	"record identity":                  "kv identityRecord",
 	"record logins":                    "kv loginsRecord",
 	"record name":                      "kv GlobalName",

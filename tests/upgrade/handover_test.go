@@ -4,7 +4,9 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,7 +25,20 @@ func (h heir) Run(ctx context.Context) error                  { <-ctx.Done(); re
 func TestStateOfFirstReleaseIsHandedOver(t *testing.T) {
 	s := firstSite(t, 1)
 	s.Configure("cluster.yaml", "distributed: [{app: counter, timeout: 0s, nodes: [node1@lxw]}]", "node1@lxw")
-	example := rig.BuildIn(t, rig.Source(t, first.Commit), "./examples/embedded")
+	const size = 511 << 10 // the whole record had to fit into 512 KiB
+	source := rig.Source(t, first.Commit)
+	file := source + "/examples/embedded/counter.go"
+	text, err := os.ReadFile(file)
+	padded := fmt.Sprintf(`
+func (c *counter) Stop(ctx context.Context) ([]byte, error) {
+	state, err := c.stop(ctx)
+	for len(state) < %d {
+		state = append(state, 'x')
+	}
+	return state, err
+}`, size)
+	rig.Check(t, err, os.WriteFile(file, []byte(strings.Replace(string(text), ") Stop(", ") stop(", 1)+padded), 0o600))
+	example := rig.BuildIn(t, source, "./examples/embedded")
 	old := rig.Start(t, s.Command(example, "-name", "node1@lxw", "-config", "cluster.yaml", "-data", "data", "-cookie-file", "cookie"))
 	rig.Await(t, "the example counts", func() bool { return strings.Contains(old.Stdout(), "count 1\n") })
 	config, err := manager.LoadConfig(s.File("cluster.yaml"))
@@ -51,11 +66,11 @@ func TestStateOfFirstReleaseIsHandedOver(t *testing.T) {
 			s.do("restore", "backup.json")
 		}
 		s.do("start", "counter", "--on", "node1@lxw")
-		if got := <-inherited; got != count {
-			t.Errorf("%s: the app has inherited %q, want %q", dir, got, count)
+		if got := <-inherited; got != count+strings.Repeat("x", size-len(count)) {
+			t.Errorf("%s: the app has inherited %d bytes %.10q, want the count %s", dir, len(got), got, count)
 		}
 		if record := s.records()["app.counter"]; strings.Contains(record, "payload") {
-			t.Errorf("%s: the record still has the state: %s", dir, record)
+			t.Errorf("%s: the record still has the state: %.200s", dir, record)
 		}
 		stop()
 		<-ended

@@ -20,7 +20,7 @@ import (
 
 // Store keeps the handovers. Package kv explains the methods.
 type Store interface {
-	WatchedHandover(app policy.App) (policy.Handover, policy.Revision)
+	WatchedHandover(app policy.App) (_ policy.Handover, _ policy.Revision, unread bool)
 	ReadHandover(ctx context.Context, app policy.App) (policy.Handover, policy.Revision, error)
 	WriteHandover(ctx context.Context, h policy.Handover) error
 	ClearHandover(ctx context.Context, h policy.Handover, expect policy.Revision) error
@@ -32,6 +32,8 @@ type Carrier struct {
 	open func() (Store, error)
 	wait time.Duration
 	log  *slog.Logger
+
+	reads chan struct{} // has one value for each read that is under way
 
 	mu        sync.Mutex
 	inherited map[policy.App]inheritance
@@ -46,7 +48,7 @@ type inheritance struct {
 
 // New returns a Carrier. No call waits for the store longer than wait.
 func New(open func() (Store, error), wait time.Duration, log *slog.Logger) *Carrier {
-	return &Carrier{open: open, wait: wait, log: log, inherited: map[policy.App]inheritance{}, left: map[policy.App]policy.Handover{}}
+	return &Carrier{open: open, wait: wait, log: log, reads: make(chan struct{}, parallelMax), inherited: map[policy.App]inheritance{}, left: map[policy.App]policy.Handover{}}
 }
 
 // Inherit returns the state for an instance that is about to start, or nil. If expected is true, it asks the
@@ -70,19 +72,29 @@ func (c *Carrier) fetch(ctx context.Context, app policy.App, epoch policy.Epoch,
 	if err != nil {
 		return nil
 	}
-	h, rev := store.WatchedHandover(app)
-	if expected && h.For(app, epoch) == nil {
-		ctx, cancel := context.WithTimeout(ctx, c.wait)
-		defer cancel()
-		if h, rev, err = store.ReadHandover(ctx, app); err != nil {
+	h, rev, unread := store.WatchedHandover(app)
+	if unread || expected && h.For(app, epoch) == nil {
+		if h, rev, err = c.read(ctx, store, app); err != nil {
 			c.log.Warn("could not read the state that was handed over: the app starts without it", "app", string(app), "err", err)
 		}
 	}
 	if len(h.State) > 0 && h.App == app && h.Epoch < epoch {
-		// Otherwise every node would load the state again at each boot. If this fails, the next owner repeats it.
+		// This frees the room in the bucket, and in the memory of every node. If this fails, the next owner repeats it.
 		go func() { _ = store.ClearHandover(context.WithoutCancel(ctx), h, rev) }()
 	}
 	return h.For(app, epoch)
+}
+
+func (c *Carrier) read(ctx context.Context, store Store, app policy.App) (policy.Handover, policy.Revision, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	defer cancel()
+	select {
+	case c.reads <- struct{}{}:
+		defer func() { <-c.reads }()
+		return store.ReadHandover(ctx, app)
+	case <-ctx.Done():
+		return policy.Handover{}, 0, ctx.Err()
+	}
 }
 
 // Leave takes the state of an instance that had started and has now ended. The state may be nil.
@@ -99,8 +111,8 @@ func (c *Carrier) Leave(app policy.App, epoch policy.Epoch, state []byte) {
 	}
 }
 
-// writersMax limits the states that are under way at once. The record follows them on the same connection.
-const writersMax = 4
+// parallelMax limits the states that are written or read at once. Records and renewals wait behind them on the same connection.
+const parallelMax = 4
 
 // BeforeWrite must be called before each write of a record. It publishes the states that are due. It tries
 // only once, so that a repeated write does not wait again.
@@ -113,7 +125,7 @@ func (c *Carrier) BeforeWrite(ctx context.Context, rec policy.Record) {
 	defer cancel()
 	var writers sync.WaitGroup
 	defer writers.Wait()
-	for share := range slices.Chunk(due, (len(due)+writersMax-1)/writersMax) {
+	for share := range slices.Chunk(due, (len(due)+parallelMax-1)/parallelMax) {
 		writers.Go(func() {
 			for _, h := range share {
 				if err := c.publish(ctx, h); err != nil {

@@ -23,6 +23,7 @@ type memory struct {
 	h        policy.Handover
 	rev      policy.Revision
 	behind   bool // the watch has seen nothing
+	unread   bool // the watch knows only that the key exists
 	hangs    bool
 	requests int
 }
@@ -39,13 +40,13 @@ func (m *memory) request(ctx context.Context, do func()) error {
 	return ctx.Err()
 }
 
-func (m *memory) WatchedHandover(policy.App) (policy.Handover, policy.Revision) {
+func (m *memory) WatchedHandover(policy.App) (policy.Handover, policy.Revision, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.behind {
-		return policy.Handover{}, 0
+	if m.behind || m.unread {
+		return policy.Handover{}, 0, m.unread
 	}
-	return m.h, m.rev
+	return m.h, m.rev, false
 }
 
 func (m *memory) ReadHandover(ctx context.Context, _ policy.App) (h policy.Handover, rev policy.Revision, err error) {
@@ -148,6 +149,33 @@ func TestNodeThatIsBehindAsksOnlyForAppsThatExpectState(t *testing.T) {
 	})
 }
 
+func TestStateThatNoSnapshotHasReadArrives(t *testing.T) {
+	twoNodes(t, func(t *testing.T, m *memory, old, next *node) {
+		old.handsOver(1, "one")
+		m.unread = true
+		if got := next.Inherit(t.Context(), "a", 2, false); string(got) != "one" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestFewStatesAreReadAtOnce(t *testing.T) {
+	twoNodes(t, func(t *testing.T, m *memory, _, next *node) {
+		m.hangs = true
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for i := range parallelMax {
+			go next.Inherit(ctx, policy.App(fmt.Sprint("b", i)), 2, true)
+		}
+		synctest.Wait()
+		short, cancelShort := context.WithTimeout(ctx, wait/2)
+		defer cancelShort()
+		if next.Inherit(short, "a", 2, true); m.requests != 0 {
+			t.Error("one more read was sent")
+		}
+	})
+}
+
 func TestStateIsBounded(t *testing.T) {
 	twoNodes(t, func(t *testing.T, m *memory, old, next *node) {
 		largest := strings.Repeat("x", policy.HandoverMax)
@@ -163,7 +191,7 @@ func TestStateIsBounded(t *testing.T) {
 
 func TestShutdownPublishesAllStatesWithinOneWait(t *testing.T) {
 	twoNodes(t, func(t *testing.T, m *memory, old, _ *node) {
-		const apps = 4*writersMax + 1
+		const apps = 4*parallelMax + 1
 		shutDown := func() {
 			for i := range apps {
 				old.Leave(policy.App(fmt.Sprint("a", i)), 1, []byte("state"))
@@ -175,7 +203,7 @@ func TestShutdownPublishesAllStatesWithinOneWait(t *testing.T) {
 		}
 		m.hangs, m.requests = true, 0
 		began := time.Now()
-		if shutDown(); time.Since(began) != wait || m.requests > writersMax {
+		if shutDown(); time.Since(began) != wait || m.requests > parallelMax {
 			t.Errorf("%d writes to a store that hangs took %v of virtual time", m.requests, time.Since(began))
 		}
 	})

@@ -38,6 +38,7 @@ type Carrier struct {
 	mu        sync.Mutex
 	inherited map[policy.App]inheritance
 	left      map[policy.App]policy.Handover // by instances that have ended; not published yet
+	session   policy.Session                 // this node's latest session
 }
 
 // inheritance is the state for the latest epoch in which this node has started an app.
@@ -139,6 +140,10 @@ func (c *Carrier) BeforeWrite(ctx context.Context, rec policy.Record) {
 func (c *Carrier) takeDue(rec policy.Record) (due []policy.Handover) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if own := rec.Node; own != nil && own.State == policy.SessionLive && own.Session != c.session {
+		c.session = own.Session
+		clear(c.left) // the last session was lost, so other nodes may have left newer states
+	}
 	for app, h := range c.left {
 		if h.DueWith(rec) {
 			due = append(due, h)

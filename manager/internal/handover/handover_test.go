@@ -128,6 +128,26 @@ func TestStateOfAnEarlierInstanceOfTheEpochIsNeverPublished(t *testing.T) {
 	})
 }
 
+func TestStateEndsWithItsSession(t *testing.T) {
+	twoNodes(t, func(t *testing.T, m *memory, old, next *node) {
+		writes := func(id policy.Session, state policy.SessionState) {
+			old.BeforeWrite(t.Context(), policy.Record{Node: &policy.SessionRecord{Session: id, State: state}})
+		}
+		writes("first", policy.SessionLive)
+		old.Leave("a", 1, []byte("one"))
+		writes("first", policy.SessionLive)
+		writes("of another node", policy.SessionDead)
+		old.releases(1)
+		next.starts(2, "one")
+
+		old.Leave("a", 3, []byte("three")) // the node loses its lease before the release
+		next.handsOver(4, "four")
+		writes("second", policy.SessionLive)
+		writes("second", policy.SessionClosed)
+		next.starts(5, "four")
+	})
+}
+
 func TestStateSkipsNoEpoch(t *testing.T) {
 	twoNodes(t, func(t *testing.T, m *memory, old, next *node) {
 		old.handsOver(1, "one")

@@ -138,7 +138,13 @@ func (a *goApp) startWith(g Go) error {
 	return err
 }
 
-func (a *goApp) makeAndStart(g Go) error {
+func (a *goApp) makeAndStart(g Go) (err error) {
+	ctx, cancel := context.WithCancel(a.ctx)
+	defer func() {
+		if err != nil { // the goroutines of this attempt must not run beside another one
+			cancel()
+		}
+	}()
 	a.app, a.start.Kind = g.New(), a.start.StartType
 	if g.Handovers != nil && a.start.Epoch > 0 { // a local app has no epoch, and no successor
 		_, handsOver := a.app.(Predecessor)
@@ -148,7 +154,7 @@ func (a *goApp) makeAndStart(g Go) error {
 			return context.Cause(a.ctx)
 		}
 	}
-	return a.app.Start(a.ctx, a.start)
+	return a.app.Start(ctx, a.start)
 }
 
 func (a *goApp) runPhases() error {
@@ -209,9 +215,10 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	}
 	a.cancel(ErrStopped)
 	<-a.result
-	if app, ok := a.app.(Predecessor); ok {
+	predecessor, handsOver := a.app.(Predecessor)
+	if handsOver {
 		unlessKilled("HandOver", func() (err error) {
-			if state, err = app.HandOver(a.untilKill); err != nil {
+			if state, err = predecessor.HandOver(a.untilKill); err != nil {
 				state = nil
 			}
 			return err
@@ -221,7 +228,13 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	case Stopper:
 		unlessKilled("Stop", func() error { return app.Stop(a.untilKill) })
 	case payloadStopper:
-		unlessKilled("Stop", func() (err error) { state, err = app.Stop(a.untilKill); return err })
+		unlessKilled("Stop", func() error {
+			payload, err := app.Stop(a.untilKill)
+			if !handsOver {
+				state = payload
+			}
+			return err
+		})
 	}
 	if a.instance.Killed() != nil {
 		return Result{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}, nil

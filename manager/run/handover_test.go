@@ -48,12 +48,18 @@ func (o oldStopper) Start(ctx context.Context, s Start) error { return o.predece
 func (o oldStopper) Run(ctx context.Context) error            { return o.predecessor.Run(ctx) }
 func (o oldStopper) Stop(ctx context.Context) ([]byte, error) { return o.predecessor.HandOver(ctx) }
 
+// halfConverted has HandOver, and still the old Stop.
+type halfConverted struct{ predecessor }
+
+func (halfConverted) Stop(context.Context) ([]byte, error) { return nil, errors.New("broken") }
+
 func TestWhatAnInstanceInheritsAndLeaves(t *testing.T) {
 	works := func(context.Context) error { return nil }
 	fails := func(context.Context) error { return errors.New("broken") }
 	overruns := func(ctx context.Context) error { <-ctx.Done(); return nil }
 	asItIs := func(p predecessor) Application { return p }
 	old := func(p predecessor) Application { return oldStopper{p} }
+	both := func(p predecessor) Application { return halfConverted{p} }
 	for name, tt := range map[string]struct {
 		app      func(predecessor) Application
 		handOver func(context.Context) error
@@ -66,6 +72,7 @@ func TestWhatAnInstanceInheritsAndLeaves(t *testing.T) {
 		"HandOver is too slow":  {asItIs, overruns, 7, []string{"inherit 7 true", `leave 7 ""`}, "killed"},
 		"the old Stop":          {old, works, 7, []string{"inherit 7 true", `leave 7 "state"`}, "stopped"},
 		"the old Stop fails":    {old, fails, 7, []string{"inherit 7 true", `leave 7 "state"`}, "Stop: broken"},
+		"HandOver and old Stop": {both, works, 7, []string{"inherit 7 true", `leave 7 "state"`}, "Stop: broken"},
 		"an app without either": {func(p predecessor) Application { return p.script }, works, 7, []string{"inherit 7 false", `leave 7 ""`}, "stopped"},
 		"a local app":           {asItIs, works, 0, nil, "stopped"},
 	} {
@@ -115,9 +122,14 @@ func TestOnlyAnAppForOverlapRepeatsAFailedTakeoverAsFailover(t *testing.T) {
 	} {
 		in(t, func(t *testing.T) {
 			var told []policy.StartType
+			var previous context.Context
 			reported := 0
 			g := Go{StopTimeout: time.Second, New: func() Application {
-				return &script{start: func(_ context.Context, s Start) error {
+				return &script{start: func(ctx context.Context, s Start) error {
+					if ctx.Err() != nil || previous != nil && previous.Err() == nil {
+						t.Error("an attempt must have the only context that has not ended")
+					}
+					previous = ctx
 					told = append(told, s.Kind)
 					return errors.New("no predecessor")
 				}}

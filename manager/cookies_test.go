@@ -79,3 +79,13 @@ func TestDamagedCookieFileIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestCookieOfTheFirstReleaseGetsAWarning(t *testing.T) {
+	for value, want := range map[string]bool{"q3Zr8LxV0aNf-K2wYhB7tJc_Ue5mGdS9oPiC1vXkR4E": true, testcookie.Of("first"): false} {
+		var log strings.Builder
+		_, err := openCookies(&Options{Cluster: "c", Cookie: testCookie(t, value)}, t.TempDir(), slog.New(slog.NewTextHandler(&log, nil)))
+		if err != nil || strings.Contains(log.String(), "regent cookie rotate") != want {
+			t.Errorf("%s: %v, and the log says: %s", value, err, &log)
+		}
+	}
+}

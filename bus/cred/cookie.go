@@ -13,7 +13,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -49,7 +48,7 @@ func NewCookie(value string, insecure bool) (Cookie, error) {
 		return Cookie{}, ErrCookieEmpty
 	case len(value) > cookieBytesMax:
 		return Cookie{}, fmt.Errorf("cookie longer than %d bytes", cookieBytesMax)
-	case !insecure && !looksRandom(value):
+	case !insecure && !looksRandom(value) && !madeByFirstRelease(value):
 		return Cookie{}, fmt.Errorf("%w: this version of \"regent cookie init\" did not make it", ErrCookieWeak)
 	}
 	return Cookie{value: func() string { return value }}, nil
@@ -63,23 +62,28 @@ func looksRandom(value string) bool {
 	return randomForm.MatchString(value) && len(slices.Compact(letters)) >= cookieDistinctMin
 }
 
-// firstForm matches a cookie file of the first release: 256 bits in base64, without randomPrefix.
-var firstForm = regexp.MustCompile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]\n$`)
+var (
+	// firstForm matches a cookie of the first release: 256 bits in base64, without randomPrefix.
+	firstForm = regexp.MustCompile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$`)
+	// words matches a text in which each capital begins a word, or which has only capitals.
+	words = regexp.MustCompile(`^(?:(?:[A-Z][a-z][a-z_-]|[^A-Z])*.?|[^a-z]*)$`)
+)
 
-// madeByFirstRelease reports whether the first release has generated a cookie file. A passphrase of that form
-// has too few different characters or too few letters of one case. So has one random cookie in 10,000.
+// madeByFirstRelease reports whether the first release may have generated a cookie. It refuses words, few different
+// characters, and runs such as "abc" or "123". That also refuses about one random cookie in 100,000.
 // A passphrase may still pass, so such a cookie does not count as random, and Derive stretches it.
-func madeByFirstRelease(file string) bool {
-	different, upper, lower := map[rune]bool{}, 0, 0
-	for _, c := range strings.TrimSpace(file) {
-		if different[c] = true; unicode.IsUpper(c) {
-			upper++
-		} else if unicode.IsLower(c) {
-			lower++
+func madeByFirstRelease(value string) bool {
+	different, inRun := map[rune]bool{}, 0
+	for i, c := range value {
+		if different[c] = true; i > 0 && c == rune(value[i-1])+1 {
+			inRun++
 		}
 	}
-	return firstForm.MatchString(file) && len(different) >= 22 && min(upper, lower) >= 6
+	return firstForm.MatchString(value) && !words.MatchString(value) && len(different) >= 22 && inRun < 8
 }
+
+// HasFirstForm reports whether a cookie has the form of the first release. Nobody can tell whether it is random.
+func HasFirstForm(c Cookie) bool { return firstForm.MatchString(c.value()) }
 
 // IsZero reports whether the cookie is unset.
 func (c Cookie) IsZero() bool { return c.value == nil }
@@ -92,7 +96,7 @@ func (c Cookie) Fingerprint(cluster string) string { return fingerprint(c.root(c
 func ReadCookie(path string, insecure bool) (c Cookie, err error) {
 	value, err := readSecret(path)
 	if err == nil {
-		c, err = NewCookie(string(value), insecure || madeByFirstRelease(string(value)))
+		c, err = NewCookie(string(value), insecure)
 	}
 	if err != nil {
 		return c, fmt.Errorf("cookie file %s: %w", path, withoutPath(err))

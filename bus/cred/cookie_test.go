@@ -2,11 +2,13 @@ package cred
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,6 +31,20 @@ func mustCookie(t *testing.T, value string) Cookie {
 	return c
 }
 
+func TestCookiesOfTheFirstReleaseAreAccepted(t *testing.T) {
+	source, refused := mathrand.NewChaCha8([32]byte{}), 0
+	for range 100_000 {
+		var random [32]byte
+		_, _ = source.Read(random[:]) // never fails
+		if !madeByFirstRelease(base64.RawURLEncoding.EncodeToString(random[:])) {
+			refused++
+		}
+	}
+	if refused > 3 {
+		t.Errorf("%d of 100,000 random cookies are refused", refused)
+	}
+}
+
 func TestNewCookieStrength(t *testing.T) {
 	made := randomPrefix + strings.Repeat("aB3-_x9Z", 6)[:43]
 	for _, tc := range []struct {
@@ -41,6 +57,11 @@ func TestNewCookieStrength(t *testing.T) {
 		{"with a line end", good + "\r\n", false, nil},
 		{"a digit is missing", good[1:], false, ErrCookieWeak},
 		{"without the prefix", made[len(randomPrefix):], false, ErrCookieWeak},
+		{"of the first release", "q3Zr8LxV0aNf-K2wYhB7tJc_Ue5mGdS9oPiC1vXkR4E", false, nil},
+		{"words of that form", "The-Quick-Brown-Fox-Jumps-Over-The-Lazy-Dog", false, ErrCookieWeak},
+		{"words and digits of that form", "My-Very-Secret-Regent-Cookie-For-Prod-2024A", false, ErrCookieWeak},
+		{"capitals of that form", "THE-QUICK-BROWN-FOX-JUMPS-OVER-A-LAZY-DOG-0", false, ErrCookieWeak},
+		{"the alphabet", "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQ", false, ErrCookieWeak},
 		{"words", human, false, ErrCookieWeak},
 		{"the same digit", strings.Repeat("0", 64), false, ErrCookieWeak},
 		{"words, allowed", human, true, nil},

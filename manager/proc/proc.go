@@ -1,5 +1,5 @@
 // Package proc forwards to package bus/proc, for programs that were written before version 0.1.0.
-// Each name here means the same as there.
+// Each name here means the same as there. This package is meant for users, but only for such programs.
 //
 // Deprecated: Import github.com/regent/regent/bus/proc.
 package proc
@@ -102,6 +102,9 @@ var (
 	ErrPID            = proc.ErrPID
 	ErrUnknownOutcome = proc.ErrUnknownOutcome
 )
+
+// ErrFrame is never returned. No exported function of the first release returned it either.
+var ErrFrame = errors.New("unreadable frame")
 
 // ErrLife is wrapped by every error of ParseLife.
 var ErrLife = errors.New("invalid life of a node")

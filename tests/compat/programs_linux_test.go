@@ -16,11 +16,9 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-const (
-	firstRelease = "6459151"
-	version010   = "6410a8de"
-	module       = "github.com/regent/regent"
-)
+const module = "github.com/regent/regent"
+
+var firstRelease, version010 = rig.Releases[0].Commit, rig.Releases[1].Commit
 
 // build builds a package below dir as a user would: in a module of its own that requires today's regent.
 func build(t *testing.T, dir, pkg string) string {
@@ -114,7 +112,6 @@ func TestOldExampleCounter(t *testing.T) {
 var lostNames = []string{
 	"proc.PID.Life", "proc.NodeUp.Life", "proc.NodeDown.Life", // programs compare these structs, and write them without keys
 	"proc.Beat", "proc.Beat.Node", "proc.Beat.Life", "proc.Beat.Hidden", "proc.Beat.Leaving", // System.Heard takes another type
-	"proc.ErrFrame", // no exported function returned it
 }
 
 // Every exported name, field and method of the first release's packages manager and manager/proc must compile.

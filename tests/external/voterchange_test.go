@@ -149,9 +149,9 @@ func (v *voters) report() (report policyvoters.Report, names string) {
 
 func (v *voters) awaitVoters(want string) {
 	v.T.Helper()
-	rig.Await(v.T, "the voters are "+want, func() bool {
+	rig.AwaitSeeing(v.T, "the voters are "+want, func() (string, bool) {
 		report, names := v.report()
-		return names == want && len(report.Want) == 0 && !slices.ContainsFunc(report.Voters, func(v policyvoters.Voter) bool { return !v.Complete })
+		return fmt.Sprintf("%+v", report), names == want && len(report.Want) == 0 && !slices.ContainsFunc(report.Voters, func(v policyvoters.Voter) bool { return !v.Complete })
 	})
 }
 

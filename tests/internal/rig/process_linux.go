@@ -114,8 +114,11 @@ func recorded(f *os.File) string {
 	return string(text)
 }
 
+// tail returns the last n lines. Debug lines count only at the very end, because they would hide all others.
 func tail(text string, n int) string {
 	lines := slices.Collect(strings.Lines(text))
+	end := max(0, len(lines)-n/5)
+	lines = append(slices.DeleteFunc(lines[:end:end], func(line string) bool { return strings.Contains(line, "level=DEBUG") }), lines[end:]...)
 	text = strings.Join(lines[max(0, len(lines)-n):], "")
 	return text[max(0, len(text)-1000*n):]
 }

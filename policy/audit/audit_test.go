@@ -168,6 +168,27 @@ var plants = map[string]struct {
 	}},
 }
 
+func TestOverlapThatTheFirstReleaseIntendedIsNoViolation(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := drawWorld(t)
+		n, other, a := w.nodes[0], w.nodes[1], &testApp{name: "planted"}
+		for _, n := range w.nodes {
+			if n.down {
+				w.boot(n)
+			}
+		}
+		op := rapid.SampledFrom([]string{"A7 reserve", "claim"}).Draw(t, "op")
+		x := w.claim(a, n, "claim", "")
+		w.start(a, x)
+		w.start(a, w.claim(a, other, op, n.name))
+		w.now += 3 * testSkew
+		w.about(a, x, AppStopped)
+		if r := Check(w.events(), nil, opts); (len(r.Findings) == 0) != (op == "A7 reserve") {
+			t.Errorf("after %q: %+v\n%s", op, r.Findings, lines(w.events()))
+		}
+	})
+}
+
 // Check finds each violation that is injected into a correct history, and reports the right kind.
 func TestInjectedViolationsAreFound(t *testing.T) {
 	for name, tt := range plants {

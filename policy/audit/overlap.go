@@ -6,11 +6,21 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // checkOverlaps looks for two instances of one app at the same time.
 func (h *history) checkOverlaps(a *app) {
 	byEpoch := groupBy(a.instances, func(in *instance) policy.Epoch { return in.start.Epoch })
+
+	// With "takeover: overlap", the first release started an app beside its old instance on purpose.
+	beside := map[policy.Epoch]node.Name{}
+	for _, c := range a.claims {
+		if c.Op == "A7 reserve" {
+			beside[c.Epoch] = c.From
+		}
+	}
+	intended := func(x, y *instance) bool { return beside[y.start.Epoch] == x.start.Node && x.start.Node != y.start.Node }
 
 	// Of the instances with lower epochs, only the most recently alive ones need checking. They are
 	// tracked per monotonic clock and by wall clock.
@@ -18,7 +28,7 @@ func (h *history) checkOverlaps(a *app) {
 	var ever []*instance
 	for _, same := range byEpoch {
 		for _, y := range same {
-			h.checkOutlived(y, slices.Concat(onClock[y.start.Clock], ever))
+			h.checkOutlived(y, slices.DeleteFunc(slices.Concat(onClock[y.start.Clock], ever), func(x *instance) bool { return intended(x, y) }))
 		}
 		for _, x := range same {
 			onClock[x.start.Clock] = latest(onClock[x.start.Clock], x, func(e *Event) int64 { return int64(e.Mono) })
@@ -28,7 +38,9 @@ func (h *history) checkOverlaps(a *app) {
 
 	list := slices.Concat(byEpoch...)
 	for i, x := range list {
-		if i+1 < len(list) {
+		if i+1 < len(list) && intended(x, list[i+1]) {
+			h.report.Exact++
+		} else if i+1 < len(list) {
 			h.checkSuccession(x, list[i+1])
 		} else if x.end == nil && h.ends[x.start.Session] == nil {
 			h.report.Running++

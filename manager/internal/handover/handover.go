@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ type Carrier struct {
 	wait time.Duration
 	log  *slog.Logger
 
-	reads chan struct{} // has one value for each read that is under way
+	slots chan struct{} // has one value for each read or write that is under way
 
 	mu        sync.Mutex
 	inherited map[policy.App]inheritance
@@ -49,7 +48,7 @@ type inheritance struct {
 
 // New returns a Carrier. No call waits for the store longer than wait.
 func New(open func() (Store, error), wait time.Duration, log *slog.Logger) *Carrier {
-	return &Carrier{open: open, wait: wait, log: log, reads: make(chan struct{}, parallelMax), inherited: map[policy.App]inheritance{}, left: map[policy.App]policy.Handover{}}
+	return &Carrier{open: open, wait: wait, log: log, slots: make(chan struct{}, parallelMax), inherited: map[policy.App]inheritance{}, left: map[policy.App]policy.Handover{}}
 }
 
 // Inherit returns the state for an instance that is about to start, or nil. If expected is true, it asks the
@@ -90,8 +89,8 @@ func (c *Carrier) read(ctx context.Context, store Store, app policy.App) (policy
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
 	select {
-	case c.reads <- struct{}{}:
-		defer func() { <-c.reads }()
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
 		return store.ReadHandover(ctx, app)
 	case <-ctx.Done():
 		return policy.Handover{}, 0, ctx.Err()
@@ -126,12 +125,10 @@ func (c *Carrier) BeforeWrite(ctx context.Context, rec policy.Record) {
 	defer cancel()
 	var writers sync.WaitGroup
 	defer writers.Wait()
-	for share := range slices.Chunk(due, (len(due)+parallelMax-1)/parallelMax) {
+	for _, h := range due {
 		writers.Go(func() {
-			for _, h := range share {
-				if err := c.publish(ctx, h); err != nil {
-					c.log.Warn("the store has not confirmed the state that the app hands over: its successor may start without it", "app", string(h.App), "err", err)
-				}
+			if err := c.publish(ctx, h); err != nil {
+				c.log.Warn("the store has not confirmed the state that the app hands over: its successor may start without it", "app", string(h.App), "err", err)
 			}
 		})
 	}
@@ -158,5 +155,11 @@ func (c *Carrier) publish(ctx context.Context, h policy.Handover) error {
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
-	return store.WriteHandover(ctx, h)
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+		return store.WriteHandover(ctx, h)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

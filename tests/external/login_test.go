@@ -15,10 +15,6 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// refusal is how long a node may take to exit after a server refuses its login.
-// The node retries for three seconds; the rest allows for slow machines.
-const refusal = 20 * time.Second
-
 // If a server wants no credentials, the node sends none and logs a warning.
 func TestServerWithoutLoginCausesWarning(t *testing.T) {
 	t.Parallel()

@@ -159,7 +159,8 @@ func TestRecoverDuringAChange(t *testing.T) {
 	})
 	v.nodes["node1"].Kill()
 	v.nodes["node2"].Kill()
-	v.recoverSays("switched off: node1@lxw, node2@lxw")
+	// Until JetStream has a leader again, a recovery would give up the new voters too.
+	v.recoverSays("continue with node3@lxw, node4@lxw, node5@lxw", "switched off: node1@lxw, node2@lxw")
 	v.must("recover", "--yes")
 	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
 	v.awaitVoters("node3 node4 node5")

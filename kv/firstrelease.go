@@ -17,7 +17,7 @@ func (s *Store) MoveHandovers(ctx context.Context) error {
 			if dropped, err = s.createHandover(ctx, h); err == nil {
 				_, _, err = s.CASKey(ctx, e.Key, rest, e.Revision, "")
 			}
-			if dropped != "" && s.opts.Warn != nil {
+			if dropped != "" && err == nil && s.opts.Warn != nil {
 				s.opts.Warn(dropped, "check the limits of the bucket: nats stream info "+s.records.name)
 			}
 		}

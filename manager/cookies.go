@@ -84,7 +84,7 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 	if c.state, ok = c.memory.Resume(given); !ok {
 		return nil, fmt.Errorf("%w: this node was started with %s, but the new cookie is %s", ErrCookieDropped, given.Use, c.memory.Use)
 	}
-	if cred.HasFirstForm(o.Cookie) {
+	if cred.HasFirstForm(o.Cookie) && c.state.Use == given.Use {
 		log.Warn("the cookie has the form of the first release, so regent can't tell whether it is random", "hint", "replace it. Run: regent cookie rotate")
 	}
 	if c.state.Also != "" {

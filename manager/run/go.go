@@ -141,7 +141,7 @@ func (a *goApp) startWith(g Go) error {
 func (a *goApp) makeAndStart(g Go) (err error) {
 	ctx, cancel := context.WithCancel(a.ctx)
 	defer func() {
-		if err != nil { // the goroutines of this attempt must not run beside another one
+		if err != nil { // tell the goroutines of this attempt to end, because another attempt may follow
 			cancel()
 		}
 	}()

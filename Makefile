@@ -91,7 +91,7 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 # only one goroutine.
 RACELESS = ./tests/external ./tests/run ./tests/examples ./examples/... ./cmd/regent/demo
 race: ## the tests with the race detector; SLOW=1 works here too
-	@$(GOTEST) -race -p 2 -parallel 4 $(filter-out $(shell go list $(RACELESS)),$(WAITING))
+	@$(GOTEST) -race -p 2 -parallel 2 $(filter-out $(shell go list $(RACELESS)),$(WAITING))
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 

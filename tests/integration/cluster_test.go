@@ -1,14 +1,11 @@
 package integration
 
 import (
-	"context"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestInProcessNodesFailOverAndTakeOver runs the example app: a start on node1, a graceful stop of node1, a
@@ -16,23 +13,10 @@ import (
 func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	begin := time.Now()
 	for _, name := range []string{"node1", "node2", "node3"} {
 		c.Boot(name)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, r := range c.Nodes {
-		wg.Go(func() {
-			<-r.Connected()
-			if err := r.StartApp(ctx, "myapp", ""); err != nil {
-				t.Errorf("start on %s: %v", r.Name(), err)
-			}
-		})
-	}
-	wg.Wait()
-	t.Logf("first owner after %v", time.Since(begin))
+	c.StartOn("myapp", "node1", "node2", "node3")
 	if e := c.j.last(); e.node != "node1" || e.s.StartType != policy.StartNormal {
 		t.Fatalf("runs on %s as %s, want node1, normal", e.node, e.s.StartType)
 	}
@@ -45,11 +29,8 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	if e := c.j.last(); e.node == "node1" || e.s.StartType != policy.StartFailover || e.at.Sub(stopped) < 2*time.Second {
 		t.Fatalf("failover to %s as %s after %v", e.node, e.s.StartType, e.at.Sub(stopped))
 	}
-	n := c.Boot("node1")
-	<-n.Connected()
-	if err := n.StartApp(ctx, "myapp", ""); err != nil {
-		t.Fatal(err)
-	}
+	c.Boot("node1")
+	c.StartOn("myapp", "node1")
 	if e := c.j.last(); e.node != "node1" || e.s.StartType != policy.StartTakeover {
 		t.Fatalf("after the return it runs on %s as %s", e.node, e.s.StartType)
 	}

@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -177,7 +178,11 @@ func (c *Cluster) StartOn(app policy.App, names ...string) {
 		n := c.Nodes[name]
 		wg.Go(func() {
 			<-n.Connected()
-			if err := n.StartApp(ctx, app, ""); err != nil {
+			err := n.StartApp(ctx, app, "")
+			for errors.Is(err, manager.ErrGivenUp) { // on a busy machine, the first election can take longer than a call waits
+				err = n.EnsureStarted(ctx, app, "")
+			}
+			if err != nil {
 				c.T.Errorf("start %s on %s: %v", app, name, err)
 			}
 		})

@@ -42,10 +42,10 @@ GOTEST = go test -vet=off -timeout 20m $(if $(SLOW),,-short) $(TESTFLAGS)
 test: ## run this after each change; needs only Go, takes under three minutes on two cores
 	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
 
-# These packages only compute. At the lowest priority, they use the time that the clusters leave.
+# These packages only compute, so they give way to the clusters. At a still lower priority they would starve on a busy machine.
 COMPUTING = ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
 test-computing:
-	GOGC=400 nice -n 19 $(GOTEST) -p 2 $(COMPUTING)
+	GOGC=400 nice -n 5 $(GOTEST) -p 2 $(COMPUTING)
 
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first.

@@ -20,7 +20,9 @@ func (h *history) checkOverlaps(a *app) {
 			beside[c.Epoch] = c.From
 		}
 	}
-	intended := func(x, y *instance) bool { return beside[y.start.Epoch] == x.start.Node && x.start.Node != y.start.Node }
+	intended := func(x, y *instance) bool {
+		return beside[y.start.Epoch] == x.start.Node && x.start.Node != y.start.Node
+	}
 
 	// Of the instances with lower epochs, only the most recently alive ones need checking. They are
 	// tracked per monotonic clock and by wall clock.

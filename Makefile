@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -150,8 +150,8 @@ bench-run: ## only the tables about regent run; takes three minutes
 bench-quick: ## fails if regent has become much slower than these tables say
 	go test ./tests/bench -v -count=1 -timeout 10m -runs=5 -quick -run 'TestRatios|TestManyCommands'
 
-# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/reliability.md, -row=NAME runs
-# only one row, -story prints what happened.
+# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/reliability.md, -row=A,B* runs
+# only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
 chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)
@@ -176,12 +176,16 @@ SEED ?= 0
 soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
+# make soak-calm DURATION=30m SEED=17
+soak-calm: ## random stalls and loads, and no other fault; fails if an app is killed or a node ends
+	go test ./tests/chaos -run 'TestCalmSoak$$' -v -count=1 -timeout 0 -calm=$(DURATION) -seed=$(SEED) $(CHAOSFLAGS)
+
 # make chaos-run DURATION=20m SEED=17
 chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak vm fuzz bench-quick demo
+NIGHT = test screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak soak-calm vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite SLOW=1 || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -53,6 +53,7 @@ var notRun = map[string]string{
 	"make pictures":    "CI runs the same tests without writing: make screens",
 	"make freeze":      "make test runs the same tests without writing",
 	"make soak":        "of any length, by hand",
+	"make soak-calm":   "make night calls it: it needs many rounds",
 	"make long":        "make night calls it: it needs the machine for itself",
 	"make fuzz":        "make night calls it; make test tries again what it has found",
 	"make model":       "make night calls it; make test looks at smaller models",

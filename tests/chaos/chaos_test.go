@@ -3,7 +3,9 @@
 package chaos
 
 import (
+	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -15,12 +17,14 @@ func TestChaos(t *testing.T) {
 	}
 	need(t)
 	var results []result
-	rows := slices.Concat(hostRows(), processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows())
+	found := false
+	rows := slices.Concat(hostRows(), processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows(), stallRows(), failedStallRows())
 	for i := range rows {
 		rw := &rows[i]
-		if *only != "" && *only != rw.name || *suite == "short" && !rw.short {
+		if !chosen(rw.name) || *suite == "short" && !rw.short {
 			continue
 		}
+		found = true
 		t.Run(rw.name, func(t *testing.T) {
 			begun := time.Now()
 			r := newRun(t, rw)
@@ -31,7 +35,18 @@ func TestChaos(t *testing.T) {
 			r.close()
 		})
 	}
+	if !found {
+		t.Fatalf("no row matches -row=%s", *only)
+	}
 	if *write && !t.Failed() {
 		replace(t, "rows", table(results))
 	}
+}
+
+// chosen reports whether the flag -row selects a row.
+func chosen(name string) bool {
+	return *only == "" || slices.ContainsFunc(strings.Split(*only, ","), func(pattern string) bool {
+		ok, _ := path.Match(pattern, name)
+		return ok
+	})
 }

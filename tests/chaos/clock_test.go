@@ -48,6 +48,9 @@ func watchShift(path string) {
 
 // shiftedProgram gives a node a regent program whose wall clock the test can change.
 func shiftedProgram(c *cluster, m *member) {
+	if rig.Prebuilt != "" {
+		c.t.Skip("SKIPPED: builds its own program, so it can't test another one")
+	}
 	m.program = rig.RegentWithClock(c.t, "clockShift.Load()", shiftedClock)
 	m.env = append(m.env, shiftVariable+"="+filepath.Join(filepath.Dir(m.data), "shift"))
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
@@ -35,6 +36,12 @@ type cluster struct {
 	lag   *lag
 	nodes []*member // from index 1, like the hosts
 	apps  []string
+	lease policy.Lease  // the default for this kind of cluster
+	grace time.Duration // how much longer apps may run without a renewal; 0 unless the store can stall
+
+	servers []*server // of an external NATS
+	volumes []*volume
+	keepers []*keeper
 
 	example string // the configuration file of an example, if any; the recorder does not see its apps
 
@@ -53,6 +60,8 @@ type member struct {
 	boots   int
 	away    bool // the test has stopped this node temporarily
 	born    trace.Instant
+	limits  limits
+	prefix  []string // a command that runs its arguments within the limits
 
 	mu  sync.Mutex // the soak test uses the fields below from several goroutines
 	cmd *exec.Cmd
@@ -69,6 +78,9 @@ type plan struct {
 	lease  map[int]string          // by node, for nodes with a lease of their own
 	adjust func(*member)           // called before the node's directories are used
 	before func(*cluster, *member) // called once before the node's first boot
+
+	external int     // number of external servers; their hosts follow those of the nodes
+	volumes  [][]int // for each volume, the hosts that have their data and logs on it
 
 	example string // a directory in examples; its regent.yaml replaces yaml, but gets the test's hosts and lease
 }
@@ -110,7 +122,13 @@ func newCluster(t testing.TB, p plan) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{t: t, dir: dir, apps: p.apps, nodes: []*member{nil}}
+	c := &cluster{t: t, dir: dir, apps: p.apps, nodes: []*member{nil}, lease: lease}
+	if p.external > 0 {
+		c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
+	}
+	if p.external > 0 || p.volumes != nil {
+		c.grace = stallMax
+	}
 	if p.example != "" {
 		c.example, err = filepath.Abs(filepath.Join("../../examples", p.example, "regent.yaml"))
 		c.must(err)
@@ -130,9 +148,13 @@ func newCluster(t testing.TB, p plan) *cluster {
 	if c.rec, err = newRecorder(dir); err != nil {
 		t.Fatal(err)
 	}
-	if c.net, err = newNetwork(dir, p.nodes, p.wired); err != nil {
+	if c.net, err = newNetwork(dir, p.nodes+p.external, p.wired); err != nil {
 		t.Fatal(err)
 	}
+	for _, hosts := range p.volumes {
+		c.newVolume(hosts)
+	}
+	c.startServers(c.net.hosts[p.nodes+1:])
 	c.write("cookie", cookieText)
 	for i := 1; i <= p.nodes; i++ {
 		c.settle(i, &p)
@@ -168,11 +190,17 @@ func (c *cluster) settle(i int, p *plan) {
 			c.t.Fatal(err)
 		}
 	}
+	state := home // the runtime directory stays here: on a real machine it is in memory
+	if v := m.host.volume; v != nil {
+		c.must(os.Mkdir(filepath.Join(v.root, m.host.name), 0o700))
+		state = filepath.Join(v.dir, m.host.name)
+		m.data, m.log = filepath.Join(state, "data"), filepath.Join(v.root, filepath.Base(m.log))
+	}
 	text := p.yaml(func(keys string) string {
 		return fmt.Sprintf("{command: [%q, app, %q], stop: {timeout: 1s}%s}", stagehand(), c.rec.socket, keys)
 	})
 	var hosts []string
-	for _, h := range c.net.hosts[1:] {
+	for _, h := range c.net.hosts[1 : p.nodes+1] {
 		hosts = append(hosts, h.name+": "+h.ip)
 	}
 	text += "hosts: {" + strings.Join(hosts, ", ") + "}\n"
@@ -180,7 +208,7 @@ func (c *cluster) settle(i int, p *plan) {
 		text += "lease: " + lease + "\n"
 	}
 	m.config = c.write(fmt.Sprintf("node%d.yaml", i), text)
-	m.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "XDG_STATE_HOME=" + home, "XDG_RUNTIME_DIR=" + filepath.Join(home, "run")}
+	m.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + state, "XDG_STATE_HOME=" + state, "XDG_RUNTIME_DIR=" + filepath.Join(home, "run")}
 	if p.adjust != nil {
 		p.adjust(m)
 	}
@@ -200,6 +228,9 @@ func (c *cluster) arguments(m *member) []string {
 	if c.example != "" {
 		args = slices.Insert(args, 1, "--config", c.example)
 	}
+	if c.servers != nil {
+		args = append(args, "--server", strings.Join(c.urls(), ","))
+	}
 	for _, app := range c.apps {
 		args = append(args, "--start", app)
 	}
@@ -214,7 +245,7 @@ func (c *cluster) begin(m *member) error {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	cmd, end := exec.Command(m.program, c.arguments(m)...), make(chan struct{})
+	cmd, end := m.command(m.program, c.arguments(m)...), make(chan struct{})
 	cmd.Env, cmd.Dir = m.env, c.dir
 	cmd.Stdout, cmd.Stderr = log, log
 	m.born = trace.Now()
@@ -295,6 +326,12 @@ func parent(pid int) int {
 }
 
 func (c *cluster) urls() (urls []string) {
+	for _, s := range c.servers {
+		urls = append(urls, "nats://"+s.host.ip+":4222")
+	}
+	if urls != nil {
+		return urls
+	}
 	for _, m := range c.nodes[1:min(len(c.nodes), 4)] {
 		urls = append(urls, "tls://"+m.host.ip+":4222")
 	}
@@ -352,7 +389,7 @@ func (c *cluster) calm() {
 	}()
 	rig.Await(c.t, "all nodes are up and each app runs once", func() bool {
 		seen, err = c.status()
-		if err != nil || !seen.Quorum.OK || seen.Quorum.Leader == "" {
+		if err != nil || !seen.Quorum.OK || seen.Quorum.Leader == "" && c.servers == nil {
 			return false
 		}
 		up := 0
@@ -459,8 +496,17 @@ func (c *cluster) close() {
 		if c.obs != nil {
 			c.obs.close()
 		}
+		c.saveLogs()
+		for _, k := range c.keepers {
+			_ = k.stdin.Close() // thaws the volumes, so that the hosts can end
+		}
 		if c.net != nil {
 			c.net.close()
+		}
+		for _, k := range c.keepers {
+			if err := k.cmd.Wait(); err != nil {
+				fmt.Fprintln(os.Stderr, k.cmd.Args, err, k.cmd.Stderr)
+			}
 		}
 		if c.rec != nil {
 			c.rec.close()

@@ -7,6 +7,9 @@
 // network, and is always replaced as a whole. Nothing is changed in the namespaces of the machine.
 // A host ends with its first process. That process ends with the test, even if the test is killed.
 //
+// A disk that stalls is a file system on a loop device (a volume). A separate process thaws it when
+// the test ends or is killed.
+//
 // Apps are processes with one child (stagehand). A recorder runs outside of all hosts with the
 // highest priority. It holds a pidfd of each app process and writes down when the process began and
 // when it was gone. A client that no fault touches reads the records of the store. Other clients on
@@ -16,6 +19,7 @@
 //	make chaos          all rows, some minutes; needs root, ip and nft
 //	make chaos-short    the rows that CI runs
 //	make soak           random faults, DURATION=, SEED=
+//	make soak-calm      random stalls and loads that no app may die of, DURATION=, SEED=
 //	make chaos-run      random faults for ten candidates of regent run, DURATION=, SEED=
 //	make examples       examples/redis and examples/address on such hosts
 //

@@ -37,6 +37,7 @@ type host struct {
 	in     *thread
 	cgroup string // a cgroup v2; it can be frozen, and lists the processes
 	place  *os.File
+	volume *volume // nil: the host uses the disk of the test machine
 
 	still sync.Mutex // keeps a process start and a freeze from overlapping
 	froze bool       // guarded by the mutex above

@@ -21,8 +21,9 @@ type lag struct {
 }
 
 type late struct {
-	at trace.Instant // when the delay was over
-	by time.Duration
+	at  trace.Instant // when the delay was over
+	by  time.Duration
+	cpu time.Duration // the part in which the thread waited for a processor
 }
 
 // The CPU is checked more often than the disk, because the CPU check is cheap.
@@ -50,12 +51,13 @@ func (l *lag) loop(pause time.Duration, work func() time.Duration) {
 			return
 		case <-time.After(pause):
 		}
-		by := max(time.Since(begun)-pause, work())
+		cpu := time.Since(begun) - pause
+		by := max(cpu, work())
 		if by < lateLeast {
 			continue
 		}
 		l.mu.Lock()
-		l.all = append(l.all, late{trace.Now(), by})
+		l.all = append(l.all, late{trace.Now(), by, cpu})
 		l.mu.Unlock()
 	}
 }
@@ -84,6 +86,18 @@ func (l *lag) between(from, to trace.Instant) (worst time.Duration) {
 	for _, one := range l.all {
 		if from <= one.at && one.at <= to.Add(time.Second) {
 			worst = max(worst, one.by)
+		}
+	}
+	return worst
+}
+
+// ofCPU returns the longest wait for a processor since an instant.
+func (l *lag) ofCPU(since trace.Instant) (worst time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, one := range l.all {
+		if one.at >= since {
+			worst = max(worst, one.cpu)
 		}
 	}
 	return worst

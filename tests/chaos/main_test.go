@@ -22,13 +22,16 @@ import (
 var (
 	suite    = flag.String("chaos", "", "which rows to run: short or all")
 	examples = flag.Bool("examples", false, "test examples/redis and examples/address")
-	only     = flag.String("row", "", "run only this row")
+	only     = flag.String("row", "", "run only these rows, such as cut,stall-*")
 	times    = flag.Int("times", 0, "how often each loss of a host is measured; 0: as the suite says")
 	write    = flag.Bool("write", false, "write the tables into docs/reliability.md")
 	keep     = flag.Bool("keep", false, "leave the directory with logs and data")
 	tell     = flag.Bool("story", false, "tell what happened although nothing is wrong")
 	soakFor  = flag.Duration("soak", 0, "break things at random for so long")
 	soakSeed = flag.Uint64("seed", 0, "of the random faults; 0: drawn")
+
+	calmFor = flag.Duration("calm", 0, "stall and load a cluster at random for so long")
+	commit  = flag.String("commit", "", "test the program of this commit")
 
 	candidatesFor = flag.Duration("candidates", 0, "break candidates of regent run at random for so long")
 )
@@ -46,6 +49,7 @@ var open struct {
 }
 
 func TestMain(m *testing.M) {
+	flag.StringVar(&rig.Prebuilt, "regent", "", "test this program; an absolute path")
 	dir, err := os.MkdirTemp("", "regent-chaos-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -84,6 +88,9 @@ func need(t *testing.T) {
 	t.Helper()
 	if err := able(); err != nil {
 		t.Skipf("SKIPPED: %v", err)
+	}
+	if *commit != "" {
+		rig.Prebuilt = rig.Release(t, *commit)
 	}
 	regent, stagehand := rig.Regent(t), rig.Build(t, "./tests/chaos/stagehand")
 	built.once.Do(func() {

@@ -84,6 +84,9 @@ func connect(t testing.TB, from *thread, user cred.User, urls []string, name str
 	if err != nil {
 		t.Fatal(err)
 	}
+	if strings.HasPrefix(urls[0], "nats://") { // the external servers have no logins
+		opts = nil
+	}
 	opts = append(opts, nats.SetCustomDialer(dialer{from}), nats.DontRandomize(), nats.Name(name), nats.IgnoreDiscoveredServers(),
 		nats.Timeout(2*time.Second), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.ReconnectJitter(0, 0),
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))

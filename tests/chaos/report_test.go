@@ -17,6 +17,7 @@ type result struct {
 	row      *row
 	starts   int
 	overlaps int
+	killed   int           // instances that ended, although no fault hit them or their node
 	orphan   time.Duration // longest time by which a child process outlived its parent
 	hits     []hit
 	rests    []time.Duration
@@ -52,10 +53,10 @@ func (r *result) columns() []string {
 	if n := r.ops[0] + r.ops[1] + r.ops[2]; n > 0 {
 		ops = fmt.Sprintf("%d (%d, %d)", n, r.ops[1], r.ops[2])
 	}
-	return []string{r.row.what, fmt.Sprint(r.overlaps), start, nobody, rest, ops, fmt.Sprint(r.starts)}
+	return []string{r.row.what, fmt.Sprint(r.overlaps), fmt.Sprint(r.killed), start, nobody, rest, ops, fmt.Sprint(r.starts)}
 }
 
-var headings = []string{"fault", "overlaps", "new start after, s", "gap, s", "at rest after, s", "test writes (refused, unknown)", "starts"}
+var headings = []string{"fault", "overlaps", "healthy apps killed", "new start after, s", "gap, s", "at rest after, s", "test writes (refused, unknown)", "starts"}
 
 func (r *result) String() string {
 	c := r.columns()
@@ -65,8 +66,8 @@ func (r *result) String() string {
 	if r.lag > lease.Request/2 {
 		r.notes = append(r.notes, fmt.Sprintf("the machine stood still for %v", r.lag.Round(time.Millisecond)))
 	}
-	return fmt.Sprintf("%-18s overlaps %s, new start after %s, gap %s, at rest %s, ops %s, starts %d %s",
-		r.row.name, c[1], c[2], c[3], c[4], c[5], r.starts, strings.Join(r.notes, "; "))
+	return fmt.Sprintf("%-18s overlaps %s, healthy apps killed %s, new start after %s, gap %s, at rest %s, ops %s, starts %d %s",
+		r.row.name, c[1], c[2], c[3], c[4], c[5], c[6], r.starts, strings.Join(r.notes, "; "))
 }
 
 // table returns all results in Markdown.

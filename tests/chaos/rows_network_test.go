@@ -37,6 +37,7 @@ func networkRows() []row {
 			r.rest()
 		}},
 		{name: "split", short: true, what: "all hosts are cut off", do: func(r *run) {
+			r.doom(r.nodes...)
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), r.net.everybody())) })
 			time.Sleep(2 * lease.TTL)
 			if alive := r.rec.alive("one"); len(alive) > 0 {
@@ -83,6 +84,7 @@ func networkRows() []row {
 			voter := r.voterOf(4)
 			r.strike(func(*member) { r.must(r.net.part([]int{voter}, []int{1, 2, 3})) })
 			r.stays(lease.TTL)
+			r.doom(r.nodes[4])
 			send(syscall.SIGTERM, r.nodes[4].pid())
 			r.must(r.nodes[4].wait(rig.Patience))
 			r.boot(4) // it tries the same voter first
@@ -114,11 +116,14 @@ func onClient(voters int) plan {
 }
 
 // voterOf returns the number of the voter that a node has last connected to.
-func (r *run) voterOf(i int) int {
+func (r *run) voterOf(i int) int { return r.index(r.serverOf(i)) }
+
+// serverOf returns the name of the server that a node has last connected to.
+func (r *run) serverOf(i int) string {
 	log, err := os.ReadFile(r.nodes[i].log)
 	r.must(err)
 	all := regexp.MustCompile(`"connected to NATS".* server=(\S+)`).FindAllSubmatch(log, -1)
-	return r.index(string(all[len(all)-1][1]))
+	return string(all[len(all)-1][1])
 }
 
 // part cuts some hosts off from the others of a group. Hosts outside the group still reach them.

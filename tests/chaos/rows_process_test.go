@@ -49,6 +49,7 @@ func processRows() []row {
 			r.rest(1)
 		}},
 		{name: "kill-app", what: "kill -9: app", plan: rankedPlan, do: func(r *run) {
+			r.doom(r.nodes...)
 			r.strike(func(*member) { send(syscall.SIGKILL, leaderOf(r.old)) })
 			rig.Await(r.t, "the app is restarted in place", func() bool {
 				alive := r.rec.alive("one")

@@ -84,6 +84,7 @@ func storeRows() []row {
 			r.rest(1)
 		}},
 		{name: "restart", what: "kill -9 of everything; the owner does not come back", plan: rankedPlan, do: func(r *run) {
+			r.doom(r.nodes...)
 			r.strike(func(*member) {
 				for _, m := range r.nodes[1:] {
 					m.host.powerOff()
@@ -239,6 +240,7 @@ func (r *run) writesToThePast(leader int) {
 func (r *run) end(i int) {
 	r.t.Helper()
 	m := r.nodes[i]
+	r.doom(m)
 	send(syscall.SIGTERM, m.pid())
 	r.must(m.wait(rig.Patience))
 	if code := m.cmd.ProcessState.ExitCode(); code != 0 {

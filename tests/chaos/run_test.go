@@ -17,13 +17,13 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// lease is the lease of nodes with embedded servers. The function bound returns how long the
+// lease is the lease of nodes with embedded servers. The method bound returns how long the
 // cluster may need to settle after the last fault: three leases, the app's failover timeout and 5
 // s.
 var lease = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
 
-func bound(timeout time.Duration) time.Duration {
-	return 2*lease.TTL + timeout + lease.TTL + 5*time.Second
+func (c *cluster) bound(timeout time.Duration) time.Duration {
+	return 3*c.lease.TTL + timeout + 5*time.Second
 }
 
 // quiet is how long all apps must stay on their nodes before the cluster is
@@ -55,6 +55,9 @@ type run struct {
 	rests   []time.Duration // times from the end of the faults until the cluster has settled
 	hits    []hit
 	notes   []string
+	begun   trace.Instant        // when the cluster was ready for the first fault
+	doomed  map[string]bool      // instances that must end, because a fault has hit them or their node
+	ended   []string             // nodes that have ended although the test did not end them
 	faults  []checkers.Violation // violations found by the test case itself, not by package checkers
 }
 
@@ -69,7 +72,7 @@ type hit struct {
 
 func newRun(t testing.TB, rw *row) *run {
 	t.Helper()
-	r := &run{cluster: newCluster(t, rw.plan), row: rw}
+	r := &run{cluster: newCluster(t, rw.plan), row: rw, begun: trace.Now(), doomed: map[string]bool{}}
 	if !rw.lossy && !rw.unprobed {
 		r.probers = newProbers(t, r.cluster, probeKey)
 	}
@@ -114,7 +117,17 @@ func (r *run) moves() *trace.Instance {
 	}
 	h.nobody = begun.Begin().Sub(end)
 	r.hits = append(r.hits, h)
+	r.doomed[r.old.Instance] = true
 	return begun
+}
+
+// doom notes that the apps on some nodes must end, so they don't count as healthy.
+func (r *run) doom(nodes ...*member) {
+	for _, in := range r.rec.alive("") {
+		if slices.Contains(nodes, r.nodes[r.index(in.Node)]) {
+			r.doomed[in.Instance] = true
+		}
+	}
 }
 
 // current returns the present state of an instance.
@@ -179,29 +192,46 @@ func (c *cluster) must(err error) {
 func (r *run) heal() {
 	r.t.Helper()
 	r.must(r.net.heal())
+	r.revive()
+	r.healed = trace.Now()
+}
+
+// revive restarts the nodes that have ended by themselves.
+func (r *run) revive() {
+	r.t.Helper()
 	for i, m := range r.nodes[1:] {
 		if !m.away && !m.running() {
 			r.note("%s was ended by its warden or the kernel", m.name)
+			r.ended = append(r.ended, m.name)
 			r.boot(i + 1)
 		}
 	}
-	r.healed = trace.Now()
 }
 
 // rest waits until the app has settled on one of the given nodes, and checks how long that took. An
 // empty list allows any node.
 func (r *run) rest(best ...int) {
 	r.t.Helper()
+	if r.settles(r.bound(0), best...) {
+		r.calm()
+	}
+}
+
+// settles is like rest, but has its own limit and does not wait for the other nodes.
+func (r *run) settles(allowed time.Duration, best ...int) bool {
+	r.t.Helper()
 	var names []string
 	for _, i := range best {
 		names = append(names, nodeName(i))
 	}
-	allowed := bound(0)
 	if *suite == "short" { // CI's machine may be slow, so there the app must only settle at all
 		allowed = rig.Patience
 	}
 	limit := r.healed.Add(allowed + 10*time.Second)
 	for since := trace.Now(); trace.Now() < limit && trace.Now().Sub(since) < quiet; time.Sleep(10 * time.Millisecond) {
+		if r.volumes != nil {
+			r.revive() // a killed node ends only when its disk is thawed
+		}
 		alive := r.rec.alive("one")
 		if len(alive) != 1 || len(names) > 0 && !slices.Contains(names, alive[0].Node) {
 			since = trace.Now()
@@ -213,9 +243,7 @@ func (r *run) rest(best ...int) {
 	took, broken := h.Settle("one", r.healed, allowed+r.lag.since(r.healed), names...)
 	r.rests = append(r.rests, took)
 	r.faults = append(r.faults, broken...)
-	if len(broken) == 0 {
-		r.calm()
-	}
+	return len(broken) == 0
 }
 
 // history returns the trace so far.
@@ -227,9 +255,14 @@ func (c *cluster) history() checkers.History {
 	}
 	h := checkers.History{Instances: c.rec.instances(""), Records: c.obs.all(), Leases: map[string]checkers.Lease{}, Now: trace.Now(), Lag: c.lag.between}
 	for _, m := range c.nodes[1:] {
-		h.Leases[m.name] = checkers.Lease{Fence: lease.Fence(), Kill: lease.Kill, Late: lease.Late}
+		h.Leases[m.name] = c.limitsOf(c.lease)
 	}
 	return h
+}
+
+// limitsOf returns how long apps may outlive the last renewal of their lease.
+func (c *cluster) limitsOf(l policy.Lease) checkers.Lease {
+	return checkers.Lease{Fence: l.Fence(), Kill: l.Kill, Late: l.Late, Grace: c.grace}
 }
 
 // judge finishes the test of one fault. It reports all violations and returns
@@ -242,8 +275,7 @@ func (r *run) judge() result {
 	for i, text := range r.row.plan.lease {
 		ttl, err := time.ParseDuration(text)
 		r.must(err)
-		l := policy.NewLease(ttl, lease.KVOutage)
-		h.Leases[nodeName(i)] = checkers.Lease{Fence: l.Fence(), Kill: l.Kill, Late: l.Late}
+		h.Leases[nodeName(i)] = r.limitsOf(policy.NewLease(ttl, lease.KVOutage))
 	}
 	broken := r.faults
 	h.Leaders = func(*trace.Instance) bool { return r.row.frozen }
@@ -266,6 +298,11 @@ func (r *run) judge() result {
 		}
 	}
 	res.overlaps = len(h.Together())
+	for _, in := range h.Killed(r.begun) {
+		if !r.doomed[in.Instance] && in.App != "bad" {
+			res.killed++
+		}
+	}
 	for _, v := range broken {
 		r.t.Errorf("%s", v)
 	}

@@ -99,6 +99,7 @@ func newSoak(t *testing.T, seed uint64) *soak {
 		counts: map[string]int{}, broken: map[string]bool{}, keeper: make(chan struct{}), ends: map[int]int{},
 		bereft: map[string]bool{},
 	}
+	s.grace = stallMax // some faults stall the store while a node still hears the others
 	s.kept.Add(1)
 	go s.supervise(rand.New(rand.NewPCG(seed, 2)))
 	t.Cleanup(s.dismiss)
@@ -227,7 +228,7 @@ func (s *soak) calm() {
 		s.t.Fatal(err)
 	}
 	healed := trace.Now()
-	limit := bound(soakTimeout) + 3*time.Second // extra time for restarting a node
+	limit := s.bound(soakTimeout) + 3*time.Second // extra time for restarting a node
 	for since := healed; trace.Now() < healed.Add(limit+5*time.Second) && trace.Now().Sub(since) < quiet; time.Sleep(20 * time.Millisecond) {
 		if !s.rested() {
 			since = trace.Now()

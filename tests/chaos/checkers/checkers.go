@@ -26,6 +26,7 @@ type Lease struct {
 	Fence time.Duration // how long a node may run apps after renewing its lease
 	Kill  time.Duration // extra time after Fence for killing the processes
 	Late  time.Duration // how late a timer may fire
+	Grace time.Duration // extra time while the store stalls; it ends when the session is expired
 }
 
 // History holds all observations of one cluster.

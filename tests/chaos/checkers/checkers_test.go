@@ -195,3 +195,32 @@ func TestOnlyLinearizableHistoriesPass(t *testing.T) {
 		}
 	}
 }
+
+func TestGraceEndsWithTheSession(t *testing.T) {
+	for name, c := range map[string]struct {
+		gone, expired float64
+		late          bool
+	}{
+		"within the grace":       {30, 31, false},
+		"after the expiry":       {30, 29, true},
+		"at the end of it":       {66.9, 80, false},
+		"after the end of grace": {67.1, 80, true},
+	} {
+		h := sound()
+		h.Leases["a"] = Lease{Fence: 3 * time.Second, Grace: time.Minute}
+		h.Instances[0].Procs[0].End, h.Records[5].At = second(c.gone), second(c.expired)
+		if all := h.Fences(); len(all) > 0 != c.late {
+			t.Errorf("%s: %v", name, all)
+		}
+	}
+}
+
+func TestKilledLeavesOutTakeovers(t *testing.T) {
+	h := History{Instances: []*trace.Instance{
+		instance("a", 1, 1, 2), instance("a", 2, 3, 4), instance("b", 3, 5, 6), instance("a", 4, 7, 8),
+	}}
+	h.Instances[3].Start = "takeover"
+	if got := h.Killed(second(2.5)); !slices.Equal(got, []*trace.Instance{h.Instances[1], h.Instances[3]}) {
+		t.Error(got)
+	}
+}

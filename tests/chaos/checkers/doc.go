@@ -10,7 +10,8 @@
 //	    again on the same node; the highest epoch of a record never falls
 //	I4  Fences: an instance is gone at the latest Fence + Kill + Late after its
 //	    session's last renewal; the check uses the time when the renewal was
-//	    stored, which is a little later than the time when it was sent
+//	    stored, which is a little later than the time when it was sent;
+//	    if the store can stall, Grace adds to this until the session is expired
 //	I5, I6
 //	    Settle: within a time limit after the faults exactly one instance runs, on
 //	    the best node, and then nothing moves

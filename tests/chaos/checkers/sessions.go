@@ -8,11 +8,14 @@ import (
 )
 
 // Fences checks that an instance is gone within Fence + Kill + Late of its session's last renewal.
+// Grace adds to that time, but only until the session is expired.
 func (h *History) Fences() (all []Violation) {
-	renewed := map[string]trace.Instant{}
+	renewed, expired := map[string]trace.Instant{}, map[string]trace.Instant{}
 	for _, r := range h.Records {
 		if r.Node != nil && r.Node.State == trace.Live {
 			renewed[r.Node.Session] = max(renewed[r.Node.Session], r.At)
+		} else if r.Node != nil && r.Node.State == "expired" {
+			expired[r.Node.Session] = r.At
 		}
 	}
 	for _, in := range h.Instances {
@@ -22,7 +25,12 @@ func (h *History) Fences() (all []Violation) {
 			all = append(all, broken("I4", "%s: session %s was never stored", in, in.Session))
 			continue
 		}
-		late := h.end(in).Sub(at) - l.Fence - l.Kill - l.Late
+		due := at.Add(l.Fence + l.Kill + l.Late)
+		last := due.Add(l.Grace)
+		if end, ok := expired[in.Session]; ok {
+			last = min(last, max(due, end))
+		}
+		late := h.end(in).Sub(last)
 		if h.Lag != nil && late > 0 {
 			late -= h.Lag(at, h.end(in))
 		}
@@ -93,6 +101,18 @@ func handOver(before, after trace.Record, nodes map[string][]trace.Record) []Vio
 		}
 	}
 	return []Violation{broken("I8", "%s was taken from %s, whose session had not ended, at revision %d", is.App, was.Owner, after.Rev)}
+}
+
+// Killed returns the instances that have ended after an instant, except those that gave way to a takeover.
+func (h *History) Killed(after trace.Instant) (all []*trace.Instance) {
+	for i, in := range h.Instances {
+		later := h.Instances[i+1:]
+		next := slices.IndexFunc(later, func(n *trace.Instance) bool { return n.App == in.App })
+		if in.End() > after && (next < 0 || later[next].Start != "takeover") {
+			all = append(all, in)
+		}
+	}
+	return all
 }
 
 // Barrier checks that no instance begins between the two instants.

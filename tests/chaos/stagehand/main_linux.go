@@ -20,8 +20,14 @@ func main() {
 		err = runInit()
 	case role == "hold" && len(args) == 0:
 		err = hold()
+	case role == "disk" && len(args) == 2:
+		err = keepDisk(args[0], args[1])
+	case role == "cgroup" && len(args) == 1:
+		err = keepCgroup(args[0])
+	case role == "leak" && len(args) == 0:
+		err = leak()
 	default:
-		err = fmt.Errorf("usage: stagehand app SOCKET | recorder SOCKET | init | hold")
+		err = fmt.Errorf("usage: stagehand app SOCKET | recorder SOCKET | init | hold | disk IMAGE DIR | cgroup DIR | leak")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "stagehand:", err)

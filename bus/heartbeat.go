@@ -138,6 +138,9 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	b = in
 	b.Digest, b.Files = labelOrEmpty(b.Digest, labelMax), labelOrEmpty(b.Files, labelMax)
 	b.Version, b.Identity = labelOrEmpty(b.Version, labelMax), labelOrEmpty(b.Identity, labelMax)
+	if b.Disk = labelOrEmpty(b.Disk, idMax); strings.Contains(string(b.Disk), " ") { // it goes into a list
+		b.Disk = ""
+	}
 	if b.Since < 0 || b.Since >= timeEnd {
 		b.Since = 0
 	}

@@ -48,6 +48,11 @@ func (c Cluster) directHeartbeat(to node.Name, fromToken string) string {
 	return c.subject("node", token(to), "hb", fromToken)
 }
 
+// pulse is the subject of the pulses, and of the answers, that one node sends to another.
+func (c Cluster) pulse(to node.Name, fromToken string) string {
+	return c.subject("node", token(to), "pulse", fromToken)
+}
+
 // digests is the subject on which a voter passes heartbeats and changes on to its clients.
 func (c Cluster) digests(voter node.Name) string { return c.subject("digest", token(voter)) }
 

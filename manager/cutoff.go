@@ -43,7 +43,7 @@ func (w *serverWatch) hasDoubts() bool {
 	if w.conn.access.InProcess != nil && w.own.server.Load() != nil {
 		return false
 	}
-	fence := w.agent.Fence()
+	fence := w.agent.FenceByStore()
 	return w.agent.Status().DoubtsServer || fence > 0 && w.lease.RenewalOverdue(fence.Sub(clock{}.Now()))
 }
 

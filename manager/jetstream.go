@@ -249,7 +249,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	to, better := betterLeader(q, a.Status(), b.WatchedSingletons())
 	switch {
 	case better && !s.roster.get().Changing() && s.hasCompleteCopy(ctx, to): // a change of the voters chooses the leader itself
-	case !better && leaderStuck(q, lease, a.Fence()):
+	case !better && leaderStuck(q, lease, a.FenceByStore()):
 		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
 	default:
 		return false

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/diskid"
 	"github.com/regent/regent/manager/internal/firstrelease"
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/remote"
@@ -149,7 +150,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	n.startTasks(ctx)
 	defer context.AfterFunc(ctx, n.expectStop)()
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
-		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat,
+		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat, Pulse: n.bus.PublishPulse,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
 		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.singletonConflict,
 		BeforeWrite: n.apps.handovers.BeforeWrite,
@@ -351,7 +352,7 @@ func (n *Node) openProcesses(ctx context.Context) error {
 	return err
 }
 
-// openBus listens to heartbeats, to the proofs of death that wardens announce, and to pings.
+// openBus listens to heartbeats and pulses, to the proofs of death that wardens announce, and to pings.
 func (n *Node) openBus(context.Context) error {
 	onHeartbeat := n.agent.Listener(n.procs.heard)
 	onProof := func(c machine.Certified) {
@@ -372,7 +373,8 @@ func (n *Node) openBus(context.Context) error {
 			return err
 		}
 	}
-	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
+	onPulse := func(p machine.Pulse) { n.agent.Post(machine.Pulsed{Pulse: p}) }
+	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribePulses(onPulse)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
 }
 
 // openVoters listens for changes of the voters, and for the questions of other nodes about them.
@@ -385,6 +387,7 @@ func (n *Node) openVoters(ctx context.Context) error {
 		after: time.Duration(n.opts.Config.ReplaceVoterAfter),
 		leave: func() { n.conn.leaveServer(ctx, n.log) },
 		follow: func() {
+			n.agent.Post(machine.VotersChanged{Voters: n.roster.get().Current()})
 			if n.conn.setServers(n.roster.urls()) {
 				n.guard.warden.Renew(n.conn.wardenLogin())
 			}
@@ -436,12 +439,13 @@ func (n *Node) machineConfig() machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
 		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.get().Current(),
-		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory,
+		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory, Disk: diskid.Of(n.dir.path),
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	if n.plan.external {
 		c.FirstBoot = n.opts.Config.Nodes()
 	} else {
+		c.Voters = n.roster.get().Current()
 		c.TakesSpec = len(n.plan.spec.Specs) == 0 && !slices.Contains(n.plan.guess.Voters, n.Name())
 	}
 	n.apps.markBroken(c.Apps)

@@ -213,7 +213,7 @@ func (r *reporter) Unready() (why []string) {
 
 // canWrite reports whether the store has acknowledged one of the last two renewals of the lease.
 func (r *reporter) canWrite() bool {
-	fence, lease := r.agent.Fence(), r.plan.lease
+	fence, lease := r.agent.FenceByStore(), r.plan.lease
 	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
 }
 

@@ -22,13 +22,13 @@ func BetterLeader(leader node.Name, followers []node.Name, owned map[node.Name]i
 }
 
 // RenewalOverdue reports whether a renewal of the lease should have had its answer by now. untilKill is the time until
-// the node must kill its apps.
+// the node would have to kill its apps without pulses.
 func (l Lease) RenewalOverdue(untilKill time.Duration) bool {
 	return untilKill < l.Fence()-l.Renew-l.Request/2
 }
 
 // LeaderStuck reports whether a node whose lease renewals get no answer should ask for a new leader of
-// the store. untilKill is the time until the node must kill its apps. The result is false soon after an
+// the store. untilKill is as in RenewalOverdue. The result is false soon after an
 // election: the new leader is not the cause, and all leases would run out during a second election.
 func (l Lease) LeaderStuck(untilKill, sinceElection time.Duration) bool {
 	return untilKill < l.Fence()/3 && sinceElection > l.Fence()/2

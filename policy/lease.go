@@ -10,7 +10,7 @@ import (
 //
 // A node may run apps only while it renews its lease in the store. So the length is a compromise:
 //   - It should be short. When a machine is lost, the other nodes must wait for the whole lease.
-//   - It must outlast an outage of the store, or all nodes kill their apps at each election.
+//   - It must outlast an election after the death of a voter. Pulses don't help then, because that voter is a witness.
 //
 // Embedded servers elect a leader in 0.3 to 0.6 s, or twice that under load. An external NATS needs
 // 4 to 10 s. This is how the default leases are spent (Validate checks the sum):
@@ -32,6 +32,10 @@ const (
 // have ever read. Without this limit, one damaged record could make them wait for years.
 const TTLMax = 10 * time.Minute
 
+// StallGrace is how much longer a lease lasts while the store stalls and the node's witnesses answer. It covers a stall of a
+// minute, and the store's recovery from it. It should not be minutes: a node that hears no witness must wait that long too.
+const StallGrace = 70 * time.Second
+
 // FailoverHeadStart is how long other work waits after a death, because the failover needs the disks and processors first.
 const FailoverHeadStart = 50 * time.Millisecond
 
@@ -47,6 +51,7 @@ type Lease struct {
 	Heartbeat time.Duration // interval between heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
 	Reset     time.Duration // the part of TTL in which a watchdog resets the machine; 0: no watchdog
+	Grace     time.Duration // how much longer than TTL pulses can keep the session alive; 0: no pulses
 }
 
 // NewLease derives all other durations from ttl.
@@ -59,6 +64,7 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 		Late:      100 * time.Millisecond,
 		Heartbeat: min(ttl/12, 250*time.Millisecond),
 		KVOutage:  kvOutage,
+		Grace:     StallGrace,
 	}
 }
 
@@ -126,6 +132,11 @@ const DriftMax = driftPerMille / 1000.0
 // old data.
 func (l Lease) Fence() time.Duration {
 	return (l.TTL-l.Reset)*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
+}
+
+// PulsesFor is for how long after the last acknowledged renewal a pulse counts: Grace, less the clock drift.
+func (l Lease) PulsesFor() time.Duration {
+	return l.Grace * (1000 - driftPerMille) / (1000 + driftPerMille)
 }
 
 // LongestFence is the Fence of a node with the same lease, but without cleanups and with few apps.

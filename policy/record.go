@@ -2,6 +2,8 @@ package policy
 
 import (
 	"maps"
+	"strings"
+	"time"
 
 	"github.com/regent/regent/policy/node"
 )
@@ -94,7 +96,33 @@ type SessionRecord struct {
 	Host      Host         `json:"host"`
 	Local     string       `json:"local,omitempty"` // the node's local apps, separated by spaces; they outlive its lease
 	Death     Death        `json:"death,omitzero"`  // set if the state is expired or dead, except by older versions
-	Extra     Extra        `json:"-"`
+
+	// Witnesses has the DiskIDs of the nodes that may expire the session after Quiet, separated by spaces. TTL then includes Lease.Grace.
+	Witnesses string   `json:"witnesses,omitempty"`
+	Quiet     Duration `json:"quiet,omitempty"`
+
+	Extra Extra `json:"-"`
+}
+
+// DiskID is the random ID of a node's data directory. Its lock lets only one process at a time have this ID.
+type DiskID string
+
+// Lease returns the length of the node's lease, without Lease.Grace.
+func (r *SessionRecord) Lease() time.Duration {
+	if r.Quiet > 0 && r.Quiet < r.TTL {
+		return time.Duration(r.Quiet)
+	}
+	return time.Duration(r.TTL)
+}
+
+// HasWitness reports whether the record names this witness.
+func (r *SessionRecord) HasWitness(id DiskID) bool {
+	for w := range strings.FieldsSeq(r.Witnesses) {
+		if DiskID(w) == id {
+			return true
+		}
+	}
+	return false
 }
 
 // AppPhase says whether the owner's instance of an app is still starting or runs.

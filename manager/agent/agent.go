@@ -55,7 +55,7 @@ type Metrics interface {
 	CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite are required.
+// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite and Pulse are required.
 type Dependencies struct {
 	Store    Store
 	Journal  *Journal
@@ -63,6 +63,7 @@ type Dependencies struct {
 	Cleanups map[policy.App]run.Cleanup // only for apps that have a cleanup
 
 	Publish  func(machine.Heartbeat, ...node.Name) error // without names: to all nodes
+	Pulse    func(machine.Pulse, ...node.Name) error     // needed if machine.Config has a Disk
 	Append   func(context.Context, ...audit.Event) error // adds events to the history; a repeated event does no harm
 	Save     func(machine.Memory) error                  // returns nil only when the disk is synced
 	Prove    func(policy.SessionRecord) bool             // true: all processes of that session are certainly gone
@@ -98,6 +99,7 @@ type Agent struct {
 	idle     chan struct{}                 // signals that makeStatuses is ready for the next snapshot
 	lastStep atomic.Int64
 	fence    atomic.Int64
+	byStore  atomic.Int64
 	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
@@ -217,6 +219,9 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 // Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.
 // The Status has this time too, but with many apps the Status can be seconds old.
 func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load()) }
+
+// FenceByStore is like Fence, without the time that pulses have added. It shows whether renewals succeed.
+func (a *Agent) FenceByStore() machine.Instant { return machine.Instant(a.byStore.Load()) }
 
 // LastStep returns when the loop last handled its inputs, or 0 before Run. If that is much longer
 // ago than one heartbeat, the loop hangs.

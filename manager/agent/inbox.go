@@ -9,7 +9,7 @@ import (
 )
 
 // heartbeatsMax limits how many heartbeats wait. Further ones are dropped: the node then asks for what it has
-// missed. Other inputs are never dropped. A heartbeat counts once more for each appsPerHeartbeat of its apps.
+// missed. Other inputs, except pulses, are never dropped. A heartbeat counts once more for each appsPerHeartbeat of its apps.
 const heartbeatsMax, appsPerHeartbeat = 4096, 16
 
 // inbox holds inputs until the loop takes them.
@@ -36,6 +36,9 @@ func (b *inbox) post(in machine.Input) {
 			b.dropped.Add(1)
 			return
 		}
+	}
+	if _, ok := in.(machine.Pulsed); ok && len(b.inputs) > 2*heartbeatsMax { // the next pulse follows soon
+		return
 	}
 	b.inputs = append(b.inputs, in)
 	trySend(b.wake, struct{}{})

@@ -158,6 +158,7 @@ func (l *loop) step(ctx context.Context) {
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.KillDeadline()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
+	l.byStore.Store(int64(l.machine.FenceByStore()))
 	for _, a := range actions {
 		l.perform(ctx, a)
 	}
@@ -223,6 +224,8 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		if !trySend(l.outbox, func() { l.publish(a) }) { // safe to drop: the others notice a missed edition
 			l.unsent.Add(1)
 		}
+	case machine.SendPulse:
+		trySend(l.outbox, func() { _ = l.Pulse(a.Pulse, a.To...) }) // the next pulse follows soon
 	case machine.Reply:
 		var err error // a nil *Refusal would not be a nil error
 		if a.Err != nil {

@@ -185,6 +185,8 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	send("regent_session", nil, boolToFloat(left > 0), "1 while this node has a valid session.")
 	send("regent_deadline_seconds", nil, left, "Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.")
 	send("regent_quorum", nil, boolToFloat(v.Quorum.OK), "1 while the store has a quorum, as far as this node knows.")
+	stall := cmp.Or(st.Stall, &status.Stall{})
+	send("regent_store_stall_seconds", nil, float64(stall.ForMS)/1000, "For how long the store has not answered this node's renewals, while its apps run on; otherwise 0.")
 	send("regent_servers", nil, float64(v.Quorum.Servers), "NATS servers that keep the store.")
 	send("regent_events_lost_total", nil, float64(v.EventsLost), "Events of this node that are missing in the history.")
 	send("regent_events_waiting", nil, float64(v.EventsWaiting), "Events of this node that are not in the history yet.")

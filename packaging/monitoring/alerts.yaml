@@ -14,8 +14,15 @@ groups:
           summary: Prometheus reaches no node of {{ $labels.job }}
           description: "All nodes are down, or Prometheus is cut off from them. On a node, run: regent status"
 
+      - alert: RegentStoreStalls
+        expr: max by (job) (regent_store_stall_seconds) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of {{ $labels.job }} has not answered for {{ $value | humanizeDuration }}: apps run on, but nothing can move"
+          description: "Check the disks of the voters, or of the NATS servers. To see how long the apps can run on, run: regent status"
+
       - alert: RegentNoQuorum
-        expr: max by (job) (regent_quorum) == 0
+        expr: max by (job) (regent_quorum) == 0 unless max by (job) (regent_store_stall_seconds) > 0
         for: 15s
         labels: {severity: critical}
         annotations:

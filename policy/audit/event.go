@@ -120,6 +120,7 @@ const (
 	Takeover       EventType = "takeover"
 	Claimed        EventType = "claimed"
 	Fenced         EventType = "fenced"
+	StoreStalled   EventType = "store_stalled"
 	Certified      EventType = "certified"
 	CleanupFailed  EventType = "cleanup_failed"
 	DoubleOwner    EventType = "double_owner"
@@ -136,6 +137,6 @@ const (
 // EventTypes lists the types that this version writes.
 var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
-	Failover, SlowFailover, Takeover, Claimed, Fenced, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
+	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
 	Config, Voters, Command,
 }

@@ -63,6 +63,12 @@ type (
 		To        []node.Name // nil: all nodes
 	}
 
+	// SendPulse sends a pulse or its answer to some nodes. It needs no answer.
+	SendPulse struct {
+		Pulse Pulse
+		To    []node.Name
+	}
+
 	// Prove asks whether all processes of a node on this host are gone. The result arrives as Proved.
 	Prove struct{ Record policy.SessionRecord }
 
@@ -95,6 +101,7 @@ func (StartApp) action()      {}
 func (StopApp) action()       {}
 func (KillApp) action()       {}
 func (SendHeartbeat) action() {}
+func (SendPulse) action()     {}
 func (Prove) action()         {}
 func (Reply) action()         {}
 func (TookEffect) action()    {}

@@ -92,7 +92,8 @@ func (m *Machine) decideAgenda() {
 	}
 	if now != g.basis {
 		m.heartbeat.changed = m.heartbeat.changed || now.setBack
-		g.basis, m.heartbeat.witness = now, now.setBack || m.isWitness()
+		g.basis, m.firstListed = now, m.findFirstListed()
+		m.heartbeat.allEpochs = now.setBack || m.isAmongFirst()
 		m.touchAll()
 	}
 	if g.stirred || g.nodes || g.troubleAt != m.past.troubleAt || len(g.held) == 0 || g.due != 0 && m.basisPassed(g.due) {

@@ -56,7 +56,7 @@ func TestNodeWithFailedCleanupTakesNoApp(t *testing.T) {
 func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.Add(r.lease().TTL)
+	expires := r.m.session.acked.at.Add(r.lease().TTL)
 	if left := expires.Sub(r.m.KillDeadline()); left < time.Second+r.lease().Kill {
 		t.Errorf("the warden has only %v", left)
 	}
@@ -76,7 +76,7 @@ func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.Add(r.lease().TTL)
+	expires := r.m.session.acked.at.Add(r.lease().TTL)
 	r.fenceNow()
 	r.killed()
 	r.jump(r.lease().Kill)
@@ -89,7 +89,7 @@ func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 func TestShortHangsLeaveTheTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.Add(r.lease().TTL)
+	expires := r.m.session.acked.at.Add(r.lease().TTL)
 	r.fenceNow()
 	r.step(CleanupBegun{Run: r.killed()})
 	for hang := range 2 {
@@ -107,7 +107,7 @@ func TestNodeGetsTimeToLaunchManyCleanups(t *testing.T) {
 		c.Lease.Launch = launch
 	}))
 	r.owns()
-	expires := r.m.session.acked.Add(r.lease().TTL)
+	expires := r.m.session.acked.at.Add(r.lease().TTL)
 	r.fenceNow()
 	r.killed()
 	if left := r.m.KillDeadline().Sub(r.now); left < r.lease().Kill+launch {

@@ -72,7 +72,7 @@ func (m *Machine) mayRunUnseen(a *app) bool {
 	if a.Spec == nil || a.rec != nil || m.neverRecorded(a) {
 		return false
 	}
-	return a.missing == 0 || m.now < a.missing.Add(m.quarantine())
+	return a.missing == 0 || m.now < a.missing.Add(m.quarantine()) || !m.pulsesEnded(a.missing, a.rev)
 }
 
 // decideMissing handles an app without a usable record. If there never was one, a start creates it.

@@ -97,7 +97,7 @@ func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 		return true
 	}
 	replaced := owner.Node == mb.name && mb.value.Node != nil && mb.value.Node.Session != owner.Session
-	return replaced && !m.passed(mb.lastHeardAt.Add(m.quarantine()))
+	return replaced && !m.outlived(mb.lastHeardAt, mb.rev)
 }
 
 // awaitsHeartbeats reports whether this node lacks the details of a node that holds a lease. That node may

@@ -138,13 +138,13 @@ func (m *Machine) decideSessionEnd(mb *member) {
 		return
 	}
 	switch {
-	case lost && !mb.isUp() && m.passed(mb.since.Add(m.quarantine())):
+	case lost && !mb.isUp() && m.outlived(mb.since, mb.rev):
 		// The node has not repaired its record within the longest lease, so its session is over.
 		m.endSession(mb, mb.heardSession(), policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Process:
 		m.endSession(mb, rec.Session, *rec, OpCertify, policy.SessionDead)
-	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease is timed from the damage
+	case m.leaseIsOver(mb, rec):
 		m.endSession(mb, rec.Session, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)
@@ -168,7 +168,7 @@ func (m *Machine) endLostSession(a *app) {
 	if !registrationLost || mb.newer || mb.isUp() || mb.req != nil {
 		return
 	}
-	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
+	if m.outlived(max(mb.unchangedSince, a.since), max(mb.rev, a.rev)) && m.passed(mb.notBefore) {
 		m.endSession(mb, owner.Session, *last, OpExpire, policy.SessionExpired) // another session at a revision above owner.SRev ends the owner's
 	}
 }

@@ -52,6 +52,9 @@ type Heartbeat struct {
 	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
+	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID; older versions don't
+	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
+	Answers  bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
 	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
 	Held     []HeldMove      `json:"held,omitempty"`     // only for display
@@ -118,7 +121,7 @@ type heartbeats struct {
 	due             Instant
 	fullDue         Instant // for the nodes that can't ask
 	n               uint64
-	witness         bool // the heartbeats name the epochs of all apps: see isWitness. All nodes do so if the store went back
+	allEpochs       bool // the heartbeats name the epochs of all apps: see isAmongFirst. All nodes do so if the store went back
 
 	told   Heartbeat   // the details of the present edition. Each app has its own part
 	untold []*app      // their part may have changed
@@ -236,6 +239,7 @@ func (m *Machine) details() Heartbeat {
 		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
+		Disk: m.cfg.Disk, Overdue: m.recently(m.overdueAt), Answers: m.recently(m.answeredAt),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(),
 	}
 	if m.spec.files != m.spec.current.Digest {
@@ -301,26 +305,13 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 
 // tellsEpoch reports whether the heartbeats name the app's highest epoch. That protects the epoch if the store loses writes.
 func (m *Machine) tellsEpoch(a *app) bool {
-	return m.heartbeat.witness || a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.bucket.ready && (a.rec == nil || a.rec.High < a.seen)
+	return m.heartbeat.allEpochs || a.Spec == nil || a.listed(m.cfg.Self) || a.run != nil || m.bucket.ready && (a.rec == nil || a.rec.High < a.seen)
 }
 
-// witnessesMax limits the nodes that name the epochs of all apps. Otherwise all nodes would speak of all apps.
-const witnessesMax = 5
-
-// isWitness reports whether fewer than witnessesMax nodes of the apps' lists sort before this node.
-func (m *Machine) isWitness() bool {
-	var before []node.Name
-	for _, s := range m.spec.current.Specs {
-		for _, n := range slices.Concat(s.Groups...) {
-			if n < m.cfg.Self && !slices.Contains(before, n) {
-				before = append(before, n)
-			}
-		}
-		if len(before) >= witnessesMax {
-			return false
-		}
-	}
-	return true
+// isAmongFirst reports whether fewer than panelMax nodes of the apps' lists sort before this node. Only such nodes name
+// the epochs of all apps. Otherwise all nodes would speak of all apps.
+func (m *Machine) isAmongFirst() bool {
+	return len(m.firstListed) < panelMax || m.cfg.Self <= m.firstListed[panelMax-1]
 }
 
 // echoes lists the latest heartbeat received from each addressee. Receivers use the list to tell that

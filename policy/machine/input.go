@@ -31,6 +31,9 @@ type (
 	// Heard is a heartbeat of another node, or of another process that uses this node's name.
 	Heard struct{ Heartbeat Heartbeat }
 
+	// Pulsed is a pulse of another node, or the answer of a witness.
+	Pulsed struct{ Pulse Pulse }
+
 	// Disconnected says that a node's connection has ended. The machine suspects the node at once. This
 	// does not prove that the node is dead.
 	Disconnected struct{ Node node.Name }

@@ -187,7 +187,7 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 		acts := mb.liveSession() != nil || mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0
 		return acts && (mb.heartbeat.Identity != m.bucket.identity || mb.heartbeat.Spec < m.spec.adopted)
 	}
-	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.quarantine()))
+	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.quarantine()+m.cfg.Lease.Grace))
 }
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.

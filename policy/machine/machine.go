@@ -63,6 +63,9 @@ type Config struct {
 	UID     int
 	Groups  string // file on this host that lists the process groups of the apps
 
+	Disk   policy.DiskID // empty: this node has no witnesses, and is none
+	Voters []node.Name   // empty on an external NATS; see VotersChanged
+
 	Lease         policy.Lease
 	Apps          []AppConfig // sorted by name
 	Sync          policy.Sync
@@ -77,6 +80,8 @@ type Config struct {
 
 	NewID func() string      // returns a new unique id; the only source of randomness
 	Wall  func() policy.Time // returns Unix milliseconds; can end a lease sooner, never later
+
+	Shortage func() policy.Shortage // what this process has just waited for; only for display, and may be nil
 }
 
 // AppConfig is one app in this node's configuration.
@@ -121,11 +126,15 @@ type Machine struct {
 	session   session
 	past      pastSessions
 	bucket    bucket
-	longest   time.Duration // the longest lease of any node, this one's included
+	longest   time.Duration // the longest lease of any node, this one's included; without Lease.Grace
 	disk      disk
 	heartbeat heartbeats
 	agenda    agenda
 	shown     shown
+
+	firstListed []node.Name // see findFirstListed
+	overdueAt   Instant     // when this node last sent a pulse
+	answeredAt  Instant     // when this node last answered a pulse
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name
@@ -176,6 +185,7 @@ func New(cfg Config, now Instant) *Machine {
 		throttle:             throttle{open: map[RequestID]Instant{}, room: roomMin},
 		runs:                 map[InstanceID]*app{},
 	}
+	m.firstListed = m.findFirstListed()
 	for _, ac := range cfg.Apps {
 		m.addApp(ac)
 	}

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"slices"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -22,6 +21,7 @@ type member struct {
 	unchangedSince  Instant      // since when the readable value has not changed
 	local           []string     // local apps that may still run there; remembered if the bucket is lost
 	localBy         policy.Nonce // the process that has announced the local apps
+	answeredAt      Instant      // when this node last answered a pulse of that node
 	foreignRenewals int          // for this node's own name: renewals seen from another process
 
 	reportedDead policy.Session // the latest session whose death this node has reported
@@ -101,9 +101,9 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	old, wasNewer := mb.value, mb.newer
 	mb.set(c, m.now)
-	if wasNewer || !isOnlyRenewal(old.Node, c.Node) {
+	if wasNewer || !isOnlyRenewal(withoutWitnesses(old.Node), withoutWitnesses(c.Node)) {
 		m.touchNode(mb)
-	} else if mb == m.self || mb.req != nil {
+	} else if mb == m.self || mb.req != nil || old.Node.Witnesses != c.Node.Witnesses {
 		m.markDirty()
 	}
 	if c.Node == nil {
@@ -113,7 +113,7 @@ func (m *Machine) learnNode(c policy.Record) {
 		return
 	}
 	mb.unchangedSince = m.now
-	m.noteLease(time.Duration(c.Node.TTL))
+	m.noteLease(c.Node.Lease())
 	m.reportDeath(mb, old.Node, c.Node)
 	mb.local, mb.localBy = localApps(c.Node), c.Node.Process
 	if was := old.Node; was != nil && !was.State.Over() && (c.Node.Session != was.Session || c.Node.State.Over()) {
@@ -137,6 +137,17 @@ func isOnlyRenewal(old, rec *policy.SessionRecord) bool {
 	was := *old
 	was.Seq = rec.Seq
 	return was == *rec
+}
+
+// withoutWitnesses returns the record as its node would write it without witnesses. No app depends on them, and all
+// nodes change them when a voter dies.
+func withoutWitnesses(rec *policy.SessionRecord) *policy.SessionRecord {
+	if rec == nil {
+		return nil
+	}
+	plain := *rec
+	plain.Witnesses, plain.Quiet, plain.TTL = "", 0, policy.Duration(rec.Lease())
+	return &plain
 }
 
 // altered reports whether a session record has changed in a way that no node would write, and so is

@@ -178,6 +178,9 @@ func (in Wrote) apply(m *Machine) {
 		m.bucket.noteRevision(r.write.Record.Key, in.Rev, m.now)
 		m.accepted(r, in.Rev)
 	case policy.OutcomeRefused:
+		if r.op == OpRenew {
+			m.session.pulses.refused = r.write.Expect
+		}
 		m.resolveByReading(r)
 	default:
 		m.unanswered(r)
@@ -210,7 +213,7 @@ func (m *Machine) unanswered(r *request) {
 	r.unanswered++
 	switch {
 	case r.op == OpRenew && m.session.valid(m.now):
-		m.repeat(r, m.session.viaOtherServer || m.now.Sub(m.session.acked) >= m.cfg.Lease.Fence()/3)
+		m.repeat(r, m.session.viaOtherServer || m.now.Sub(m.session.acked.at) >= m.cfg.Lease.Fence()/3)
 	case r.unanswered <= repeatMax:
 		m.repeat(r, false)
 	default:

@@ -95,7 +95,7 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 	}
 	cfg := Config{
 		Self: n2, Process: "agent-2", Host: hostA, PID: 22, Started: 222, UID: 1000, Groups: "/run/groups",
-		Lease:     policy.NewLease(3*time.Second, time.Second),
+		Lease:     leaseWithoutPulses(),
 		Apps:      []AppConfig{{App: theApp, Spec: r.spec, Defined: true, Type: policy.Temporary}},
 		FirstBoot: []node.Name{n1, n2, n3},
 		Memory:    Memory{Identity: bucketID, Seq: 1},
@@ -460,4 +460,11 @@ func (r *rig) fenceNow() {
 	r.t.Helper()
 	r.now = max(r.now, r.m.session.deadline)
 	r.step(Tick{})
+}
+
+// leaseWithoutPulses suits a node that hears no other. tests/machinetest has the clusters with witnesses.
+func leaseWithoutPulses() policy.Lease {
+	l := policy.NewLease(3*time.Second, time.Second)
+	l.Grace = 0
+	return l
 }

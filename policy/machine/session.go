@@ -13,13 +13,15 @@ type session struct {
 	rev            policy.Revision
 	firstRev       policy.Revision // revision of the registration
 	began          Instant
-	deadline       Instant // send time of the last acknowledged renewal, plus Lease.Fence; 0: none yet
+	deadline       Instant // send time of the last acknowledged renewal or answered pulse, plus Lease.Fence; 0: none yet
 	wallEnd        int64   // deadline on the wall clock, in Unix milliseconds
-	acked          Instant // when the last acknowledged renewal was sent
+	acked          moment  // when the last acknowledged renewal was sent
 	renewAt        Instant
 	ackedRev       policy.Revision // revision of the last acknowledged renewal
 	bucketGone     bool            // the bucket is gone, so the session can't be renewed and ends at its deadline
 	viaOtherServer bool            // the last renewal went through another server than usual: use that one for everything
+	pulses         pulses
+	stalledAt      Instant // since when a renewal is overdue; 0: none is. Only for display
 }
 
 // pastSessions is what this process keeps from one session to the next.
@@ -40,6 +42,8 @@ func (m *Machine) active() bool { return m.phase == PhaseUp && m.session.valid(m
 // decideSession registers a session if there is none, or renews it.
 func (m *Machine) decideSession() {
 	m.decideDuplicate()
+	m.decidePulse()
+	m.noteStall()
 	switch s := &m.session; {
 	case m.phase == PhaseLeft || m.self.req != nil || m.self.newer:
 	case s.id == "" && m.mayRegister():
@@ -57,7 +61,7 @@ func (m *Machine) mayRegister() bool {
 		return false
 	}
 	if m.self.value.Node == nil && m.self.rev > 0 { // damaged or purged
-		return m.passed(m.bucket.since.Add(m.quarantine()))
+		return m.outlived(m.bucket.since, m.self.rev)
 	}
 	rec := m.self.liveSession()
 	return rec == nil || rec.Process == m.cfg.Process
@@ -79,6 +83,9 @@ func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 		rec.State, rec.Since = policy.SessionClosed, c.Wall()
 	case m.self.value.Node != nil:
 		rec.Since = m.self.value.Node.Since
+	}
+	if op != OpClose {
+		m.nameWitnesses(rec)
 	}
 	m.put(&m.self.record, op, policy.Record{Node: rec}, expect)
 }
@@ -108,19 +115,19 @@ func (m *Machine) sessionAccepted(r *request, value policy.Record) {
 func (m *Machine) beginSession(id policy.Session, rev policy.Revision) {
 	m.reportReturn()
 	m.past.id = id
-	m.session = session{id: id, rev: rev, firstRev: rev, began: m.now}
+	m.session = session{id: id, rev: rev, firstRev: rev, began: m.now, pulses: m.session.pulses}
 	m.heartbeat.changed = true
 }
 
-// extendLease extends the session after an acknowledged renewal; nothing else does. The lease starts when
-// the renewal was sent.
+// extendLease extends the session after an acknowledged renewal. The lease starts when the renewal was sent.
 func (m *Machine) extendLease(r *request) {
 	s, fence := &m.session, m.cfg.Lease.Fence()
 	if s.deadline == 0 || m.now > s.renewAt.Add(m.cfg.Lease.Suspicion()) {
 		m.past.troubleAt = m.now
 	}
-	s.deadline, s.wallEnd = r.sent.Add(fence), r.wall+fence.Milliseconds()
-	s.acked, s.viaOtherServer = r.sent, r.write.Alt
+	s.acked, s.viaOtherServer = moment{r.sent, r.wall}, r.write.Alt
+	s.pulses.noteAcknowledged()
+	m.moveDeadline(s.acked)
 	s.renewAt = r.sent.Add(m.cfg.Lease.Renew)
 	took := m.now.Sub(r.sent)
 	if took > slack {
@@ -130,7 +137,6 @@ func (m *Machine) extendLease(r *request) {
 	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); wasSlow && m.throttle.slow {
 		s.renewAt = r.sent.Add(min(3*took, fence/2)) // renew less often, so that a slow store can answer all nodes in time
 	}
-	m.past.deadline = s.deadline
 	m.fenceIfDue()
 }
 

@@ -21,6 +21,7 @@ type Status struct {
 	Missing      []node.Name
 	Session      policy.Session
 	Fence        Instant       // when the apps of Session must be gone; 0 without a session
+	Stall        *status.Stall // nil: the store answers this node's renewals
 	Trusted      bool          // this node may write to the bucket
 	Renewal      time.Duration // average time of the latest acknowledged renewals
 	Nodes        []status.Node
@@ -39,6 +40,9 @@ type Status struct {
 
 // Document returns the status as "regent status" shows it.
 func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []node.Name) status.Document {
+	if quorum.Stall = s.Stall; s.Stall != nil { // a leader with a stalled disk still answers questions
+		quorum.OK = false
+	}
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
 	d.Files = s.Files
 	d.Paused, d.Pauses = len(s.Pauses) > 0, s.Pauses
@@ -58,7 +62,7 @@ func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.session.viaOtherServer || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
-		ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
+		Stall: m.stallStatus(), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
 	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
 	s.Nodes = append(s.Nodes, m.selfStatus())
@@ -169,7 +173,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 		s.Session, s.Since = rec.Session, rec.Since
 	}
 	if rec != nil && mb.isUp() && rec.Process == mb.process {
-		s.PID, s.LeaseMS = rec.PID, time.Duration(rec.TTL).Milliseconds()
+		s.PID, s.LeaseMS = rec.PID, rec.Lease().Milliseconds()
 	}
 	switch {
 	case mb.process == "" && rec == nil:

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -10,8 +11,8 @@ import (
 
 // What does a node do when its store is gone?
 //
-//   - The store does not answer: the apps run on, and the node repeats its renewal. At the deadline
-//     of its session the node kills its distributed apps (fenceIfDue), before any other node may
+//   - The store does not answer: the apps run on, and the node repeats its renewal. Pulses move the deadline
+//     of its session for a while (pulse.go). At that deadline the node kills its distributed apps (fenceIfDue), before any other node may
 //     take them. Local apps go on. When the store is back, the node registers and claims again.
 //   - The node can renew but not read: it keeps its apps, but takes no others (cannotReadStore).
 //   - The store has lost its data, or was rolled back: the node forgets all revisions (newBucket), and
@@ -31,26 +32,27 @@ func (m *Machine) leaseEnds() Instant {
 // Fence returns the deadline of the session, or 0 if it has none.
 func (m *Machine) Fence() Instant { return m.session.deadline }
 
+// FenceByStore returns the deadline that the session would have without pulses, or 0 if it has none.
+func (m *Machine) FenceByStore() Instant {
+	return min(m.session.deadline, m.session.acked.at.Add(m.cfg.Lease.Fence()))
+}
+
 // fenceIfDue gives up the session at its deadline, without asking anybody.
 func (m *Machine) fenceIfDue() {
 	if m.now < m.leaseEnds() {
 		return
 	}
-	why := "the lease ran out"
-	if m.now.Add(m.cfg.Lease.Late) < m.session.deadline {
-		why += ": the machine was suspended, or its clock was set ahead"
-	}
 	m.past.deadline = min(m.past.deadline, m.now)
-	m.fence(why)
+	m.fence("the lease ran out", m.causeOfLoss())
 }
 
 // fence gives up the session: it kills the distributed apps and forgets all claims. Records may
 // still name this node as the owner, but a new session must claim the apps again.
-func (m *Machine) fence(why string) {
+func (m *Machine) fence(why string, causes ...string) {
 	if m.session.id == "" {
 		return
 	}
-	m.emit(audit.Event{Type: audit.Fenced, Node: m.cfg.Self, Session: m.session.id, Detail: why})
+	m.emit(audit.Event{Type: audit.Fenced, Node: m.cfg.Self, Session: m.session.id, Detail: strings.Join(append([]string{why}, causes...), ": ")})
 	m.session, m.past.fenced = session{}, true
 	if m.self.req != nil && m.self.req.op != OpRegister {
 		m.forget(m.self.req)
@@ -142,7 +144,7 @@ func (m *Machine) decideTrust() {
 	switch b := &m.bucket; {
 	case !b.ready:
 	case b.maybeSetBack:
-		if m.quarantineOver() {
+		if m.passed(b.since.Add(m.quarantine())) {
 			m.storeWasSetBack()
 		}
 	case b.trusted:
@@ -156,7 +158,7 @@ func (m *Machine) decideTrust() {
 		m.disk.trust(b.identity)
 		for _, mb := range m.members {
 			if n := mb.value.Node; n != nil {
-				m.noteLease(time.Duration(n.TTL))
+				m.noteLease(n.Lease())
 			}
 		}
 		m.markChanged()
@@ -196,14 +198,18 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 }
 
 // quarantine returns how long to wait after a bucket or record is lost. After that time, every instance
-// that ran under the lost data has ended.
+// that ran under the lost data has ended, unless pulses keep it alive: see outlived.
 func (m *Machine) quarantine() time.Duration {
 	return m.longest + m.cfg.Lease.LongestFence()
 }
 
-// quarantineOver reports whether all instances that the old bucket allowed have ended.
+// quarantineOver reports whether all instances that the old bucket allowed have ended. A node that knows of no earlier
+// bucket knows of no witnesses either.
 func (m *Machine) quarantineOver() bool {
-	return m.passed(m.bucket.since.Add(m.quarantine()))
+	if !m.bucket.notFirst && !m.disk.remembers() && !m.anyMember(func(mb *member) bool { return mb.heartbeat.Memory }) {
+		return m.passed(m.bucket.since.Add(m.quarantine()))
+	}
+	return m.outlived(m.bucket.since, 0)
 }
 
 // mayWrite reports whether the bucket is trusted, and its identity is on disk.

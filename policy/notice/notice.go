@@ -56,7 +56,7 @@ func TestEvent(now time.Time) audit.Event {
 // DefaultTypes are the events that a person on call wants to know of.
 var DefaultTypes = []audit.EventType{
 	audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
-	audit.Fenced, audit.CleanupFailed, audit.DoubleOwner,
+	audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner,
 }
 
 // RefusalMax is how long the receiver may refuse one event before it gets a StandIn.

@@ -213,6 +213,15 @@ type Quorum struct {
 	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
 	// don't stop another voter. Empty: it is complete, or this node runs no server.
 	Behind string `json:"behind,omitempty"`
+
+	// Stall is set while the store does not answer the renewals of this node, whose lease still lasts.
+	Stall *Stall `json:"stall,omitempty"`
+}
+
+// Stall describes a store that takes no writes. Apps run on meanwhile, but nothing can start or move.
+type Stall struct {
+	ForMS  int64 `json:"for_ms"`
+	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node kills its apps
 }
 
 // NodeState is the state of a node as seen by the node that reports it.

@@ -32,6 +32,13 @@ func (q Quorum) Problem() string {
 		return ""
 	case len(q.LostDisks) > 0:
 		return "no quorum: " + q.WithoutData() + ". " + q.AdviceForLostDisks()
+	case q.Stall != nil && !q.lost():
+		disks := "the voters"
+		if q.Mode == External {
+			disks = "the NATS servers"
+		}
+		return fmt.Sprintf("no quorum: the store has not answered for %d s. Apps run on for another %d s, but nothing can start or move. Check the disks of %s",
+			q.Stall.ForMS/1000, q.Stall.LeftMS/1000, disks)
 	case q.Mode == External:
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:
@@ -165,7 +172,7 @@ func (d *Document) Notices() (lines []string) {
 		}
 		lines = append(lines, text)
 	}
-	explained := !q.OK && len(q.Down()) > 0 // the store's own error would add nothing
+	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
 	for _, what := range d.Waiting {
 		if !explained || !strings.HasPrefix(what, WaitsForStore) {
 			lines = append(lines, OneLine(fmt.Sprintf("%s waits for %s", d.Node, what)))

@@ -297,7 +297,7 @@ func (a *App) rule(d *Document) string {
 	switch {
 	case d.isDoomed(a):
 		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
-	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0:
+	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0, d.Quorum.Stall != nil && !a.Local() && a.ShouldRun():
 		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, OneLine(strings.Join(d.Waiting, "; ")))

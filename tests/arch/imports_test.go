@@ -30,6 +30,7 @@ var folders = []folder{
 	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/..."}},
 	{"manager/internal/firstrelease", "continues with the data of the first release", []string{"policy", "kv", "manager/agent"}},
+	{"manager/internal/diskid", "names a data directory", []string{"policy"}},
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},

@@ -26,6 +26,7 @@ var messages = map[string]string{
 	"subject hb":             "bus versionedHeartbeat",
 	"subject hb, its sender": "bus decodeHeartbeat()",
 	"subject ping, reply":    "bus pong",
+	"subject pulse":          "bus versionedPulse",
 	"subject singleton":      "bus hello",
 	"subject voters":         "manager question",
 	"subject voters, reply":  "manager answer",

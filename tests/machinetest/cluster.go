@@ -39,11 +39,12 @@ type cluster struct {
 	trace   strings.Builder
 	see     func(Seen) // receives every observable event; may be nil
 
-	voters int  // number of nodes that are voters; 0 means an external store
-	met    bool // all voters have been up together at least once
-	lost   bool // the voters have no majority
-	muted  bool // the trace has only what the test itself prints
-	ids    int
+	voters  int  // number of nodes that are voters; 0 means an external store
+	met     bool // all voters have been up together at least once
+	lost    bool // the voters have no majority
+	stalled bool // the store answers nothing
+	muted   bool // the trace has only what the test itself prints
+	ids     int
 }
 
 type testNode struct {
@@ -56,6 +57,7 @@ type testNode struct {
 	runs      map[machine.InstanceID]*testRun
 	exit      *machine.ExitNode
 	calls     int
+	disks     int              // how often the node has got a new disk
 	effective []machine.CallID // the calls that have taken effect while their callers waited
 	hidden    bool
 	denied    bool          // the node boots without permission to run the app
@@ -78,6 +80,7 @@ type testNode struct {
 	slept          time.Duration // how long the host was paused; only the wall clock shows the pause
 	up             bool          // the node has passed its barrier since its last boot
 	serverIsolated bool          // the node's own server can't reach the store, but another server can
+	storeless      bool          // the node reaches the other nodes, but not the store
 	readsNothing   bool          // with serverIsolated: reads through the other server fail too
 	deafTo         *testNode     // this node and the given node get no heartbeats from each other
 	diskSlow       time.Duration // how long a write of the state file takes
@@ -151,6 +154,9 @@ func (n *testNode) boot() {
 	for _, o := range c.nodes {
 		cfg.FirstBoot = append(cfg.FirstBoot, o.name)
 	}
+	if cfg.Voters = cfg.FirstBoot[:c.voters]; !n.old {
+		cfg.Disk = policy.DiskID(fmt.Sprint("disk-", n.name.Base(), "-", n.disks))
+	}
 	if n.sync != nil {
 		cfg.Sync = *n.sync
 	}
@@ -195,7 +201,7 @@ func (c *cluster) applied(specs []policy.Spec) *policy.SpecRecord {
 }
 
 func (n *testNode) snapshot() {
-	if n.cut || n.c.lost || n.serverIsolated {
+	if n.cut || n.c.lost || n.c.stalled || n.storeless || n.serverIsolated {
 		return
 	}
 	v := policy.View{Snapshot: true, Identity: n.c.identity, Seq: n.c.rev}
@@ -266,7 +272,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.Write:
 		n.farWrite(a)
 	case machine.Read:
-		if n.cut || c.lost || n.serverIsolated && (!a.Alt || n.readsNothing) {
+		if n.cut || c.lost || c.stalled || n.storeless || n.serverIsolated && (!a.Alt || n.readsNothing) {
 			n.at(c.lease.Request+timeoutLate, machine.ReadDone{Req: a.Req})
 			return
 		}
@@ -293,11 +299,9 @@ func (n *testNode) perform(a machine.Action) {
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)
 	case machine.SendHeartbeat:
-		for _, o := range c.nodes {
-			if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n && (a.To == nil || slices.Contains(a.To, o.name)) {
-				o.later(machine.Heard{Heartbeat: a.Heartbeat})
-			}
-		}
+		n.send(a.To, machine.Heard{Heartbeat: a.Heartbeat})
+	case machine.SendPulse:
+		n.send(a.To, machine.Pulsed{Pulse: a.Pulse})
 	case machine.Prove:
 		gone := true
 		for _, o := range c.nodes {
@@ -320,6 +324,15 @@ func (n *testNode) perform(a machine.Action) {
 		n.exit = &a
 		n.kill()
 		c.saw(Seen{What: SeenExit, Node: n.name, Code: a.Code})
+	}
+}
+
+// send delivers a message to some nodes, or else to all.
+func (n *testNode) send(to []node.Name, message machine.Input) {
+	for _, o := range n.c.nodes {
+		if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n && (to == nil || slices.Contains(to, o.name)) {
+			o.later(message)
+		}
 	}
 }
 
@@ -356,7 +369,7 @@ func (n *testNode) write(a machine.Write) {
 	if lost {
 		n.lose--
 	}
-	if n.cut || c.lost || lost || n.serverIsolated && !a.Write.Alt {
+	if n.cut || c.lost || c.stalled || n.storeless || lost || n.serverIsolated && !a.Write.Alt {
 		n.at(c.lease.Request+timeoutLate, machine.Wrote{Req: a.Req})
 		return
 	}
@@ -402,7 +415,7 @@ func (c *cluster) put(record policy.Record) {
 	record.Rev = c.rev
 	c.records[record.Key] = record
 	for _, o := range c.nodes {
-		if o.m != nil && !o.cut && !o.deaf && !o.serverIsolated {
+		if o.m != nil && !o.cut && !o.deaf && !o.serverIsolated && !o.storeless {
 			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{o.reads(record)}}})
 		}
 	}

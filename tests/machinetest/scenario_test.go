@@ -249,7 +249,7 @@ func scenarioVerb(t *testing.T, n *testNode, verb string, apps []policy.App, res
 	case "deaf":
 		n.deaf = true
 	case "wipe":
-		n.memory = machine.Memory{}
+		n.memory, n.disks = machine.Memory{}, n.disks+1
 	case "hidden":
 		n.hidden = true
 	case "denied":

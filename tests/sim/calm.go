@@ -53,6 +53,7 @@ func (w *World) rest() {
 	how := pick(w.work, restStart, restStart, restStart, restLeave, restLeave, restFew, restStop)
 	w.heal(w.round.number + 1)
 	down := w.wakeNodes(how)
+	w.lacksWitness = w.mayLackWitness(down)
 	if w.trace.on {
 		w.trace.line(w, "", "CALM", "%s, down %v", restNames[how], down)
 	}
@@ -121,6 +122,9 @@ func (w *World) bound(app int) time.Duration {
 	d := lastCrash + 3*w.Knobs.leaseMax() + 5*time.Second
 	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
 		d += 4 * w.Knobs.leaseMax() // nodes wait this long before they act on a new bucket or a lost record
+	}
+	if w.lacksWitness {
+		d += w.Knobs.Leases[0].Grace
 	}
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {
 		d += time.Duration(t)

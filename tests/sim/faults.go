@@ -56,15 +56,17 @@ const (
 	faultCommand
 	faultWardenDeath
 	faultWardenPause
-	faultSocket          // the socket between node and warden closes; both processes live
-	faultWardenCut       // a warden is cut off from the store
-	faultBoth            // node process and warden are killed or stopped together
-	faultForge           // a forged proof of death, or an old one that is sent again
-	faultRollback        // the store loses its latest writes
-	faultSleep           // a host and its clocks are paused, like a virtual machine
-	faultShortSleeps     // like faultSleep, but with many short pauses
-	faultRecord          // an app's record is written from outside, not by a node
-	faultKinds       int = iota
+	faultSocket      // the socket between node and warden closes; both processes live
+	faultWardenCut   // a warden is cut off from the store
+	faultBoth        // node process and warden are killed or stopped together
+	faultForge       // a forged proof of death, or an old one that is sent again
+	faultRollback    // the store loses its latest writes
+	faultSleep       // a host and its clocks are paused, like a virtual machine
+	faultShortSleeps // like faultSleep, but with many short pauses
+	faultRecord      // an app's record is written from outside, not by a node
+	faultStall       // the store answers nothing for about as long as pulses can bridge
+	faultTwin
+	faultKinds int = iota
 )
 
 // calm is a round without faults.
@@ -121,7 +123,7 @@ func (w *World) storm() round {
 }
 
 func (w *World) allowed(k faultKind) bool {
-	if k == faultBucket && !w.Knobs.BucketLoss || k == faultPause && !w.Knobs.Pauses ||
+	if k == faultTwin && !w.Knobs.Twin || k == faultBucket && !w.Knobs.BucketLoss || k == faultPause && !w.Knobs.Pauses ||
 		k == faultRecord && !w.Knobs.Corruption || k == faultWipe && w.Knobs.Corruption || k == faultRollback && !w.Knobs.Rollback || (k == faultSleep || k == faultShortSleeps) && !w.Knobs.Sleeps {
 		return false
 	}
@@ -209,6 +211,10 @@ func (w *World) strike(k faultKind) {
 		w.strikeShortSleeps(a.host, w.faulty.IntN(40))
 	case faultRecord:
 		w.strikeRecord()
+	case faultStall:
+		w.strikeStall(a)
+	case faultTwin:
+		w.strikeTwin()
 	}
 }
 
@@ -228,7 +234,7 @@ func (w *World) strikeBoth(a *simNode) {
 	w.dismiss(wd)
 }
 
-var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "node process and warden", "forged proof of death", "store set back", "host paused", "host paused for moments", "record corrupted"}
+var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "node process and warden", "forged proof of death", "store set back", "host paused", "host paused for moments", "record corrupted", "stall of the store", "twin"}
 
 // healLater ends a cut of the network after a while. It may end other cuts too.
 func (w *World) healLater(heal func()) {
@@ -390,7 +396,7 @@ func (w *World) strikeWipe(a *simNode) {
 		return
 	}
 	w.crash(a)
-	a.disk = machine.Memory{}
+	a.disk, a.disks = machine.Memory{}, a.disks+1
 	w.check.Wiped(a.name)
 	w.after(w.faulty.scale(100*time.Millisecond, time.Minute), func() { w.boot(a) })
 }
@@ -418,6 +424,7 @@ func (w *World) heal(number int) {
 	w.round.number, w.round.written, w.round.applied = number, written, applied
 	w.round.outage = min(outage, w.now)
 	w.healNet()
+	w.endTwin()
 	for _, h := range w.hosts {
 		w.thaw(h)
 	}

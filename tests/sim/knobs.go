@@ -44,6 +44,8 @@ type Knobs struct {
 	Together   int     // the first n apps form a group; see together.go
 	Orders     bool    // operators give commands that last; see operator.go
 	After      bool    // the last app starts after the one before it
+	Voters     int     // the first n nodes are the panel of witnesses; 0: as on an external NATS
+	Twin       bool    // sometimes a second process has the name of the first node, and another disk
 
 	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
 	Lacks   []int
@@ -100,6 +102,7 @@ const (
 	streamVersions
 	streamCleanups
 	streamOrders
+	streamPulses
 )
 
 func newChance(seed uint64, stream uint64) chance {
@@ -187,7 +190,20 @@ func NewKnobs(seed uint64) *Knobs {
 		k.joinApps()
 	}
 	k.After = apps > max(1, k.Together) && c.happens(0.3)
+	k.drawWitnesses(newChance(seed, streamPulses))
 	return k
+}
+
+// drawWitnesses picks a Grace that the faults often outlast. A twin is only safe while the store loses nothing.
+func (k *Knobs) drawWitnesses(c chance) {
+	grace := c.between(k.leaseMax(), 4*k.leaseMax())
+	for i := range k.Leases {
+		k.Leases[i].Grace = grace
+	}
+	if k.Voters = pick(c, 0, 0, 1, 3, 3, 5); k.Voters > len(k.Nodes) {
+		k.Voters = 0
+	}
+	k.Twin = !k.BucketLoss && !k.Rollback && !k.Corruption && !k.Local && c.happens(0.3)
 }
 
 // lacks reports whether a node has no command for the i-th app.
@@ -350,8 +366,8 @@ func (k *Knobs) Describe() string {
 	for _, l := range k.Leases {
 		fmt.Fprintf(&b, " %v", l.TTL.Round(time.Millisecond))
 	}
-	fmt.Fprintf(&b, ", heartbeat %v, proofs %t, drift ±%d ppm, rounds of %v, sync %+v\n",
-		k.Leases[0].Heartbeat.Round(time.Millisecond), k.Proofs, k.DriftPPM, k.Round.Round(time.Second), k.Sync)
+	fmt.Fprintf(&b, ", heartbeat %v, proofs %t, drift ±%d ppm, rounds of %v, sync %+v, grace %v, voters %d\n",
+		k.Leases[0].Heartbeat.Round(time.Millisecond), k.Proofs, k.DriftPPM, k.Round.Round(time.Second), k.Sync, k.Leases[0].Grace.Round(time.Millisecond), k.Voters)
 	for i, s := range k.Specs {
 		fmt.Fprintf(&b, "%s %s %+v\n", s.Canonical(), k.Apps[i].Type, k.Apps[i])
 	}

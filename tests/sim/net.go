@@ -29,7 +29,7 @@ func (w *World) sendHeartbeat(a *simNode, act machine.SendHeartbeat) {
 		b = withoutEditions(b)
 	}
 	var ev machine.Input = machine.Heard{Heartbeat: b}
-	for _, to := range w.nodes {
+	for _, to := range w.all {
 		if to == a || to.pid == 0 || act.To != nil && !slices.Contains(act.To, to.name) || a.cut[to.index] || w.net.happens(w.round.heartbeatLoss) {
 			continue
 		}
@@ -171,7 +171,7 @@ func (w *World) noticeCuts() {
 }
 
 func (w *World) healNet() {
-	for _, a := range w.nodes {
+	for _, a := range w.all {
 		clear(a.cut)
 		w.joinStore(a)
 	}

@@ -19,12 +19,13 @@ type simNode struct {
 	host  *host
 	lease policy.Lease
 
-	pid  checkers.PID // 0 while the node is down
-	m    *machine.Machine
-	runs []*run // app processes of this node process
-	held bool   // the node must stay down
-	old  bool   // this node process runs the older version
-	left int    // app processes that still exist, including those of earlier node processes
+	pid    checkers.PID // 0 while the node is down
+	m      *machine.Machine
+	runs   []*run // app processes of this node process
+	isTwin bool   // see strikeTwin
+	held   bool   // the node must stay down
+	old    bool   // this node process runs the older version
+	left   int    // app processes that still exist, including those of earlier node processes
 
 	adopted   *policy.SpecRecord // the latest specification that this node process is known to use
 	forgotten bool               // the store may have lost the record that says that this node runs a local app
@@ -40,6 +41,7 @@ type simNode struct {
 	armed        machine.Instant // the last deadline that the node sent to its warden
 
 	disk      machine.Memory
+	disks     int // how often the node has lost its disk
 	writing   *diskWrite
 	view      view
 	heartbeat machine.Heartbeat  // the latest full heartbeat
@@ -118,6 +120,7 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 		Self: a.name, Process: nonce, Clock: clockName(w, a), Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
+		Disk: a.diskID(), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
 		NewID: w.id,
 		Wall:  func() policy.Time { return policy.Time((w.now + a.host.date).Milliseconds()) },
 	}
@@ -158,7 +161,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		s = files.Spec(s.App)
 		k := &w.Knobs.Apps[i]
 		cs = append(cs, machine.AppConfig{
-			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
+			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: !a.isTwin && w.Knobs.AutoStart[a.index][i],
 			CrashLoopGiven: k.CrashLoopGiven,
 			StartLimit:     k.startLimit(),
 			After:          w.Knobs.after(i),
@@ -238,6 +241,7 @@ func (w *World) end(a *simNode) {
 // exited performs the action machine.ExitNode. The supervisor then restarts the node.
 func (w *World) exited(a *simNode, x machine.ExitNode) {
 	w.Stats.Exits++
+	a.held = a.held || a.isTwin
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
 		a.warden = nil // on a clean exit, the node dismisses its warden
 		w.dismiss(wd)

@@ -56,7 +56,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, packageTeeth, singletonTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, packageTeeth, singletonTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -75,7 +75,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, packageTeeth, singletonTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, packageTeeth, singletonTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -255,16 +255,17 @@ var teeth = []tooth{
 	}},
 	{name: "expiry counts from the first sight of the session", by: `I8`, edits: []edit{
 		{inMachine + "member.go", "\tmb.unchangedSince = m.now\n\tm.noteLease", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.unchangedSince = m.now\n\t}\n\tm.noteLease"},
-		{inMachine + "failover.go", "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
+		{inMachine + "witness.go", "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
 	}},
 	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, also: `why|rest`, edits: []edit{
 		{inMachine + "failover.go", "policy.Record{Node: &rec}, mb.rev)\n", "policy.Record{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
-		{inMachine + "failover.go", "max(m.cfg.Lease.TTL, time.Duration(rec.TTL))", "m.cfg.Lease.TTL"},
+		{inMachine + "witness.go", "max(m.cfg.Lease.TTL, rec.Lease())", "m.cfg.Lease.TTL"},
+		{inMachine + "witness.go", "max(lease, time.Duration(rec.TTL))", "lease+time.Duration(rec.TTL)-rec.Lease()"},
 	}},
 	{name: "expire only with a session", by: `I5`, edits: []edit{
-		{inMachine + "failover.go", "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
+		{inMachine + "failover.go", "\tcase m.leaseIsOver(", "\tcase m.session.id != \"\" && m.leaseIsOver("},
 	}},
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
@@ -382,7 +383,7 @@ var teeth = []tooth{
 		{inMachine + "storeloss.go", "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
 	}},
 	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
-		{inMachine + "session.go", "r.wall+fence.Milliseconds()", "int64(m.cfg.Wall())+fence.Milliseconds()"},
+		{inMachine + "session.go", "moment{r.sent, r.wall}", "moment{r.sent, int64(m.cfg.Wall())}"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
 		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{{IsNode: true}})"},
@@ -535,10 +536,10 @@ var packageTeeth = []tooth{
 		{inMachine + "heard.go", "a == nil && len(mb.said) >= len(m.apps)+unknownAppsMax", "a == nil"},
 	}},
 	{name: "package machine: no node is a witness of epochs", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
-		{inMachine + "heartbeat.go", "return m.heartbeat.witness || ", "return "},
+		{inMachine + "heartbeat.go", "return m.heartbeat.allEpochs || ", "return "},
 	}},
 	{name: "package machine: only witnesses name epochs after a rollback", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
-		{inMachine + "agenda.go", "now.setBack || m.isWitness()", "m.isWitness()"},
+		{inMachine + "agenda.go", "now.setBack || m.isAmongFirst()", "m.isAmongFirst()"},
 	}},
 	{name: "package machine: a queued app misses the death of the better node", pkg: "tests/machinetest", by: "TestBetterNodeDiesBeforeItClaims", edits: []edit{
 		{inMachine + "agenda.go", "a.queue.skippable = false // the better node", "// the better node"},

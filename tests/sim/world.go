@@ -24,11 +24,12 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions chance
+	net, stores, faulty, work, apps, clocks, versions, pulses chance
 
 	hosts     []*host
 	nodes     []*simNode
-	processes []process // indexed by checkers.PID
+	all       []*simNode // the nodes, and then the twin
+	processes []process  // indexed by checkers.PID
 	pidOf     map[policy.Nonce]checkers.PID
 	store     store
 	round     round
@@ -46,8 +47,9 @@ type World struct {
 	runID       uint64
 	moved       []bool // by app: whether a takeover command has moved the app
 
-	newFiles bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
-	forgotAt Time // when the store last lost writes
+	newFiles     bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
+	lacksWitness bool // in this calm, nodes may have to wait for Lease.Grace
+	forgotAt     Time // when the store last lost writes
 
 	// The fields below must not change what happens; see metamorphic_test.go.
 	twice bool // every answer and every change of a record arrives twice
@@ -111,7 +113,7 @@ type Stats struct {
 	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks int
 	Alarms, Judged, Unjudged, Old, Corrupted                   int
 	Local, Switched, Loads, Refiled                            int
-	NoCommand, Relisted                                        int
+	NoCommand, Relisted, Outlasted, Twins                      int
 }
 
 // Add adds the counts of another simulation.
@@ -134,7 +136,7 @@ func (s *Stats) all() []*int {
 		&s.SurvivingChildren, &s.Abandoned, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
-		&s.NoCommand, &s.Relisted,
+		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins,
 	}
 }
 
@@ -145,7 +147,7 @@ func New(seed uint64, k *Knobs) *World {
 		net: newChance(seed, streamNet), stores: newChance(seed, streamStore),
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
-		versions:  newChance(seed, streamVersions),
+		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses),
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{},
@@ -173,9 +175,10 @@ func (w *World) makeHosts() {
 		}
 		w.nodes = append(w.nodes, &simNode{
 			index: i, name: w.Knobs.Nodes[i], host: w.hosts[h], lease: w.Knobs.Leases[i],
-			cut: make([]bool, len(w.Knobs.Nodes)),
+			cut: make([]bool, len(w.Knobs.Nodes)+1),
 		})
 	}
+	w.all = append(slices.Clone(w.nodes), w.makeTwin())
 }
 
 // rebootClock restarts a host's clock and gives the host a new boot ID.
@@ -248,7 +251,7 @@ func (w *World) dispatch(e *event) {
 		w.happen(nil, e)
 		return
 	}
-	a := w.nodes[e.node]
+	a := w.all[e.node]
 	switch {
 	case e.pid != a.pid || a.pid == 0:
 	case a.frozen:
@@ -293,7 +296,7 @@ func (w *World) happen(a *simNode, e *event) {
 	case kindDisk:
 		w.diskDone(a, e.what.(*diskWrite))
 	case kindHeartbeat:
-		w.check.Heard(a.pid, w.nodes[e.a].name)
+		w.check.Heard(a.pid, w.all[e.a].name)
 		w.step(a, e.what.(machine.Input))
 	}
 }
@@ -306,6 +309,9 @@ func (w *World) step(a *simNode, ev machine.Input) {
 	}
 	if w.trace.on {
 		w.trace.event(w, a, ev)
+	}
+	if p, ok := ev.(machine.Pulsed); ok {
+		w.check.Answered(a.pid, p.Pulse)
 	}
 	a.inbox = append(a.inbox, ev)
 	if _, timer := ev.(machine.Tick); timer || w.Knobs.Turn == 0 {
@@ -366,6 +372,8 @@ func repeatable(ev machine.Input) bool {
 	switch ev.(type) {
 	case machine.Command, machine.Cancel, machine.Tick:
 		return false
+	case machine.Pulsed:
+		return false // a witness answers each pulse
 	case machine.Heard:
 		return false // the node may reject a heartbeat but accept its duplicate, once the old process is silent
 	}
@@ -394,6 +402,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.killApp(a, act.Run)
 	case machine.SendHeartbeat:
 		w.sendHeartbeat(a, act)
+	case machine.SendPulse:
+		w.sendPulse(a, act)
 	case machine.Prove:
 		w.prove(a, act.Record)
 	case machine.Reply:
@@ -413,6 +423,8 @@ func (w *World) emitted(a *simNode, e audit.Event) {
 	switch e.Type {
 	case audit.Fenced:
 		w.Stats.Fenced++
+	case audit.StoreStalled:
+		w.Stats.Outlasted++
 	case audit.DoubleOwner:
 		w.Stats.Alarms++
 		w.check.Alarmed(a.name, e.App, e.Detail)

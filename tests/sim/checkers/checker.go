@@ -64,6 +64,7 @@ type process struct {
 	renewID string // ID of the last registration or renewal that the process sent
 	sentAt  machine.Instant
 	rights  []right
+	pulses  pulses
 	read    map[policy.App]epochRead
 }
 
@@ -75,9 +76,10 @@ type epochRead struct {
 
 // session is one session of a node, with its lease.
 type session struct {
-	pid   PID
-	acked machine.Instant // when the last acknowledged renewal was sent
-	valid bool            // at least one renewal was acknowledged
+	pid    PID
+	acked  machine.Instant // when the last acknowledged renewal was sent
+	pulsed machine.Instant // when the last pulse that counts was sent
+	valid  bool            // at least one renewal was acknowledged
 
 	shaken bool            // a rollback of the store has lost the session or its renewals
 	until  machine.Instant // the time by which the node must notice the rollback
@@ -122,7 +124,10 @@ func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Le
 }
 
 // Died records that a node process is gone. Its app processes may still exist.
-func (c *Checker) Died(l PID) { c.processes[l].over, c.processes[l].rights = true, nil }
+func (c *Checker) Died(l PID) {
+	c.Deadline(c.processes[l].pulses.session) // counts the last pulses
+	c.processes[l].over, c.processes[l].rights = true, nil
+}
 
 // Heard records that a node received a heartbeat from another node.
 func (c *Checker) Heard(l PID, from node.Name) {
@@ -146,6 +151,8 @@ func (c *Checker) Sent(l PID, op machine.Op, req machine.RequestID, w *policy.Wr
 	if w.Record.Node != nil {
 		if (op == machine.OpRegister || op == machine.OpRenew) && w.ID != a.renewID {
 			a.renewID, a.sentAt = w.ID, c.clock(l)
+			c.Deadline(a.pulses.session) // counts the pulses under the former witnesses
+			a.pulses.written(w.Record.Node)
 		}
 		return
 	}
@@ -173,6 +180,7 @@ func (c *Checker) Acknowledged(l PID, op machine.Op, req machine.RequestID, w *p
 	s := c.session(w.Record.Node.Session, l)
 	s.acked = max(s.acked, a.sentAt)
 	s.valid = true
+	a.pulses.acknowledged(w.Record.Node)
 }
 
 // Saw records that a node received a record, by a read or by its watch of the bucket.
@@ -182,10 +190,6 @@ func (c *Checker) Saw(l PID, record policy.Record) {
 		c.learnRight(l, record.App)
 	}
 }
-
-// excused reports whether a rollback has lost the session's renewals and the node still has time to
-// notice that.
-func (s *session) excused(now machine.Instant) bool { return s.shaken && now <= s.until }
 
 func (c *Checker) session(id policy.Session, l PID) *session {
 	s := c.sessions[id]
@@ -203,7 +207,8 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	if s == nil || !s.valid {
 		return 0, false
 	}
-	return s.acked.Add(c.processes[s.pid].lease.Fence()), true
+	c.countPulses(id, s)
+	return max(s.acked, s.pulsed).Add(c.processes[s.pid].lease.Fence()), true
 }
 
 // tell records that a node process has received the current value of a key.
@@ -407,7 +412,7 @@ func (c *Checker) replaced(was, now *policy.SessionRecord) {
 func (c *Checker) sessionEnded(by PID, was *policy.SessionRecord, state policy.SessionState) {
 	l := c.byNonce[was.Process]
 	s := c.session(was.Session, l)
-	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.processes[l].over && c.clock(l) < at && !s.excused(c.clock(l)) {
+	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.processes[l].over && c.clock(l) < at && (!s.shaken || c.tooLate(was.Session, s.until)) {
 		rule := "I8"
 		if ttl := c.processes[by].lease.TTL; ttl < c.processes[l].lease.TTL {
 			rule = "I9"

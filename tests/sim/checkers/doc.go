@@ -12,7 +12,7 @@
 //	I3  each start has a higher epoch than the last one, except a restart in
 //	    place; no epoch is given to two claims
 //	I4  an instance ends at the latest FENCE + Kill + Late after the last
-//	    acknowledged renewal was sent, on the clock of its host
+//	    acknowledged renewal or answered pulse was sent, on the clock of its host
 //	I5  after the faults exactly one instance runs, or none after a stop
 //	I6  it runs on the best candidate, and then nothing moves any more
 //	I7  nothing starts before the barrier
@@ -27,7 +27,7 @@
 //
 //   - shaken: the store was set back and has lost the claim of an instance, or the renewals of
 //     a session. The node can't know that yet. Excused until the session is renewed, at most
-//     for 2 FENCE + Late + Kill after the first set back that lost it. In that time the lease
+//     for 2 FENCE + Late + Kill after the first set back that lost it, or after the last pulse. In that time the lease
 //     is renewed once more and runs out.
 //   - lost: an instance starts by a claim that the store has lost in this way. Excused for the
 //     same time.

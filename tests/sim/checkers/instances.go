@@ -305,7 +305,7 @@ func (c *Checker) Wiped(n node.Name) {
 // tolerated reports whether an instance may still run although the store has lost its claim. Its
 // node must notice by in.until.
 func (c *Checker) tolerated(in *instance) bool {
-	if in.shaken && c.clock(in.pid) > in.until {
+	if in.shaken && c.tooLate(in.session, in.until) {
 		c.Fail("rule 9", "%s runs although the store was set back behind it, %v after it should have been noticed", in.name(), c.clock(in.pid).Sub(in.until))
 	}
 	return in.shaken
@@ -392,8 +392,18 @@ func (c *Checker) unsettle(in *instance) {
 // noticed returns the time by which a node process must notice that the store has lost its session or a
 // claim. In the worst case the node renews its lease once more, and that lease then expires.
 func (c *Checker) noticed(l PID) machine.Instant {
-	lease := c.processes[l].lease
-	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill + lease.Cleanup)
+	return c.clock(l).Add(c.processes[l].timeToNotice())
+}
+
+func (a *process) timeToNotice() time.Duration {
+	return 2*a.lease.Fence() + a.lease.Late + a.lease.Kill + a.lease.Cleanup
+}
+
+// tooLate reports whether a session had to notice a rollback by now. It can't while it lives on pulses.
+func (c *Checker) tooLate(id policy.Session, until machine.Instant) bool {
+	s := c.sessions[id]
+	c.countPulses(id, s)
+	return c.clock(s.pid) > until && (s.pulsed == 0 || c.clock(s.pid) > s.pulsed.Add(c.processes[s.pid].timeToNotice()))
 }
 
 // shake marks a session that the store has lost. Its node can't know that yet.

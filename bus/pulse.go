@@ -1,0 +1,50 @@
+package bus
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// versionedPulse is the message on the wire.
+type versionedPulse struct {
+	V int `json:"v"`
+	machine.Pulse
+}
+
+// PublishPulse sends a pulse, or its answer. It doesn't wait for the network.
+func (b *Bus) PublishPulse(p machine.Pulse, to ...node.Name) (err error) {
+	data, _ := json.Marshal(versionedPulse{wireVersion, p}) // always encodes
+	for _, n := range to {
+		err = cmp.Or(b.conn.NATS().Publish(b.cluster.pulse(n, token(p.Node)), data), err)
+	}
+	return err
+}
+
+// SubscribePulses calls heard() for each pulse and each answer that is sent to this node.
+func (b *Bus) SubscribePulses(heard func(machine.Pulse)) (stop func(), err error) {
+	return b.subscribe(b.cluster.pulse(b.self, "*"), func(msg *nats.Msg) {
+		if p, err := read(msg, decodePulse); err == nil {
+			heard(p)
+		} else {
+			b.count(&b.stats.Malformed)
+			b.log.warn("pulse", "pulse dropped", "subject", msg.Subject, "cause", err)
+		}
+	})
+}
+
+// pulseSizeMax is far above any real pulse. A witness repeats what it gets.
+const pulseSizeMax = 4 << 10
+
+func decodePulse(from node.Name, data []byte) (machine.Pulse, error) {
+	var p versionedPulse
+	if len(data) > pulseSizeMax || json.Unmarshal(data, &p) != nil || p.V < 1 || p.Node != from {
+		return machine.Pulse{}, errors.New("not a pulse of the node in its subject")
+	}
+	return p.Pulse, nil
+}

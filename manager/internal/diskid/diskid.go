@@ -1,0 +1,35 @@
+// Package diskid names a data directory, so that a node is still the same witness after a restart.
+package diskid
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/regent/regent/policy"
+)
+
+const fileName = "witness"
+
+// Of returns the ID of a directory that this process has locked. A copy of the directory has another ID, unless its
+// whole disk was cloned. If the ID can't be kept, each process has a new one. That is safe, but slow after a power cut.
+func Of(dir string) policy.DiskID {
+	path := filepath.Join(dir, fileName)
+	seed, err := os.ReadFile(path)
+	if err != nil || len(seed) == 0 {
+		seed = []byte(rand.Text() + "\n")
+		keep(path, seed)
+	}
+	sum := sha256.Sum256(fmt.Append(seed, inode(path)))
+	return policy.DiskID(fmt.Sprintf("%x", sum[:6]))
+}
+
+// keep writes a small file. Its sync also stores the name of a new file, on the usual file systems.
+func keep(path string, text []byte) {
+	if file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600); err == nil {
+		_, _ = file.Write(text)
+		_, _ = file.Sync(), file.Close()
+	}
+}

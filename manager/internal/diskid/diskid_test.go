@@ -1,0 +1,26 @@
+//go:build unix
+
+package diskid
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestIDStaysWithItsDirectory(t *testing.T) {
+	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
+	id := Of(dir)
+	if again := Of(dir); again != id {
+		t.Errorf("%s, and after a restart %s", id, again)
+	}
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if Of(copied) == id {
+		t.Error("a copy of the directory has the same ID")
+	}
+	if missing := filepath.Join(dir, "missing"); Of(missing) == Of(missing) {
+		t.Error("two processes share an ID that no file keeps")
+	}
+}

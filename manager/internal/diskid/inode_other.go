@@ -1,0 +1,5 @@
+//go:build !unix
+
+package diskid
+
+func inode(string) uint64 { return 0 }

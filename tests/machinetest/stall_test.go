@@ -1,0 +1,185 @@
+package machinetest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// runningOnN1 returns a cluster at rest, with an empty trace.
+func runningOnN1(t *testing.T, voters int, before ...func(*cluster)) *cluster {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2", "n3"))))
+	c.conf = func(cfg *machine.Config) { cfg.Voters = cfg.FirstBoot[:voters] }
+	for _, change := range before {
+		change(c)
+	}
+	c.bootAll()
+	c.wantOn("n1")
+	c.trace.Reset()
+	return c
+}
+
+func (c *cluster) stall(d time.Duration) {
+	c.stalled = true
+	c.run(d)
+}
+
+func (c *cluster) thaw(d time.Duration) {
+	c.stalled = false
+	c.run(d)
+}
+
+func (c *cluster) wantTracedTimes(times int, text string) {
+	c.t.Helper()
+	if got := strings.Count(c.trace.String(), text); got != times {
+		c.failWithTrace(fmt.Sprintf("%q is traced %d times, want %d", text, got, times))
+	}
+}
+
+func TestAppOutlastsAStall(t *testing.T) {
+	for _, voters := range []int{0, 1, 3} {
+		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			c := runningOnN1(t, voters)
+			c.stall(time.Minute)
+			for _, n := range c.nodes {
+				st := n.m.Status()
+				doc := st.Document("c", status.Quorum{OK: true}, nil)
+				want := "the store has not answered for 59 s. Apps run on for another 12 s, but nothing can start or move"
+				if v := doc.Check(); v.Level != status.Degraded || !strings.Contains(v.Reasons[0], want) {
+					t.Errorf("%s says %+v", n.name, v)
+				}
+			}
+			c.thaw(time.Minute)
+			c.wantTracedTimes(1, "store_stalled at n1 (the store has not answered for 59.")
+			c.wantTracedTimes(1, "\n")
+			if stall := c.node("n1").m.Status().Stall; stall != nil {
+				t.Errorf("after the stall: %+v", stall)
+			}
+		})
+	}
+}
+
+func TestStallNeedsAMajorityOfThePanel(t *testing.T) {
+	c := runningOnN1(t, 0)
+	c.node("n3").kill()
+	c.run(2 * time.Second)
+	c.stall(time.Minute)
+	c.wantOn("n1")
+	c.thaw(5 * time.Second)
+	c.node("n2").kill()
+	c.run(2 * time.Second)
+	c.stall(3 * time.Second)
+	c.wantCopies(0)
+}
+
+func TestFaultsDuringAStall(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault     func(*cluster)
+		cause, on string
+	}{
+		"it outlasts the limit": {func(c *cluster) { c.run(time.Minute) }, "the lease ran out: disk: the store has not answered for 1m12.", "n1"},
+		"a voter dies":          {func(c *cluster) { c.node("n3").kill() }, "disk and network: the store has not answered for 22.", "n1"},
+		"the owner is cut off":  {func(c *cluster) { c.node("n1").cut = true }, "n1 fenced at n1 (the lease ran out: network:", "n2"},
+		"the owner dies":        {func(c *cluster) { c.node("n1").kill() }, "n1@h fell silent", "n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := runningOnN1(t, 3)
+			c.stall(20 * time.Second)
+			test.fault(c)
+			c.run(5 * time.Second)
+			c.wantCopies(0)
+			c.wantTraced(test.cause)
+			c.thaw(c.lease.TTL)
+			c.wantOn(test.on)
+		})
+	}
+}
+
+func TestStarvedNodeNamesTheShortage(t *testing.T) {
+	c := runningOnN1(t, 0, func(c *cluster) {
+		c.conf = func(cfg *machine.Config) { cfg.Shortage = func() policy.Shortage { return policy.ShortOfMemory } }
+	})
+	c.node("n1").frozen = true
+	c.run(2800 * time.Millisecond)
+	c.node("n1").frozen = false
+	c.run(time.Second)
+	c.wantTraced("the lease ran out: memory: the node stood still for 2.")
+}
+
+// Each of these waits would be a minute longer if a node could not tell that nobody lives on pulses.
+func TestWitnessesDelayNothing(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault  func(*cluster)
+		within time.Duration
+		on     string
+	}{
+		"a machine is lost":  {func(c *cluster) { c.node("n1").kill() }, 3 * time.Second, "n2"},
+		"the bucket is lost": {func(c *cluster) { c.loseTheBucket() }, 6 * time.Second, "n1"},
+		"the bucket and the owner are lost": {func(c *cluster) {
+			c.node("n1").kill()
+			c.loseTheBucket()
+		}, 6 * time.Second, "n2"},
+		"a recovery leaves one voter": {func(c *cluster) {
+			c.node("n1").kill()
+			c.node("n2").kill()
+			c.stall(10 * time.Second)
+			c.stalled, c.identity = false, "recovered"
+			c.node("n3").step(machine.VotersChanged{Voters: groupsOf([]string{"n3"})[0]})
+			c.node("n3").snapshot()
+		}, 6 * time.Second, "n3"},
+		"one machine returns from a power cut": {func(c *cluster) {
+			c.powerOff()
+			c.node("n3").host.BootID = "next"
+			c.node("n3").boot()
+		}, 3500 * time.Millisecond, "n3"},
+		"the owner and its record are lost": {func(c *cluster) {
+			c.node("n1").kill()
+			c.rev++
+			c.put(policy.Record{Key: policy.NodeKey("n1@h"), Damaged: "garbage"})
+		}, 3500 * time.Millisecond, "n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := runningOnN1(t, 3)
+			test.fault(c)
+			c.run(test.within)
+			c.wantOn(test.on)
+			c.wantTracedTimes(1, "START")
+		})
+	}
+}
+
+// n1 and n2 hear each other, but neither the new bucket nor n3.
+func TestNewBucketWaitsForUnheardPulses(t *testing.T) {
+	c := runningOnN1(t, 3)
+	n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+	n3.kill()
+	c.run(5 * time.Second)
+	n1.storeless, n2.storeless, n1.deafTo, n2.deafTo = true, true, n3, n3
+	c.loseTheBucket()
+	n3.boot()
+	c.run(time.Minute)
+	c.wantOn("n1")
+	c.run(time.Minute)
+	c.wantOn("n3")
+}
+
+func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
+	c := runningOnN1(t, 3, func(c *cluster) { c.node("n3").old = true })
+	witnesses := func() string { return c.records[policy.NodeKey("n1@h")].Node.Witnesses }
+	if witnesses() != "" {
+		t.Errorf("witnesses beside an older node: %s", witnesses())
+	}
+	c.stall(3 * time.Second)
+	c.wantTraced("this node had no witnesses")
+	c.thaw(time.Second)
+	c.node("n3").old = false
+	c.node("n3").reboot()
+	if want := "disk-n1-0 disk-n2-0 disk-n3-0"; witnesses() != want {
+		t.Errorf("witnesses after the upgrade: %q, want %q", witnesses(), want)
+	}
+}

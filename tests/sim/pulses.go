@@ -41,9 +41,13 @@ func (w *World) sendPulse(a *simNode, act machine.SendPulse) {
 // they live on pulses. Often another fault strikes meanwhile.
 func (w *World) strikeStall(a *simNode) {
 	d := w.faulty.upTo(2*w.Knobs.leaseMax() + a.lease.Grace)
-	if w.faulty.happens(0.4) {
+	switch {
+	case w.round.every[faultBucket] > 0 && w.faulty.happens(0.1):
+		w.loseBucketApart(a)
+		return
+	case w.faulty.happens(0.4):
 		w.round.outage = max(w.round.outage, w.now+d)
-	} else {
+	default:
 		w.cutStore(a, w.faulty.happens(0.7), true, true)
 		w.after(d, func() { w.joinStore(a) })
 	}
@@ -52,6 +56,24 @@ func (w *World) strikeStall(a *simNode) {
 		if w.round.number == number && w.round.every[next] > 0 {
 			w.strike(next)
 		}
+	})
+}
+
+// loseBucketApart cuts a node off, until the others no longer name it as a witness. Then only that node sees a new bucket.
+func (w *World) loseBucketApart(a *simNode) {
+	for _, o := range w.nodes {
+		a.cut[o.index], o.cut[a.index] = true, true
+	}
+	number := w.round.number
+	w.after(2*w.Knobs.leaseMax(), func() {
+		if w.round.number != number {
+			return
+		}
+		for _, o := range w.nodes {
+			w.cutStore(o, o != a, o != a, o != a)
+		}
+		w.strikeBucket()
+		w.after(2*w.Knobs.leaseMax()+a.lease.Grace, w.healNet)
 	})
 }
 
@@ -83,6 +105,9 @@ func (w *World) strikeTwin() {
 		if unheard := pick(w.faulty, first, twin, nil); unheard != nil && unheard != o {
 			o.cut[unheard.index], unheard.cut[o.index] = true, true
 		}
+	}
+	if w.faulty.happens(0.5) { // the real node lives on pulses
+		w.cutStore(first, true, true, true)
 	}
 	twin.held = false
 	w.boot(twin)

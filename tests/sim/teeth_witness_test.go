@@ -27,7 +27,7 @@ var witnessTeeth = []tooth{
 		{inMachine + "witness.go", "rec.HasWitness(m.cfg.Disk) && ", ""},
 	}},
 	{name: "pulse: a twin counts as the witness", by: `I[1489]`, edits: []edit{
-		{inMachine + "witness.go", "rec.HasWitness(m.cfg.Disk) && ", "(rec.HasWitness(m.cfg.Disk) || mb == m.self && m.self.lastHeardAt == 0) && "},
+		{inMachine + "witness.go", "rec.HasWitness(m.cfg.Disk) && ", "(rec.HasWitness(m.cfg.Disk) || mb == m.self) && "},
 	}},
 	{name: "pulse: nobody waits for pulses in a lost bucket", by: `I1`, edits: []edit{
 		{inMachine + "witness.go", "if 2*calm >= len(panel) ||", "if calm >= 0 ||"},

@@ -1,0 +1,56 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// The owner can't write to the store, and lives on pulses. Then a node of 0.1.0 boots, which can write.
+func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
+	t.Parallel()
+	const lease, owner, allowed, denied = 6 * time.Second, "node3@lxw", `deny: "none"`, `deny: "$KV.>"`
+	server := rig.StartServer(t, rig.JetStream+`authorization { users: [
+		{user: owner, password: x, permissions: {publish: {`+allowed+`}}}, {user: other, password: x}
+	] }`)
+	s := newSite(t, rig.Regent(t), 0, 3)
+	s.Write("cluster.yaml", strings.Replace(s.Read("cluster.yaml"), rig.LongLease, "lease: "+lease.String()+"\nkv_outage: 1s\n", 1))
+	s.flags = []string{"--server", server.URL("owner:x"), "--new-cluster"}
+	s.boot(owner)
+	epoch := s.awaitRun(owner, 0)
+	s.flags = []string{"--server", server.URL("other:x")}
+	s.boot("node2@lxw")
+	awaitWitnesses := func(want bool) {
+		js, err := jetstream.New(rig.Connect(t, server.URL("other:x")))
+		rig.Check(t, err)
+		rig.AwaitSeeing(t, "the owner changes its witnesses", func() (string, bool) {
+			bucket, err := js.KeyValue(t.Context(), "regent_default")
+			rig.Check(t, err)
+			entry, err := bucket.Get(t.Context(), policy.NodeKey(owner).String())
+			rig.Check(t, err)
+			return string(entry.Value()), strings.Contains(string(entry.Value()), `"witnesses"`) == want
+		})
+	}
+	awaitWitnesses(true)
+	time.Sleep(lease / 2) // the owner must have got the acknowledgement, too
+
+	server.Reload(allowed, denied)
+	rig.Await(t, "the owner's renewal is denied", func() bool { return strings.Contains(s.nodes[owner].Stderr(), "forbids") })
+	s.Program = rig.Release(t, rig.Releases[1].Commit)
+	s.boot("node1@lxw")
+	s.nodes["node1@lxw"].Says("node_up")
+	time.Sleep(2 * lease)
+	server.Reload(denied, allowed)
+	awaitWitnesses(false)
+	if runs := s.runs(); len(runs) != 1 || runs[0].epoch != epoch {
+		t.Errorf("web has not kept its process: %v", runs)
+	}
+	s.nodes[owner].Says("store_stalled")
+}

@@ -45,7 +45,10 @@ func stallRows() []row {
 		{name: "stall-60s", what: "the same for 60 s", plan: sharedDisk, do: frozen(stallMax)},
 		{name: "stall-external", what: "the disk of an external NATS stalls for 40 s", plan: external, do: frozen(40 * time.Second)},
 		{name: "stall-external-5s", short: true, what: "the same for 5 s, with a lease of 3 s", plan: brief, do: frozen(5 * time.Second)},
-		{name: "lame-duck-owner", what: "one of three external servers restarts in lame duck mode: the owner's", plan: plan{external: 3}, do: func(r *run) {
+		{name: "lame-duck", what: "the only external server restarts in lame duck mode", plan: plan{external: 1}, do: func(r *run) {
+			r.survives(func() { r.lameDuck(r.servers[0]) })
+		}},
+		{name: "lame-duck-owner", what: "the same for one of three servers: the owner's", plan: plan{external: 3}, do: func(r *run) {
 			r.lameDucks(func(owner int) *server { return r.server(r.serverOf(owner)) })
 		}},
 		{name: "lame-duck-other", what: "the same: another node's", plan: plan{external: 3}, do: func(r *run) {
@@ -156,12 +159,12 @@ func (r *run) duringStall(fault func(owner *member)) {
 	r.recovers()
 }
 
-// recovers demands that the app runs within a lease after the store is back. Its failover timeout is 0.
-// Then all other faults end, and the cluster must settle.
+// recovers demands that the app runs within a lease after the store is back, plus 1 s to claim and start it.
+// Its failover timeout is 0. Then all other faults end, and the cluster must settle.
 func (r *run) recovers() {
 	r.t.Helper()
 	r.storeIsBack()
-	r.settles(r.lease.TTL)
+	r.settles(r.lease.FailoverMax())
 	for i, m := range r.nodes[1:] {
 		if m.away {
 			r.must(m.wait(rig.Patience))

@@ -29,6 +29,7 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -48,6 +49,7 @@ type Node struct {
 	plan     plan
 	id       policy.Nonce // new at each start of a node
 	log      *slog.Logger
+	logQueue *spool.Queue
 	agent    *agent.Agent
 	metrics  *web.Metrics
 	reporter *reporter
@@ -85,7 +87,9 @@ func New(opts Options) (n *Node, err error) {
 	if err := opts.complete(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	n = &Node{opts: opts, id: policy.Nonce(uuid.NewString()), log: opts.Logger.With("self", opts.Name), connected: make(chan struct{})}
+	logQueue := new(spool.Queue)
+	opts.Logger = logQueue.Logger(opts.Logger)
+	n = &Node{logQueue: logQueue, opts: opts, id: policy.Nonce(uuid.NewString()), log: opts.Logger.With("self", opts.Name), connected: make(chan struct{})}
 	if n.plan, err = newPlan(&opts); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
@@ -127,6 +131,7 @@ func (n *Node) URL() string {
 // ends, the node stops its apps and closes its session. Other nodes then start the apps after their
 // failover timeout (OTP: init:stop/0).
 func (n *Node) Run(ctx context.Context) Exit {
+	defer n.logQueue.Flush()
 	exit := n.run(ctx)
 	return *cmp.Or(n.exit.Load(), &exit)
 }

@@ -94,7 +94,7 @@ type Options struct {
 	Shared bool
 
 	Version string
-	Logger  *slog.Logger // nil: the node logs nothing, not even warnings
+	Logger  *slog.Logger // nil: the node logs nothing, not even warnings. If it blocks, the node runs on, and may drop lines
 	// Output is called with every line that an app's process prints. Calls for different apps may
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)

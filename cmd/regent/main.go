@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/foreground"
+	"github.com/regent/regent/manager/run/spool"
 )
 
 func main() {
@@ -34,5 +35,8 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errOut io.Write
 		w.stop()
 		w.target.suggestNode(ctx, w.args, err)
 	}
-	return report(errOut, err)
+	if stderr, ok := root.ErrOrStderr().(*spool.Writer); ok {
+		defer stderr.Flush()
+	}
+	return report(root.ErrOrStderr(), err)
 }

@@ -147,7 +147,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	hangups, stopCatching := catchHangups()
 	defer stopCatching()
 	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
-	if err := cmp.Or(f.parse(cmd.OutOrStdout(), cmd.ErrOrStderr()), err); err != nil {
+	if err := cmp.Or(f.parse(cmd.OutOrStdout(), outliveOutput(cmd)), err); err != nil {
 		return usage("node", "%w", err)
 	}
 	if err := f.loadConfig(ctx, hosts); errors.Is(err, errInterrupted) {
@@ -296,9 +296,9 @@ func (f *nodeFlags) logger(w io.Writer) (*slog.Logger, error) {
 	case !ok:
 		return nil, fmt.Errorf("--log-level %q: expected debug, info, warn or error", f.logLevel)
 	case f.logFormat == "json":
-		return slog.New(slog.NewJSONHandler(w, options)), nil
+		return newLogger(w, slog.NewJSONHandler, options), nil
 	}
-	return slog.New(slog.NewTextHandler(w, options)), nil
+	return newLogger(w, slog.NewTextHandler, options), nil
 }
 
 // hostList reads NAME=ADDR from REGENT_HOSTS and --host. The flags come last, so they win.

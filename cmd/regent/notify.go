@@ -65,6 +65,7 @@ By default, these events are sent:
 }
 
 func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) {
+	stderr := outliveOutput(cmd)
 	if err := cmp.Or(f.chooseReceiver(command), f.chooseEvents(), checkFlag("--app", f.Filter.App, policy.ParseApp)); err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 		return printf(cmd, "the receiver has taken the test event\n")
 	}
 	f.Name = cmp.Or(f.Name, fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, f.Filter.Types, f.Filter.App}))))
-	f.Self, f.Logger = policy.Nonce(uuid.NewString()), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	f.Self, f.Logger = policy.Nonce(uuid.NewString()), newLogger(stderr, slog.NewTextHandler, nil)
 	ctx, stop := context.WithCancelCause(cmd.Context())
 	defer stop(nil)
 	var c *client

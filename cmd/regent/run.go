@@ -145,6 +145,7 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 
 func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	began := time.Now()
+	outliveOutput(cmd)
 	onLost, err := f.check(cmd, args)
 	if err != nil {
 		return err
@@ -244,8 +245,7 @@ func (f *runFlags) passSignals(command *foreground.Command, stop context.CancelC
 			signal.Notify(signals, s)
 		}
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed standard error must not end the candidate
-	if f.command.Context().Err() != nil {                   // a signal came even earlier
+	if f.command.Context().Err() != nil { // a signal came even earlier
 		signals <- syscall.SIGTERM
 	}
 	var last atomic.Int32

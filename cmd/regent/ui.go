@@ -115,7 +115,7 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	defer cancel()
 	page := web.NewPage(l, "To get a new link, press Enter in the terminal where regent ui runs.")
 	defer page.Close()
-	defer web.Serve(l, page, slog.New(slog.NewTextHandler(f.command.ErrOrStderr(), nil)))()
+	defer web.Serve(l, page, newLogger(outliveOutput(f.command), slog.NewTextHandler, nil))()
 	visitor := web.Visitor{
 		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: remote.NewWatcher(c.remote()),
 		Role: func() (access.Role, error) { return c.role(), nil },

@@ -28,7 +28,7 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 	if checks.Health.Notify {
 		call.setenv("WATCHDOG_USEC", fmt.Sprint(checks.Health.Interval.Microseconds()))
 	}
-	commands := &execChecks{runner: r, start: s, login: login, id: id, busy: make(chan struct{}, 1)}
+	commands := &execChecks{runner: r, instance: i.Ending(), start: s, login: login, id: id, busy: make(chan struct{}, 1)}
 	probe := func(c policy.Check, message string) run.Probe {
 		switch {
 		case c.Notify:
@@ -55,10 +55,11 @@ func (c *execCall) setenv(name, value string) {
 // check's process group like an app's, so the check is killed if the node dies. A check has the same
 // resource limits as the app, but in a separate cgroup, so a busy app can't starve it.
 type execChecks struct {
-	runner *Runner
-	start  run.Start
-	login  NATS
-	id     identity
+	runner   *Runner
+	instance context.Context // ends when the instance is stopped or killed
+	start    run.Start
+	login    NATS
+	id       identity
 
 	busy    chan struct{} // holds a value until the last check's processes are gone
 	last    atomic.Pointer[child]
@@ -99,7 +100,9 @@ func (e *execChecks) awaitLast(i *run.Instance) {
 func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	r := e.runner
 	e.running.Store(true) // the program may be on a disk that hangs
-	call, err := Command{Args: args, Env: r.Command.Env, Dir: r.Command.Dir}.resolve(e.start, e.login, e.id)
+	call, err := unlessEnded(e.instance, func() (execCall, error) {
+		return Command{Args: args, Env: r.Command.Env, Dir: r.Command.Dir}.resolve(e.start, e.login, e.id)
+	})
 	e.running.Store(false)
 	if err != nil {
 		return err
@@ -116,7 +119,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	drain := c.readOutput(func(stream io.Reader, _ bool) { heads <- readHead(stream) })
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
-	if err = r.Groups.Add(c.group); err == nil {
+	if err = r.record(e.instance, c); err == nil {
 		err = r.Limits.apply(c, &call)
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ func beginSplitCheck(t *testing.T) *splitCheck {
 	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() samehost.Cgroup { return cgroup })
 	ctx, cancel := context.WithCancel(t.Context())
 	result := make(chan error, 1)
-	c := &splitCheck{execChecks: &execChecks{runner: &r.Runner, busy: make(chan struct{}, 1)}}
+	c := &splitCheck{execChecks: &execChecks{instance: t.Context(), runner: &r.Runner, busy: make(chan struct{}, 1)}}
 	c.timeOut = func() error { cancel(); return <-result }
 	go func() {
 		result <- c.probe(ctx, []string{"sh", "-c", `setsid sh -c 'echo $PPID $$ >pids; exec sleep 1000' & wait`})

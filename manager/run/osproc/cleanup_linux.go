@@ -21,6 +21,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
 )
 
@@ -126,7 +127,10 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 		options.GroupsFile = c.GroupsFile
 		limit += c.Order.Wait
 	}
-	return samehost.AwaitDisk(limit, func() error { return c.run(s, options) })
+	result := make(chan error, 2)
+	options.Ended = func(err error) { time.AfterFunc(spool.Patience, func() { result <- err }) } // the disk may hang
+	go func() { result <- samehost.AwaitDisk(limit, func() error { return c.run(s, options) }) }()
+	return <-result
 }
 
 func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
@@ -184,6 +188,12 @@ func cleanupMain() {
 		samehost.AdoptOrphans()
 		err = job.run()
 	}
+	result := samehost.CleanupResultMark
+	if err != nil {
+		result += err.Error()
+	}
+	_ = unix.Send(samehost.SocketFD, []byte(result), unix.MSG_DONTWAIT)
+	_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
 	_ = file.Finish(err) // the parent notices if the file is still there
 	syscall.Exit(0)      // with the race detector, os.Exit pauses for a second
 }
@@ -204,7 +214,8 @@ func (j *cleanupJob) run() error {
 		if err == nil && f.Status != 0 {
 			err = cmp.Or(context.Cause(ctx), fmt.Errorf("ended with status %d", f.Status))
 		}
-		_ = unix.Send(samehost.SocketFD, []byte(f.Output[:min(len(f.Output), lineMax)]), unix.MSG_DONTWAIT) // the parent may be dead
+		output := strings.ReplaceAll(f.Output[:min(len(f.Output), lineMax)], samehost.CleanupResultMark, "")
+		_ = unix.Send(samehost.SocketFD, []byte(output), unix.MSG_DONTWAIT) // the parent may be dead
 		words := strings.FieldsFunc(f.Output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 		if text := []rune(strings.Join(words, " ")); err != nil && len(text) > 0 {
 			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))

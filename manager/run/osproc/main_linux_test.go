@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/spool"
 )
 
 // mark is an environment variable of every process that a test starts. TestMain uses it to find leaked
@@ -29,7 +30,8 @@ func TestMain(m *testing.M) {
 	}
 	value := strconv.Itoa(os.Getpid())
 	_ = os.Setenv(mark, value)
-	drainMax = time.Minute // never cut the output short, because tests read it as soon as an instance is done
+	drainMax = time.Minute       // never cut the output short, because tests read it as soon as an instance is done
+	spool.Patience = time.Minute // the same for files
 	code := m.Run()
 	if left := marked(mark + "=" + value); len(left) > 0 {
 		fmt.Fprintln(os.Stderr, "processes left behind:", left)

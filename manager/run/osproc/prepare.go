@@ -3,8 +3,10 @@ package osproc
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
 // preparation has the parts of a start that don't need the right to run the app. Each part may be missing.
@@ -29,7 +31,7 @@ func (r *Runner) Prepare(ctx context.Context, s run.Start) {
 		return
 	}
 	p.helper.group.App = s.App
-	if r.record(p.helper) == nil && r.prepareLogin(ctx, s, p) == nil {
+	if r.record(ctx, p.helper) == nil && r.prepareLogin(ctx, s, p) == nil {
 		select {
 		case handOver <- p:
 			return
@@ -57,7 +59,7 @@ func (r *Runner) prepareLogin(ctx context.Context, s run.Start, p *preparation) 
 	if p.hasLogin {
 		return nil
 	}
-	if p.id, err = r.Command.User.lookup(); err != nil {
+	if p.id, err = unlessEnded(ctx, r.Command.User.lookup); err != nil {
 		return fmt.Errorf("app %q can't start on this node: %w", s.App, err)
 	}
 	if r.NATS != nil {
@@ -67,12 +69,23 @@ func (r *Runner) prepareLogin(ctx context.Context, s run.Start, p *preparation) 
 	return err
 }
 
-// record adds a child's group to Groups, unless that is done already.
-func (r *Runner) record(c *child) (err error) {
-	if !c.recorded {
-		err = r.Groups.Add(c.group)
-		c.recorded = err == nil
+// record adds a child's group to Groups, unless that is done already. It gives up when ctx ends.
+func (r *Runner) record(ctx context.Context, c *child) error {
+	if c.recorded {
+		return nil
 	}
+	group, added := c.group, false
+	add := func() error {
+		err := r.Groups.Add(group)
+		added = err == nil
+		return err
+	}
+	err := samehost.AwaitDiskOrUndo(ctx, math.MaxInt64, add, func() {
+		if added {
+			r.Groups.Remove(group)
+		}
+	})
+	c.recorded = err == nil
 	return err
 }
 

@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"strings"
@@ -90,7 +91,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := r.prepareLogin(i.Ending(), s, p); err != nil {
 		return run.Result{}, err
 	}
-	call, err := r.Command.resolve(s, p.login.NATS, p.id)
+	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.resolve(s, p.login.NATS, p.id) })
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -172,7 +173,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 // startCommand records the child's group, and only then lets the child execute the command.
 func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
-	if err := cmp.Or(r.record(c), i.Ending().Err()); err != nil {
+	if err := cmp.Or(r.record(i.Ending(), c), i.Ending().Err()); err != nil {
 		return err
 	}
 	if err := r.Limits.apply(c, &call); err != nil {
@@ -207,6 +208,15 @@ func awaitTurn(i *run.Instance) error {
 	return nil
 }
 
+// unlessEnded returns the result of read(), or gives up when ctx ends. A kill must not wait for a disk that hangs.
+func unlessEnded[T any](ctx context.Context, read func() (T, error)) (none T, _ error) {
+	var result T
+	if err := samehost.AwaitDiskOrUndo(ctx, math.MaxInt64, func() (err error) { result, err = read(); return err }, func() {}); err != nil {
+		return none, err
+	}
+	return result, nil
+}
+
 // loginFiles is the NATS login of one instance on the disk.
 type loginFiles struct {
 	NATS
@@ -219,9 +229,7 @@ type loginFiles struct {
 const filesMax = 5 * time.Second
 
 // removeFiles removes a directory of an instance. If that fails, the node removes it at its next start.
-func removeFiles(dir string) {
-	_ = samehost.AwaitDisk(samehost.RemovalMax, func() error { return os.RemoveAll(dir) })
-}
+func removeFiles(dir string) { samehost.Tidying.Do(func() { _ = os.RemoveAll(dir) }) }
 
 // writeLogin writes the NATS login files of an instance. It gives up after filesMax, or when ctx ends.
 func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {

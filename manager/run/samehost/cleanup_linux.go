@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -39,6 +40,9 @@ const (
 	CleanupProcess        = "regent-cleanup"
 	CleanupVariable       = "REGENT_CLEANUP_FILE"
 	CleanupGroupsVariable = "REGENT_CLEANUP_GROUPS"
+
+	// CleanupResultMark stands between the command's output and the error, if any, on the socket of regent-cleanup.
+	CleanupResultMark = "\x00"
 
 	failedRun = "failed"
 )
@@ -107,6 +111,7 @@ func (f CleanupFile) Finish(failure error) error {
 type CleanupOptions struct {
 	GroupsFile string            // if set, regent-cleanup first waits for the apps in CleanupOrder.After
 	Started    func()            // called when regent-cleanup has started
+	Ended      func(error)       // gets the result before regent-cleanup writes it to the disk
 	Output     func(line string) // gets each line that the command has printed
 }
 
@@ -143,12 +148,24 @@ func (f CleanupFile) runProcess(locked *os.File, options CleanupOptions) error {
 	if options.Started != nil {
 		options.Started()
 	}
-	_, err = process.Wait()
-	_ = unix.Shutdown(int(socket.Fd()), unix.SHUT_RD) // another process may have inherited the other end
-	for lines := bufio.NewScanner(socket); options.Output != nil && lines.Scan(); {
+	ended := make(chan error)
+	go func() {
+		_, err := process.Wait()
+		_ = unix.Shutdown(int(socket.Fd()), unix.SHUT_RD) // another process may have inherited the other end
+		ended <- err
+	}()
+	report, _ := io.ReadAll(socket)
+	output, failure, hasResult := strings.Cut(string(report), CleanupResultMark)
+	for lines := bufio.NewScanner(strings.NewReader(output)); options.Output != nil && lines.Scan(); {
 		options.Output(lines.Text())
 	}
-	return err
+	if failure != "" {
+		err = errors.New(failure)
+	}
+	if hasResult && options.Ended != nil {
+		options.Ended(err)
+	}
+	return <-ended
 }
 
 // AwaitEnd waits until these apps of a run have no process and no pending cleanup, or until the limit

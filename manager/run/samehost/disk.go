@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/regent/regent/manager/run/spool"
 )
 
 // ErrDiskHangs means that a write to the data directory did not finish in time.
 var ErrDiskHangs = errors.New("the disk of the data directory does not answer")
 
-// RemovalMax is how long the end of an instance waits for each write that only tidies up.
-const RemovalMax = 2 * time.Second
+// Tidying runs the writes that only tidy up after an instance. The end of the instance must not wait for
+// them: the node is killed if it can't confirm that end in time.
+var Tidying spool.Queue
 
 // AwaitDisk returns the result of write(), or ErrDiskHangs after the limit. The write then continues in
 // the background. So a node whose disk hangs can still pass a crashed app on to another node.

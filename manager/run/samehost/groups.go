@@ -9,6 +9,7 @@ package samehost
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -132,7 +133,7 @@ func (g *Groups) MarkLocalApps() { g.marksLocal = true }
 // Add records a group. Its command may be executed only after Add has returned nil. Add does not
 // call fsync, because the file matters only until the next boot.
 func (g *Groups) Add(group Group) error {
-	return AwaitDisk(5*time.Second, func() error { return g.add(group) })
+	return AwaitDiskOrUndo(context.Background(), 5*time.Second, func() error { return g.add(group) }, func() { g.remove(group) })
 }
 
 func (g *Groups) add(group Group) error {
@@ -148,9 +149,7 @@ func (g *Groups) add(group Group) error {
 
 // Remove records that a group is confirmed gone. If the write fails, the next Add or Remove repeats
 // it. Otherwise the group's number could later mean somebody else's processes.
-func (g *Groups) Remove(group Group) {
-	_ = AwaitDisk(RemovalMax, func() error { g.remove(group); return nil })
-}
+func (g *Groups) Remove(group Group) { Tidying.Do(func() { g.remove(group) }) }
 
 func (g *Groups) remove(group Group) {
 	group.Local = group.Local && g.marksLocal
@@ -171,6 +170,7 @@ func (g *Groups) remove(group Group) {
 
 // Close closes the file, but does not remove it.
 func (g *Groups) Close() error {
+	Tidying.Flush()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.file.Close()

@@ -62,6 +62,7 @@ func TestGroupsFileStaysSmall(t *testing.T) {
 		}
 		g.Remove(group)
 	}
+	Tidying.Flush()
 	info, err := os.Stat(g.Path())
 	if err != nil || info.Size() > 2*compactAbove {
 		t.Errorf("size %d, %v", info.Size(), err)

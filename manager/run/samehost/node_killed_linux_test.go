@@ -334,6 +334,7 @@ func TestEndedGroupIsUnlistedOnceDiskHasSpace(t *testing.T) {
 	}
 	g.file = full
 	g.Remove(ended)
+	Tidying.Flush()
 	if err := g.Add(next); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("Add on a full disk: %v", err)
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy/proof"
 )
 
@@ -56,7 +57,8 @@ func Main(connect Connect) {
 	debug.SetGCPercent(30)
 	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected
 
-	w := &warden{log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("warden of", parent)}
+	var logQueue spool.Queue
+	w := &warden{log: logQueue.Logger(slog.New(slog.NewTextHandler(os.Stderr, nil))).With("warden of", parent)}
 	err := w.open(parent)
 	if err == nil && w.awaitFailure(connect) {
 		wait := w.turnOffWhenGone()
@@ -64,11 +66,13 @@ func Main(connect Connect) {
 		err = w.killAndCertify()
 		wait()
 	}
+	code := 0
 	if err != nil {
 		w.log.Error("the warden has failed", "err", err)
-		os.Exit(1)
+		code = 1
 	}
-	os.Exit(0)
+	logQueue.Flush()
+	os.Exit(code)
 }
 
 type warden struct {
@@ -201,8 +205,8 @@ func (w *warden) apply(u update) {
 	w.unsent = w.unsent[n:]
 }
 
-// limitOwnLife makes the kernel kill this warden if its last work hangs, for example on a disk or on a log
-// that nobody reads. The limit begins when the watchdog is off: an earlier end could reset the machine.
+// limitOwnLife makes the kernel kill this warden if its last work hangs, for example on a disk.
+// The limit begins when the watchdog is off: an earlier end could reset the machine.
 func (w *warden) limitOwnLife(awaitWatchdogOff func()) {
 	// The warden may wait for four things in a row: the node, the apps, their cleanups and the store.
 	limit := max(4*w.known.Patience(), startMax)

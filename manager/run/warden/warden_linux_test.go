@@ -30,6 +30,9 @@ const nodeRole = "WARDEN_TEST_AGENT"
 // nodeLease is the environment variable that gives the node another lease.
 const nodeLease = "WARDEN_TEST_LEASE"
 
+// nodeLogStuck is the environment variable that makes the warden's standard error a full pipe.
+const nodeLogStuck = "WARDEN_TEST_LOG_STUCK"
+
 // testID returns an ID that is unique to the process, because the ID becomes the name of a cgroup.
 func testID(pid int) policy.Nonce { return policy.Nonce(fmt.Sprint("test-", pid)) }
 
@@ -65,9 +68,16 @@ func actAsNode(dir string) {
 	must(err)
 	lease, err := time.ParseDuration(cmp.Or(os.Getenv(nodeLease), "10s"))
 	must(err)
+	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	if path := filepath.Join(dir, "log"); os.Getenv(nodeLogStuck) != "" {
+		must(syscall.Mkfifo(path, 0o600))
+		os.Stderr, err = os.OpenFile(path, os.O_RDWR, 0) // so the pipe keeps a reader
+		must(errors.Join(err, os.Stderr.SetWriteDeadline(time.Now().Add(time.Second))))
+		_, _ = os.Stderr.Write(make([]byte, 2<<20))
+	}
 	c, err := Start(Options{
 		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: lease}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
-		Groups: groups, Renew: 10 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
+		Groups: groups, Renew: 10 * time.Second, Late: 100 * time.Millisecond, Log: log, Required: true,
 	})
 	must(err)
 	app := exec.Command("sh", "-c", "sleep 1000 & wait")
@@ -190,6 +200,15 @@ func (a *testNode) ends() {
 
 func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
 	a := startNode(t)
+	if err := a.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	a.ends()
+}
+
+func TestWardenCertifiesAlthoughNobodyReadsItsLog(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, nodeLogStuck+"=yes")
 	if err := a.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

@@ -6,11 +6,13 @@
 //
 // # What is modelled
 //
-// There are five models. They share the explorer in this package.
+// These models share the explorer in this package.
 //
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
 //     node processes stand still or die, and each node knows only what it read last. The model
 //     shows why nobody can expire a session before its node has killed the app.
+//   - Package witness has two models of a lease that outlasts a stalled store. One has the pulses, and witnesses
+//     that change and restart. The other has the wait after the loss of a bucket or of a session record.
 //   - Package ownership has up to three nodes and one app. It has the rows of
 //     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, proofs of death by
 //     the warden, nodes that end and come back.
@@ -42,7 +44,7 @@
 // model.
 //
 // The ownership model has no clock. The deadline of a session may pass at any moment,
-// and others may expire the session only afterwards. The lease model shows that this
+// and others may expire the session only afterwards. The lease and witness models show that this
 // order always holds.
 //
 // Revisions are not numbers. A write is accepted only if its record was not written
@@ -59,7 +61,8 @@
 //   - The number of nodes, faults, slow requests and commands is bounded.
 //   - Each node has at most one request that it has given up, and one former node process whose
 //     end is not proved yet.
-//   - There is one app, or one group. The store loses nothing, and no two nodes have the same name.
+//   - There is one app, or one group. No two nodes have the same name.
+//   - The store loses nothing, except in package witness. There, the panel never changes.
 //
 // The simulation in tests/sim has larger clusters, several apps and a store that loses
 // data.

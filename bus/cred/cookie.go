@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -21,6 +22,8 @@ var (
 	ErrCookieWeak     = errors.New("this cookie may be easy to guess")
 	ErrCookieEmpty    = errors.New("empty cookie")
 )
+
+var errMode = errors.New("expected 0400 or 0600")
 
 const (
 	cookieDistinctMin = 8    // least number of different characters in a random cookie
@@ -48,10 +51,35 @@ func NewCookie(value string, insecure bool) (Cookie, error) {
 		return Cookie{}, ErrCookieEmpty
 	case len(value) > cookieBytesMax:
 		return Cookie{}, fmt.Errorf("cookie longer than %d bytes", cookieBytesMax)
+	case !insecure && flaw(value) != "":
+		return Cookie{}, fmt.Errorf("the cookie has %s, and so is another cookie. Remove that. "+
+			"If a cluster already runs with exactly this text, keep it, and start the nodes with --insecure-cookie", flaw(value))
 	case !insecure && !looksRandom(value) && !madeByFirstRelease(value):
 		return Cookie{}, fmt.Errorf("%w: this version of \"regent cookie init\" did not make it", ErrCookieWeak)
 	}
 	return Cookie{value: func() string { return value }}, nil
+}
+
+// Flaw names what copying or an editor may have added to the cookie, or returns "". The addition stays
+// a part of the cookie, because a cluster may have derived its keys from that text.
+func (c Cookie) Flaw() string { return flaw(c.value()) }
+
+func flaw(value string) string {
+	switch {
+	case strings.Contains(value, "\x00"):
+		return "zero bytes (it is saved as UTF-16, not as UTF-8)"
+	case strings.HasPrefix(value, "\ufeff"):
+		return "a byte order mark (BOM) at its start"
+	case strings.TrimSpace(value) != value:
+		return "white space at its start or end"
+	case strings.ContainsAny(value, "\r\n"):
+		return "more than one line"
+	case strings.ContainsFunc(value, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Cf) }):
+		return "an invisible character"
+	case strings.Trim(value, `"'“”‘’`) != value:
+		return "quotes around it"
+	}
+	return ""
 }
 
 // looksRandom reports whether a cookie has the form of a generated one. It also requires several
@@ -136,7 +164,9 @@ func readSecret(path string) ([]byte, error) {
 	case ownedByOtherUser(info):
 		return nil, fmt.Errorf("%w: it belongs to another user. If it is yours, run: chown %d %s", ErrCookieReadable, os.Geteuid(), path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
-		return nil, fmt.Errorf("%w: mode is %04o, expected 0400 or 0600", ErrCookieReadable, info.Mode().Perm())
+		if err := checkGroup(f, info); err != nil {
+			return nil, fmt.Errorf("%w: mode is %04o, %w", ErrCookieReadable, info.Mode().Perm(), err)
+		}
 	}
 	return io.ReadAll(io.LimitReader(f, cookieBytesMax+2))
 }

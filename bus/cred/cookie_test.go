@@ -212,3 +212,28 @@ func TestClustersWithOneCookieShareNoKeys(t *testing.T) {
 		}
 	}
 }
+
+// A cluster may have derived its keys from a cookie with such additions, so they stay a part of it.
+func TestAdditionsToACookieAreNamedAndKept(t *testing.T) {
+	for text, want := range map[string]string{
+		good + " \n":              "white space",
+		good + "\n  \n":           "white space",
+		"\n\t" + good:             "white space",
+		good + "\u00a0":           "white space",
+		good + "\u200b":           "invisible",
+		"\ufeff" + good + "\r\n":  "byte order mark",
+		"\xff\xfer\x00e\x00":      "UTF-16",
+		`"` + good + `"`:          "quotes",
+		good + "\n" + good + "\n": "more than one line",
+	} {
+		if _, err := NewCookie(text, false); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), good) {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+		if c, err := NewCookie(text, true); err != nil || c.value() != strings.TrimRight(text, "\r\n") || !strings.Contains(c.Flaw(), want) {
+			t.Errorf("%q is not kept as it is: %v", text, err)
+		}
+	}
+	if c, err := NewCookie(good+"\r\n\r\n", false); err != nil || c.value() != good || c.Flaw() != "" {
+		t.Errorf("line ends: %v", err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -177,5 +178,23 @@ func TestPrintedLoginIsRedacted(t *testing.T) {
 		if strings.Contains(text, string(seed)) || strings.Contains(text, "eyJ") {
 			t.Errorf("printed %q", text)
 		}
+	}
+}
+
+// Kubernetes mounts each file of a secret as a symbolic link, here with mode 0440.
+func TestLoginInAMountedSecret(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "..data")
+	if err := mustLogin(t, mustDerive(t, good, "default")).Save(data, Access{Server: "tls://a:4222", Embedded: true}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{FileURL, FileCreds, FileCA, FileCert, FileKey} {
+		if err := errors.Join(os.Chmod(filepath.Join(data, name), 0o440), os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a, err := Access{Creds: dir}.WithDir()
+	if _, invalid := a.Checked(); err != nil || invalid != nil || !a.Embedded {
+		t.Errorf("embedded %v, errors %v, %v", a.Embedded, err, invalid)
 	}
 }

@@ -75,6 +75,9 @@ same cookie. The fingerprint also depends on --cluster.`,
 			if err != nil {
 				return cmp.Or(noPath, err)
 			}
+			if flaw := c.Flaw(); flaw != "" {
+				warnf(cmd, "the cookie has %s, which counts as a part of it and changes the fingerprint", flaw)
+			}
 			doc := struct {
 				Schema      int    `json:"schema"`
 				Fingerprint string `json:"fingerprint"`

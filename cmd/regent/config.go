@@ -27,6 +27,7 @@ func newConfig() *cobra.Command {
 }
 
 func newConfigCheck() *cobra.Command {
+	var merge, external bool
 	cmd := &cobra.Command{
 		Use:   "check FILE…",
 		Short: "Find errors in configuration files, and differences between them",
@@ -35,15 +36,18 @@ the files with one another: all nodes of a cluster must have the same distribute
 rules, servers and ports. If a file has no "distributed", only its "rules" are compared.
 Different commands, environments or leases are warnings.
 
+With --merge, the files belong to one node, and are checked as that node merges them.
+
 The last line of the output says which set of defaults the apps use: "rules: erlang" or
 "rules: regent". To see these defaults, run: regent config show FILE
 
 Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check node1.config node2.config node3.config
-  regent config check cluster.yaml --json`,
+  regent config check --merge node1.config apps.config
+  regent config check cluster.yaml --external-nats --json`,
 		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
+			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files, merge, external), nil })
 			if err == nil {
 				err = printResult(cmd, c, c.String())
 			}
@@ -53,6 +57,8 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&merge, "merge", false, "merge the files as a node does, instead of comparing them")
+	cmd.Flags().BoolVar(&external, "external-nats", false, "check for nodes that use an external NATS, and so have no voters")
 	addJSONFlag(cmd)
 	return cmd
 }
@@ -100,16 +106,22 @@ type configCheck struct {
 	Rules    policy.Rules `json:"rules"` // empty if there are errors
 	Findings []finding    `json:"findings"`
 	errors   int
+	external bool // the nodes use an external NATS
 }
 
 // checkConfigs checks each file. Files with distributed apps must agree with the first such file.
-func checkConfigs(files []string) *configCheck {
-	c := &configCheck{Schema: 1, Findings: []finding{}}
+// With merge, all files count as one, which has the name of the first.
+func checkConfigs(files []string, merge, external bool) *configCheck {
+	c := &configCheck{Schema: 1, Findings: []finding{}, external: external}
+	var merged []string
+	if merge {
+		files, merged = files[:1], files[1:]
+	}
 	var first, withRules *config.Config
 	var firstFile, rulesFile string
 	loaded := map[string]*config.Config{}
 	for _, file := range files {
-		cfg, err := manager.LoadConfig(file)
+		cfg, err := manager.LoadConfig(append([]string{file}, merged...)...)
 		if err != nil {
 			c.add(file, false, err)
 			continue
@@ -147,13 +159,14 @@ func checkConfigs(files []string) *configCheck {
 
 // checkSingleFile finds errors in one file that would keep a node from starting.
 func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
-	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 {
+	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 && !c.external {
+		c.add(file, false, err)
+		c.Findings[len(c.Findings)-1].Hint += ". Is the arbiter in another file? Then check with --merge. For an external NATS, check with --external-nats"
+	}
+	if _, err := cfg.PortMap("", nil); err != nil && !c.external {
 		c.add(file, false, err)
 	}
-	if _, err := cfg.PortMap("", nil); err != nil {
-		c.add(file, false, err)
-	}
-	if _, err := cfg.Timing(false); err != nil {
+	if _, err := cfg.Timing(c.external); err != nil {
 		c.add(file, false, err)
 	}
 	if err := manager.CheckSpecs(cfg.Specs); err != nil {
@@ -179,6 +192,9 @@ func (c *configCheck) compareOwn(files []string, loaded map[string]*config.Confi
 
 func (c *configCheck) addDifferences(fileA, fileB string, differences ...config.Difference) {
 	for _, d := range differences {
+		if c.external && d.App == "" && d.What != "rules" {
+			continue // about voters and their addresses
+		}
 		c.add(fileB, false, fmt.Errorf("%s differs: %s has %s, %s has %s", d.Subject(), fileA, d.A, fileB, d.B))
 	}
 }

@@ -15,6 +15,7 @@ var bytesPattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$`)
 func byteCount(dst *policy.Bytes, least policy.Bytes) field {
 	const most policy.Bytes = 1 << 50
 	return bind(dst, "size, such as `512M`", policy.Bytes.String, func(d *decoder, v tree.Value, what string) policy.Bytes {
+		v = d.number(v)
 		m := bytesPattern.FindStringSubmatch(strings.ToUpper(v.Text))
 		if m == nil {
 			d.expected(v, "a size like 512M or 2G for "+what)

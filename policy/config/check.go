@@ -15,6 +15,9 @@ type positions struct {
 
 	mandatory, optional, servers listPositions
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
+
+	hosts       map[string]Position
+	erlangFiles []string
 }
 
 // listPositions says where a list and each of its nodes are.
@@ -44,6 +47,8 @@ func (d *decoder) finish() {
 	d.finishApps(c)
 	d.checkNames(c)
 	d.checkCluster(c)
+	d.checkHosts(c)
+	d.checkStrays(c)
 	d.warnAboutNoEffect(c)
 	d.warnAboutLongerLease(c)
 	d.warnAboutManyCommands(c)
@@ -111,7 +116,7 @@ func (d *decoder) checkNames(c *Config) {
 func (d *decoder) checkCluster(c *Config) {
 	switch {
 	case c.Arbiter == "" && len(c.Servers) == 2:
-		e := twoVotersDiagnostic(c.at.servers.list, c.Servers)
+		e := c.twoVoters(c.at.servers.list, c.Servers)
 		*d.errors.add(e.Position, e.Message) = e
 	case slices.Contains(c.Servers, c.Arbiter):
 		d.errorf(c.at.arbiter, "arbiter %s is also in servers", c.Arbiter)

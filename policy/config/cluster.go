@@ -27,7 +27,7 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	}
 	voters = nodeSet(voters, []node.Name{c.Arbiter})
 	if len(voters) == 2 {
-		return nil, twoVotersDiagnostic(cmp.Or(c.at.arbiter, at), voters)
+		return nil, c.twoVoters(cmp.Or(c.at.arbiter, at), voters)
 	}
 	return voters, nil
 }
@@ -51,11 +51,12 @@ func (c *Config) defaultVoters(self node.Name) []node.Name {
 	return names
 }
 
-func twoVotersDiagnostic(at Position, voters []node.Name) Diagnostic {
+func (c *Config) twoVoters(at Position, voters []node.Name) Diagnostic {
+	arbiter := words("arbiter NODE on a third host with {regent, [{arbiter, NODE}]}", "arbiter: NODE on a third host")(slices.Contains(c.at.erlangFiles, at.File))
 	return Diagnostic{
 		Position: at,
 		Message:  fmt.Sprintf("two voters, %s and %s: if either goes down, all apps stop", voters[0], voters[1]),
-		Hint:     "add arbiter: NODE on a third host, name one or three nodes in servers, or use an external NATS",
+		Hint:     "add " + arbiter + ", name one or three nodes in servers, or use an external NATS",
 	}
 }
 
@@ -77,6 +78,9 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 	usedBy := map[string]node.Name{}
 	for _, n := range nodes {
 		host := cmp.Or(c.Hosts[n.Host()], n.Host())
+		if hostAndPort.MatchString(c.Hosts[n.Host()]) {
+			return nil, Diagnostic{Position: c.at.hosts[n.Host()], Message: "the address of " + n.Host() + " has a port, but hosts takes none", Hint: "set ports in the key addresses or ports"}
+		}
 		machine := host
 		if resolve != nil {
 			var err error

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,6 +21,7 @@ type decoder struct {
 
 	// decoder.finish uses these fields after the last file.
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
+	strays     []stray
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // positions of the elements of App.Included
 
@@ -47,7 +49,17 @@ func (d *decoder) warnf(at Position, format string, args ...any) *Diagnostic {
 }
 
 func (d *decoder) expected(v tree.Value, what string) *Diagnostic {
-	return d.errorf(v.At, "expected %s, found %v", what, v)
+	e := d.errorf(v.At, "expected %s, found %v", what, v)
+	e.Hint = templateHint(v.Text)
+	return e
+}
+
+func (d *decoder) expectedPair(v tree.Value, what string) {
+	if v.Kind != tree.Tuple || v.IsPair() {
+		d.expected(v, what)
+		return
+	}
+	d.errorf(v.At, "expected %s, found a tuple with %d elements, not 2", what, len(v.Items)).Hint = "check where the braces close"
 }
 
 // object reads a mapping with known keys. In errors, the prefix comes before the name of each key.
@@ -96,7 +108,7 @@ func (d *decoder) pairs(v tree.Value, what string) []tree.Pair {
 	default:
 		for _, item := range v.Items {
 			if !item.IsPair() {
-				d.expected(item, "{Key, Value} pairs for "+what)
+				d.expectedPair(item, "{Key, Value} pairs for "+what)
 				return nil
 			}
 			pairs = append(pairs, tree.Pair{Key: item.Items[0], Value: item.Items[1]})
@@ -148,10 +160,10 @@ func (d *decoder) textOrEmpty(v tree.Value, what string) string {
 		d.errorf(v.At, "%s contains a zero byte", what)
 	case v.IsText():
 		return v.Text
-	case v.Raw != "":
-		return v.Raw
 	case v.Kind == tree.Bool:
 		d.expected(v, what).Hint = "put it in quotes"
+	case v.Raw != "":
+		return v.Raw
 	default:
 		d.expected(v, what)
 	}
@@ -181,7 +193,7 @@ func readName[T any](d *decoder, v tree.Value, what string, parse func(string) (
 	s := d.text(v, what)
 	name, err := parse(s)
 	if err != nil && s != "" {
-		d.errorf(v.At, "%v", err)
+		d.errorf(v.At, "%v", err).Hint = templateHint(s)
 	}
 	return name
 }
@@ -220,7 +232,8 @@ func (d *decoder) duration(v tree.Value, what string, unit, least time.Duration)
 	case err != nil && (v.Kind == tree.Int || v.Kind == tree.Float):
 		d.errorf(v.At, "%s has no unit", what).Hint = fmt.Sprintf(example, v.Text)
 	case err != nil:
-		d.expected(v, "a duration like 5s or 200ms for "+what)
+		e := d.expected(v, "a duration like 5s or 200ms for "+what)
+		e.Hint = cmp.Or(e.Hint, "the units are ms, s, m and h, without a space; a day is 24h")
 	case n < 0:
 		d.errorf(v.At, "%s must not be negative, found %s", what, tree.Clip(v.Text))
 	case n < least && n == 0:

@@ -94,7 +94,14 @@ func oneLine(s string) string {
 
 func unknownKeyHint(name string, keys []key) string {
 	known := join(keys, func(k key) string { return k.name })
+	if outer, inner, dotted := strings.Cut(name, "."); dotted && findKey(keys, outer) != nil {
+		return oneLine(fmt.Sprintf("nest the keys; in YAML, write %s: {%s: ...}", outer, tree.Clip(inner)))
+	}
 	return cmp.Or(misplacedKeyHint(name), spellingHint(name, keys), "known keys: "+known)
+}
+
+func templateHint(text string) string {
+	return words("regent expands nothing: expand the variables of a template first", "")(strings.Contains(text, "${"))
 }
 
 // misplacedKeyHint helps with keys that people often put into the wrong place.

@@ -83,7 +83,7 @@ func appName(dst *policy.App) field {
 
 // anything returns the field for a value of any type. The variable holds it as JSON.
 func anything(dst *string) field {
-	return bind(dst, "anything", plain, func(_ *decoder, v tree.Value, _ string) string { return v.JSON() })
+	return bind(dst, "anything", plain, func(d *decoder, v tree.Value, what string) string { return d.arguments(what, v) })
 }
 
 func boolean(dst *bool) field {
@@ -112,6 +112,7 @@ func oneOf[T ~string](dst *T, choices ...T) field {
 
 func integer(dst *int, low, high int) field {
 	return bind(dst, "integer", strconv.Itoa, func(d *decoder, v tree.Value, what string) int {
+		v = d.number(v)
 		n, err := strconv.Atoi(v.Text)
 		switch {
 		case v.Kind != tree.Int:

@@ -139,7 +139,7 @@ type Foreign struct{ File, Server, Cluster string }
 
 func (f *Foreign) keys() []key {
 	return []key{
-		{"file", text(&f.File, "a cookie file"), "The cookie file for [messages](embed/messaging.md) to a node of another cluster."},
+		{"file", text(&f.File, "a cookie file").before(warnAboutExpansion), "The cookie file for [messages](embed/messaging.md) to a node of another cluster."},
 		{"server", text(&f.Server, "the URL of a NATS server"), "The NATS URLs of that cluster, separated by commas."},
 		{"cluster", text(&f.Cluster, "the name of a cluster"), "The name of that cluster, if it differs."},
 	}
@@ -200,7 +200,7 @@ func (a *App) keys() []key {
 	return append([]key{
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
 		{"env", variables(&a.Env), "Environment variables."},
-		{"dir", text(&a.Dir, "a directory"), "The working directory, if not the node's."},
+		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory, if not the node's."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
 		{"limits", block(limitKeys(&a.Limits)), ""},

@@ -48,6 +48,13 @@ func LoadWithParams(read Reader, files []string, params []Param) (*Config, error
 		l.section(p.section, tree.Value{Erlang: true, Kind: tree.Map, Pairs: []tree.Pair{p.pair}})
 	}
 	l.finish()
+	report := l.warnf
+	if len(l.errors) > 0 {
+		report = l.errorf // invalid YAML may be the cause of the errors
+	}
+	for _, r := range l.repairs {
+		report(r.Position, "%s", r.Message)
+	}
 	if len(l.errors) > 0 {
 		return nil, l.errors.sorted(l.files)
 	}
@@ -83,6 +90,7 @@ type loader struct {
 	decoder
 	read     Reader
 	files    []string // in the order of reading
+	repairs  []tree.Error
 	includes int
 	size     int // bytes of all files
 }
@@ -111,11 +119,13 @@ func (n notFound) Unwrap() error { return fs.ErrNotExist }
 // file decodes one file. The last argument lists the files that include it, outermost first.
 func (l *loader) file(name string, src []byte, parents []string) {
 	l.files = append(l.files, name)
-	switch l.size += len(src); {
+	l.size += len(src)
+	switch plain := tree.PlainText(src); {
 	case l.size > SizeMax:
 		l.errorf(Position{File: name, Line: 1, Column: 1}, "the configuration is larger than %d MiB", SizeMax>>20)
-	case isErlang(name, src):
-		l.erlangFile(name, src, parents)
+	case isErlang(name, plain):
+		l.config.at.erlangFiles = append(l.config.at.erlangFiles, name)
+		l.erlangFile(name, plain, parents)
 	default:
 		l.yamlFile(name, src)
 	}
@@ -134,12 +144,17 @@ func isErlang(name string, src []byte) bool {
 }
 
 func (l *loader) yamlFile(name string, src []byte) {
-	switch v, err := tree.ParseYAML(name, src); {
+	v, warnings, err := tree.ReadYAML(name, src)
+	l.repairs = append(l.repairs, warnings...)
+	switch {
 	case err != nil:
 		l.errorf(err.Position, "%s", err.Message)
 	case v.Kind != tree.Map:
 		l.expected(v, "a mapping with keys like distributed and apps")
 	default:
+		if len(v.Pairs) == 0 {
+			l.warnf(v.At, "the file has no settings")
+		}
 		l.lastRules = policy.RegentRules
 		l.object(v, "the configuration", "", l.config.keys())
 	}
@@ -168,6 +183,8 @@ func (l *loader) sections(items []tree.Value, parents []string) {
 		switch {
 		case item.Kind == tree.String:
 			l.include(item, parents)
+		case item.IsPair() && isKernelKey(item.Items[0].Text):
+			l.misplaced(l.errorf, stray{item.Items[0].Text, "the outer list", item.Items[1]})
 		case item.IsPair() && item.Items[0].Kind == tree.Atom:
 			app := item.Items[0]
 			if first, again := seen[app.Text]; again {
@@ -175,9 +192,10 @@ func (l *loader) sections(items []tree.Value, parents []string) {
 				continue
 			}
 			seen[app.Text] = app.At
+			l.noteStray(stray{app.Text, "the outer list", item.Items[1]})
 			l.section(app.Text, item.Items[1])
 		default:
-			l.expected(item, `{Application, [{Key, Value}]} or "FILE"`)
+			l.expectedPair(item, `{Application, [{Key, Value}]} or "FILE"`)
 		}
 	}
 }
@@ -231,10 +249,15 @@ func (d *decoder) environment(app string, v tree.Value) {
 			continue
 		case k != nil:
 			d.errorf(p.Key.At, "%s is in the wrong place for YAML", name).Hint = misplacedKeyHint(name)
+			continue
+		case app != "kernel" && resembles(app, "regent") && findKey(d.config.keys(), name) != nil:
+			d.warnf(p.Key.At, "%s has no effect in %s", name, app).Hint = "did you mean regent?"
 		case app == "kernel" && v.Erlang:
 			d.warnf(p.Key.At, "kernel parameter %s has no effect here", tree.Clip(name)).Hint = spellingHint(name, keys)
 		}
-		d.config.Env[app] = put(d.config.Env[app], name, p.Value.JSON())
+		d.findStrays(app, p)
+		p.Value.Walk(d.warnAboutNumber)
+		d.config.Env[app] = put(d.config.Env[app], name, p.Value.JSONWithLists())
 	}
 }
 

@@ -95,6 +95,10 @@ func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
 		if item.Kind == tree.Tuple || item.Kind == tree.List && !item.Erlang {
 			group = item.Items
 		}
+		if item.Kind == tree.Map && !item.Erlang {
+			d.expected(item, "a node name").Hint = "in YAML, equal nodes are a nested list: [a@h, [b@h, c@h]]"
+			continue
+		}
 		if len(group) == 0 {
 			d.errorf(item.At, "expected a node name, found an empty group")
 		}
@@ -135,15 +139,17 @@ func hosts(dst *map[string]string) field {
 	}
 	return entries(dst, "HOST", create, func(addr *string) field {
 		return bind(addr, "address", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
-			return d.host(v.At, d.text(v, "an address"))
+			return d.host(v.At, inBrackets.ReplaceAllString(d.text(v, "an address"), "$1"))
 		})
 	})
 }
 
+var inBrackets = regexp.MustCompile(`^\[(.+)\]$`)
+
 // host checks that s can be a host name or an IP address.
 func (d *decoder) host(at Position, s string) string {
 	if _, err := node.Parse("x@" + s); err != nil && s != "" {
-		d.errorf(at, "invalid host %q", tree.Clip(s))
+		d.errorf(at, "invalid host %q", tree.Clip(s)).Hint = templateHint(s)
 	}
 	return s
 }
@@ -191,6 +197,7 @@ func environments(env map[string]map[string]string) field {
 			case utf8.RuneCountInString(app) > tree.MaxAtom:
 				d.errorf(p.Key.At, "name of an application of more than %d characters", tree.MaxAtom)
 			case app != "":
+				d.noteStray(stray{app, what, p.Value})
 				d.environment(app, p.Value)
 			}
 		}
@@ -237,14 +244,19 @@ func command(dst *[]string) field {
 		switch {
 		case !v.IsList():
 			if e := d.expected(v, "a list of strings for command"); v.Kind == tree.String {
-				e.Hint = `there is no shell: write each argument by itself, or ["/bin/sh", "-c", "..."]`
+				e.Hint = noShellHint
 			}
 		case len(v.Items) == 0:
 			d.errorf(v.At, "command is empty")
 		default:
-			args = append(args, d.text(v.Items[0], "a string of the command"))
+			program := asText(v.Items[0])
+			warnAboutExpansion(d, &program)
+			if len(v.Items) == 1 && strings.Contains(program.Text, " ") || strings.Contains(program.Text, " -") {
+				d.warnf(program.At, "the name of the program has a space").Hint = noShellHint
+			}
+			args = append(args, d.text(program, "a string of the command"))
 			for _, item := range v.Items[1:] {
-				args = append(args, d.textOrEmpty(item, "a string of the command"))
+				args = append(args, d.textOrEmpty(asText(item), "a string of the command"))
 			}
 		}
 		return args
@@ -264,8 +276,8 @@ func variables(dst *map[string]string) field {
 	}
 	return entries(dst, "NAME", create, func(value *string) field {
 		return bind(value, "string", quote, func(d *decoder, v tree.Value, _ string) string {
-			return d.textOrEmpty(v, "a string for the variable")
-		})
+			return d.textOrEmpty(asText(v), "a string for the variable")
+		}).before(warnAboutExpansion)
 	})
 }
 

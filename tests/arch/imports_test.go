@@ -42,7 +42,7 @@ var folders = []folder{
 var libraries = map[string][]string{
 	"charm.land/bubbletea/v2":                  {"cmd/regent/top"},
 	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
-	"github.com/goccy/go-yaml/...":             {"policy/config/tree"},
+	"go.yaml.in/yaml/v4":                       {"policy/config/tree"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/errgroup":               {"kv"},
 	"github.com/klauspost/compress/s2":         {"embedded/..."},

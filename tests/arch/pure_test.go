@@ -39,7 +39,7 @@ var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"io/fs", // only for its error values, not for reading files
 	"maps", "math", "math/big", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
-	"github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/token",
+	"unicode/utf16", "go.yaml.in/yaml/v4",
 }
 
 // forbidden lists the impure functions of the packages in pureMay.

@@ -117,6 +117,8 @@ func (s *scanner) scan() (kind, text string) {
 		return tokString, s.str()
 	case s.rest == "$":
 		fail(s.at, "'$' without a character")
+	case r == '$' && template.MatchString(s.rest):
+		fail(s.at, "%s is a variable of a template, and regent expands nothing; expand the file first, for example with envsubst", Clip(template.FindString(s.rest)))
 	case s.skip("$"):
 		return tokInt, strconv.Itoa(int(s.escapedChar("character after '$'")))
 	case r == '.' && (s.rest == "." || second == '%' || isSpace(second)):
@@ -128,6 +130,9 @@ func (s *scanner) scan() (kind, text string) {
 	}
 	return punctuation[i], punctuation[i]
 }
+
+// template matches a variable of relx or of a shell.
+var template = regexp.MustCompile(`^\$(\{\w+[^}\n]*\}|[A-Z]\w+)`)
 
 // maxDigits limits integers, because the time to convert one grows with the square of its length.
 const maxDigits = 10_000
@@ -250,7 +255,7 @@ func (s *scanner) char(what string) rune {
 	case size == 0:
 		fail(s.tok.at, "%s is never closed", what)
 	case r == utf8.RuneError && size == 1:
-		fail(s.at, "invalid UTF-8")
+		fail(s.at, "invalid UTF-8; save the file as UTF-8")
 	case isIllegal(r):
 		fail(s.at, "illegal character %U", r)
 	}

@@ -10,8 +10,13 @@ import (
 // JSON returns the value as JSON, in the form that apps receive. Atoms, binaries and printable lists
 // become strings, but the atoms true, false and null keep their meaning. Tuples become arrays. Keys are
 // sorted, so equal values give equal text.
-func (v Value) JSON() string {
-	text, _ := policy.EncodeJSON(v.native()) // native returns only what JSON can encode
+func (v Value) JSON() string { return v.json(Value.Printable) }
+
+// JSONWithLists is like JSON, but each list stays a list.
+func (v Value) JSONWithLists() string { return v.json(func(Value) string { return "" }) }
+
+func (v Value) json(asText func(list Value) string) string {
+	text, _ := policy.EncodeJSON(v.native(asText)) // native returns only what JSON can encode
 	return string(text)
 }
 
@@ -23,7 +28,7 @@ func (v Value) AsKey() string {
 	return v.JSON()
 }
 
-func (v Value) native() any {
+func (v Value) native(asText func(Value) string) any {
 	switch v.Kind {
 	case Null:
 		return nil
@@ -36,25 +41,25 @@ func (v Value) native() any {
 	case Map:
 		object := map[string]any{}
 		for _, p := range v.Pairs {
-			object[p.Key.AsKey()] = p.Value.native()
+			object[p.Key.AsKey()] = p.Value.native(asText)
 		}
 		return object
 	case List, ImproperList, Tuple:
-		if s := v.printable(); s != "" {
+		if s := asText(v); s != "" {
 			return s
 		}
 		array := make([]any, len(v.Items))
 		for i, item := range v.Items {
-			array[i] = item.native()
+			array[i] = item.native(asText)
 		}
 		return array
 	}
 	return v.Text
 }
 
-// printable returns the text of an Erlang list of Latin-1 character codes, or "" for any other
+// Printable returns the text of an Erlang list of Latin-1 character codes, or "" for any other
 // value (OTP: io_lib:printable_latin1_list/1).
-func (v Value) printable() string {
+func (v Value) Printable() string {
 	if !v.Erlang || v.Kind != List {
 		return ""
 	}

@@ -90,7 +90,8 @@ type Value struct {
 	Erlang bool    // false: YAML
 	binary bool    // the String was written as <<…>>
 	Text   string  // the text of a scalar; numbers are decimal
-	Raw    string  // a number as YAML has it, an Erlang integer, or the bytes of a binary
+	Raw    string  // a number or boolean as YAML has it, an Erlang integer, or the bytes of a binary
+	Older  string  // the number that YAML 1.1 reads, if YAML 1.2 reads something else: 010, 1_000
 	Items  []Value // the elements of a list or tuple
 	Pairs  []Pair  // the entries of a map, as written; a key may occur twice
 }
@@ -106,6 +107,23 @@ func (v Value) IsList() bool { return v.Kind == List || v.Erlang && v.Kind == St
 
 // IsPair reports whether v is a tuple with two elements.
 func (v Value) IsPair() bool { return v.Kind == Tuple && len(v.Items) == 2 }
+
+// Walk calls visit for v and for each value and key in it. A value in a mapping or in an Erlang pair comes with its key.
+func (v Value) Walk(visit func(key string, inner Value)) { v.walk("", visit) }
+
+func (v Value) walk(key string, visit func(string, Value)) {
+	visit(key, v)
+	for i, item := range v.Items {
+		if key = ""; i == 1 && v.Kind == Tuple {
+			key = v.Items[0].Text
+		}
+		item.walk(key, visit)
+	}
+	for _, p := range v.Pairs {
+		p.Key.walk("", visit)
+		p.Value.walk(p.Key.Text, visit)
+	}
+}
 
 // String describes v for an error message.
 func (v Value) String() string {

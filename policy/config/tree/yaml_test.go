@@ -15,7 +15,7 @@ var yamlCases = map[string]string{
 	"a: \"x\n  y\"\nb:\r\n  c: 1\r\n  d:\r\nx: &a\n  <<: {a: 1}\n  a: 2\n":         `{"a":"x y","b":{"c":1,"d":null},"x":{"a":2}}`,
 	"a: &x\nb: *x\n&k c: *k\n":                                                     `{"a":null,"b":null,"c":"c"}`,
 	"a: [cat, -, b: 1, {c, d: , e:1},]":                                            `{"a":["cat","-",{"b":1},{"c":null,"d":null,"e":1}]}`,
-	"a: [~, True, no, 0x10, 010, 1_000, 1.50]":                                     `{"a":[null,true,"no",16,8,1000,1.5]}`,
+	"a: [~, True, no, 0x10, 010, 1_000, 1.50]":                                     `{"a":[null,true,"no",16,10,"1_000",1.5]}`,
 	"a: &x\n  &y b: 1\nc: &z\n- *x # d\n- [*y, *y ]\n&k e: *z":                     `{"a":{"b":1},"c":[{"b":1},["b","b"]],"e":[`,
 
 	// A number that does not fit into 64 bits becomes a string, so no digit is lost.
@@ -23,21 +23,58 @@ var yamlCases = map[string]string{
 	"[-9223372036854775809, 0x1FFFFFFFFFFFFFFFF, 1.0e999]": `["-9223372036854775809","0x1FFFFFFFFFFFFFFFF","1.0e999"]`,
 
 	"a:\n\tb: 1":        "a:2:1: the line is indented with a tab; YAML needs spaces",
-	"a:\n  b: 1\n c: 2": `a:3:2: unexpected "c", expected the next entry`,
-	"a: 1\nb\n":         `a:2:1: unexpected "b", expected a key with a colon`,
-	"a: b: c":           `a:1:4: unexpected "b", expected a value`,
-	"a: - b":            `a:1:4: unexpected "-", expected a value`,
-	"a: [1,,2]":         `a:1:7: unexpected ",", expected a value`,
-	"a: {b: [1}":        "a:1:4: '{' is never closed",
+	"a:\n  b: 1\n c: 2": "a:3:2: did not find expected key; check the indentation",
+	"a: 1\nb\n":         "a:2:1: expected a key with a colon",
+	"a: b: c":           "a:1:5: mapping values are not allowed in this context; check the indentation, or put the value in quotes",
+	"a: - b":            "a:1:4: block sequence entries are not allowed",
+	"a: [1,,2]":         "a:1:7: unexpected ',', expected a value",
+	"a: {b: [1}":        "a:1:8: '[' is never closed",
 	"<<: 1":             "a:1:1: << expects a mapping",
-	"a: &x [*x]":        `a:1:8: no anchor "x" before this alias`,
-	"a: &x &y 1":        `a:1:7: unexpected "&", expected a value after the anchor`,
-	"a: &x\n  &y 1":     `a:2:3: unexpected "&"`,
-	"[&x 1, &y *x]":     `a:1:11: unexpected "*"`,
-	"a: &x - 1":         `a:1:7: unexpected "-"`,
-	"a: & x":            `a:1:6: unexpected "x", expected the name of an anchor`,
-	"a: &\n  x 1":       `a:2:3: unexpected "x`,
-	"? a\n: b":          "a:1:1: ? is not supported here",
+	"<<: [{a: 1}, 2]":   "a:1:1: << expects a mapping",
+	"a: &x [*x]":        "a:1:8: the alias *x is inside its own anchor",
+	"a: &x &y 1":        "a:1:7: did not find expected key",
+	"a: &x\n  &y 1":     "a:2:3: did not find expected key",
+	"[&x 1, &y *x]":     "a:1:1: '[' is never closed",
+	"a: &x - 1":         "a:1:7: block sequence entries are not allowed",
+	"a: & x":            "a:1:5: did not find expected alphabetic or numeric character while scanning an anchor",
+	"a: &\n  x 1":       "a:1:5: did not find expected alphabetic or numeric character while scanning an anchor",
+	"a: caf\xe9":        "a:1:4: illegal character, or invalid UTF-8; save the file as UTF-8",
+	"a: !secret x":      "a:1:4: the YAML tag !secret is not supported",
+	"a: !!int x":        "a:1:4: the YAML tag !!int is not supported for the string",
+	"a: -.inf":          "a:1:4: -.inf is not supported here",
+
+	// YAML 1.2
+	"[01289, -007, 0o17, 1e-3, 1E6, .5, 5., 0b1, 1:30, 2001-01-01, on]": `[1289,-7,15,0.001,1.0e+06,0.5,5.0,"0b1","1:30","2001-01-01","on"]`,
+	"[!!str 010, !!int '1', ! 1, !!seq [], '1']":                        `["010",1,"1",[],"1"]`,
+	"? a\n: b\n? c": `{"a":"b","c":null}`,
+	"a: \"x\r\n  y\"\r\nb: 'x\r\n\r\n  y'\r\nc: >\r\n  x\r\n  y\r\n": `{"a":"x y","b":"x\ny","c":"x y\n"}`,
+	"a:\tx\ty\t# z\n\t\nb: \"x\ty\"\n\t# z\nc: 1":                    `{"a":"x\ty","b":"x\ty","c":1}`,
+	"<<: [{a: 1, b: 1}, {a: 2, c: 2}]\nb: 3\n'<<': 4":                `{"<<":4,"a":1,"b":3,"c":2}`,
+	"{a: ::1, b: :80, c: http://h/?x=1}":                             `{"a":"::1","b":":80","c":"http://h/?x=1"}`,
+	`{"a":"\ud83d\ude00\/", "b":'\ud83d\ude00'}`:                     `{"a":"😀/","b":"\\ud83d\\ude00"}`,
+	"a: &größe x\u0085y\nb: *größe # \u2028c: 1":                     "{\"a\":\"x\u0085y\",\"b\":\"x\u0085y\"}",
+	"a: [-, -,-] # caf\xe9\nb: '[-, \x1b]'":                          `{"a":["-","-","-"],"b":"[-, \u001b]"}`,
+}
+
+// Version 0.1.0 has accepted these, although they are invalid or mean something else to YAML.
+func TestSloppyYAMLIsReadWithAWarning(t *testing.T) {
+	for src, want := range map[string]string{
+		"a: {b:1,c:5s}":       `{"a":{"b":1,"c":"5s"}}`,
+		"a: {b:[1]}":          `{"a":{"b":[1]}}`,
+		`a: {b:"x: y, z"}`:    `{"a":{"b":"x: y, z"}}`,
+		"a: [scp, f, host:]":  `{"a":["scp","f","host:"]}`,
+		"a: 'x'# comment":     `{"a":"x"}`,
+		"a: [printf, %s]":     `{"a":["printf","%s"]}`,
+		"a:\n  b: {\nc: 1}":   `{"a":{"b":{"c":1}}}`,
+		"a: ,":                `{"a":","}`,
+		"a: # comment\n[1]\n": `{"a":[1]}`,
+		"a:\n  \tb: 1":        `{"a":{"b":1}}`,
+	} {
+		v, warnings, err := ReadYAML("a", []byte(src))
+		if err != nil || v.JSON() != want || len(warnings) == 0 {
+			t.Errorf("%q gives %s, warnings %v, error %v; want %s and a warning", src, v.JSON(), warnings, err, want)
+		}
+	}
 }
 
 func TestYAMLParsesToExpectedJSONOrError(t *testing.T) {

@@ -1,0 +1,204 @@
+package tree
+
+// This file rewrites text that the YAML library would refuse or misread. Some of it is valid YAML 1.2.
+// The rest is invalid, but has a clear meaning and is in files that version 0.1.0 has accepted.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// maxReread limits the bytes that are parsed again after repairs.
+const maxReread = 8 << 20
+
+// mask moves a character into a private plane of Unicode, where the library takes it for a letter.
+const mask = 0x100000
+
+var (
+	header       = regexp.MustCompile(`^(?:[ \t]*(?:#.*)?\n|%.*\n)*`)
+	directive    = regexp.MustCompile(`(?m)^%`)
+	dashInFlow   = regexp.MustCompile(`[\s\[,]-[,\]}]`) // [cat, -]
+	oddCharacter = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x7f-\x9f\x{2028}\x{2029}\x{fffe}\x{ffff}]`)
+	surrogates   = regexp.MustCompile(`(?i)^(d[89ab][[:xdigit:]]{2})\\u(d[c-f][[:xdigit:]]{2})`) // after \u
+	keyAndValue  = regexp.MustCompile(`^[^:\n]+:([^/]|$)`)
+	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
+)
+
+// lookalikes are valid text that seems to be syntax. The first group of a pattern is what comes before.
+var lookalikes = []struct {
+	pattern *regexp.Regexp
+	warning string
+}{
+	{regexp.MustCompile(`(?m)^([^#\n]*?)\x{a0}`), "this is a no-break space, which counts as a letter"},
+	{regexp.MustCompile(`(?s)^(\s*|\s*\{.*?\s)// `), "// begins no comment here; use #"},
+}
+
+type yamlSource struct {
+	file, text string
+	masked     bool
+	reread     int
+	warnings   []Error
+}
+
+func newYAMLSource(file string, src []byte) *yamlSource {
+	s := &yamlSource{file: file}
+	text := strings.ToValidUTF8(string(PlainText(src)), "\uffff") // harmless in a comment, illegal in a value
+	text = strings.ReplaceAll(text, "\r", "\n")
+	marks := 0
+	for i, r := range text { // the library has no limit on its memory
+		if strings.ContainsRune("\n,:[{&*!?", r) || strings.HasPrefix(text[i:], "- ") {
+			if marks++; marks > maxValues {
+				fail(Position{file, 1, 1}.after(text[:i]), "more than %d keys, values and lines", maxValues)
+			}
+		}
+	}
+	for _, l := range lookalikes {
+		if m := l.pattern.FindStringSubmatch(text); m != nil {
+			s.warnings = append(s.warnings, Error{Position{file, 1, 1}.after(text[:strings.Index(text, m[0])] + m[1]), l.warning})
+		}
+	}
+	head := header.FindString(text)
+	text = directive.ReplaceAllString(head, "#") + text[len(head):]
+	for range 2 { // in [-, -] the matches overlap
+		text = dashInFlow.ReplaceAllStringFunc(text, func(m string) string { return m[:1] + s.mask("-") + m[2:] })
+	}
+	s.text = oddCharacter.ReplaceAllStringFunc(text, s.mask)
+	return s
+}
+
+func (s *yamlSource) mask(text string) string {
+	s.masked = true
+	return strings.Map(func(r rune) rune { return r + mask }, text)
+}
+
+// scalarText returns the text of a scalar, without masks.
+func (s *yamlSource) scalarText(n *yaml.Node) string {
+	text := strings.Map(func(r rune) rune {
+		if s.masked && r >= mask {
+			return r - mask
+		}
+		return r
+	}, n.Value)
+	if !isLegalText(text) {
+		fail(s.at(n), "illegal character, or invalid UTF-8; save the file as UTF-8")
+	}
+	return text
+}
+
+func (s *yamlSource) at(n *yaml.Node) Position { return Position{s.file, n.Line, n.Column} }
+
+// cut splits the text at a position.
+func (s *yamlSource) cut(at Position) (before, after string) {
+	p := Position{s.file, 1, 1}
+	for i, r := range s.text {
+		if p == at {
+			return s.text[:i], s.text[i:]
+		}
+		p = p.after(string(r))
+	}
+	return s.text, ""
+}
+
+// replace makes a repair. The warning may be empty.
+func (s *yamlSource) replace(at Position, text, warning string) {
+	if s.text, s.reread = text, s.reread+len(text); s.reread > maxReread {
+		fail(at, "%s", cmp.Or(warning, "too much unusual syntax for a file of this size"))
+	}
+	if warning != "" {
+		s.warnings = append(s.warnings, Error{at, warning})
+	}
+}
+
+const (
+	needsQuotes  = "YAML needs quotes around this text"
+	colonNoSpace = "YAML needs a space after this colon"
+)
+
+// repairSyntax changes the text so that the library gets past this error, or fails with the error.
+func (s *yamlSource) repairSyntax(err error) {
+	e, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
+		fail(Position{File: s.file}, "%v", err)
+	}
+	at, begin := Position{s.file, e.Mark.Line, e.Mark.Column}, Position{s.file, e.ContextMark.Line, e.ContextMark.Column}
+	before, after := s.cut(at)
+	outer, inner := s.cut(begin)
+	next, size := utf8.DecodeRuneInString(after)
+	says := func(part string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, part) }
+	switch pair := surrogates.FindStringSubmatch(after); {
+	case says("Unicode character escape") && pair != nil: // as JSON writes a character above U+FFFF
+		high, _ := strconv.ParseUint(pair[1], 16, 16)
+		low, _ := strconv.ParseUint(pair[2], 16, 16)
+		s.replace(at, fmt.Sprintf("%sU%08X%s", before[:len(before)-1], utf16.DecodeRune(rune(high), rune(low)), after[len(pair[0]):]), "")
+	case says("alphabetic or numeric") && next >= utf8.RuneSelf && size > 1: // in the name of an anchor
+		s.replace(at, fmt.Sprintf("%s_%x_%s", before, next, after[size:]), "")
+	case says("comment without"):
+		s.replace(at, before+" "+after, "YAML needs a space before a comment")
+	case says("flow mapping") && strings.HasSuffix(before, ":") && size > 0:
+		s.replace(at, before+" "+after, colonNoSpace)
+	case (next == ',' || next == '?') && (strings.HasSuffix(before, ": ") || strings.HasSuffix(before, "- ")),
+		says("cannot start any token") && strings.ContainsRune("%>|", next):
+		s.replace(at, before+s.mask(after[:1])+after[1:], needsQuotes)
+	case says("simple key") && openKey.MatchString(outer):
+		s.replace(begin, outer+" "+inner, "this is read as the value of the key before it; YAML needs it indented")
+	case says("mapping values") && at.Column < maxYAMLDepth && strings.Count(before, "{") > strings.Count(before, "}"):
+		s.replace(at, before+strings.Repeat(" ", maxYAMLDepth)+after, "YAML needs a line within braces indented")
+	case says("simple key"):
+		fail(begin, "expected a key with a colon and a space")
+	case next == '\t' && strings.HasSuffix(before, " ") && strings.HasSuffix(strings.TrimRight(before, " "), "\n"):
+		s.replace(at, before+after[1:], "this tab does not count as indentation; YAML needs spaces")
+	case next == '\t':
+		fail(at, "the line is indented with a tab; YAML needs spaces")
+	case says("max depth"):
+		fail(at, "nested more than %d deep", maxYAMLDepth)
+	case says("flow node") && size == 0:
+		fail(at, "unexpected end of file: a bracket is never closed")
+	case says("flow node"):
+		fail(at, "unexpected %q, expected a value", next)
+	case says("quoted scalar") && size == 0:
+		fail(begin, "the quote is never closed")
+	case says("a flow "):
+		fail(begin, "'%.1s' is never closed: %s at %s", inner, e.Message, at.lineColumn())
+	case says("block "), says("mapping values"), says("document start"):
+		fail(at, "%s; check the indentation, or put the value in quotes", e.Message)
+	case says("cannot start any token"):
+		fail(at, "a text that begins with %q needs quotes", next)
+	default:
+		fail(at, "%s", strings.TrimSpace(e.Message+" "+e.ContextMsg))
+	}
+}
+
+// repairColon looks for {max:3} and [host:]. To YAML these are a key without a value, which nobody means.
+// It reports whether it has changed the text.
+func (s *yamlSource) repairColon(n *yaml.Node) bool {
+	for i := 0; n.Kind == yaml.MappingNode && n.Style == yaml.FlowStyle && i < len(n.Content); i += 2 {
+		key, value := n.Content[i], n.Content[i+1]
+		unfinished := isOmitted(value) && keyAndValue.MatchString(key.Value) || strings.Contains(key.Value, `:"`)
+		bare := isOmitted(value) && s.at(key) == s.at(n) // a pair without braces
+		if !isPlain(key) || key.Anchor != "" || !unfinished && !bare {
+			continue
+		}
+		before, after := s.cut(s.at(key))
+		name, rest, _ := strings.Cut(after, ":")
+		switch {
+		case !bare:
+			s.replace(s.at(key).after(name), before+name+": "+rest, colonNoSpace)
+		case strings.IndexAny(after[min(len(key.Value)+1, len(after)):], ",]") == 0:
+			s.replace(s.at(key), before+name+s.mask(":")+rest, needsQuotes)
+		default:
+			s.replace(s.at(key), s.text, "") // only counts the time of cut
+			continue
+		}
+		return true
+	}
+	return slices.ContainsFunc(n.Content, s.repairColon)
+}

@@ -444,7 +444,7 @@ func (n *Node) machineConfig() machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
 		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.get().Current(),
-		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory, Disk: diskid.Of(n.dir.path),
+		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory, Disk: diskid.Of(n.dir.path, n.opts.Name),
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	if n.plan.external {

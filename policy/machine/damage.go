@@ -95,7 +95,7 @@ func (m *Machine) decideMissing(a *app) {
 		// The owner is alive. It writes the record again when it hears our higher epoch.
 	case m.unheardLeaseHolder(a):
 		// A silent node may still run the app, unaware that the record is damaged.
-	case a.run == nil && (a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):
+	case a.run == nil && (a.started || a.order == orderStop || mine) && m.outlived(a.missing, a.rev):
 		m.recreate(a)
 	}
 }

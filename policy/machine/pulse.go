@@ -87,7 +87,7 @@ func (m *Machine) decidePulse() {
 	for _, w := range s.pulses.needed {
 		to = append(to, w.name)
 	}
-	if m.overdueAt = m.now; len(to) == 0 {
+	if m.notePulse(&m.overdueAt); len(to) == 0 {
 		m.countPulse(now)
 		return
 	}

@@ -100,7 +100,8 @@ func (m *Machine) answerPulse(p Pulse) {
 	if rec := mb.liveSession(); rec == nil || rec.Session != p.Session || expires {
 		return
 	}
-	mb.answeredAt, m.answeredAt = m.now, m.now
+	mb.answeredAt = m.now
+	m.notePulse(&m.answeredAt)
 	p.Node, p.Witness = m.cfg.Self, m.cfg.Disk
 	m.do(SendPulse{Pulse: p, To: []node.Name{mb.name}})
 }
@@ -141,11 +142,16 @@ func (m *Machine) pulsesEnded(since Instant, rev policy.Revision) bool {
 // isCalm reports whether another node has seen this bucket up to rev, and has neither sent nor answered a pulse for a
 // lease. A new process doesn't know that of its predecessor.
 func (m *Machine) isCalm(mb *member, rev policy.Revision) bool {
-	if !mb.isUp() || !mb.known || m.now.Sub(mb.firstHeardAt) < m.longest {
+	if !mb.isUp() || !mb.known || mb.behindAt != 0 || m.now.Sub(mb.firstHeardAt) < m.longest {
 		return false
 	}
 	b := &mb.heartbeat
 	return b.Identity == m.bucket.identity && b.Seq >= rev && !b.Overdue && !b.Answers
+}
+
+// notePulse sets the time of the latest pulse or answer. No later heartbeat may call this node calm.
+func (m *Machine) notePulse(at *Instant) {
+	m.heartbeat.changed, *at = m.heartbeat.changed || !m.recently(*at), m.now
 }
 
 // recently reports whether a lease that began at this time may still last.

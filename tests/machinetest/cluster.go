@@ -39,6 +39,8 @@ type cluster struct {
 	trace   strings.Builder
 	see     func(Seen) // receives every observable event; may be nil
 
+	drops func(from, to *testNode, message machine.Input) bool // loses a message; may be nil
+
 	voters  int  // number of nodes that are voters; 0 means an external store
 	met     bool // all voters have been up together at least once
 	lost    bool // the voters have no majority
@@ -330,6 +332,9 @@ func (n *testNode) perform(a machine.Action) {
 // send delivers a message to some nodes, or else to all.
 func (n *testNode) send(to []node.Name, message machine.Input) {
 	for _, o := range n.c.nodes {
+		if n.c.drops != nil && n.c.drops(n, o, message) {
+			continue
+		}
 		if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n && (to == nil || slices.Contains(to, o.name)) {
 			o.later(message)
 		}

@@ -153,19 +153,42 @@ func TestWitnessesDelayNothing(t *testing.T) {
 	}
 }
 
-// n1 and n2 hear each other, but neither the new bucket nor n3.
-func TestNewBucketWaitsForUnheardPulses(t *testing.T) {
-	c := runningOnN1(t, 3)
-	n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
-	n3.kill()
-	c.run(5 * time.Second)
-	n1.storeless, n2.storeless, n1.deafTo, n2.deafTo = true, true, n3, n3
-	c.loseTheBucket()
-	n3.boot()
-	c.run(time.Minute)
-	c.wantOn("n1")
-	c.run(time.Minute)
-	c.wantOn("n3")
+// The owner n1 and its witness n2 reach only each other. The store loses data, and then n3 boots.
+func TestLostDataWaitsForUnheardPulses(t *testing.T) {
+	for name, lose := range map[string]func(*cluster){
+		"the bucket": (*cluster).loseTheBucket,
+		"all records": func(c *cluster) {
+			for _, key := range []policy.Key{policy.NodeKey("n1@h"), policy.NodeKey("n2@h"), appKey} {
+				c.damage(key)
+			}
+		},
+		"the owner's record, and the heartbeat in which n2 says that it answers": func(c *cluster) {
+			delete(c.records, policy.NodeKey("n1@h"))
+			c.node("n2").deafTo = nil
+			said, mute := false, c.now.Add(100*time.Millisecond)
+			c.drops = func(from, to *testNode, message machine.Input) bool {
+				if h, _ := message.(machine.Heard); to == c.node("n3") && h.Heartbeat.Answers && !said {
+					said = true
+					return true
+				}
+				return from == c.node("n3") && c.now > mute
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := runningOnN1(t, 0)
+			n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+			n3.kill()
+			c.run(5 * time.Second)
+			n1.storeless, n2.storeless, n1.deafTo, n2.deafTo = true, true, n3, n3
+			lose(c)
+			n3.boot()
+			c.run(time.Minute)
+			c.wantOn("n1")
+			c.run(time.Minute)
+			c.wantOn("n3")
+		})
+	}
 }
 
 func TestNoWitnessesBesideAnOlderNode(t *testing.T) {

@@ -320,7 +320,7 @@ var teeth = []tooth{
 	}},
 	{name: "a lost bucket's successor is acted on at once", by: `I[145]|A1/A3|S1`, edits: []edit{
 		{inMachine + "storeloss.go", "case m.knowsBucket() || ", "case b.ready || m.knowsBucket() || "},
-		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):", "a.started:"},
+		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.outlived(a.missing, a.rev):", "a.started:"},
 	}},
 	{name: "an older node writes anew what only a newer one may", by: `I[1358]|A1/A3|rule 9`, edits: []edit{
 		{inMachine + "damage.go", "if a.newer {", "if false {"},

@@ -14,15 +14,15 @@ import (
 const fileName = "witness"
 
 // Of returns the ID of a directory that this process has locked. A copy of the directory has another ID, unless its
-// whole disk was cloned. If the ID can't be kept, each process has a new one. That is safe, but slow after a power cut.
-func Of(dir string) policy.DiskID {
+// whole disk and the node's name were cloned. If the ID can't be kept, each process has a new one. That is safe, but slow after a power cut.
+func Of(dir, node string) policy.DiskID {
 	path := filepath.Join(dir, fileName)
 	seed, err := os.ReadFile(path)
 	if err != nil || len(seed) == 0 {
 		seed = []byte(rand.Text() + "\n")
 		keep(path, seed)
 	}
-	sum := sha256.Sum256(fmt.Append(seed, inode(path)))
+	sum := sha256.Sum256(fmt.Append(seed, inode(path), node))
 	return policy.DiskID(fmt.Sprintf("%x", sum[:6]))
 }
 

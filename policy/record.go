@@ -216,6 +216,7 @@ type AppRecord struct {
 
 	Order     int64  `json:"order,omitempty"`      // the serial of the last start or stop of the whole cluster that set Want
 	StoppedBy string `json:"stopped_by,omitempty"` // who has stopped the app with a command to one node; for display only
+	Finished  Epoch  `json:"finished,omitempty"`   // the last instance whose own end has stopped the app; for display only
 	Failbacks []Time `json:"failbacks,omitempty"`  // when the app moved back to a better node; only with Failback.MaxPerHour
 
 	Ended     []EndedNode `json:"ended,omitempty"`

@@ -155,7 +155,7 @@ func (c *client) checkStatus(ctx context.Context) error {
 		return err
 	}
 	verdict := d.Check()
-	text := cmp.Or(strings.Join(verdict.Reasons, "\n"), "all is well") + "\n"
+	text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
 	err = printResult(c.command, struct {
 		*status.Document
 		Check status.Verdict `json:"check"`
@@ -271,6 +271,9 @@ func appTable(d *status.Document, colours palette) string {
 				fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(standby.Text))
 			}
 		}
+	}
+	for _, line := range d.EndedLines() {
+		problems.WriteString(line + "\n")
 	}
 	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES", rows, tones) + problems.String()
 }

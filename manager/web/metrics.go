@@ -224,6 +224,7 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		here := running && a.Node == st.Node || slices.Contains(a.RunningOn, st.Node)
 		send("regent_app_running", app, boolToFloat(running), "1 if the app runs somewhere, as this node sees it.")
 		send("regent_app_wanted", app, boolToFloat(a.ShouldRun()), "1 if the app should run: it was started, and has neither been stopped nor finished.")
+		send("regent_app_ended", app, boolToFloat(a.Ended), "1 if the app has ended by itself, and stays stopped until somebody starts it.")
 		send("regent_app_down_seconds", app, downFor[a.Name].Seconds(), "For how long the app has had no instance although it should run; otherwise 0.")
 		send("regent_app_owned", app, boolToFloat(here), "1 if the app runs on this node.")
 		send("regent_app_state", labels{"app": string(a.Name), "state": string(a.State)}, 1, "1 for the state that the app is in, as this node sees it.")

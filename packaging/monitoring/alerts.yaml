@@ -55,6 +55,14 @@ groups:
           summary: "{{ $labels.app }} runs, but it has crashed {{ $value }} times in a row"
           description: "Run: regent logs {{ $labels.app }} --tail 50"
 
+      - alert: RegentAppEnded
+        expr: min by (job, app) (regent_app_ended and on (job, instance) regent_quorum == 1) == 1 unless on (job, app) regent_app_wanted == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.app }} has ended by itself, and stays stopped"
+          description: "Run: regent start {{ $labels.app }}. If its work is done, run: regent stop {{ $labels.app }}"
+
       - alert: RegentLocalAppDown
         expr: max by (job, app, node) (regent_local_app_down)
         for: 2m

@@ -71,7 +71,7 @@ func (m *Machine) groupIsStoppingOn(a *app, n node.Name) bool {
 
 func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
-		return a.run != nil && a.run.stopping()
+		return a.run != nil && a.run.stopping() || a.hasDoubtfulEnd()
 	}
 	return m.reportOf(a, n).Ending
 }

@@ -112,3 +112,12 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 		s.State, s.Error = status.AppBlocked, s.Candidates[broken].Sentence()
 	}
 }
+
+// hasEndedByItself reports whether the app is stopped although no operator has stopped it. For a distributed
+// app the record says so, because a node forgets its crash reports when it restarts.
+func (m *Machine) hasEndedByItself(a *app, s *status.App) bool {
+	if s.State != status.AppStopped || m.isOrderedToStop(a) || s.StoppedBy != "" {
+		return false
+	}
+	return s.Cause == status.CauseEnded || a.isStopped() && a.rec.Finished != 0 && a.rec.Finished == a.rec.Owner.Epoch
+}

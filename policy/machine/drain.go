@@ -133,8 +133,10 @@ func (m *Machine) drainObstacle(a *app, n node.Name) *app {
 	}
 	owner := m.liveOwner(a)
 	staysElsewhere := owner != "" && owner != n && !m.isDrained(owner)
-	needsNode := a.home() == n || m.candidate(a, n) && !staysElsewhere
-	if b := m.cannotRunWithout(a, n); b != nil && needsNode {
+	if a.home() != n && (staysElsewhere || !m.candidate(a, n)) {
+		return nil
+	}
+	if b := m.cannotRunWithout(a, n); b != nil {
 		return b
 	}
 	// Refuse while a dependency is still starting, because it may never get ready. But if n is drained
@@ -143,6 +145,22 @@ func (m *Machine) drainObstacle(a *app, n node.Name) *app {
 		return m.awaitedApp(a)
 	}
 	return nil
+}
+
+// drainObstacles has the result of drainObstacle for each node. The status carries it, so that a dry run agrees with the drain.
+func (m *Machine) drainObstacles(a *app) (all map[node.Name]policy.App) {
+	if a.Spec == nil {
+		return nil
+	}
+	for _, n := range append(a.Spec.Nodes(), a.home()) {
+		if b := m.drainObstacle(a, n); b != nil && n != "" {
+			if all == nil {
+				all = map[node.Name]policy.App{}
+			}
+			all[n] = b.App
+		}
+	}
+	return all
 }
 
 // noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.

@@ -31,6 +31,9 @@ func (m *Machine) beginClose(code int, reason string) {
 	}
 	m.phase = PhaseClosing
 	m.closing = closing{code: code, reason: reason, began: m.now}
+	for _, a := range m.apps {
+		m.disregardEnd(a)
+	}
 	m.markChanged()
 }
 

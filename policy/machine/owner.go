@@ -36,6 +36,7 @@ func (m *Machine) decideOwned(a *app) {
 		})
 	case m.ended(rec.Next):
 		m.write(a, OpClearDead, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
+	case m.awaitsShutdown(a):
 	case m.groupStopIsDue(a):
 		m.requestStop(a)
 	case a.run != nil:
@@ -107,8 +108,10 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	default:
 		rec.StartType, rec.StartFrom = policy.StartNormal, ""
 	}
-	if m.endStops(a, end) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
-		rec.Want, rec.Next = policy.WantStopped, policy.Slot{}
+	if m.endStops(a, end) && rec.First == policy.FirstNone {
+		if rec.Want, rec.Next = policy.WantStopped, (policy.Slot{}); !end.duringStart() {
+			rec.Finished = rec.Owner.Epoch
+		}
 	}
 }
 

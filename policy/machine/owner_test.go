@@ -190,7 +190,7 @@ func TestReleaseApp(t *testing.T) {
 			r.step(Exited{Run: run, Normal: normal})
 			r.ok(r.wants(OpRelease, c, func(rec *policy.AppRecord) {
 				exited(rec)
-				rec.Want = policy.WantStopped
+				rec.Want, rec.Finished = policy.WantStopped, rec.Owner.Epoch
 			}))
 			r.pass(10 * time.Second)
 			r.quiet()
@@ -208,7 +208,7 @@ func TestReleaseApp(t *testing.T) {
 		r.reread()
 		r.wants(OpRelease, c, func(rec *policy.AppRecord) {
 			exited(rec)
-			rec.Want, rec.Next = policy.WantStopped, policy.Slot{}
+			rec.Want, rec.Next, rec.Finished = policy.WantStopped, policy.Slot{}, rec.Owner.Epoch
 		})
 	})
 	t.Run("exits after stop and start elsewhere: the start stays", func(t *testing.T) {

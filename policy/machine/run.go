@@ -61,6 +61,7 @@ type runEnd struct {
 	reason    string // without the prefix crashLoop; see text
 	lastLines string // see StartFailed
 	followUp  followUp
+	doubt     doubt
 	of        *app // in the claim of a group's first app: the member that really ended; see endGroup
 }
 
@@ -314,6 +315,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 			c.state, c.end = claimRestarting, &e
 		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
 			m.decideRestart(a, c, &e)
+			m.doubtEnd(a, &e)
 			m.endGroup(a)
 		}
 	}

@@ -104,7 +104,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	st.PID = m.pidOn(a, st.Node)
 	a.showAwaitsApply(&st)
 	m.addOrders(a, &st)
-	st.Wanted = m.isWanted(a, &st)
+	st.Wanted, st.Ended, st.BlocksDrain = m.isWanted(a, &st), m.hasEndedByItself(a, &st), m.drainObstacles(a)
 	return &st
 }
 

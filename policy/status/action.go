@@ -287,7 +287,9 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 		switch next, moves := successors[a.Name]; {
 		case slices.Contains(a.RunningOn, n):
 			p.add("%s would stop on %s: it is a local app", a.Name, n)
-		case !moves:
+		case !moves && d.head(a).BlocksDrain[n] == "":
+		case next == "" && d.head(a).BlocksDrain[n] == "" && !a.ShouldRun():
+			p.add("%s is stopping", a.Name)
 		case next != "" && len(successors) > len(a.group()):
 			p.add("%s would move to %s", a.Name, d.head(a).orEquals(next, n))
 		case next != "":
@@ -297,7 +299,11 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 			p.add("%s would stop: %s", a.Name, reason)
 		default:
 			reason, obstacle := d.whyStranded(a, n)
-			p.add("%s can't move: %s", a.Name, reason)
+			if moves {
+				p.add("%s can't move: %s", a.Name, reason)
+			} else {
+				p.add("%s needs %s: %s", a.Name, n, reason)
+			}
 			cause = obstacle
 		}
 	}

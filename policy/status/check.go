@@ -49,6 +49,16 @@ func (d *Document) Check() Verdict {
 	return v
 }
 
+// EndedLines has one line for each app that has ended by itself. That may be intended, so it does not change the verdict.
+func (d *Document) EndedLines() (lines []string) {
+	for i := range d.Apps {
+		if a := &d.Apps[i]; a.Ended && !a.ShouldRun() {
+			lines = append(lines, fmt.Sprintf("%s has ended by itself, and stays stopped. Run: regent start %[1]s. If its work is done, run: regent stop %[1]s", a.Name))
+		}
+	}
+	return lines
+}
+
 const doomedWords = "it is killed when its lease ends, because there is no quorum"
 
 // isDoomed reports whether an app runs only until its lease ends.

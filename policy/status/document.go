@@ -299,9 +299,13 @@ type App struct {
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
+	// BlocksDrain has the nodes whose drain would be refused because of this app. The value is the cause: this app, or one that it needs.
+	BlocksDrain map[node.Name]policy.App `json:"blocks_drain,omitempty"`
+
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 
 	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error
+	Ended     bool          `json:"ended,omitempty"`      // the app has ended by itself, and stays stopped until a start
 	Order     *policy.Order `json:"order,omitempty"`      // the last start or stop in the whole cluster
 	StoppedBy string        `json:"stopped_by,omitempty"` // after a stop on one node: on which node, and by whom
 	Paused    bool          `json:"paused,omitempty"`
@@ -327,7 +331,7 @@ func (a *App) CompareLines(x, y policy.Line) int {
 func (a *App) clone() App {
 	c := *a
 	c.StartedOn, c.RunningOn = sorted(a.StartedOn), slices.Clone(a.RunningOn)
-	c.Permitted, c.Candidates = maps.Clone(a.Permitted), slices.Clone(a.Candidates)
+	c.Permitted, c.BlocksDrain, c.Candidates = maps.Clone(a.Permitted), maps.Clone(a.BlocksDrain), slices.Clone(a.Candidates)
 	c.Together, c.After, c.DownOn = slices.Clone(a.Together), slices.Clone(a.After), slices.Clone(a.DownOn)
 	c.Nodes = [][]node.Name{}
 	for _, group := range a.Nodes {

@@ -161,7 +161,7 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
 	next, load := map[policy.App]node.Name{}, d.load()
 	for i := range d.Apps {
-		if a := &d.Apps[i]; a.Node == of && d.head(a) == a && d.drainObstacle(a, of) == nil {
+		if a := &d.Apps[i]; a.Node == of && d.head(a) == a && a.BlocksDrain[of] == "" {
 			next[a.Name] = a.choose(load, []node.Name{of}, Candidate.mayClaim)
 			load[next[a.Name]]++
 		}
@@ -174,29 +174,9 @@ func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
 	return next
 }
 
-// drainObstacle returns nil if a drain may take the app off its node: another node is ready for the app, and all its
-// dependencies run now, and can do so without that node. Otherwise it returns the cause: the app itself, or a dependency.
-func (d *Document) drainObstacle(a *App, of node.Name) *App {
-	toStart := []*App{a}
-	for i := 0; i < len(toStart); i++ {
-		if b := toStart[i]; len(except(b.RunningOn, []node.Name{of})) == 0 && d.Successor(b) == "" {
-			return b
-		}
-		for _, j := range d.needs(toStart[i]) {
-			switch b := &d.Apps[j]; {
-			case b.State != AppRunning:
-				return b
-			case (b.Node == of || slices.Contains(b.RunningOn, of)) && !slices.Contains(toStart, b):
-				toStart = append(toStart, b)
-			}
-		}
-	}
-	return nil
-}
-
 // whyStranded says why a drain can't move the app, and names the app to look at.
 func (d *Document) whyStranded(a *App, of node.Name) (reason string, cause policy.App) {
-	switch b := d.drainObstacle(d.head(a), of); {
+	switch b := d.FindApp(d.head(a).BlocksDrain[of]); {
 	case b == nil || b == d.head(a):
 		return "no other node can run it", a.Name
 	case b.State == AppRunning:

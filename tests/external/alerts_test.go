@@ -87,6 +87,7 @@ func TestAlertRules(t *testing.T) {
 	s := newShop(t)
 	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
 	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.File("broken"))
+	s.config = strings.Replace(s.config, "scheduler: *app", fmt.Sprintf("scheduler: {command: [sh, -c, 'until rm %s 2>/dev/null; do sleep 1; done']}", s.File("done")), 1)
 	s.apps = append(s.apps, "agent")
 	s.open()
 	untested := map[string]bool{}
@@ -140,6 +141,10 @@ func TestAlertRules(t *testing.T) {
 	fires("")
 	s.must("reset", "mailer")
 	s.must("start", "mailer")
+
+	s.Write("done", "")
+	fires("RegentAppEnded")
+	s.must("start", "scheduler")
 
 	s.Write("broken-node2@lxw", "")
 	s.run("restart", "agent", "--on", "node2@lxw")

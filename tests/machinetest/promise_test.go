@@ -149,3 +149,17 @@ func TestHistorySaysThatAClaimHasWaitedForADependency(t *testing.T) {
 		}
 	})
 }
+
+func TestDryRunKnowsAnAppThatWaitsForItsFailover(t *testing.T) {
+	s := specOf("myapp", "n1", "n2")
+	s.Timeout = policy.Timeout(time.Minute)
+	c := clusterWith(t, startedAtBoot(distributedApp(s)))
+	c.bootAll()
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	steps, cause := c.node("n3").document().DrainSteps("n2@h", false)
+	if want := "myapp needs n2@h: no other node can run it"; steps[0] != want || cause != "myapp" {
+		t.Errorf("the dry run says %q, because of %q", steps, cause)
+	}
+	c.order("n3", drain("n2"), "no other node can run myapp")
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
@@ -192,17 +193,25 @@ func (w *World) runGone(r *run) {
 func (w *World) exitInput(r *run) machine.Input {
 	switch {
 	case r.up && r.end == endExited:
-		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0"}
+		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0", Cause: r.exitCause()}
 	case r.up && r.end == endStopped:
 		return machine.Exited{Run: r.run, Normal: true}
 	case r.up:
 		if r.end == endCrashed {
 			w.Stats.Crashed++
 		}
-		return machine.Exited{Run: r.run, Reason: "exit 1"}
+		return machine.Exited{Run: r.run, Reason: "exit 1", Cause: r.exitCause()}
 	}
 	w.Stats.StartFails++
 	return machine.StartFailed{Run: r.run, Reason: "no", NeverReady: r.id%3 == 0, Status: int(r.id % 5)}
+}
+
+// exitCause makes every second instance a command, whose end may come from a shutdown.
+func (r *run) exitCause() (cause status.ExitCause) {
+	if r.id%2 == 0 {
+		cause.Kind = status.ExitStatus
+	}
+	return cause
 }
 
 func (w *World) runOf(a *simNode, id machine.InstanceID) *run {

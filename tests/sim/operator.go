@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // With Knobs.Orders, operators also give the commands that last (see policy.Order), and restart apps.
@@ -53,5 +54,34 @@ func (w *World) checkStop(a *simNode, app policy.App) {
 	head := policy.Key{Kind: policy.KeyRun, Name: string(k.headOf(app))}
 	if o := w.store.register(head).asOf(w.now).Order; o.Is(policy.OrderStop) && w.confirmed[o.Reason] {
 		w.check.Fail("stop", "%s starts %s, although %s", a.name, app, o.Sentence(nil))
+	}
+}
+
+// previewDrain makes a dry run, if the only event of a step is a drain. The returned function compares it with
+// what the node has decided in that step. Timers may change the node in the same step, so a dry run
+// after the step counts too.
+func (w *World) previewDrain(a *simNode, events []machine.Input) func([]machine.Action) {
+	cmd, _ := events[0].(machine.Command)
+	if cmd.Verb != machine.VerbDrain || len(events) > 1 {
+		return func([]machine.Action) {}
+	}
+	dryRun := func() ([]string, bool) {
+		s := a.m.Status()
+		steps, cause := new(s.Document("default", status.Quorum{OK: true}, nil)).DrainSteps(cmd.Node, cmd.Force)
+		return steps, cause != ""
+	}
+	steps, before := dryRun()
+	return func(actions []machine.Action) {
+		for _, act := range actions {
+			reply, _ := act.(machine.Reply)
+			write, _ := act.(machine.Write)
+			refused := reply.ID == cmd.ID && reply.Err != nil && reply.Err.Kind == machine.RefuseNowhere
+			if o := write.Write.Record.Order; !refused && (!o.Is(policy.OrderDrain) || o.Reason != cmd.Reason) {
+				continue
+			}
+			if _, after := dryRun(); before != refused && after != refused {
+				w.check.Fail("preview", "%s: the dry run for %s says %q, but the drain's refusal is: %v", a.name, cmd.Node, steps, reply.Err)
+			}
+		}
 	}
 }

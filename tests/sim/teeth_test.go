@@ -662,6 +662,12 @@ var packageTeeth = []tooth{
 	{name: "orders: two drains at once stop an app", pkg: "tests/machinetest", by: "TestTwoDrainsAtOnceStopNoApp", edits: []edit{
 		{inMachine + "drain.go", "return a.home() != n ||", "return true ||"},
 	}},
+	{name: "orders: a dry run sees only the apps that run on the node", by: "preview", edits: []edit{
+		{inMachine + "drain.go", "range append(a.Spec.Nodes(), a.home())", "range []node.Name{a.home()}"},
+	}},
+	{name: "exits: a shutdown counts as the end of an app", pkg: "tests/machinetest", by: "TestShutdownIsNotTheEndOfAnApp", edits: []edit{
+		{inMachine + "owner.go", "case m.awaitsShutdown(a):", "case false:"},
+	}},
 	{name: "orders: a pause holds no failover", pkg: "tests/machinetest", by: "TestPauseHoldsAFailover", edits: []edit{
 		{inMachine + "claim.go", `case m.heldOn(a) != "":`, "case false:"},
 	}},

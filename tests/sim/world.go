@@ -331,11 +331,13 @@ func (w *World) turn(a *simNode) {
 	events := a.inbox
 	a.inbox = nil
 	var actions []machine.Action
+	checkPreview := w.previewDrain(a, events)
 	if w.timeStep == nil {
 		actions = a.m.Step(now, events...)
 	} else {
 		w.timeStep(func() { actions = a.m.Step(now, events...) })
 	}
+	checkPreview(actions)
 	if killDeadline := a.m.KillDeadline(); killDeadline != a.killDeadline {
 		a.killDeadline = killDeadline
 		w.armWarden(a)

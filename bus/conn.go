@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/resolve"
 )
 
 // The defaults of nats.go are too slow for us: it notices a frozen server after four to six minutes,
@@ -203,7 +204,7 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.Timeout = connectMax
 		o.PingInterval, o.MaxPingsOut = pingEvery, pingsMax
 		o.ReconnectBufSize = -1 // don't buffer messages while disconnected
-		o.CustomDialer = dialFunc(c.dialTCP)
+		o.CustomDialer, o.SkipHostLookup = dialFunc(c.dialTCP), true // the lookup of nats.go has no time limit
 		o.AsyncErrorCB = c.asyncError
 		c.setKey(o)
 		adjust(o)
@@ -255,8 +256,10 @@ type dialFunc func(network, addr string) (net.Conn, error)
 
 func (f dialFunc) Dial(network, addr string) (net.Conn, error) { return f(network, addr) }
 
-func (c *Conn) dialTCP(network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: connectMax}).DialContext(c.ctx, network, addr)
+func (c *Conn) dialTCP(_, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, connectMax)
+	defer cancel()
+	conn, err := resolve.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

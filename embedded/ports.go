@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"net/url"
 	"reflect"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/resolve"
 )
 
 // regent, not nats-server, accepts the connections to the client port and the cluster port, so that it
@@ -65,6 +67,30 @@ func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
 		return nil, fmt.Errorf("regent can't protect the ports of nats-server %s. Build with the version in regent's go.mod", server.VERSION)
 	}
 	return (*net.Listener)(f.Addr().UnsafePointer()), nil
+}
+
+// routeResolver looks up the hosts of other voters. The lookups of nats-server have no time limit, and its shutdown waits for them.
+type routeResolver struct{}
+
+func (routeResolver) LookupHost(ctx context.Context, host string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer cancel()
+	addrs, err := resolve.Host(ctx, host)
+	// nats-server gives a route up for ever if the answer is the text of one of this machine's addresses. But the
+	// answer may be old, or two voters may share a machine. So write each address in its longest form.
+	for i, text := range addrs {
+		if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
+			addrs[i] = netip.AddrFrom16(ip.As16()).StringExpanded()
+		}
+	}
+	return addrs, err
+}
+
+// setRouteResolver writes an unexported field, because nats-server has no option for it. Call it before the server starts.
+func setRouteResolver(ns *server.Server) {
+	if f := reflect.ValueOf(ns).Elem().FieldByName("routeResolver"); f.IsValid() && reflect.TypeFor[routeResolver]().AssignableTo(f.Type()) {
+		reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(routeResolver{}))
+	}
 }
 
 // maxClientConns limits clients to half of the files that the process may open.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/resolve"
 )
 
 // ErrOtherCookie means that a probed server has another cookie or belongs to another cluster.
@@ -42,7 +43,7 @@ func readName(ctx context.Context, a *cred.Authority, addr string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	conn, err := resolve.Dial(ctx, addr)
 	if err != nil {
 		return "", err
 	}

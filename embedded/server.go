@@ -115,6 +115,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("configure server: %w", err)
 	}
+	setRouteResolver(s.nats)
 	s.nats.SetLoggerV2(s.log, false, false, false)
 	if err := s.startOnClientPort(so.TLSConfig); err != nil {
 		return err

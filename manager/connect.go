@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -141,30 +139,6 @@ func (c *connections) wardenLogin() []byte {
 		a = a.At(append(urls[1:], urls[0])...) // this node's own server comes last: it dies with the node
 	}
 	return a.Export()
-}
-
-// awaitAddresses waits until this machine has the addresses that the node listens on. After a
-// reboot, the network may come up later than the node.
-func awaitAddresses(ctx context.Context, log *slog.Logger, addrs ...string) error {
-	for _, addr := range addrs {
-		for warned := false; lacksAddress(hostOf(addr)); warned = true {
-			if !warned {
-				log.Warn("this machine does not have its address yet: the node waits", "address", hostOf(addr), "hint", "does the address belong to another machine? Then correct the configuration")
-			}
-			if !agent.Sleep(ctx, 500*time.Millisecond) {
-				return context.Cause(ctx)
-			}
-		}
-	}
-	return nil
-}
-
-func lacksAddress(host string) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err == nil {
-		_ = l.Close()
-	}
-	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // probeVoters finds out why the node gets no session. It returns an Exit if the other voters refuse

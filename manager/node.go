@@ -81,8 +81,8 @@ type Node struct {
 // ErrNotRunning is returned by calls to a node that is not connected yet or has ended.
 var ErrNotRunning = errors.New("the node is not running")
 
-// New checks the options and makes a node. It resolves host names, but uses neither the network nor
-// the disk for anything else. Errors wrap ErrOptions or ErrConfig.
+// New checks the options and makes a node. It looks host names up, but connects to no node and writes
+// no file. Errors wrap ErrOptions or ErrConfig.
 func New(opts Options) (n *Node, err error) {
 	if err := opts.complete(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
@@ -101,7 +101,7 @@ func New(opts Options) (n *Node, err error) {
 	n.agent = agent.New(agent.Options{
 		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
-	n.roster = &roster{self: n.Name(), cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
+	n.roster = &roster{self: n.Name(), process: n.id, cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
 	n.seat = &seat{roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
 	n.roster.server = n.seat.server.Load
 	n.reporter = &reporter{roster: n.roster, opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
@@ -251,6 +251,10 @@ func (n *Node) openServer(ctx context.Context) error {
 	if err := n.roster.open(ctx, &n.plan); err != nil {
 		return err
 	}
+	keeping, stop := context.WithCancel(ctx)
+	var keeper sync.WaitGroup
+	keeper.Go(func() { n.roster.keepHosts(keeping) })
+	n.onClose(func() { stop(); keeper.Wait() })
 	if n.roster.seated() {
 		n.reporter.measureDisk(n.dir.path)
 	}
@@ -490,7 +494,7 @@ func (n *Node) startTasks(ctx context.Context) {
 			n.roster.keepSearching(ctx, func() bool {
 				server := n.seat.server.Load()
 				return n.agent.Status().Session == "" && !n.opts.Hidden || !n.conn.NATS().IsConnected() || server != nil && len(server.Missing()) > 0
-			})
+			}, n.seat.fatal)
 		})
 		tasks.Go(func() { n.roster.tellFormerVoters(ctx, n.agent) })
 		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
@@ -568,6 +572,7 @@ var exits = []struct {
 	{bus.ErrRefused, ExitRefused, hintCookie},
 	{embedded.ErrStillStopping, ExitDuplicate, "that process is stopping its apps. Wait until it has ended, then start the node again"},
 	{embedded.ErrDataDirInUse, ExitDuplicate, "a node with this name runs on this machine already"},
+	{errTwin, ExitDuplicate, "a node with this name runs already. Stop that node, or choose another name"},
 	{ErrNameTaken, ExitDuplicate, "a node with this name runs on this machine already"},
 	{samehost.ErrUnrecognized, ExitDuplicate, "do these processes belong to the app? Then run: kill -9 -- -GROUP. Otherwise remove the file that lists them"},
 	{embedded.ErrModeChanged, ExitFailed, "start with the old configuration, or with an empty --data directory. If only server.json is damaged and the other voters run, remove the directory that holds this file"},

@@ -27,7 +27,7 @@ func (n *Node) openHTTP(ctx context.Context) error {
 	if n.opts.HTTP == "" {
 		return nil
 	}
-	if err := awaitAddresses(ctx, n.log, n.opts.HTTP); err != nil {
+	if _, err := n.roster.awaitAddress(ctx, n.opts.HTTP, true); err != nil {
 		return err
 	}
 	l, err := web.Listen(n.opts.HTTP, n.opts.HTTPExposure)

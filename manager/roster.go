@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
@@ -44,6 +45,7 @@ const (
 // roster is this node's copy of the list of voters.
 type roster struct {
 	self      node.Name
+	process   policy.Nonce
 	cluster   bus.Cluster
 	config    *Config
 	addresses []config.Address // of all nodes of the configuration
@@ -161,7 +163,7 @@ func (r *roster) open(ctx context.Context, p *plan) error {
 			}
 			return nil
 		case !warned:
-			r.log.Warn("waiting for a NATS server", "voters", voters.List(now.Seated()))
+			r.log.Warn("waiting for a NATS server", "voters", voters.List(now.Seated()), "hint", "do the voters run, and do their host names have addresses? Run: regent doctor")
 		}
 		if !agent.Sleep(ctx, 100*time.Millisecond) {
 			return context.Cause(ctx)
@@ -202,12 +204,13 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 		from    node.Name // empty: there was no answer
 		reached bool
 		answer
+		nameTaken bool
 	}
 	results := make(chan result, len(urls))
 	for _, url := range urls {
 		go func() {
 			from, a, err := r.askAt(ctx, url)
-			results <- result{url, from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a}
+			results <- result{url, from, (err == nil || errors.Is(err, bus.ErrRefused)) && slices.Contains(known, url), a, errors.Is(err, ErrNameTaken)}
 		}()
 	}
 	usualTime, overdue := time.After(askPeerMax), false
@@ -228,7 +231,9 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			if heard.Disks[found.from] = found.Disk; found.Quorum {
 				heard.WithQuorum = append(heard.WithQuorum, found.from)
 			}
-			r.learn(found.Roster, !r.seated())
+			if r.learn(found.Roster, !r.seated()); found.nameTaken && r.seated() {
+				return true, fmt.Errorf("%w: %s", errTwin, r.self)
+			}
 			reached = reached || found.reached || found.Roster.Fixed()
 		}
 	}
@@ -237,7 +242,7 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 
 // keepSearching finds the voters again if they have changed while this node was cut off. A voter also looks for
 // a second cluster at a former voter that was once the only one.
-func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
+func (r *roster) keepSearching(ctx context.Context, troubled func() bool, fatal func(error)) {
 	var searched time.Time
 	for warned := false; ; {
 		wait := searchEvery
@@ -254,7 +259,9 @@ func (r *roster) keepSearching(ctx context.Context, troubled func() bool) {
 			}
 		}
 		searched = time.Now()
-		if _, err := r.search(ctx, others); err != nil && !warned {
+		if _, err := r.search(ctx, others); errors.Is(err, ErrNameTaken) {
+			fatal(err)
+		} else if err != nil && !warned {
 			warned = true
 			r.log.Error(err.Error(), "hint", exitFor(err, false).Hint)
 		}
@@ -283,7 +290,7 @@ func (r *roster) tellFormerVoters(ctx context.Context, a *agent.Agent) {
 	}
 }
 
-// askAt asks the server at a URL for its roster. The name is empty if it has not answered. The error is that of the connection.
+// askAt asks the server at a URL for its roster. The name is empty if it has not answered. The error is that of the connection, or ErrNameTaken.
 func (r *roster) askAt(ctx context.Context, url string) (from node.Name, a answer, _ error) {
 	conn, err := bus.Dial(ctx, Access{Embedded: true}.At(url).WithCookie(r.keys, cred.Cluster), bus.Options{Name: string(r.self) + " (voters)", Once: true})
 	if err != nil {
@@ -292,9 +299,32 @@ func (r *roster) askAt(ctx context.Context, url string) (from node.Name, a answe
 	defer conn.Close()
 	from = node.Name(conn.NATS().ConnectedServerName())
 	if a, err = r.ask(ctx, conn.NATS(), from, question{}); err != nil {
-		from = ""
+		return "", a, nil
+	}
+	if r.hasTwin(ctx, conn.NATS(), from, a) {
+		return from, a, ErrNameTaken
 	}
 	return from, a, nil
+}
+
+var errTwin = fmt.Errorf("%w", ErrNameTaken) // has another hint: that node may run on another machine
+
+// hasTwin reports whether another process runs with this node's name, and goes first. The voters would refuse the routes of
+// this node's server, so the node would never hear the heartbeats of its twin.
+func (r *roster) hasTwin(ctx context.Context, nc *nats.Conn, from node.Name, a answer) bool {
+	booting := r.server() == nil
+	if !r.seated() && !slices.Contains(a.Roster.Seated(), r.self) || !booting && (r.quorum() || !a.Quorum) {
+		return false
+	}
+	if from != r.self {
+		ctx, cancel := context.WithTimeout(ctx, askPeerMax/3) // a search must not miss the first answer
+		defer cancel()
+		var err error
+		if a, err = r.ask(ctx, nc, r.self, question{}); err != nil {
+			return false
+		}
+	}
+	return a.Process != r.process && (booting || a.Quorum)
 }
 
 const hintOtherCluster = "to join the running cluster, start this node with an empty data directory. To keep both clusters, give one of them another --cluster name"
@@ -362,6 +392,7 @@ type answer struct {
 	Incomplete []embedded.Item `json:"incomplete,omitempty"` // see question.Copies
 	Seat       voters.Seat     `json:"seat,omitzero"`        // see question.Offer
 	Spare      bool            `json:"spare,omitempty"`      // the node's own files make it a spare
+	Process    policy.Nonce    `json:"process,omitempty"`    // tells two nodes with one name apart
 	Objection  string          `json:"objection,omitempty"`  // why the node can't take part in a change
 }
 
@@ -434,6 +465,7 @@ func (r *roster) offer(o *Options, taken []voters.Seat) (voters.Seat, error) {
 			if port.cluster {
 				so.ClientListen = so.ClusterListen
 			}
+			so.ClientListen, _ = r.bindAddress(context.Background(), so.ClientListen, false) // Listen reports the error
 			l, err := net.Listen("tcp", so.ClientListen)
 			if err == nil {
 				_ = l.Close()

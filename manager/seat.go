@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
@@ -95,8 +96,15 @@ func (s *seat) start(ctx context.Context, now voters.Roster) error {
 		o.Joins = texts(now.Current())
 	}
 	s.objection.Store("")
+	var err error
+	if o.ClientListen, err = r.awaitAddress(ctx, o.ClientListen, s.opts.Listen != ""); err != nil {
+		return err
+	}
 	if len(seats) == 1 {
+		o.ClusterListen, _ = r.bindAddress(ctx, o.ClusterListen, s.opts.ClusterListen != "")
 		s.prepareAlone(&o)
+	} else if o.ClusterListen, err = r.awaitAddress(ctx, o.ClusterListen, s.opts.ClusterListen != ""); err != nil {
+		return err
 	}
 	s.cookies.mu.Lock() // the server must not miss a change of the cookies
 	defer s.cookies.mu.Unlock()
@@ -196,7 +204,9 @@ func (s *seat) InProcessConn() (net.Conn, error) {
 	}
 	s.dialed.Store(url)
 	_, addr, _ := strings.Cut(url, "://")
-	return net.DialTimeout("tcp", addr, 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	return resolve.Dial(ctx, addr)
 }
 
 // url returns a server for clients on this host, or "" while there is none.
@@ -240,7 +250,7 @@ func (s *seat) answer(msg *nats.Msg) {
 			s.fatal(err)
 		}
 	}
-	a := answer{Quorum: s.roster.quorum()}
+	a := answer{Quorum: s.roster.quorum(), Process: s.roster.process}
 	if applied := s.applied.Load(); applied != nil {
 		a.Roster = *applied
 	}

@@ -28,9 +28,6 @@ import (
 var ErrNameTaken = errors.New("a live node has this name")
 
 func startServer(ctx context.Context, o embedded.Options) (*embedded.Server, error) {
-	if err := awaitAddresses(ctx, o.Logger, o.ClientListen, o.ClusterListen); err != nil {
-		return nil, err
-	}
 	s, err := embedded.Start(ctx, o)
 	if errors.Is(err, embedded.ErrPortTaken) && nameTaken(ctx, o) {
 		return nil, fmt.Errorf("%w: %s (%w)", ErrNameTaken, o.Name, err)

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +25,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -167,15 +171,19 @@ type derivedKeys struct {
 // connect finds the servers in the first of these: --server, --context, $NATS_URL, the URL in the directory of
 // --creds, the nodes on this machine.
 func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
+	local, localURLs, err := t.findNodes()
 	var keys derivedKeys
 	if !t.login.HasLogin() && (t.server != "" || t.context == "") {
 		keys.cookie, keys.next, keys.err = t.cookie.authorities(t.cluster)
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachMax)
-	defer cancel()
-	local, localURLs, err := localNodes(t.cluster)
 	c := &client{target: t, apiPrefix: t.login.JetStream, local: local}
 	defer waitsFor(ctx, step{text: t.connectingText(local)})()
+	began := time.Now()
+	if (t.server != "" || t.context == "") && anyResolves(ctx, cmp.Or(t.namedServer(), strings.Join(localURLs, ","))) {
+		began = time.Now() // a slow DNS must not use up the time
+	}
+	ctx, cancel := context.WithDeadline(ctx, began.Add(reachMax))
+	defer cancel()
 	switch {
 	case t.server == "" && t.context != "":
 		err = c.dialContext()
@@ -224,12 +232,56 @@ func (t *target) namedServer() string {
 	return strings.ReplaceAll(cmp.Or(t.server, os.Getenv("NATS_URL"), t.login.Server), " ", ",")
 }
 
-// localNodes returns the nodes of a cluster that run on this machine, or an error if there are none.
-func localNodes(cluster string) (local []node.Name, urls []string, err error) {
+// anyResolves waits until the host of one URL has an address, or the resolver has given up on all.
+func anyResolves(ctx context.Context, urls string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*reachMax)
+	defer cancel()
+	var asking sync.WaitGroup
+	var found atomic.Bool
+	for text := range strings.SplitSeq(loginInURL.ReplaceAllString(urls, ""), ",") {
+		if u, err := url.Parse("//" + text[strings.LastIndex(text, "/")+1:]); err == nil {
+			asking.Go(func() {
+				if _, err := resolve.Host(ctx, u.Hostname()); err == nil {
+					found.Store(true)
+					cancel()
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return found.Load()
+}
+
+// absolutePath returns the path of the cookie file, or "". Its directory has no symbolic links.
+func (s cookieSource) absolutePath() string {
+	path, _ := s.path()
+	if path == "" {
+		return ""
+	}
+	path, _ = filepath.Abs(path)
+	dir, _ := filepath.EvalSymlinks(filepath.Dir(path))
+	return filepath.Join(cmp.Or(dir, filepath.Dir(path)), filepath.Base(path))
+}
+
+func localNodes(cluster string) ([]node.Name, []string, error) {
+	return (&target{cluster: cluster}).findNodes()
+}
+
+// findNodes returns the nodes of the cluster that run on this machine, or an error if there are none. A command
+// that names no server and has no cookie takes the cookie file of such a node.
+func (t *target) findNodes() (local []node.Name, urls []string, err error) {
+	cluster, named := t.cluster, t.namedServer() != "" || t.context != ""
 	all, err := nodefile.List()
+	if !named {
+		all, err = nodefile.Find(cluster, t.cookie.absolutePath())
+	}
 	for _, f := range all {
-		if f.Cluster == cluster {
-			local, urls = append(local, f.Node), append(urls, f.URL)
+		if f.Cluster != cluster {
+			continue
+		}
+		local, urls = append(local, f.Node), append(urls, f.URL)
+		if _, noHome := t.cookie.path(); !named && t.cookie.File+os.Getenv("REGENT_COOKIE_FILE") == "" && (noHome != nil || t.cookie.missingFile() != "") {
+			t.cookie.File = f.Cookie
 		}
 	}
 	if len(local) > 0 {
@@ -253,9 +305,10 @@ func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 func (c *client) dialLocal(ctx context.Context, urls []string, keys derivedKeys, user cred.User) error {
 	attempt, cancel := context.WithCancel(ctx)
 	changed := make(chan []string, 1)
+	finder := &target{cluster: c.cluster, cookie: c.cookie}
 	go func() {
 		for bus.Sleep(attempt, 100*time.Millisecond) {
-			if _, now, err := localNodes(c.cluster); err == nil && !slices.Equal(now, urls) {
+			if _, now, err := finder.findNodes(); err == nil && !slices.Equal(now, urls) {
 				changed <- now
 				cancel()
 				return

@@ -20,9 +20,10 @@ type folder struct {
 // longer pattern wins.
 var folders = []folder{
 	{"policy/...", "decides: everything in it is pure", nil},
-	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/..."}},
+	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
+	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
-	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred"}},
+	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve"}},
 	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/..."}},
 	{"manager/agent", "runs the protocol's state machine", []string{"policy/...", "manager/run"}},
 	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
@@ -33,8 +34,8 @@ var folders = []folder{
 	{"manager/internal/diskid", "names a data directory", []string{"policy"}},
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
-	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
-	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic"}},
+	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
+	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve"}},
 	{"packaging", "makes the packages", nil},
 }
 

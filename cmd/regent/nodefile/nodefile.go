@@ -6,6 +6,8 @@ package nodefile
 
 import (
 	"cmp"
+	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +17,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -27,6 +32,7 @@ type File struct {
 	PID     int       `json:"pid"`
 
 	Config []string `json:"config,omitempty"` // absolute paths of the configuration files
+	Cookie string   `json:"cookie,omitempty"` // absolute path of the cookie file; empty: the cookie is not in a file
 
 	// StartTime is the start of the process in clock ticks after boot. It is necessary because
 	// process ids are reused. 0: unknown.
@@ -60,12 +66,65 @@ func dirs() []string {
 	return append(all, filepath.Join(os.TempDir(), "regent-"+strconv.Itoa(os.Getuid())))
 }
 
+// Publish lets commands find the node, until withdraw is called. On Linux, commands with the same cookie file find
+// it whatever happens to the directories. It fails only if no command could find the node.
+func Publish(f File) (withdraw func(), _ error) {
+	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
+	body, _ := json.Marshal(f) // text and numbers can always be encoded
+	stop, noSocket := offer(scopeOf(f.Cookie), body)
+	remove, err := Write(f)
+	if err != nil && noSocket == nil {
+		return stop, nil
+	} else if err != nil {
+		return stop, err
+	}
+	var writing sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	writing.Go(func() {
+		for bus.SleepToBeat(ctx, 2*time.Second) {
+			if _, err := os.Stat(f.path()); err != nil { // a cleaner has removed the file
+				_, _ = Write(f)
+			}
+		}
+	})
+	return func() { cancel(); writing.Wait(); stop(); remove() }, nil
+}
+
+// HasTwin reports whether a node with the name, the cluster and the cookie file of f runs on this machine.
+func (f File) HasTwin() bool {
+	return slices.ContainsFunc(offered(scopeOf(f.Cookie)), func(o File) bool { return o.Cluster == f.Cluster && o.Node == f.Node })
+}
+
+func (f File) path() string {
+	return filepath.Join(dirs()[0], node.Token(f.Cluster)+"."+node.Token(string(f.Node))+suffix)
+}
+
+// scopeOf tells the nodes with one cookie file from the other nodes of the user. Without a file, $REGENT_COOKIE has
+// the cookie. Its hash must not be public, so the home directory stands in.
+func scopeOf(cookieFile string) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(cmp.Or(cookieFile, os.Getenv("HOME")))))
+}
+
+// Find is like List. If that has no node of the cluster, Find adds the nodes that use the cookie file. If
+// there is still none, and the environment names no directory for node files, it adds all nodes of this user.
+// So cron, sudo and ssh find the node, and separate setups of one user stay separate.
+func Find(cluster, cookieFile string) ([]File, error) {
+	files, err := List()
+	lacks := func() bool { return !slices.ContainsFunc(files, func(f File) bool { return f.Cluster == cluster }) }
+	if lacks() {
+		files = append(files, offered(scopeOf(cookieFile))...)
+	}
+	if run := os.Getenv("XDG_RUNTIME_DIR"); lacks() && (run == "" && os.Getenv("TMPDIR") == "" || strings.HasPrefix(run, "/run/user/")) {
+		files = append(files, offered("")...)
+	}
+	return sorted(files), err
+}
+
 // Write writes f as the file of this process, and sets PID and StartTime. Readers never see half
 // a file. The returned function deletes the file.
 func Write(f File) (remove func(), err error) {
 	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
-	dir := dirs()[0]
-	path := filepath.Join(dir, node.Token(f.Cluster)+"."+node.Token(string(f.Node))+suffix)
+	dir, path := dirs()[0], f.path()
 	temp := path + "." + strconv.Itoa(f.PID)
 	body, _ := json.Marshal(f) // text and numbers can always be encoded
 	if err = cmp.Or(os.MkdirAll(dir, 0o700), check(dir)); err == nil {
@@ -112,11 +171,15 @@ func List() ([]File, error) {
 		}
 		files = append(files, found...)
 	}
+	return sorted(files), errors.Join(errs...)
+}
+
+func sorted(files []File) []File {
 	slices.SortFunc(files, func(a, b File) int {
 		return strings.Compare(a.Cluster+"."+string(a.Node), b.Cluster+"."+string(b.Node))
 	})
 	same := func(a, b File) bool { return a.Cluster == b.Cluster && a.Node == b.Node }
-	return slices.CompactFunc(files, same), errors.Join(errs...)
+	return slices.CompactFunc(files, same)
 }
 
 func list(dir string) ([]File, error) {
@@ -150,9 +213,14 @@ func read(path string) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	var f File
-	if json.Unmarshal(body, &f) != nil || f.Node == "" || f.URL == "" || f.PID <= 0 {
+	f, ok := decode(body)
+	if !ok {
 		return File{}, fmt.Errorf("%s is not a node file", path)
 	}
 	return f, nil
+}
+
+func decode(body []byte) (f File, ok bool) {
+	err := json.Unmarshal(body, &f)
+	return f, err == nil && f.Node != "" && f.URL != "" && f.PID > 0
 }

@@ -3,6 +3,7 @@
 package nodefile
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"runtime"
@@ -26,3 +27,9 @@ func alive(f File) bool {
 	}
 	return runtime.GOOS == "windows" || p.Signal(syscall.Signal(0)) == nil
 }
+
+// Only Linux has abstract sockets.
+
+func offer(string, []byte) (stop func(), _ error) { return func() {}, errors.ErrUnsupported }
+
+func offered(string) []File { return nil }

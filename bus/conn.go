@@ -203,7 +203,7 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.InboxPrefix = c.access.InboxPrefix
 		o.Timeout = connectMax
 		o.PingInterval, o.MaxPingsOut = pingEvery, pingsMax
-		o.ReconnectBufSize = -1 // don't buffer messages while disconnected
+		o.ReconnectBufSize = -1                                      // don't buffer messages while disconnected
 		o.CustomDialer, o.SkipHostLookup = dialFunc(c.dialTCP), true // the lookup of nats.go has no time limit
 		o.AsyncErrorCB = c.asyncError
 		c.setKey(o)

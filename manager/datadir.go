@@ -37,7 +37,7 @@ func openDataDir(path, node string, log *slog.Logger) (*dataDir, error) {
 	if err := private.Parents(path); err != nil {
 		log.Warn(err.Error(), "hint", private.ParentsHint)
 	}
-	path, err := private.Tree(path)
+	path, err := private.Reclaim(path, groupsDir, "cleanups")
 	if errors.Is(err, private.ErrUnsafe) {
 		return nil, fmt.Errorf("%w: data directory: %w", ErrOptions, err)
 	} else if err != nil {

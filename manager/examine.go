@@ -30,7 +30,7 @@ func (e *examiner) readClock() checkup.Clock {
 func (e *examiner) examine() checkup.Machine {
 	m := checkup.Machine{
 		Node: NodeName(e.opts.Name), Version: e.opts.Version, System: samehost.System(), SlewPPM: samehost.ClockSlew(),
-		Warden: e.guard.warden != nil, Cgroups: e.guard.warden.HasCgroup(),
+		Warden: e.guard.warden != nil, Cgroups: e.guard.warden.HasCgroup(), Protection: samehost.Protection(),
 		Disk: checkup.Disk{Dir: e.apps.dataDir, Write: checkup.WriteHangs},
 	}
 	var both sync.WaitGroup

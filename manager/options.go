@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -157,6 +158,7 @@ func (o *Options) complete() (err error) {
 	if o.DataDir == "" {
 		o.DataDir, err = DefaultDataDir(node.Name(o.Name))
 	}
+	o.DataDir = private.InVolume(o.DataDir)
 	if o.NATS.Server != "" && err == nil {
 		o.NATS, err = o.NATS.Checked()
 	}

@@ -45,7 +45,7 @@ func newDoctor() *cobra.Command {
 		Long: `Checks the cluster and its machines. For each problem it says what to do.
 
   if a cluster runs    the quorum, the nodes, the apps, the versions and the store
-  on each node         the programs of its apps, its disk, its clock and its warden
+  on each node         the programs of its apps, its disk, its clock, its warden and its protection
   with --on            only that node and its machine
   before a node runs   the cookie, the clock, the warden and the data directory
   with --config        the configuration, its programs, the lease and the ports

@@ -170,6 +170,8 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
 	}
+	manager.Protect()
+	samehost.ReapOrphans()
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -173,6 +174,7 @@ func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fa
 		return manager.Exit{Code: exitUsage, Reason: err.Error()}
 	}
 	f.voter.Store(n)
+	go samehost.LockMemory()
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	ctx, stop := context.WithCancel(ctx)

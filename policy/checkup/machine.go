@@ -26,6 +26,15 @@ type Machine struct {
 	Programs []Program `json:"programs"` // only the programs that can't start
 
 	ProgramsHang bool `json:"programs_hang,omitempty"` // the search for the programs did not end in time
+
+	Protection *Protection `json:"protection,omitempty"` // nil: the node has not tried to protect itself
+}
+
+// Protection says what keeps a node working on a busy machine.
+type Protection struct {
+	Memory    bool `json:"memory"`    // its pages stay in memory
+	OOM       bool `json:"oom"`       // it is the last choice of the OOM killer
+	Processor bool `json:"processor"` // it gets the processor before its apps
 }
 
 // System describes the operating system and the hardware.

@@ -135,7 +135,7 @@ var nightly = []struct {
 	pattern *regexp.Regexp
 	mask    string
 }{
-	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|clocks)\b.*\n( +hint: .*\n)?`), ""},
+	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|protection|wall clock|clock rate|clocks)\b.*\n( +hint: .*\n)?`), ""},
 	{regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?(Z| UTC)?`), "TIME"},
 	{regexp.MustCompile(`\b(\d+(\.\d+)? ?(µs|ms|s|m|h))+\b`), "Ns"},
 	{regexp.MustCompile(`\b(\d+ of )?\d+(\.\d+)? [KMG]iB`), "SIZE"},

@@ -133,6 +133,7 @@ var varies = []struct {
 	{regexp.MustCompile(`\d+ MiB`), "SIZE"},
 	{regexp.MustCompile(`rate by [+-]\d+`), "rate by N"},
 	{regexp.MustCompile(`fingerprint [0-9a-f]{16}`), "fingerprint F"},
+	{regexp.MustCompile(`(?m)^warning +protection:.*\n +hint: .*\n`), ""},
 	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|clocks|data directory):.*$`), "$2 as on this machine"},
 	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|free some space|start a time service).*$\n`), ""},
 	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|node[123]@\S+)`), "$1 ONE"},

@@ -41,6 +41,7 @@ func Warden() Check {
 // DataDir checks the data directory of a node that does not run yet.
 func DataDir(dir string) Check {
 	const name = "data directory"
+	dir = private.InVolume(dir)
 	at := dir // the directory, or its nearest parent that exists
 	info, err := os.Stat(at)
 	for err != nil && filepath.Dir(at) != at {

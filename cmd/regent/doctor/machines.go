@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -20,7 +21,7 @@ const (
 
 // Machine checks the machine of one node. The status says which apps the node may have to run.
 func Machine(d *status.Document, m *checkup.Machine) []Check {
-	return append(machine(d, m), wardens(m))
+	return slices.Concat(machine(d, m), []Check{wardens(m)}, protection(m))
 }
 
 func machine(d *status.Document, m *checkup.Machine) []Check {
@@ -50,7 +51,7 @@ func Machines(d *status.Document, answers []Answer) (checks []Check) {
 		checks = append(checks, ok("machines", "the programs and the disk are fine on %s", names(fine)))
 	}
 	if len(examined) > 0 {
-		checks = append(checks, wardens(examined...))
+		checks = append(append(checks, wardens(examined...)), protection(examined...)...)
 	}
 	return checks
 }
@@ -71,6 +72,32 @@ func wardens(machines ...*checkup.Machine) Check {
 		return skipped("warden", "no warden runs on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
 	}
 	return ok("warden", wardenWorks)
+}
+
+const hintProtection = "run the node as root, or give it these capabilities. With systemd, run: systemctl edit regent, and add to [Service]: " +
+	"AmbientCapabilities=CAP_IPC_LOCK CAP_SYS_NICE CAP_SYS_RESOURCE. In a container, add them with --cap-add"
+
+// protection warns of nodes that a busy machine can stall. It says nothing if there are none.
+func protection(machines ...*checkup.Machine) []Check {
+	var problems []string
+	lacks := func(text string, has func(*checkup.Protection) bool) {
+		var nodes []node.Name
+		for _, m := range machines {
+			if m.Protection != nil && !has(m.Protection) {
+				nodes = append(nodes, m.Node)
+			}
+		}
+		if len(nodes) > 0 {
+			problems = append(problems, fmt.Sprintf(text, names(nodes)))
+		}
+	}
+	lacks("the memory of %s is not locked (needs CAP_IPC_LOCK)", func(p *checkup.Protection) bool { return p.Memory })
+	lacks("the OOM killer may choose %s before an app (needs CAP_SYS_RESOURCE)", func(p *checkup.Protection) bool { return p.OOM })
+	lacks("apps can take the processor from %s (needs CAP_SYS_NICE)", func(p *checkup.Protection) bool { return p.Processor })
+	if len(problems) == 0 {
+		return nil
+	}
+	return []Check{warning("protection", hintProtection, "%s", strings.Join(problems, "; "))}
 }
 
 // slew checks how the time service changes the speed of one clock. Each of two clocks may use half of the

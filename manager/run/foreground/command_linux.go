@@ -64,6 +64,11 @@ func (w *wardenProcess) kill() {
 // New starts no process. An idle warden would cost each standby 10 MB.
 func New(o Options) (*Command, error) {
 	c := &Command{Options: o, inherited: samehost.Children(os.Getpid())}
+	for _, pid := range c.inherited {
+		samehost.OwnChild(func() int { return pid })
+	}
+	samehost.ReapOrphans()
+	samehost.Protect()
 	samehost.AdoptOrphans()
 	onCtrlZ(c.suspendBoth)
 	return c, nil
@@ -94,10 +99,15 @@ func (c *Command) prepare() error {
 	_, _ = unix.FcntlInt(uintptr(fds[1]), unix.F_SETFD, 0)
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE") })
 	w := &wardenProcess{socket: os.NewFile(uintptr(fds[0]), wardenName)}
-	pid, err := syscall.ForkExec("/proc/self/exe", []string{wardenName}, &syscall.ProcAttr{
-		Env:   append(env, samehost.ParentVariable+"="+strconv.Itoa(os.Getpid()), socketVariable+"="+strconv.Itoa(fds[1])),
+	attr := &syscall.ProcAttr{
+		Env:   append(append(env, samehost.ProtectionEnv()...), samehost.ParentVariable+"="+strconv.Itoa(os.Getpid()), socketVariable+"="+strconv.Itoa(fds[1])),
 		Files: []uintptr{0, 1, 2},
 		Sys:   &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGCONT}, // a stopped warden must wake up
+	}
+	var pid int
+	samehost.OwnChild(func() int {
+		pid, err = syscall.ForkExec("/proc/self/exe", []string{wardenName}, attr)
+		return pid
 	})
 	if err != nil {
 		_ = w.socket.Close()
@@ -126,6 +136,7 @@ func (c *Command) follow(w *wardenProcess) {
 			tell := c.tell
 			c.mu.Unlock()
 			tell(candidate.Started{At: r.StartedAt})
+			time.AfterFunc(lockAfter, samehost.LockMemory)
 		}
 	}
 	w.kill()

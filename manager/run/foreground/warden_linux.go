@@ -28,6 +28,7 @@ const (
 	wardenLate    = 200 * time.Millisecond // the kernel kills a warden that has not acted this long after the deadline
 	updateGrace   = 5 * time.Millisecond   // on a busy host, a later deadline may wait in the socket
 	frozenAfter   = 250 * time.Millisecond // a candidate that needs longer to take a result may be frozen
+	lockAfter     = 500 * time.Millisecond // standbys and short jobs don't lock their memory
 	shutdownGrace = 200 * time.Millisecond
 	restMax       = 10 * time.Second // after SIGTERM, the rest of the group may outlive the first one this long
 )
@@ -93,7 +94,7 @@ func (w *warden) run() error {
 	}
 	w.terminal = openTerminal()
 	go w.read()
-	time.AfterFunc(500*time.Millisecond, samehost.ReleaseProgramPages)
+	time.AfterFunc(lockAfter, func() { samehost.ReleaseProgramPages(); samehost.LockMemory() })
 	first, alive := <-w.messages
 	if !alive || first.Start == nil {
 		return nil
@@ -186,7 +187,7 @@ func (w *warden) startCommand() (_ Result, started bool) {
 	err := errors.Join(w.killsGroup.lay(unix.SIGKILL), w.wakesCandidate.lay(unix.SIGCONT))
 	w.wakesCandidate.aim(os.Getppid())
 	if err == nil {
-		w.pid, err = syscall.ForkExec(string(w.Path), convert[string](w.Args), attr)
+		samehost.Unprotected(func() { w.pid, err = syscall.ForkExec(string(w.Path), convert[string](w.Args), attr) })
 	}
 	if err != nil {
 		text := fmt.Sprintf("can't start: %s: %v", w.Path, err)

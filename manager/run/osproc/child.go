@@ -77,7 +77,8 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 func (c *child) startDirectly(call execCall, stdio []*os.File) (err error) {
 	attr := &os.ProcAttr{Dir: call.dir, Env: call.env, Files: stdio, Sys: groupAttr(call.ids)}
 	setDeathSignal(attr.Sys)
-	if c.process, err = os.StartProcess(call.path, call.args, attr); err == nil {
+	samehost.Unprotected(func() { c.process, err = samehost.StartProcess(call.path, call.args, attr) })
+	if err == nil {
 		c.group.PGID = c.process.Pid
 	}
 	return err

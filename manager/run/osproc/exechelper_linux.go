@@ -63,7 +63,7 @@ func Main() {
 	unix.CloseOnExec(samehost.SocketFD)
 	socket := os.NewFile(samehost.SocketFD, "node")
 	if call, err := readCall(socket); err == nil {
-		becomeCommand(call, parent, socket)
+		samehost.Unprotected(func() { becomeCommand(call, parent, socket) })
 	} else {
 		const limit = 5 * time.Second // killing the apps normally takes milliseconds
 		timer, _ := samehost.NewKillTimer()

@@ -7,3 +7,5 @@ import "io/fs"
 const hasOwner = false
 
 func owner(fs.FileInfo) int { return -1 }
+
+func group(fs.FileInfo) int { return -1 }

@@ -11,3 +11,5 @@ import (
 const hasOwner = true
 
 func owner(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+
+func group(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Gid) }

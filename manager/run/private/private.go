@@ -72,7 +72,14 @@ func Open(path string) (*os.File, error) {
 // may have write access, and there may be no symbolic link. Afterwards only this user can change
 // the tree, so its files can safely be opened by path. Tree returns the absolute path of the
 // directory without symbolic links.
+//
+// Tree accepts the group of a volume (see volume.go). Use Reclaim before you open files there.
 func Tree(dir string) (string, error) {
+	return walk(dir, func(string, string, fs.FileInfo) error { return nil })
+}
+
+// walk is Tree. It calls shared() for each entry that a volume's group has access to, parents first.
+func walk(dir string, shared func(path, inside string, info fs.FileInfo) error) (string, error) {
 	// The path may contain a symbolic link, but not one that another user has made. In a directory
 	// for temporary files every user can make one.
 	dir = filepath.Clean(dir) // with a slash at the end, Lstat would follow the link
@@ -89,6 +96,7 @@ func Tree(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	volume := volumeGroup(dir)
 	return dir, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
@@ -99,8 +107,13 @@ func Tree(dir string) (string, error) {
 			return nil // a running node may have just removed the file
 		case err != nil:
 			return err
+		case path == filepath.Join(dir, "lost+found") && info.IsDir() && owner(info) == 0:
+			return fs.SkipDir // it belongs to the file system
 		case info.Mode().Type() == fs.ModeSymlink:
 			return fmt.Errorf("%w: %s is a symbolic link. Put the file itself there, or run: rm %[2]s", ErrUnsafe, path)
+		case volume >= 0 && group(info) == volume && info.Mode()&groupAccess != 0 && check(path, info, writable&^groupAccess) == nil:
+			inside, _ := filepath.Rel(dir, path)
+			return shared(path, inside, info)
 		}
 		return check(path, info, writable)
 	})

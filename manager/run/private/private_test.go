@@ -157,3 +157,47 @@ func TestLinkOfAnotherUserMakesThePathUnsafe(t *testing.T) {
 		t.Error("no warning for a directory below the link")
 	}
 }
+
+func TestReclaim(t *testing.T) {
+	volume := func(t *testing.T) (d, f string) {
+		d, f = newTree(t)
+		must(t, os.WriteFile(d+"/sub/list", nil, 0o600), os.Chown(d, -1, os.Getegid()), os.Chmod(d, 0o775|os.ModeSetgid),
+			os.Chmod(f, 0o660), os.Chmod(d+"/sub", 0o770|os.ModeSetgid), os.Chmod(d+"/sub/list", 0o660))
+		return d, f
+	}
+	d, f := volume(t)
+	for range 2 { // the second start finds the suspect file again
+		_, err := Reclaim(d, "sub")
+		must(t, err)
+	}
+	for path, want := range map[string]os.FileMode{d: 0o705, f: 0o600, d + "/sub": 0o700} {
+		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
+			t.Errorf("%s: %v, %v", path, info, err)
+		}
+	}
+	if _, err := Open(d + "/sub/list"); !errors.Is(err, ErrUnsafe) {
+		t.Errorf("a file that the group can have changed: %v", err)
+	}
+	for name, s := range map[string]spoil{
+		"all may write":   {false, func(_, f string) error { return os.Chmod(f, 0o666) }},
+		"no setgid":       {false, func(d, _ string) error { return os.Chmod(d, 0o770) }},
+		"link":            {false, func(d, _ string) error { return os.Symlink("f", d+"/lost+found") }},
+		"file of another": {true, func(_, f string) error { return os.Chown(f, another, -1) }},
+		"another group":   {true, func(_, f string) error { return os.Chown(f, -1, another) }},
+		"not our group":   {true, func(d, _ string) error { return os.Chown(d, -1, another) }},
+		"a false lost+found": {true, func(d, _ string) error {
+			return errors.Join(os.Mkdir(d+"/lost+found", 0o700), os.Chown(d+"/lost+found", another, -1))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if s.owner {
+				needRoot(t)
+			}
+			d, f := volume(t)
+			must(t, s.do(d, f))
+			if _, err := Reclaim(d); !errors.Is(err, ErrUnsafe) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}

@@ -175,6 +175,9 @@ func (l Limiter) createCgroup(c controller) error {
 	case c == cpu && c.inVersion1():
 		return set("cpu.cfs_quota_us", quota)
 	case c == cpu:
+		if Protection() != nil { // between cgroups, the priority of a process counts for nothing
+			_ = writeValue(filepath.Join(c.home(), nodeLeaf, "cpu.weight"), 1000)
+		}
 		return set("cpu.max", quota)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/checkup"
 )
 
 var processStart = time.Now()
@@ -24,6 +25,27 @@ func CPUTime() time.Duration { return 0 }
 
 // ReleaseProgramPages does nothing.
 func ReleaseProgramPages() {}
+
+// Protect does nothing.
+func Protect() {}
+
+// ProtectSession does nothing.
+func ProtectSession() {}
+
+// LockMemory does nothing.
+func LockMemory() {}
+
+// Protection returns nil.
+func Protection() *checkup.Protection { return nil }
+
+// Unprotected calls start().
+func Unprotected(start func()) { start() }
+
+// OwnChild calls start().
+func OwnChild(start func() (pid int)) { start() }
+
+// ReapOrphans does nothing.
+func ReapOrphans() {}
 
 // ClockID returns "": each process has its own clock.
 func ClockID() string { return "" }

@@ -30,11 +30,11 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 	_ = unix.SetNonblock(fds[0], true) // SetWriteDeadline works only on a non-blocking socket
 	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
 	defer func() { _ = theirs.Close() }()
-	attr.Env = append(attr.Env, ParentVariable+"="+strconv.Itoa(os.Getpid()))
+	attr.Env = append(append(attr.Env, ProtectionEnv()...), ParentVariable+"="+strconv.Itoa(os.Getpid()))
 	attr.Files = slices.Insert(attr.Files, SocketFD, theirs)
 	attr.Sys.Setsid = true
 	// Don't use the program's path: an upgrade may have put another version there.
-	child, err := os.StartProcess("/proc/self/exe", []string{name}, &attr)
+	child, err := StartProcess("/proc/self/exe", []string{name}, &attr)
 	if err == nil {
 		var leader Process
 		if leader, err = Find(child.Pid); err == nil {
@@ -52,6 +52,7 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 func StartedAs(name string) (parent int, ok bool) {
 	parent, err := strconv.Atoi(os.Getenv(ParentVariable))
 	if ok = err == nil && slices.Equal(os.Args, []string{name}); ok {
+		inheritProtection()
 		// The capital letter keeps "pkill -9 regent" from killing the processes that must outlive the node.
 		_ = os.WriteFile("/proc/self/comm", []byte(strings.ToUpper(name[:1])+name[1:]), 0)
 	}

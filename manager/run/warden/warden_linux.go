@@ -57,6 +57,12 @@ func Main(connect Connect) {
 	debug.SetGCPercent(30)
 	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected
 
+	if samehost.IsProtected() {
+		samehost.Protect()
+		samehost.ProtectSession()
+		go samehost.LockMemory()
+	}
+
 	var logQueue spool.Queue
 	w := &warden{log: logQueue.Logger(slog.New(slog.NewTextHandler(os.Stderr, nil))).With("warden of", parent)}
 	err := w.open(parent)

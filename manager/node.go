@@ -449,7 +449,8 @@ func (n *Node) machineConfig() machine.Config {
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
 		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.get().Current(),
 		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory, Disk: diskid.Of(n.dir.path, n.opts.Name),
-		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
+		Shortage: func() policy.Shortage { return samehost.Shortage(os.Getpid()) },
+		PID:      os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	if n.plan.external {
 		c.FirstBoot = n.opts.Config.Nodes()

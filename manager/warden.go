@@ -281,7 +281,7 @@ func (c *certifier) markDead(ctx context.Context, read func(context.Context, pol
 		}
 		return nil
 	}
-	w.ID = uuid.NewString()
+	w.ID, w.Record.Node.Death.Shortage = uuid.NewString(), warden.ShortageIn(ctx)
 	rev, outcome, err := c.store.CAS(ctx, w)
 	if outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))

@@ -27,4 +27,6 @@ type Death struct {
 	At      Time          `json:"at"`    // when the write was sent
 	Clock   string        `json:"clock"` // identifies the monotonic clock that measured Mono
 	Mono    time.Duration `json:"mono"`  // when the write was sent
+
+	Shortage Shortage `json:"shortage,omitempty"` // set if the warden has killed a node that missed its deadline
 }

@@ -1,11 +1,6 @@
 package policy
 
-import (
-	"fmt"
-	"time"
-)
-
-// Shortage is what a process has waited for while it stood still. Empty: unknown.
+// Shortage is what a node lacked when it stood still. Only for display.
 type Shortage string
 
 // The shortages.
@@ -16,18 +11,15 @@ const (
 	Suspended        Shortage = "signal"
 )
 
-// Explain says why a node stood still for so long. The text begins with the word for the cause.
-func (s Shortage) Explain(d time.Duration) string {
-	still := fmt.Sprintf("the node stood still for %v", d.Round(100*time.Millisecond))
+// Explain says why a node stood still. The text begins with the word for the cause.
+func (s Shortage) Explain() string {
 	switch s {
-	case ShortOfProcessor:
-		return "processor: " + still + ", because the machine is overloaded. Run: regent doctor"
 	case ShortOfMemory:
-		return "memory: " + still + ", because the machine is short of memory. Run: regent doctor"
+		return "memory: the node stood still, because its machine is short of memory"
 	case ShortOfDisk:
-		return "disk: " + still + ", because it waited for a disk"
+		return "disk: the node stood still, because it waited for a disk"
 	case Suspended:
-		return "processor: " + still + ", because a signal or a debugger has stopped it"
+		return "processor: the node stood still, because a signal or a debugger has stopped it"
 	}
-	return "processor: " + still + ". The machine is overloaded, or something has paused the process"
+	return "processor: the node stood still, because its machine is overloaded or has paused it"
 }

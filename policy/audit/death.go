@@ -29,6 +29,9 @@ func ReportDeath(n node.Name, d policy.Death) []Event {
 		return []Event{down}
 	case policy.ProofWarden:
 		down.Detail, gone.Detail = "proved by its warden", "its warden killed its processes"
+		if d.Shortage != "" {
+			down.Detail = "its warden killed it at the end of its lease: " + d.Shortage.Explain()
+		}
 	case policy.ProofSameHost:
 		down.Detail = fmt.Sprintf("proved by %s on the same host", d.By)
 	case policy.ProofNextRun:

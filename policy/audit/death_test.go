@@ -89,3 +89,10 @@ func TestTimelineSaysThatANodeHasStartedAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestDeathAtTheDeadlineNamesTheShortage(t *testing.T) {
+	events := ReportDeath("n1@h", policy.Death{Session: "s", Proof: policy.ProofWarden, Shortage: policy.ShortOfMemory})
+	if got := events[0].Detail; !strings.Contains(got, "memory: ") {
+		t.Errorf("node_down says %q", got)
+	}
+}

@@ -117,6 +117,17 @@ func TestAlertRules(t *testing.T) {
 	fires("")
 	s.checkDashboard(last)
 
+	stalled := maps.Clone(last) // the rows of tests/chaos stall real disks
+	for series := range stalled {
+		if value := map[string]string{"regent_store_stall_seconds": "30", "regent_quorum": "0"}[strings.Split(series, "{")[0]]; value != "" {
+			stalled[series] = value
+		}
+	}
+	delete(untested, "RegentStoreStalls")
+	if problem := s.promtool(last, stalled, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: {`{alertname="RegentStoreStalls"}`}}); problem != "" {
+		t.Error(problem)
+	}
+
 	// What an operator wants is no reason to wake anybody.
 	s.must("stop", "billing")
 	s.must("drain", "node1@lxw")

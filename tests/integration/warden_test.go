@@ -321,7 +321,7 @@ func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 		t.Errorf("the failover of a node that stands still took %v", took)
 	}
 	w.gone(t)
-	g.nodes["node1@lxw"].Says("the lease of the node has ended")
+	g.nodes["node1@lxw"].Says("the lease of the node has ended: processor", "a signal or a debugger")
 	g.end()
 }
 

@@ -108,7 +108,7 @@ func TestStarvedNodeNamesTheShortage(t *testing.T) {
 	c.run(2800 * time.Millisecond)
 	c.node("n1").frozen = false
 	c.run(time.Second)
-	c.wantTraced("the lease ran out: memory: the node stood still for 2.")
+	c.wantTraced("the lease ran out: memory: the node stood still")
 }
 
 // Each of these waits would be a minute longer if a node could not tell that nobody lives on pulses.

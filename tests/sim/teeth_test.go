@@ -464,7 +464,7 @@ var packageTeeth = []tooth{
 		{inMachine + "damage.go", "a.claim.ended, a.claim.mustReread", "a.claim.ended, false"},
 	}},
 	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestStopWorksWhileTheRecordIsLost", edits: []edit{
-		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
+		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.outlived", "a.started && m.outlived"},
 	}},
 	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestOnlyAnIntactRecordAllowsAClaim", edits: []edit{
 		{inMachine + "damage.go", "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
@@ -515,7 +515,7 @@ var packageTeeth = []tooth{
 		{fileChecker, "h != knew && ", "(h != knew || known) && "},
 	}},
 	{name: "package checkers: a set back excuses for good", pkg: "tests/sim/checkers", by: "TestExcusesAfterAStoreRollbackAreLimited", edits: []edit{
-		{fileInstances, "if in.shaken && c.clock(in.pid) > in.until {", "if false {"},
+		{fileInstances, "if in.shaken && c.tooLate(in.session, in.until) {", "if false {"},
 	}},
 	{name: "package checkers: any longer lease is excused", pkg: "tests/sim/checkers", by: "TestLostBucketExcusesOnlyUnknownLongerLeases", edits: []edit{
 		{fileInstances, "o.bucket < by.bucket && ", ""},

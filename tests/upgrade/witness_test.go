@@ -3,6 +3,10 @@
 package upgrade
 
 import (
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +15,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/port"
 )
 
 // The owner can't write to the store, and lives on pulses. Then a node of 0.1.0 boots, which can write.
@@ -20,9 +25,10 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	server := rig.StartServer(t, rig.JetStream+`authorization { users: [
 		{user: owner, password: x, permissions: {publish: {`+allowed+`}}}, {user: other, password: x}
 	] }`)
+	page := fmt.Sprint("127.0.0.1:", port.Free(t, 1)[0])
 	s := newSite(t, rig.Regent(t), 0, 3)
 	s.Write("cluster.yaml", strings.Replace(s.Read("cluster.yaml"), rig.LongLease, "lease: "+lease.String()+"\nkv_outage: 1s\n", 1))
-	s.flags = []string{"--server", server.URL("owner:x"), "--new-cluster"}
+	s.flags = []string{"--server", server.URL("owner:x"), "--new-cluster", "--http", page}
 	s.boot(owner)
 	epoch := s.awaitRun(owner, 0)
 	s.flags = []string{"--server", server.URL("other:x")}
@@ -47,6 +53,14 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	s.boot("node1@lxw")
 	s.nodes["node1@lxw"].Says("node_up")
 	time.Sleep(2 * lease)
+	for path, want := range map[string]string{"/": `Apps run on for another \d+ s`, "/metrics": `regent_store_stall_seconds [1-9]`} {
+		answer, err := http.Get("http://" + page + path)
+		rig.Check(t, err)
+		text, err := io.ReadAll(answer.Body)
+		if rig.Check(t, err, answer.Body.Close()); !regexp.MustCompile(want).Match(text) {
+			t.Errorf("%s lacks %q:\n%s", path, want, text)
+		}
+	}
 	server.Reload(denied, allowed)
 	awaitWitnesses(false)
 	if runs := s.runs(); len(runs) != 1 || runs[0].epoch != epoch {

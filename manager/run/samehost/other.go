@@ -94,6 +94,9 @@ func (*KillTimer) Arm(time.Duration) error { return nil }
 // Close does nothing.
 func (*KillTimer) Close() {}
 
+// Shortage is unknown here.
+func Shortage(int) policy.Shortage { return "" }
+
 func isOwnCgroup(string) bool { return true }
 
 // CleanUpEarlierRuns does nothing: this system has no cleanups.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
 )
 
@@ -56,3 +57,11 @@ type Certifier interface {
 // Connect makes a Certifier. It returns at once and connects in the background, so that the
 // connection is ready when the warden needs it.
 type Connect func(Node, *slog.Logger) (Certifier, error)
+
+type shortageKey struct{}
+
+// ShortageIn tells Certifier.Certify why the node has missed its deadline. It is empty if the node has died by itself.
+func ShortageIn(ctx context.Context) policy.Shortage {
+	s, _ := ctx.Value(shortageKey{}).(policy.Shortage)
+	return s
+}

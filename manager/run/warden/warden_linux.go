@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
 )
 
@@ -91,8 +93,9 @@ type warden struct {
 
 	watched   Node
 	known     proof.Warden[samehost.Group]
-	certifier Certifier // nil: the credentials are unusable
-	unsent    string    // answers that could not be written yet
+	certifier Certifier                       // nil: the credentials are unusable
+	shortage  atomic.Pointer[policy.Shortage] // what the node lacked at the latest alarm
+	unsent    string                          // answers that could not be written yet
 }
 
 func (w *warden) open(parent int) (err error) {
@@ -151,6 +154,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 		case <-alarms:
 			if due == nil {
 				due = time.After(5 * time.Millisecond) // on a busy host, a later deadline may wait in the socket
+				go func() { w.shortage.Store(new(samehost.Shortage(os.Getppid()))) }()
 			}
 		case <-due:
 			if w.known.DeadlinePassed(samehost.Boottime()) {
@@ -227,8 +231,13 @@ func (w *warden) limitOwnLife(awaitWatchdogOff func()) {
 // confirmed gone.
 func (w *warden) killAndCertify() error {
 	cause, begin, groups := "the node has died", time.Now(), w.known.Groups()
+	var shortage policy.Shortage
 	if w.known.DeadlinePassed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
-		cause = "the lease of the node has ended"
+		shortage = policy.ShortOfProcessor
+		if found := w.shortage.Load(); found != nil {
+			shortage = *found
+		}
+		cause = "the lease of the node has ended: " + shortage.Explain()
 	}
 	cleanedUp := sync.OnceValue(func() bool {
 		return w.watched.CleanupsOf == "" || samehost.CleanUpAfterNode(w.watched.CleanupsOf, w.known.Patience(), w.log)
@@ -252,7 +261,7 @@ func (w *warden) killAndCertify() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), w.known.Patience())
 	defer cancel()
-	if err := w.certifier.Certify(ctx); err != nil {
+	if err := w.certifier.Certify(context.WithValue(ctx, shortageKey{}, shortage)); err != nil {
 		return fmt.Errorf("write the proof of death: %w", err)
 	}
 	w.log.Info("the warden has certified that the node and its apps are gone", "took", time.Since(begin)-killTime)

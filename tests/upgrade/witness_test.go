@@ -53,13 +53,14 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	s.boot("node1@lxw")
 	s.nodes["node1@lxw"].Says("node_up")
 	time.Sleep(2 * lease)
-	for path, want := range map[string]string{"/": `Apps run on for another \d+ s`, "/metrics": `regent_store_stall_seconds [1-9]`} {
-		answer, err := http.Get("http://" + page + path)
-		rig.Check(t, err)
-		text, err := io.ReadAll(answer.Body)
-		if rig.Check(t, err, answer.Body.Close()); !regexp.MustCompile(want).Match(text) {
-			t.Errorf("%s lacks %q:\n%s", path, want, text)
-		}
+	answer, err := http.Get("http://" + page + "/metrics")
+	rig.Check(t, err)
+	metrics, err := io.ReadAll(answer.Body)
+	rig.Check(t, err, answer.Body.Close())
+	s.upgrade()
+	shown := s.do("status", "--on", owner) + string(metrics)
+	if !regexp.MustCompile(`(?s)Apps run on for another \d+ s.*regent_store_stall_seconds [1-9]`).MatchString(shown) {
+		t.Errorf("the stall is not shown:\n%s", shown)
 	}
 	server.Reload(denied, allowed)
 	awaitWitnesses(false)

@@ -90,9 +90,14 @@ func Publish(f File) (withdraw func(), _ error) {
 	return func() { cancel(); writing.Wait(); stop(); remove() }, nil
 }
 
-// HasTwin reports whether a node with the name, the cluster and the cookie file of f runs on this machine.
-func (f File) HasTwin() bool {
-	return slices.ContainsFunc(offered(scopeOf(f.Cookie)), func(o File) bool { return o.Cluster == f.Cluster && o.Node == f.Node })
+// Twin returns the PID of a node on this machine with the name, the cluster and the cookie file of f, or 0.
+func (f File) Twin() int {
+	for _, o := range offered(scopeOf(f.Cookie)) {
+		if o.Cluster == f.Cluster && o.Node == f.Node {
+			return o.PID
+		}
+	}
+	return 0
 }
 
 func (f File) path() string {

@@ -13,7 +13,9 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
@@ -57,8 +59,10 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	rig.Check(t, err)
 	metrics, err := io.ReadAll(answer.Body)
 	rig.Check(t, err, answer.Body.Close())
-	s.upgrade()
-	shown := s.do("status", "--on", owner) + string(metrics)
+	var doc status.Document
+	client := service.Client{Conn: rig.Connect(t, server.URL("other:x")), Cluster: "default"}
+	rig.Check(t, client.Call(t.Context(), owner, service.Request{Verb: service.VerbStatus}, &doc))
+	shown := fmt.Sprint(doc.Notices(), string(metrics))
 	if !regexp.MustCompile(`(?s)Apps run on for another \d+ s.*regent_store_stall_seconds [1-9]`).MatchString(shown) {
 		t.Errorf("the stall is not shown:\n%s", shown)
 	}

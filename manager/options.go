@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
@@ -224,18 +225,19 @@ func newPlan(o *Options) (p plan, err error) {
 	}
 	p.lease = p.lease.WithApps(c.Commands() + len(o.Apps))
 	if !p.external {
-		err = p.guessVoters(c, self)
+		err = p.guessVoters(o)
 	}
 	p.spec = &policy.SpecRecord{Node: self, Digest: policy.Digest(o.Cluster, p.guess.Voters, c.Specs), Voters: p.guess.Voters, Specs: c.Specs}
 	return p, err
 }
 
-func (p *plan) guessVoters(c *Config, self node.Name) (err error) {
+func (p *plan) guessVoters(o *Options) (err error) {
+	self, c, machines := node.Name(o.Name), o.Config, o.machines()
 	if c.ClientOnly(self) {
 		p.addresses = c.NamedAddresses()
 		return nil
 	}
-	if p.addresses, err = c.PortMap(self, ResolveHost); err != nil {
+	if p.addresses, err = c.PortMap(self, machines); err != nil {
 		return err
 	}
 	first, err := c.Voters(self)
@@ -284,7 +286,7 @@ func OnAllInterfaces(addr string) string {
 	if err != nil {
 		return addr
 	}
-	if ip, err := ResolveHost(host); err == nil && strings.Contains(ip, ":") {
+	if ips := resolve.All(context.Background(), lookupMax, host)[host]; ips != nil && strings.Contains(ips[0], ":") {
 		return net.JoinHostPort("::", port)
 	}
 	return net.JoinHostPort("0.0.0.0", port)
@@ -292,12 +294,9 @@ func OnAllInterfaces(addr string) string {
 
 // ResolveHost returns the address of a host, so that two names of one machine count as one machine.
 func ResolveHost(host string) (string, error) {
-	if net.ParseIP(host) != nil {
-		return host, nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), firstBootMax)
 	defer cancel()
-	addrs, err := net.DefaultResolver.LookupHost(ctx, host)
+	addrs, err := resolve.Host(ctx, host)
 	if err != nil {
 		return "", fmt.Errorf("%w. Give the host's address with --host %s=ADDRESS, in REGENT_HOSTS, or under the configuration key hosts", err, host)
 	}

@@ -175,7 +175,6 @@ func TestInvalidOptionsAreRefusedBeforeStart(t *testing.T) {
 		{"long name in a short cluster", Options{Name: "n@a.b"}, threeNodes, ErrConfig, "cluster.yaml:4:39"},
 		{"hidden and distributed", Options{Name: self, Hidden: true}, threeNodes, ErrConfig, "cluster.yaml:"},
 		{"lease", Options{Name: self}, threeNodes + "lease: 1s\n", ErrConfig, "cluster.yaml:8:8"},
-		{"unknown host", Options{Name: "n@no-such-host-at-all"}, "distributed: [{app: a, timeout: 0s, nodes: [n@no-such-host-at-all]}]", ErrConfig, "--host no-such-host-at-all=ADDRESS"},
 		{"external without URL", Options{Name: self, NATS: Access{Server: " , "}}, threeNodes, ErrOptions, "no server URL"},
 		{"credentials", Options{Name: self, NATS: Access{Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}}, threeNodes, ErrOptions, "credentials file"},
 	} {

@@ -64,7 +64,7 @@ type nodeFlags struct {
 	logFormat, logLevel  string
 	login                loginFlags
 	cookie               cookieSource
-	alsoFile             string
+	alsoFile, cookieFile string
 
 	// Only "regent erl" sets these.
 	params []config.Param // these parameters override the configuration files
@@ -156,6 +156,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
 	}
 	newCookie := f.cookie.missingFile()
+	f.cookieFile = f.cookie.absolutePath() // forNode unsets the cookie's variables
 	if err := f.cookie.forNode(&f.Options, f.alsoFile); err != nil {
 		return err
 	}
@@ -164,6 +165,9 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	}
 	for _, w := range f.Config.Warnings {
 		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
+	}
+	if pid := f.nodeFile().Twin(); pid != 0 && f.NATS.Server == "" { // with other ports in its files, the node would never meet its twin
+		return &ExitError{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", manager.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}
 	}
 	f.ReadConfig = f.rereader(hosts)
 	n, err := manager.New(f.Options)
@@ -198,6 +202,10 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	return nil
 }
 
+func (f *nodeFlags) nodeFile() nodefile.File {
+	return nodefile.File{Node: node.Name(f.Name), Cluster: f.Cluster, Cookie: f.cookieFile}
+}
+
 // announce writes the node file, so that client commands on this machine find the node. Then it
 // runs the calls of -eval. It removes the file when ctx ends.
 func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
@@ -206,7 +214,7 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 	case <-ctx.Done():
 		return
 	}
-	file := nodefile.File{Node: n.Name(), Cluster: f.Cluster}
+	file := f.nodeFile()
 	for _, name := range f.config {
 		if path, err := filepath.Abs(name); err == nil {
 			file.Config = append(file.Config, path)
@@ -230,9 +238,10 @@ func (f *nodeFlags) keepNodeFile(ctx context.Context, n *manager.Node, file node
 	for running := true; running; running = bus.SleepToBeat(ctx, 250*time.Millisecond) {
 		if url := n.URL(); url != file.URL && url != "" {
 			file.URL = url
-			if removeNew, err := nodefile.Write(file); err != nil {
+			if removeNew, err := nodefile.Publish(file); err != nil {
 				f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)
 			} else {
+				remove()
 				remove = removeNew
 			}
 		}

@@ -165,7 +165,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 }
 
 func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fail context.CancelCauseFunc) manager.Exit {
-	voter.Name = string(own.node())
+	voter.Name, voter.cookieFile = string(own.node()), f.cookie.absolutePath()
 	if net.ParseIP(own.host) == nil && own.host != "localhost" { // on Debian, the machine's own name means 127.0.1.1
 		voter.Listen, voter.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
 	}

@@ -290,6 +290,8 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 		case !moves && d.head(a).BlocksDrain[n] == "":
 		case next == "" && d.head(a).BlocksDrain[n] == "" && !a.ShouldRun():
 			p.add("%s is stopping", a.Name)
+		case next == "" && d.head(a).BlocksDrain[n] == "":
+			p.add("%s would move, but no other node is ready for it now", a.Name)
 		case next != "" && len(successors) > len(a.group()):
 			p.add("%s would move to %s", a.Name, d.head(a).orEquals(next, n))
 		case next != "":

@@ -122,8 +122,9 @@ func (r *threeNodes) begin(replicas int, leaders []string) {
 		r.t.Errorf("app %+v, want it running at node1@lxw with epoch %d", a, first.epoch)
 	}
 	for _, rec := range r.records() {
-		if rec.TTL != policy.ExternalTTL.String() {
-			r.t.Errorf("lease of %s: %s, want %v", rec.Name, rec.TTL, policy.ExternalTTL)
+		withWitnesses := rec.Quiet == policy.ExternalTTL.String() && rec.TTL == (policy.ExternalTTL+policy.StallGrace).String()
+		if !withWitnesses && (rec.TTL != policy.ExternalTTL.String() || rec.Quiet != "") {
+			r.t.Errorf("record %+v, want a lease of %v", rec, policy.ExternalTTL)
 		}
 	}
 	if said := r.nodes["node1"].Stderr(); !strings.Contains(said, "ttl=20s") || !strings.Contains(said, "failover_at_most=21s") {
@@ -140,6 +141,7 @@ type record struct {
 	Session string `json:"session"`
 	State   string `json:"state"`
 	TTL     string `json:"ttl"`
+	Quiet   string `json:"quiet"`
 
 	revision uint64
 }

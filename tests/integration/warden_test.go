@@ -92,8 +92,8 @@ func (g *guarded) sweep() {
 	}
 	for _, n := range three {
 		for _, pid := range g.pids(n) {
-			if g.cgroups() && alive(pid) {
-				g.T.Errorf("process %d of %s has outlived the test", pid, n)
+			if g.cgroups() {
+				rig.Await(g.T, fmt.Sprintf("the warden of %s has killed process %d", n, pid), func() bool { return !alive(pid) })
 			}
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}

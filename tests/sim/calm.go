@@ -160,10 +160,10 @@ func (w *World) settle(how rest) {
 	began, behind := w.now, w.anyBehind()
 	w.waitForRest(how)
 	if how == restStart && behind || w.overtaken(how, began) {
-		for _, a := range w.nodes {
-			clear(a.told)
+		neededWasStopped := slices.ContainsFunc(w.Knobs.Specs, w.needsStoppedApp)
+		if w.instructAgain(how); how == restStart && neededWasStopped { // a start is refused until the needed app is started
+			w.instructAgain(how)
 		}
-		w.waitForRest(how)
 	}
 	if why := w.unsettled(how); why != "" {
 		w.check.Fail("I5/I6", "%s, after the last fault (%s)", why, restNames[how])
@@ -175,6 +175,18 @@ func (w *World) settle(how rest) {
 		w.checkCalls()
 	}
 	w.checkBootStarts()
+}
+
+func (w *World) instructAgain(how rest) {
+	for _, a := range w.nodes {
+		clear(a.told)
+	}
+	w.waitForRest(how)
+}
+
+func (w *World) needsStoppedApp(s *policy.Spec) bool {
+	needed := w.Knobs.after(slices.Index(w.Knobs.Specs, s))
+	return needed != nil && !w.check.Wanted(needed[0])
 }
 
 // anyBehind reports whether a node has not read the latest specification yet. Such a node handles a

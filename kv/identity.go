@@ -15,8 +15,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// identityKey stores a random ID. This ID and the stream's creation time are the bucket's identity, which
-// distinguishes it from an earlier bucket with the same name.
+// identityKey stores a random ID, which distinguishes the bucket from an earlier one with the same name.
 const identityKey = "identity"
 
 type identityRecord struct {

@@ -238,7 +238,7 @@ func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (p
 	case err != nil:
 		return 0, err
 	case !info.Created.Equal(w.created):
-		return 0, errors.New("the bucket was replaced by another one")
+		return 0, errors.New("the bucket has another creation time, so it may have been replaced")
 	case policy.Revision(info.State.LastSeq) < seq:
 		return 0, fmt.Errorf("the leader has changes up to number %d, this node up to %d", info.State.LastSeq, seq)
 	case int(info.State.NumSubjects) < keys:

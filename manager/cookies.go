@@ -314,7 +314,7 @@ func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, ours polic
 	if err != nil {
 		return fmt.Errorf("%s: %w", addr, err)
 	}
-	if bucket.Identity() != ours {
+	if !bucket.Identity().Same(ours) {
 		return fmt.Errorf("%s: logging in with the key opens bucket %s instead of this cluster's bucket %s", addr, bucket.Identity(), ours)
 	}
 	if _, err := bucket.Probe(ctx); err != nil {

@@ -110,7 +110,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	if err != nil {
 		return err
 	}
-	if opts.Remembered != "" && opts.Remembered != b.Identity() {
+	if opts.Remembered != "" && !opts.Remembered.Same(b.Identity()) {
 		s.log.Warn("the bucket is not the one that this node has used before: earlier records and history are not in it, and epochs will jump",
 			"before", opts.Remembered, "now", b.Identity(), "hint", "is that not intended? Then stop the nodes, and check their data directories or their NATS account")
 	}

@@ -45,9 +45,15 @@ type Session string
 // Nonce is the ID (a UUID) of one node process or of one claim.
 type Nonce string
 
-// Identity identifies one bucket. It consists of the creation time and a random value that was
-// written once. If the bucket is deleted and created again, its identity changes.
+// Identity identifies one bucket. It consists of the creation time, a slash, and a random ID that was
+// written once. If the bucket is deleted and created again, it gets another ID.
 type Identity string
+
+// Same reports whether both name one bucket. It ignores the creation time, which nats-server 2.12 and 2.14
+// can change at a restart. That time stays in the identity, because version 0.1.0 compares it.
+func (i Identity) Same(other Identity) bool { return i == other || i.id() == other.id() }
+
+func (i Identity) id() Identity { return i[strings.LastIndexByte(string(i), '/')+1:] }
 
 // SessionState is the state of a session.
 type SessionState string

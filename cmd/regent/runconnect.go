@@ -191,7 +191,7 @@ func (s *runStore) compareWith(ctx context.Context, url string, compared func(),
 		theirs, err := kv.Bind(ctx, other.NATS(), s.storeOptions())
 		switch {
 		case errOurs != nil || ours.Identity() == "":
-		case err == nil && theirs.Identity() == ours.Identity():
+		case err == nil && theirs.Identity().Same(ours.Identity()):
 			return
 		case errors.Is(err, kv.ErrNoBucket) && absent < absentMax:
 			absent++

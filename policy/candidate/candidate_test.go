@@ -95,6 +95,7 @@ func TestOwnerKillsTheCommand(t *testing.T) {
 		"the record has vanished":        {inputs: []Input{looked(Stored{})}},
 		"the record has another owner":   {inputs: []Input{Changed{Stored{Rev: 9, Record: owned(0).Record}}}, kills: true},
 		"there are two clusters":         {inputs: []Input{Looked{Bucket: "two", BucketAge: time.Minute}}, kills: true},
+		"the creation time has changed":  {inputs: []Input{Looked{Bucket: "later/one", BucketAge: time.Minute}}},
 		"the virtual machine was paused": {pause: lease, kills: true},
 	} {
 		m, _ := play(Job{}, starts(tt.inputs...)...)

@@ -135,10 +135,12 @@ func (m *Machine) enterBucket(l Looked) {
 	v := &m.view
 	v.bucketAt = m.now.Boot - max(l.BucketAge, 0)
 	if v.bucket != "" {
-		if v.bucketAt+v.longest < v.contactAt { // both buckets have existed at the same time
+		switch {
+		case l.Bucket.Same(v.bucket): // only the creation time is new: NATS has restarted, or has restored a backup
+		case v.bucketAt+v.longest < v.contactAt: // both buckets have existed at the same time
 			m.endWith(TwoClusters())
 			m.lose()
-		} else {
+		default:
 			m.warn("%s: NATS has lost its records, or they were replaced", m.Name)
 		}
 		v.bucketAt = m.now.Boot // this candidate knows that a lease may remain, so it does not rely on the server's clock

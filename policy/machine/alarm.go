@@ -66,7 +66,7 @@ func (m *Machine) checkEpochOrder(c policy.Record) {
 		return
 	}
 	l, rec := &a.alarms, c.App
-	same := l.highIn == m.bucket.identity
+	same := l.highIn.Same(m.bucket.identity)
 	switch {
 	case rec.High.Impossible(a.allotted):
 		return // the record is damaged
@@ -161,7 +161,7 @@ func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) b
 	}
 	// The heartbeat was certainly sent after the owner's start if its sender had seen that start in the
 	// bucket, or had received a heartbeat that this node sent after the start.
-	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev
+	seen := b.Identity != "" && b.Identity.Same(m.bucket.identity) && b.Seq >= l.upRev
 	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Process == m.cfg.Process })
 	return seen || echo >= 0 && b.Heard[echo].N > l.upHeartbeat
 }

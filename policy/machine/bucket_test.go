@@ -22,6 +22,13 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 			t.Error("not trusted")
 		}
 	})
+	t.Run("known from disk with another creation time: at once", func(t *testing.T) {
+		r := bareRig(t, config(func(c *Config) { c.Memory.Identity = "earlier/" + bucketID }))
+		r.snapshot()
+		if !r.trusts() {
+			t.Error("not trusted")
+		}
+	})
 	for _, tc := range []struct {
 		name   string
 		memory Memory

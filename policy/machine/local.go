@@ -185,7 +185,7 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 	}
 	behind := func(mb *member) bool {
 		acts := mb.liveSession() != nil || mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0
-		return acts && (mb.heartbeat.Identity != m.bucket.identity || mb.heartbeat.Spec < m.spec.adopted)
+		return acts && (!mb.heartbeat.Identity.Same(m.bucket.identity) || mb.heartbeat.Spec < m.spec.adopted)
 	}
 	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.quarantine()+m.cfg.Lease.Grace))
 }
@@ -224,7 +224,7 @@ func (m *Machine) hasLocal(mb *member, name policy.App, said AppHeartbeat) bool 
 	// The node's session record lists the app, but a node with a broken disk may never update that
 	// record. A node that has seen its session end starts no new local app, so its heartbeat can be
 	// trusted instead.
-	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
+	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity.Same(m.bucket.identity) && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.process == mb.localBy
 	}
 	return true

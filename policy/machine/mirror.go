@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,9 +46,10 @@ func (in Viewed) apply(m *Machine) {
 		m.markDirty() // a caller may wait for a record that can't be read now
 		return
 	}
-	if v.Identity != "" && v.Identity != b.identity {
+	if v.Identity != "" && !v.Identity.Same(b.identity) {
 		m.newBucket(v.Identity)
 	}
+	b.identity = cmp.Or(v.Identity, b.identity) // with the present creation time, for nodes of version 0.1.0
 	if v.Snapshot {
 		m.replaceMirror(v)
 	} else {

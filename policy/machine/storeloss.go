@@ -167,13 +167,13 @@ func (m *Machine) decideTrust() {
 
 func (m *Machine) knowsBucket() bool {
 	b, mem := &m.bucket, m.cfg.Memory
-	return !b.notFirst && b.identity == mem.Identity && b.seq >= mem.Seq
+	return !b.notFirst && b.identity.Same(mem.Identity) && b.seq >= mem.Seq
 }
 
 // vouched reports whether a live node already acts on this bucket.
 func (m *Machine) vouched() bool {
 	return m.anyMember(func(mb *member) bool {
-		return mb.isUp() && mb.heartbeat.Vouches && mb.heartbeat.Identity == m.bucket.identity
+		return mb.isUp() && mb.heartbeat.Vouches && mb.heartbeat.Identity.Same(m.bucket.identity)
 	})
 }
 
@@ -214,5 +214,5 @@ func (m *Machine) quarantineOver() bool {
 
 // mayWrite reports whether the bucket is trusted, and its identity is on disk.
 func (m *Machine) mayWrite() bool {
-	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.durable.Identity == m.bucket.identity
+	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.durable.Identity.Same(m.bucket.identity)
 }

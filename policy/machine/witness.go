@@ -68,7 +68,7 @@ func (m *Machine) chooseWitnesses() (chosen []witness, ok bool) {
 		switch mb := m.memberOf[n]; {
 		case n == m.cfg.Self:
 			count++
-		case mb.isUp() && mb.known && mb.heartbeat.Phase == PhaseUp && mb.heartbeat.Disk != "" && mb.heartbeat.Vouches && mb.heartbeat.Identity == m.bucket.identity:
+		case mb.isUp() && mb.known && mb.heartbeat.Phase == PhaseUp && mb.heartbeat.Disk != "" && mb.heartbeat.Vouches && mb.heartbeat.Identity.Same(m.bucket.identity):
 			chosen, count = append(chosen, witness{name: n, disk: mb.heartbeat.Disk}), count+1
 		}
 	}
@@ -93,7 +93,7 @@ func (m *Machine) nameWitnesses(rec *policy.SessionRecord) {
 // returns from a pause of its machine could run on beside its successor.
 func (m *Machine) answerPulse(p Pulse) {
 	mb := m.memberOf[p.Node]
-	if mb == nil || m.cfg.Disk == "" || !m.mayWrite() || p.Bucket != m.bucket.identity || !mb.readable() {
+	if mb == nil || m.cfg.Disk == "" || !m.mayWrite() || !p.Bucket.Same(m.bucket.identity) || !mb.readable() {
 		return
 	}
 	expires := mb.req != nil && mb.req.op != opReread || len(mb.open) > 0
@@ -146,7 +146,7 @@ func (m *Machine) isCalm(mb *member, rev policy.Revision) bool {
 		return false
 	}
 	b := &mb.heartbeat
-	return b.Identity == m.bucket.identity && b.Seq >= rev && !b.Overdue && !b.Answers
+	return b.Identity.Same(m.bucket.identity) && b.Seq >= rev && !b.Overdue && !b.Answers
 }
 
 // notePulse sets the time of the latest pulse or answer. No later heartbeat may call this node calm.

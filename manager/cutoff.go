@@ -5,15 +5,17 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
-// serverWatch connects the node to another server if its own server answers, but can't reach the records. On such
-// a server, a node sees no changes of the records. It can renew its lease through another server, but can't get a new one.
+// serverWatch connects the node to another server if policy/voters/server.go says so.
 type serverWatch struct {
 	self    node.Name
 	conn    *connections
@@ -26,7 +28,8 @@ type serverWatch struct {
 
 func (w *serverWatch) run(ctx context.Context) {
 	for bus.SleepToBeat(ctx, w.lease.Heartbeat) {
-		if !w.hasDoubts() {
+		inProcess := w.conn.access.InProcess != nil && w.own.server.Load() != nil
+		if !voters.DoubtsServer(inProcess, w.agent.Status(), w.lease, w.agent.FenceByStore(), clock{}.Now()) {
 			continue
 		}
 		pause := time.Second
@@ -38,40 +41,32 @@ func (w *serverWatch) run(ctx context.Context) {
 	}
 }
 
-// hasDoubts returns false for a connection inside this process: that one stays where it is.
-func (w *serverWatch) hasDoubts() bool {
-	if w.conn.access.InProcess != nil && w.own.server.Load() != nil {
-		return false
-	}
-	fence := w.agent.FenceByStore()
-	return w.agent.Status().DoubtsServer || fence > 0 && w.lease.RenewalOverdue(fence.Sub(clock{}.Now()))
-}
-
-// betterServer returns the URL of a server that reads quickly while the node's own server reads nothing, or "". It
-// asks both servers twice. Otherwise the end of an election, or a store that is slow everywhere, could move hundreds of nodes.
+// betterServer returns the URL of a server that reads quickly while the node's own server reads nothing, or "".
 func (w *serverWatch) betterServer(ctx context.Context) string {
-	if !w.isCutOff(ctx) || !w.canRead(ctx, true, w.lease.Request) || !w.isCutOff(ctx) {
+	var other *nats.Conn
+	for _, p := range voters.MoveProbes(w.lease) {
+		if p.Other {
+			other = w.conn.Alternate()
+		}
+		if w.answers(ctx, p) != p.Answers {
+			return ""
+		}
+	}
+	if other != w.conn.Alternate() {
 		return ""
 	}
-	if other := w.conn.Alternate(); w.canRead(ctx, true, w.lease.Request/2) && other == w.conn.Alternate() {
-		return other.ConnectedUrl()
+	return other.ConnectedUrl()
+}
+
+// answers pings a server, or tries to read a record until the probe's time has passed.
+func (w *serverWatch) answers(ctx context.Context, p voters.Probe) bool {
+	ctx, cancel := context.WithTimeout(ctx, p.Within)
+	defer cancel()
+	if !p.Read {
+		return w.conn.NATS().FlushWithContext(ctx) == nil
 	}
-	return ""
-}
-
-// isCutOff reports whether the node's server answers a ping, but no read. A slow link delays both.
-func (w *serverWatch) isCutOff(ctx context.Context) bool {
-	ping, cancel := context.WithTimeout(ctx, w.lease.Request/2)
-	defer cancel()
-	return w.conn.NATS().FlushWithContext(ping) == nil && !w.canRead(ctx, false, w.lease.Request)
-}
-
-// canRead tries to read a record, until the limit has passed.
-func (w *serverWatch) canRead(ctx context.Context, viaOtherServer bool, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	for {
-		if _, err := w.records.ReadVia(ctx, policy.NodeKey(w.self), viaOtherServer); err == nil {
+		if _, err := w.records.ReadVia(ctx, policy.NodeKey(w.self), p.Other); err == nil {
 			return true
 		}
 		if !bus.Sleep(ctx, w.lease.Request/4) {

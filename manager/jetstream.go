@@ -18,10 +18,9 @@ import (
 	"github.com/regent/regent/manager/internal/firstrelease"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/candidate"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/voters"
 )
 
 // This file opens the store's bucket and looks after its leader. What a node does when the store is
@@ -246,42 +245,17 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 		return false
 	}
 	b := s.opened.Load()
-	to, better := betterLeader(q, a.Status(), b.WatchedSingletons())
-	switch {
-	case better && !s.roster.get().Changing() && s.hasCompleteCopy(ctx, to): // a change of the voters chooses the leader itself
-	case !better && leaderStuck(q, lease, a.FenceByStore()):
+	l := voters.Leadership{Leader: node.Name(q.Leader), Led: q.Led, Status: a.Status(), Singletons: b.WatchedSingletons(), Fence: a.FenceByStore()}
+	for _, p := range q.Peers {
+		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
+	}
+	change, to := s.roster.get().ChangeLeader(l, lease, clock{}.Now())
+	if change == voters.LeaderStuck {
 		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
-	default:
+	} else if change == voters.KeepLeader || !s.hasCompleteCopy(ctx, to) {
 		return false
 	}
 	err = b.StepDown(ctx, string(to))
 	s.log.Debug("asked the leader of the records to step down", "from", q.Leader, "to", to, "err", err)
 	return err == nil
-}
-
-func leaderStuck(q kv.Quorum, lease policy.Lease, fence machine.Instant) bool {
-	return fence > 0 && lease.LeaderStuck(fence.Sub(clock{}.Now()), q.Led)
-}
-
-// betterLeader returns a voter that should lead the store instead of this node. It returns false if
-// this node does not lead.
-func betterLeader(q kv.Quorum, st *machine.Status, singletons []candidate.Stored) (node.Name, bool) {
-	owned := map[node.Name]int{}
-	for _, a := range st.Apps {
-		owned[a.Node]++
-	}
-	for _, s := range singletons { // with "regent run --peers", the owner and its voter are one process
-		for _, n := range st.Nodes {
-			if s.Active() && s.Record.Owner.Base() == candidate.NameOf(n.PID, n.Host).Base() {
-				owned[n.Name]++
-			}
-		}
-	}
-	var followers []node.Name
-	for _, p := range q.Peers {
-		if q.Leader == string(st.Node) && p.Current && !p.Offline {
-			followers = append(followers, node.Name(p.Name))
-		}
-	}
-	return policy.BetterLeader(st.Node, followers, owned)
 }

@@ -37,6 +37,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
 // This file starts the parts of a node and connects them. Only the methods of Node, here, in page.go and in
@@ -565,8 +566,8 @@ var exits = []struct {
 	{ErrOptions, ExitConfig, ""},
 	{ErrConfig, ExitConfig, ""},
 	{embedded.ErrOptions, ExitConfig, ""},
-	{errOtherCluster, ExitConfig, hintOtherCluster},
-	{errRefounded, ExitConfig, hintRefounded},
+	{voters.ErrOtherCluster, ExitConfig, hintOtherCluster},
+	{voters.ErrRefounded, ExitConfig, hintRefounded},
 	{ErrCookieDropped, ExitRefused, "copy the cluster's cookie file to this machine. To compare two machines, run on both: regent cookie show"},
 	{kv.ErrOtherCookie, ExitRefused, ""},
 	{kv.ErrNoRights, ExitRefused, ""},

@@ -119,25 +119,6 @@ func (r *roster) learn(next voters.Roster, trusted bool) {
 	}
 }
 
-var errOtherCluster = errors.New("the data directory belongs to another cluster with the same name")
-
-var errRefounded = errors.New("a voter has founded a new cluster, perhaps because it has lost its disk")
-
-// conflict returns an error if this node must not run beside the cluster of another node.
-func (r *roster) conflict(theirs voters.Roster, quorum bool) error {
-	own := r.get()
-	_, included := theirs.Seat(r.self)
-	switch {
-	case !r.seated() || !theirs.Foreign(own):
-		return nil
-	case own.Displaces(theirs):
-		return fmt.Errorf("%w: %s runs alone, but this node has the data of the voters %s", errRefounded, voters.List(theirs.Seated()), voters.List(own.Target()))
-	case !included, quorum && theirs.Displaces(own):
-		return fmt.Errorf("%w: its voters are %s, but a running cluster has the voters %s", errOtherCluster, voters.List(own.Target()), voters.List(theirs.Target()))
-	}
-	return nil
-}
-
 // open finds the voters before the node starts a server. A node that is no voter waits until it reaches one.
 func (r *roster) open(ctx context.Context, p *plan) error {
 	first, stored := p.guess, voters.Roster{}
@@ -225,7 +206,7 @@ func (r *roster) search(ctx context.Context, others int) (reached bool, _ error)
 			if found.from != "" || !found.reached {
 				delete(late, found.url)
 			}
-			if err := r.conflict(found.Roster, found.Quorum); err != nil {
+			if err := r.get().Conflict(r.self, found.Roster, found.Quorum); err != nil {
 				return true, err
 			}
 			if heard.Disks[found.from] = found.Disk; found.Quorum {

@@ -3,8 +3,6 @@ package manager
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 
@@ -51,49 +49,40 @@ func (v *voterChanges) write(ctx context.Context, next voters.Roster, rev policy
 	}
 }
 
-// sync reads the stored roster. A voter writes it at the first boot, after the store has lost or damaged it,
-// and if its own address or disk has changed.
+// sync reads the stored roster, and writes it if voters.Roster.Rewrite says so.
 func (v *voterChanges) sync(ctx context.Context) error {
 	r, stored, rev, err := v.read(ctx)
-	server := v.seat.server.Load()
-	own, seated := r.Seat(v.roster.self)
 	if err != nil || r.Recovering {
 		return err
 	}
-	if !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
-		_, err = v.roster.search(ctx, 0)
-	}
-	if slices.Contains(r.GivenUp, v.roster.self) && err == nil {
-		if applied := v.seat.applied.Load(); applied == nil || applied.Era != r.Era {
-			return errors.New("this node has not set its old data aside yet")
+	if _, seated := r.Seat(v.roster.self); !seated && r.Rejects(stored) { // only the voters know whether this is damage, or a new cluster
+		if _, err := v.roster.search(ctx, 0); err != nil {
+			return err
 		}
-		return v.write(ctx, r.Returned(v.roster.self), rev)
 	}
-	if server == nil || !seated {
-		return err
-	}
-	moved := v.roster.seats(r)[slices.Index(r.Seated(), own.Node)]
-	disk := cmp.Or(server.DiskID(), r.Disks[own.Node])
-	var unfinished error
-	if r.LostDisk(own.Node, disk) && len(r.Seats) > 1 && len(v.seat.incomplete()) > 0 { // the new ID tells others that this voter has its data
-		disk, unfinished = r.Disks[own.Node], errors.New("this voter is still fetching its copies")
-	}
-	switch {
-	case !r.Fixed():
-		members := names(server.Members())
-		if !voters.Founded(r, members, append(names(server.Peers()), own.Node)) {
-			return fmt.Errorf("JetStream has the members %v", members)
-		}
-		r.ID = uuid.NewString()
-		for n, a := range v.roster.askAll(ctx, v.store.nc, names(server.Peers()), question{}) { // saves each voter a write
-			r = r.WithDisk(n, a.Disk)
-		}
-	case r.Rejects(stored) && server.Leader() != string(own.Node): // two voters that disagree must not write in turn
-		return errors.New("the leader has not repaired the list of voters yet")
-	case r.Rejects(stored):
-		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
-	case moved == own && disk == r.Disks[own.Node] && !r.Supersedes(stored):
+	own := v.describeSelf(r)
+	next, write, unfinished := r.Rewrite(stored, own)
+	switch write {
+	case voters.NoWrite:
 		return unfinished
+	case voters.Found:
+		next.ID = uuid.NewString()
+		for n, a := range v.roster.askAll(ctx, v.store.nc, own.Peers, question{}) { // saves each voter a write
+			next = next.WithDisk(n, a.Disk)
+		}
+	case voters.Restore:
+		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
 	}
-	return cmp.Or(v.write(ctx, r.WithSeat(moved).WithDisk(own.Node, disk), rev), unfinished)
+	return cmp.Or(v.write(ctx, next, rev), unfinished)
+}
+
+func (v *voterChanges) describeSelf(r voters.Roster) voters.Own {
+	self, applied, server := v.roster.self, v.seat.applied.Load(), v.seat.server.Load()
+	own := voters.Own{Seat: voters.Seat{Node: self}, SetAside: applied != nil && applied.Era == r.Era}
+	if i := slices.Index(r.Seated(), self); i >= 0 && server != nil {
+		own.Seat, own.Serves, own.Disk = v.roster.seats(r)[i], true, server.DiskID()
+		own.Fetching = r.LostDisk(self, own.Disk) && len(v.seat.incomplete()) > 0
+		own.Leads, own.Members, own.Peers = server.Leader() == string(self), names(server.Members()), names(server.Peers())
+	}
+	return own
 }

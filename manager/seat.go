@@ -246,7 +246,7 @@ func (s *seat) answer(msg *nats.Msg) {
 	}
 	if q.Roster != nil {
 		s.roster.learn(*q.Roster, false)
-		if err := s.roster.conflict(*q.Roster, q.Quorum); err != nil && q.Roster.Displaces(s.roster.get()) {
+		if err := s.roster.get().MustEnd(s.roster.self, *q.Roster, q.Quorum); err != nil {
 			s.fatal(err)
 		}
 	}

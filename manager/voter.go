@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/repair"
 )
 
 // A voter runs a NATS server, and keeps a copy of the records on its disk.
@@ -58,27 +59,14 @@ func nameTaken(ctx context.Context, o embedded.Options) bool {
 }
 
 const (
-	checkEvery   = 200 * time.Millisecond // interval between checks of this voter's copy
-	calmEvery    = time.Second            // the same while the copy is complete
-	checkAgeMax  = 3 * time.Second        // after this time without a check, the copy counts as incomplete
-	diskEvery    = 2 * time.Second        // interval between test writes
-	reviveEvery  = 5 * time.Second        // interval between attempts to restart JetStream
-	compareEvery = time.Minute            // interval between comparisons with the leader's copy
-	compareRetry = time.Second
-	refetchEvery = 10 * time.Minute // least time between refetches of the records, because each one stops JetStream
-	refetchRetry = 30 * time.Second
-	removedMax   = 10 * time.Second // how long a voter without files waits for the others to have complete copies
-	lostMax      = 3                // how many lost records a status names
+	checkEvery  = 200 * time.Millisecond // interval between checks of this voter's copy
+	calmEvery   = time.Second            // the same while the copy is complete
+	checkAgeMax = 3 * time.Second        // after this time without a check, the copy counts as incomplete
+	diskEvery   = 2 * time.Second        // interval between test writes
+	reviveEvery = 5 * time.Second        // interval between attempts to restart JetStream
 )
 
-// notCompared is what the status shows until this voter has compared its copy of the records with the
-// leader's. The copy may have lost records while the voter was down.
-const notCompared = "not compared with the leader's copy yet"
-
-// replica checks and repairs a voter's copy of the records. A record that the leader lacks is lost for
-// all nodes, so a voter with a damaged copy must not lead. That voter deletes its copy and fetches the
-// records again, but only while all other voters are up and complete. So the last good copy is never
-// deleted.
+// replica checks a voter's copy of the records, and carries out the decisions of policy/repair.
 type replica struct {
 	self   node.Name
 	voters func() []node.Name
@@ -91,13 +79,8 @@ type replica struct {
 	fault     atomic.Value // a string: the fault that repair() has found
 
 	// Only repair() uses these fields.
-	leader    string    // the store's leader at the last comparison
-	damage    string    // what is wrong with this copy; empty: nothing known
-	next      time.Time // when the next comparison or repair is due
-	removedAt time.Time // when somebody deleted files of this copy; zero: nobody did
-	lacked    bool      // a directory of this copy was missing at the last check
-
-	lastCopyRefetch, lastLogRefetch refetchResult
+	state  *repair.State
+	warned bool // the log has the present damage
 }
 
 type copyCheck struct {
@@ -105,17 +88,11 @@ type copyCheck struct {
 	behind string
 }
 
-type refetchResult struct {
-	next time.Time // the earliest time for another attempt
-	text string    // shown in the status until the next attempt
-}
-
 func newReplica(self node.Name, voters func() []node.Name, server *embedded.Server, s *store, log *slog.Logger) *replica {
 	r := &replica{self: self, voters: voters, server: server, store: s, log: log}
 	r.lastCheck.Store(&copyCheck{clock{}.Now(), "not checked yet"})
-	if len(r.others()) > 0 {
-		r.fault.Store(notCompared)
-	}
+	r.state = repair.New(self, len(r.others()) == 0)
+	r.show()
 	return r
 }
 
@@ -187,12 +164,9 @@ func (r *replica) repair(ctx context.Context) {
 		if records != nil && !r.store.swept.Load() {
 			r.store.swept.Store(r.store.removeForeignStreams(ctx, records) == nil)
 		}
-		if r.server.HasDamagedLogs() {
-			r.repairLogs(ctx)
-		} else if records != nil && len(r.others()) > 0 {
-			r.repairCopy(ctx, records)
-		} else if records != nil { // the other voters have left, so there is nothing to compare with
-			r.fault.Store(r.damage)
+		action := r.begin(records)
+		for r.show(); action != repair.Rest; r.show() {
+			action = r.carryOut(ctx, records, action)
 		}
 	}
 }
@@ -200,10 +174,8 @@ func (r *replica) repair(ctx context.Context) {
 // restartJetStreamIfNeeded looks for removed files, and restarts JetStream: nats-server turns it off
 // when the disk is full.
 func (r *replica) restartJetStreamIfNeeded(records *kv.Store) {
-	lackedBefore := r.lacked
-	r.lacked = records != nil && r.removedAt.IsZero() && r.server.LacksFiles(records.Stream())
-	if removed, err := r.server.RestoreMarker(); removed || lackedBefore && r.lacked {
-		r.removedAt, r.next = time.Now(), time.Time{}
+	lacks := records != nil && r.server.LacksFiles(records.Stream())
+	if restored, err := r.server.RestoreMarker(); r.state.FilesChecked(lacks, restored, time.Now()) {
 		r.log.Error("somebody has removed files of this node's data directory", "err", err)
 	}
 	if err := r.server.RestartJetStream(); err != nil {
@@ -211,150 +183,101 @@ func (r *replica) restartJetStreamIfNeeded(records *kv.Store) {
 	}
 }
 
-// repairLogs repairs the raft logs. Without its log a copy gets no writes, and can't be compared.
-func (r *replica) repairLogs(ctx context.Context) {
-	if time.Now().Before(r.next) {
-		return
+// begin returns the first action of a round.
+func (r *replica) begin(records *kv.Store) repair.Action {
+	switch {
+	case r.server.HasDamagedLogs():
+		return r.state.LogsDamaged(time.Now())
+	case records == nil:
+		return repair.Rest
+	case len(r.others()) == 0:
+		return r.state.Alone()
 	}
-	r.next = time.Now().Add(compareRetry)
-	if r.damage == "" {
-		r.setDamage("a raft snapshot can't be read")
+	action := r.state.Look(node.Name(r.server.StreamLeader(records.Stream())), len(r.server.Missing()) == 0, time.Now())
+	if action != repair.Reopen {
+		r.server.AvoidLeading(records.Stream(), r.state.AvoidsLeading())
 	}
-	if r.othersComplete(ctx) {
-		r.refetch(ctx, &r.lastLogRefetch, func(safe func() bool) error { return r.server.RefetchLogs(ctx, safe) })
-	}
+	return action
 }
 
-func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
-	if leader := r.server.StreamLeader(records.Stream()); leader != r.leader {
-		r.leader, r.next = leader, time.Time{}
+// show gives the state's findings to the log and the status.
+func (r *replica) show() {
+	if r.state.Damage != "" && !r.warned {
+		r.log.Warn("this node's copy of the records is damaged", "because", r.state.Damage)
 	}
-	removed := !r.removedAt.IsZero()
-	if removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
-		// Stop waiting for the other voters to have complete copies: if two voters have lost files, each
-		// would wait for the other for ever. Restarting JetStream is safe, because it deletes nothing.
+	r.warned = r.state.Damage != ""
+	r.fault.Store(r.state.Fault)
+}
+
+// carryOut returns the next action.
+func (r *replica) carryOut(ctx context.Context, records *kv.Store, action repair.Action) repair.Action {
+	switch action {
+	case repair.Compare:
+		return r.compare(ctx, records)
+	case repair.AskVoters:
+		return r.state.Asked(r.incompleteVoters(ctx), time.Now())
+	case repair.Refetch:
+		r.refetch(ctx, func(safe func() bool) error { return r.server.Refetch(ctx, records.Stream(), safe) })
+	case repair.RefetchLogs:
+		r.refetch(ctx, func(safe func() bool) error { return r.server.RefetchLogs(ctx, safe) })
+	case repair.Reopen:
 		r.log.Warn("files were removed from the data directory: this node restarts JetStream without them", "err", r.server.Reopen())
-		r.resetCopyState()
-		return
-	}
-	if removed {
-		r.setDamage("somebody has removed its files")
-	}
-	// A voter with a damaged copy avoids leading only while there is a leader. A damaged leader is
-	// better than none.
-	r.server.AvoidLeading(records.Stream(), r.damage != "" && r.leader != "")
-	if r.leader == string(r.self) { // the other voters compare their copies with this one
-		r.fault.Store(r.damage)
-		if removed {
-			r.stepDown(ctx, records)
+		r.state.Reopened()
+	case repair.HandOver:
+		others := r.others()
+		if i := slices.IndexFunc(others, func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) }); i >= 0 {
+			_ = records.StepDown(ctx, string(others[i])) // the next check tries again
 		}
-		return
 	}
-	if time.Now().Before(r.next) {
-		return
-	}
-	r.next = time.Now().Add(compareRetry)
-	if r.damage == "" {
-		r.compare(ctx, records)
-	} else if r.othersComplete(ctx) && (removed || r.compare(ctx, records)) { // compare again, because the leader may have changed
-		r.refetch(ctx, &r.lastCopyRefetch, func(safe func() bool) error { return r.server.Refetch(ctx, records.Stream(), safe) })
-	}
+	return repair.Rest
 }
 
-// compare compares this copy with the leader's. It returns true if this copy is damaged and the
-// leader's has everything that this one has.
-func (r *replica) compare(ctx context.Context, records *kv.Store) (replaceable bool) {
+// compare compares this copy with the leader's, and returns the next action.
+func (r *replica) compare(ctx context.Context, records *kv.Store) repair.Action {
 	last, newest, err := r.server.ReadCopy(records.Stream())
 	if err != nil {
-		r.setDamage(err.Error())
-		return true
+		return r.state.Compared(repair.Comparison{Unreadable: err}, time.Now())
 	}
 	if r.server.WhyIncomplete() != "" { // this copy still fetches records from the leader
-		return false
+		return repair.Rest
 	}
 	leader, err := records.Copy(ctx)
 	if err != nil {
-		return false
+		return repair.Rest
 	}
 	maps.DeleteFunc(newest, func(subject string, _ uint64) bool { return !records.Has(subject) })
 	own := policy.Copy{Last: last, Newest: newest}
-	switch lost, leaderLost := own.Lost(leader), leader.Lost(own); {
-	case len(lost) > 0:
-		r.setDamage("it has lost " + listKeys(records, lost))
-		return len(leaderLost) == 0
-	case len(leaderLost) > 0:
-		ctx, cancel := context.WithTimeout(ctx, askStoreMax)
-		defer cancel()
-		err := records.StepDown(ctx, string(r.self))
-		r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", r.leader, "lost", listKeys(records, leaderLost), "err", err)
-	default:
-		r.damage, r.next = "", time.Now().Add(compareEvery)
-		r.fault.Store("")
+	c := repair.Comparison{Lost: keysOf(records, own.Lost(leader)), LeaderLost: keysOf(records, leader.Lost(own))}
+	if action := r.state.Compared(c, time.Now()); action != repair.Lead {
+		return action
 	}
-	return false
+	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
+	defer cancel()
+	err = records.StepDown(ctx, string(r.self))
+	r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", string(r.state.Leader), "lost", repair.ListKeys(c.LeaderLost), "err", err)
+	return repair.Rest
 }
 
-func listKeys(records *kv.Store, subjects []string) string {
-	var keys []string
-	for i, subject := range subjects {
-		if i == lostMax {
-			return fmt.Sprintf("%s and %d more", strings.Join(keys, ", "), len(subjects)-i)
-		}
+func keysOf(records *kv.Store, subjects []string) (keys []string) {
+	for _, subject := range subjects {
 		keys = append(keys, records.Key(subject))
 	}
-	return strings.Join(keys, ", ")
+	return keys
 }
 
-func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(safe func() bool) error) {
-	if time.Now().Before(last.next) {
-		r.fault.Store(r.damage + last.text)
-		return
-	}
-	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", r.damage)
+func (r *replica) refetch(ctx context.Context, fetch func(safe func() bool) error) {
+	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", "damaged, "+r.state.Damage)
 	err := fetch(func() bool {
 		time.Sleep(calmEvery + 2*checkEvery) // wait until the other voters have checked their copies again
-		return r.othersComplete(ctx)
+		defer r.show()
+		return r.state.MayDelete(r.incompleteVoters(ctx))
 	})
-	if err != nil {
-		*last = refetchResult{time.Now().Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
+	if r.state.Refetched(err, time.Now()); err != nil {
 		r.log.Error("this node could not fetch a fresh copy of the records", "err", err)
-		return
-	}
-	*last = refetchResult{time.Now().Add(refetchEvery), ", soon after it was copied again: check the disk"}
-	r.resetCopyState()
-}
-
-// othersComplete reports whether all other voters are up and have complete copies. The status names those
-// that don't.
-func (r *replica) othersComplete(ctx context.Context) bool {
-	var missing []string
-	for _, n := range r.others() {
-		if !r.store.hasCompleteCopy(ctx, n) {
-			missing = append(missing, string(n))
-		}
-	}
-	if len(missing) > 0 {
-		r.fault.Store(r.damage + "; this node copies it again when these voters are up and complete: " + strings.Join(missing, ", "))
-	}
-	return len(missing) == 0
-}
-
-func (r *replica) stepDown(ctx context.Context, records *kv.Store) {
-	others := r.others()
-	if i := slices.IndexFunc(others, func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) }); i >= 0 {
-		_ = records.StepDown(ctx, string(others[i])) // the next check tries again
 	}
 }
 
-func (r *replica) setDamage(how string) {
-	if r.damage == "" {
-		r.log.Warn("this node's copy of the records is damaged", "because", how)
-	}
-	r.damage = "damaged, " + how
-	r.fault.Store(r.damage)
-}
-
-func (r *replica) resetCopyState() {
-	r.damage, r.removedAt = "", time.Time{}
-	r.fault.Store(notCompared)
+// incompleteVoters returns the other voters that are down, or have no complete copy.
+func (r *replica) incompleteVoters(ctx context.Context) []node.Name {
+	return slices.DeleteFunc(r.others(), func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) })
 }

@@ -2,12 +2,12 @@ package embedded
 
 import (
 	"context"
-	"reflect"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // A leader that is cut off keeps writes that no majority has confirmed. When it returns, it must remove them from its
@@ -21,9 +21,6 @@ const (
 	truncationEvery = 20 * time.Millisecond // how often the length of the log is read
 	truncationEnds  = 3 * time.Second       // after the last removed entry
 )
-
-//go:linkname cancelCatchup github.com/nats-io/nats-server/v2/server.(*raft).cancelCatchup
-func cancelCatchup(raft unsafe.Pointer)
 
 // hastenTruncations runs until ctx ends. The server's log names the raft groups that have this problem.
 func (s *Server) hastenTruncations(ctx context.Context) {
@@ -40,7 +37,7 @@ func (s *Server) hastenTruncations(ctx context.Context) {
 					defer busy.Delete(group)
 					s.truncations.Add(1)
 					defer s.truncations.Add(-1)
-					hastenTruncation(ctx, lookupRaftNode(s.nats, group))
+					hastenTruncation(ctx, natsd.Group(s.nats, group))
 				})
 			}
 		}
@@ -49,8 +46,7 @@ func (s *Server) hastenTruncations(ctx context.Context) {
 
 // hastenTruncation returns when the log follows the leader again, or no longer shrinks.
 func hastenTruncation(ctx context.Context, group server.RaftNode) {
-	lock, ok := group.(sync.Locker)
-	if !ok {
+	if group == nil {
 		return
 	}
 	length, committed, _ := group.Progress()
@@ -66,9 +62,7 @@ func hastenTruncation(ctx context.Context, group server.RaftNode) {
 			return
 		}
 		if shrunk && length == before { // a log that grows has a catch-up that works
-			lock.Lock()
-			cancelCatchup(reflect.ValueOf(group).UnsafePointer())
-			lock.Unlock()
+			natsd.CancelCatchup(group)
 		}
 		if shrunk = length < before; shrunk {
 			end = time.Now().Add(truncationEnds)

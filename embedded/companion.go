@@ -7,6 +7,8 @@ import (
 	"net/url"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // No raft group of nats-server starts before the server has a route. So a voter that is alone runs a
@@ -17,7 +19,7 @@ const companionSuffix = "+companion"
 
 // keepCompanion starts or stops the companion as needed. Only watchPeers calls it.
 func (s *Server) keepCompanion() {
-	meta := lookupRaftNode(s.nats, metaGroup)
+	meta := natsd.Meta(s.nats)
 	needed := len(*s.peers.Load()) == 0 && meta != nil && meta.QuorumNeeded() == 1
 	switch {
 	case needed && s.companion == nil:
@@ -56,8 +58,8 @@ func (s *Server) startCompanion() error {
 		return errors.New("the ports of its second server on 127.0.0.1 do not open")
 	}
 	// The companion only dials. Each connection that it accepted would cost the voter a file descriptor.
-	_, clients := stopAccepting(s.companion, "listener")
-	_, routes := stopAccepting(s.companion, "routeListener")
+	_, clients := natsd.StopAccepting(s.companion, natsd.ClientPort)
+	_, routes := natsd.StopAccepting(s.companion, natsd.ClusterPort)
 	if err = errors.Join(clients, routes); err != nil {
 		s.stopCompanion()
 	}

@@ -2,11 +2,11 @@ package embedded
 
 import (
 	"errors"
-	"reflect"
-	"strings"
-	_ "unsafe" // for go:linkname
+	"slices"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // WhyIncomplete says why this voter's own copies of the cluster's streams are incomplete. It
@@ -37,8 +37,7 @@ func (s *Server) WhyIncomplete() string {
 			if e.Account != s.account() {
 				continue
 			}
-			_, why, _ := strings.Cut(e.Error, "is not current: ")
-			return e.Stream + ": " + why
+			return e.Stream + ": " + natsd.WhyBehind(e)
 		case server.HealthzErrorJetStream, server.HealthzErrorConn, server.HealthzErrorAccount:
 			return e.Error
 		}
@@ -50,15 +49,13 @@ func (s *Server) WhyIncomplete() string {
 // of the last message. newest has the sequence of each subject's newest message, if that message is
 // readable. Both are empty if this server has no copy.
 func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64, err error) {
-	store := s.storeOf(stream)
+	store := natsd.Store(s.nats, s.account(), stream)
 	if store == nil {
 		return 0, nil, nil
 	}
 	health := s.nats.Healthz(&server.HealthzOptions{Account: s.account(), Stream: stream, Details: true})
-	for _, e := range health.Errors {
-		if strings.Contains(e.Error, "corrupt") {
-			return 0, nil, errors.New("it can't be read") // the copy also stores nothing until JetStream restarts
-		}
+	if slices.ContainsFunc(health.Errors, natsd.Corrupt) {
+		return 0, nil, errors.New("it can't be read") // the copy also stores nothing until JetStream restarts
 	}
 	var state server.StreamState
 	store.FastState(&state)
@@ -78,7 +75,7 @@ func (s *Server) Messages(stream string) (first, last uint64, load func(seq uint
 	if s == nil {
 		return 0, 0, nil
 	}
-	store := s.storeOf(stream)
+	store := natsd.Store(s.nats, s.account(), stream)
 	if store == nil {
 		return 0, 0, nil
 	}
@@ -89,24 +86,8 @@ func (s *Server) Messages(stream string) (first, last uint64, load func(seq uint
 		if err != nil {
 			return nil
 		}
-		return bodyOf(m)
+		return natsd.Body(m)
 	}
-}
-
-// bodyOf returns the body of a stored message. nats-server does not export that field.
-func bodyOf(m *server.StoreMsg) []byte { return reflect.ValueOf(m).Elem().FieldByName("msg").Bytes() }
-
-// storeOf returns this server's copy of a stream in the cluster's account, or nil.
-func (s *Server) storeOf(stream string) server.StreamStore {
-	account, err := s.nats.LookupAccount(s.account())
-	if err != nil {
-		return nil
-	}
-	found, err := lookupStream(account, stream)
-	if err != nil {
-		return nil
-	}
-	return storeOf(found)
 }
 
 // StreamLeader returns the voter that leads a stream of the cluster's account, as far as this
@@ -122,7 +103,7 @@ func (s *Server) StreamLeader(stream string) string {
 // AvoidLeading stops this voter from becoming the leader of a stream. Pass false to undo this. The voter
 // still votes. If no other voter can lead, the stream has no leader.
 func (s *Server) AvoidLeading(stream string, avoid bool) {
-	if node := lookupRaftNode(s.nats, s.detail(stream).RaftGroup); node != nil {
+	if node := natsd.Group(s.nats, s.detail(stream).RaftGroup); node != nil {
 		node.SetObserver(avoid)
 	}
 }
@@ -148,20 +129,3 @@ func (s *Server) details() []server.StreamDetail {
 
 // account is the account with the cluster's own streams.
 func (s *Server) account() string { return s.options.Authority.Identity().Cluster }
-
-// stream stands for the unexported type of that name in nats-server. The go:linkname functions below
-// read a follower's copy of a stream, for which nats-server has no public API. The public list of
-// damaged messages, StreamState.Lost, is not enough: followers do not report it, a restart clears it,
-// and it lacks the messages of a deleted file. If a later nats-server renames these functions, the build
-// fails.
-
-type stream struct{}
-
-//go:linkname lookupStream github.com/nats-io/nats-server/v2/server.(*Account).lookupStream
-func lookupStream(*server.Account, string) (*stream, error)
-
-//go:linkname lookupRaftNode github.com/nats-io/nats-server/v2/server.(*Server).lookupRaftNode
-func lookupRaftNode(s *server.Server, group string) server.RaftNode
-
-//go:linkname storeOf github.com/nats-io/nats-server/v2/server.(*stream).Store
-func storeOf(*stream) server.StreamStore

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
+
 	"github.com/regent/regent/bus/cred"
 )
 
@@ -68,7 +70,7 @@ const (
 	markerFile   = "server.json"
 	markerFormat = 1
 	diskIDFile   = "disk-id"
-	streamsDir   = "jetstream" // JetStream creates it in the data directory
+	streamsDir   = server.JetStreamStoreDir // JetStream creates it in the data directory
 )
 
 // marker says which server a data directory belongs to. It is written before the server first
@@ -161,13 +163,7 @@ func (s *Server) DiskID() string {
 }
 
 // HasCopy reports whether the server has messages of one of the cluster's streams on its disk. It needs no leader.
-func (s *Server) HasCopy(stream string) bool {
-	files, _ := os.ReadDir(s.messagesDir(stream))
-	return slices.ContainsFunc(files, func(f fs.DirEntry) bool {
-		info, err := f.Info()
-		return err == nil && filepath.Ext(f.Name()) == ".blk" && info.Size() > 0
-	})
-}
+func (s *Server) HasCopy(stream string) bool { return s.files().HasMessages(stream) }
 
 // RestoreMarker writes the marker file and the disk's ID again if somebody has removed them, maybe with the whole
 // directory. The running server stores new data there, and its next start needs both.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/embedded/internal/migrate"
+	"github.com/regent/regent/embedded/internal/natsd/migrate"
 )
 
 // This file opens a data directory of the first release. Only its marker has an identity.

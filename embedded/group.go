@@ -3,25 +3,17 @@ package embedded
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-	"unsafe"
 
-	"github.com/klauspost/compress/s2"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // This file shows and changes who belongs to JetStream's meta group. It decides nothing.
@@ -53,12 +45,7 @@ func peerID(name string) string {
 	if id, ok := strings.CutPrefix(name, unnamed); ok {
 		return id
 	}
-	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-	id := sha256.Sum256([]byte(name))
-	for i := range id {
-		id[i] = digits[int(id[i])%len(digits)]
-	}
-	return string(id[:8])
+	return natsd.PeerID(name)
 }
 
 // names returns the sorted names for raft ids.
@@ -81,20 +68,15 @@ func (s *Server) names(ids []string) (names []string) {
 // seedGroup tells an empty server who the members of its group are. Without that, a single voter would
 // wait for a second one, and two new voters could elect each other and replace the cluster's list of streams.
 func (s *Server) seedGroup() error {
-	members, path := s.options.Joins, filepath.Join(s.logDir(metaGroup), "peers.idx")
-	if !s.options.clustered() || len(members) == 0 && len(s.options.Voters) > 1 || !isMissing(path) {
+	members := s.options.Joins
+	if !s.options.clustered() || len(members) == 0 && len(s.options.Voters) > 1 {
 		return nil
 	}
-	members = append(slices.Clone(members), s.options.Name)
-	data := binary.LittleEndian.AppendUint32(nil, uint32(len(members))) // the size of the group
-	data = binary.LittleEndian.AppendUint32(data, uint32(len(members))) // the number of ids that follow
-	for _, name := range members {
-		data = append(data, peerID(name)...)
+	var ids []string
+	for _, name := range append(slices.Clone(members), s.options.Name) {
+		ids = append(ids, peerID(name))
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return cred.WriteSecret(path, append(data, 0, 0))
+	return s.files().SeedMeta(ids)
 }
 
 // Members returns the members of the meta group, as far as this server knows.
@@ -102,7 +84,7 @@ func (s *Server) Members() []string {
 	if s.Standalone() {
 		return []string{s.options.Name}
 	}
-	if meta := lookupRaftNode(s.nats, metaGroup); meta != nil {
+	if meta := natsd.Meta(s.nats); meta != nil {
 		return s.names(meta.PeerNames())
 	}
 	return nil
@@ -124,39 +106,13 @@ type Item struct {
 	Consumer string `json:"consumer,omitempty"`
 }
 
-// assignedGroup is a raft group in a snapshot of the meta group.
-type assignedGroup struct {
-	Peers   []string
-	Desired *struct{ Peers, Members []string }
-}
-
 // Placements lists the streams and durable consumers of all accounts. It reads this server's copy of the meta
 // group's list, because no public API shows a stream whose servers are all down.
 func (s *Server) Placements() (all []Placement, _ error) {
-	js := jetStreamOf(s.nats)
-	switch {
-	case s.Standalone():
+	if s.Standalone() {
 		return nil, nil
-	case js == nil || lookupRaftNode(s.nats, metaGroup) == nil:
-		return nil, errJetStreamOff
 	}
-	data, _, _, err := metaSnapshot(js)
-	if err != nil || len(data) == 0 {
-		return nil, err
-	}
-	var streams []struct {
-		Client    server.ClientInfo
-		Stream    server.StreamConfig
-		Group     assignedGroup
-		Consumers []struct {
-			Name     string
-			Consumer server.ConsumerConfig
-			Group    assignedGroup
-		}
-	}
-	if data, err = s2.Decode(nil, data); err == nil {
-		err = json.Unmarshal(data, &streams)
-	}
+	streams, err := natsd.Assignments(s.nats)
 	for _, st := range streams {
 		item := Item{Account: st.Client.Account, Stream: st.Stream.Name}
 		if st.Client.Service != "" {
@@ -175,36 +131,14 @@ func (s *Server) Placements() (all []Placement, _ error) {
 	return all, err
 }
 
-// compactMeta replaces the log of the meta group with a snapshot.
-func (s *Server) compactMeta() error {
-	js, meta := jetStreamOf(s.nats), lookupRaftNode(s.nats, metaGroup)
-	if js == nil || meta == nil || !meta.HadPreviousLeader() {
-		return errJetStreamOff
-	}
-	if entries, _ := meta.Size(); entries == 0 {
-		return nil
-	}
-	checkpoint, err := meta.CreateSnapshotCheckpoint(false) // first, so that the snapshot has all that the log loses
-	if err != nil {
-		return err
-	}
-	data, _, _, err := metaSnapshot(js)
-	if err != nil {
-		checkpoint.Abort()
-		return err
-	}
-	_, err = checkpoint.InstallSnapshot(data)
-	return err
-}
-
 // HasHadLeader reports whether the meta group has had a leader since JetStream has started. Until then,
 // Placements may lack streams, because only a leader can say which entries of the log count.
 func (s *Server) HasHadLeader() bool {
-	meta := lookupRaftNode(s.nats, metaGroup)
+	meta := natsd.Meta(s.nats)
 	return s.Standalone() || meta != nil && meta.HadPreviousLeader()
 }
 
-func (s *Server) placement(item Item, replicas int, g assignedGroup) Placement {
+func (s *Server) placement(item Item, replicas int, g natsd.AssignedGroup) Placement {
 	p := Placement{Item: item, Replicas: replicas, Placed: s.names(g.Peers), Holders: s.names(g.Peers), Moving: g.Desired != nil}
 	if p.Moving {
 		p.Placed = s.names(slices.Concat(g.Peers, g.Desired.Peers))
@@ -238,7 +172,7 @@ func (s *Server) Evacuate(ctx context.Context, member string) error {
 // Remove removes a member from the meta group and from all streams. A stream that has its only copy
 // there starts again empty. If the member is this server, Remove only passes the leadership on.
 func (s *Server) Remove(ctx context.Context, member string) error {
-	if meta := lookupRaftNode(s.nats, metaGroup); meta != nil && member == s.options.Name {
+	if meta := natsd.Meta(s.nats); meta != nil && member == s.options.Name {
 		return meta.StepDown()
 	}
 	return s.askLeader(ctx, server.JSApiRemoveServer, member)
@@ -269,39 +203,14 @@ func (s *Server) askLeader(ctx context.Context, subject, member string) error {
 
 // Refill lets JetStream give each stream the copies that it lacks. JetStream does that by itself, but never
 // on a server that it has once evacuated, even if that server has left and joined again. No API makes it forget.
-func (s *Server) Refill() error {
-	js := jetStreamOf(s.nats)
-	if js == nil || !s.nats.JetStreamIsLeader() {
-		return errJetStreamOff
-	}
-	field, _ := reflect.TypeFor[server.Server]().FieldByName("js") // an atomic.Pointer, whose first field has the type [0]*jetStream
-	fields := reflect.NewAt(field.Type.Field(0).Type.Elem().Elem(), unsafe.Pointer(js)).Elem()
-	mu := (*sync.RWMutex)(fields.FieldByName("mu").Addr().UnsafePointer())
-	mu.Lock()
-	defer mu.Unlock()
-	cluster := fields.FieldByName("cluster")
-	if cluster.IsNil() {
-		return errJetStreamOff
-	}
-	for _, streams := range cluster.Elem().FieldByName("streams").Seq2() {
-		for _, stream := range streams.Seq2() {
-			if group := stream.Elem().FieldByName("Group"); !group.IsNil() {
-				*(*[]string)(group.Elem().FieldByName("Excluded").Addr().UnsafePointer()) = nil
-			}
-		}
-	}
-	reconcilePeerAssignments(js, nil)
-	return nil
-}
-
-var errJetStreamOff = errors.New("JetStream is off")
+func (s *Server) Refill() error { return natsd.Refill(s.nats) }
 
 // Rescue lets so many servers elect a leader of the meta group, although they are no majority. If the other
 // members still run, there are then two clusters.
 func (s *Server) Rescue(servers int) error {
-	meta := lookupRaftNode(s.nats, metaGroup)
+	meta := natsd.Meta(s.nats)
 	if meta == nil {
-		return errJetStreamOff
+		return natsd.ErrJetStreamOff
 	}
 	if meta.QuorumNeeded() <= servers {
 		return nil
@@ -309,15 +218,3 @@ func (s *Server) Rescue(servers int) error {
 	_, _, err := meta.RescueQuorum(servers)
 	return err
 }
-
-// jetStream stands for the unexported type of that name in nats-server.
-type jetStream struct{}
-
-//go:linkname jetStreamOf github.com/nats-io/nats-server/v2/server.(*Server).getJetStream
-func jetStreamOf(*server.Server) *jetStream
-
-//go:linkname reconcilePeerAssignments github.com/nats-io/nats-server/v2/server.(*jetStream).reconcilePeerAssignments
-func reconcilePeerAssignments(js *jetStream, onlyPeers map[string]struct{})
-
-//go:linkname metaSnapshot github.com/nats-io/nats-server/v2/server.(*jetStream).metaSnapshot
-func metaSnapshot(*jetStream) (data []byte, streams, consumers int, err error)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // RefusalCause says why the server refused a connection or a request.
@@ -81,27 +80,8 @@ func (l *serverLog) failure() error {
 	return nil
 }
 
-// ordinary lists the prefixes of warnings and errors that nats-server logs in normal operation.
-var ordinary = []string{
-	"Error trying to connect to route",
-	"Waiting for routing to be established",
-	"JetStream has not established contact with a meta leader",
-	"Metalayer blocking snapshot",
-	"Catchup for stream",
-	"TLS certificate chain and hostname of solicited routes", // package cred verifies these certificates instead
-}
-
 // ExpectStop says that the server will stop soon. From then on, it is no warning that other voters go away.
 func (s *Server) ExpectStop() { s.log.stopping.Store(true) }
-
-var (
-	catchingUp     = regexp.MustCompile(`^RAFT \[.*\] Falling behind in health check`) // normal at a boot; the node reports a copy that stays behind
-	badCatchup     = regexp.MustCompile(`^RAFT \[\S+ - (\S+)\] Expected first catchup entry`)
-	stalled        = regexp.MustCompile(`^JetStream cluster stream '\S+ > (\S+)' has NO quorum`)
-	aboutConn      = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
-	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
-	violation      = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
-)
 
 const (
 	fromClient, fromServer = "client", "server"
@@ -110,42 +90,41 @@ const (
 
 func (l *serverLog) line(level slog.Level, format string, v []any) {
 	text := fmt.Sprintf(format, v...)
-	isOrdinary := slices.ContainsFunc(ordinary, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
-	conn := aboutConn.FindStringSubmatch(text)
-	if conn != nil && conn[2] == "r" {
+	line := natsd.ParseLine(text)
+	if line.Route {
 		select {
 		case l.routeNews <- struct{}{}:
 		default:
 		}
 	}
-	if group := badCatchup.FindStringSubmatch(text); group != nil {
+	if line.Truncating != "" {
 		select {
-		case l.truncating <- group[1]:
+		case l.truncating <- line.Truncating:
 		default:
 		}
 	}
 	switch {
-	case strings.HasPrefix(text, "Temporary Route Accept Error"): // takeClusterPort causes this line every second
-	case level == slog.LevelDebug || isOrdinary || catchingUp.MatchString(text):
+	case line.NotAccepting: // takeClusterPort causes this line every second
+	case level == slog.LevelDebug || line.Ordinary:
 		l.Debug(text)
-	case l.stopping.Load() && (stalled.MatchString(text) || conn != nil && conn[2] == "r" && refusalOf(conn[3]) == ""):
+	case l.stopping.Load() && (line.Stalled != "" || line.Route && refusalOf(line.Problem) == ""):
 		l.Debug(text)
-	case stalled.MatchString(text):
+	case line.Stalled != "":
 		l.limited(&l.perFormat, format, level, "no quorum: this server hears no leader of a stream",
-			"stream", stalled.FindStringSubmatch(text)[1], "hint", "to see which voters are down, run: regent status")
-	case conn == nil:
+			"stream", line.Stalled, "hint", "to see which voters are down, run: regent status")
+	case line.Addr == "":
 		l.limited(&l.perFormat, format, level, text)
-	case conn[2] == "r":
-		l.conn(level, conn[1], fromServer, conn[3], refusalOf(conn[3]))
+	case line.Route:
+		l.conn(level, line.Addr, fromServer, line.Problem)
 	default:
-		l.conn(level, conn[1], fromClient, conn[3], refusalOf(conn[3]))
+		l.conn(level, line.Addr, fromClient, line.Problem)
 	}
 }
 
 // conn logs a problem with one connection. It rewords certificate errors, so that an operator can see
 // that the other end has a different cookie.
-func (l *serverLog) conn(level slog.Level, addr, from, text string, r RefusalCause) {
-	if r != "" && l.onRefusal != nil {
+func (l *serverLog) conn(level slog.Level, addr, from string, p natsd.Problem) {
+	if r := refusalOf(p); r != "" && l.onRefusal != nil {
 		l.onRefusal(r) // report the refusal even if its log line is suppressed
 	}
 	// addr matches a voter's address only if this server dialed. Incoming connections have random ports.
@@ -157,33 +136,33 @@ func (l *serverLog) conn(level slog.Level, addr, from, text string, r RefusalCau
 	log := func(topic string, level slog.Level, msg string, args ...any) {
 		l.limited(&l.perHost, topic+" "+from+" "+cmp.Or(peer, host, addr), level, msg, args...)
 	}
-	text = text[:min(len(text), textMax)]
-	switch handshake, forbidden := handshakeError.FindStringSubmatch(text), violation.FindStringSubmatch(text); {
-	case handshake != nil && strings.Contains(handshake[1], "certificate"):
-		log("cookie", slog.LevelWarn, "connection refused: other cookie or other cluster", "from", from, "peer", peer, "addr", addr, "cause", handshake[1])
-	case handshake != nil: // the other side closed, timed out or spoke no TLS
-		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", handshake[1])
-	case forbidden != nil:
-		log("violation", slog.LevelWarn, "the server refused a forbidden request of a NATS client", "addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2])
+	switch text := p.Text[:min(len(p.Text), textMax)]; {
+	case p.Kind == natsd.Handshake && strings.Contains(text, "certificate"):
+		log("cookie", slog.LevelWarn, "connection refused: other cookie or other cluster", "from", from, "peer", peer, "addr", addr, "cause", text)
+	case p.Kind == natsd.Handshake: // the other side closed, timed out or spoke no TLS
+		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", text)
+	case p.Kind == natsd.Publish || p.Kind == natsd.Subscription:
+		log("violation", slog.LevelWarn, "the server refused a forbidden request of a NATS client", "addr", addr, "what", string(p.Kind), "detail", text)
 	default:
 		log("other", level, text, "from", from, "addr", addr)
 	}
 }
 
-// refusalOf returns the refusal that a log line reports, or "". nats-server passes only text to its logger.
-func refusalOf(text string) RefusalCause {
-	handshake := handshakeError.FindStringSubmatch(text)
-	switch {
-	case handshake != nil && (strings.Contains(handshake[1], "certificate") || strings.Contains(handshake[1], "does not look like a TLS")):
-		return RefusedCertificate
-	case handshake != nil:
-		return ""
-	case violation.MatchString(text):
+// refusalOf returns "" if the problem is no refusal.
+func refusalOf(p natsd.Problem) RefusalCause {
+	switch p.Kind {
+	case natsd.Handshake: // crypto/tls has no type for a missing certificate
+		if strings.Contains(p.Text, "certificate") || strings.Contains(p.Text, "does not look like a TLS") {
+			return RefusedCertificate
+		}
+	case natsd.Publish, natsd.Subscription:
 		return RefusedSubject
-	case strings.Contains(text, server.ErrAuthentication.Error()):
+	case natsd.Login:
 		return RefusedLogin
-	case strings.Contains(text, "connections exceeded"):
+	case natsd.Full:
 		return RefusedFull
+	case natsd.Filtered:
+		return RefusedMessage
 	}
 	return ""
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 const (
@@ -39,7 +41,7 @@ func (s *Server) Missing() []string {
 	return missing
 }
 
-func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
+func (s *Server) watchPeers(ctx context.Context, t natsd.Timing) {
 	var counted, hastened int
 	var named, campaigned time.Time
 	var log metaLog
@@ -61,7 +63,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 		s.keepCompanion()
 		log.compactIfDue(s)
 		switch {
-		case time.Since(campaigned) <= t.campaignMax:
+		case time.Since(campaigned) <= t.CampaignMax:
 		case s.replaceLostLeaders():
 			campaigned = time.Now()
 		case hastened < hastenMax && s.hastenFirstElection():
@@ -72,7 +74,7 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 
 // awaitsFirstLeader reports whether this server has never had a leader. Its cluster is new, or its disk is empty.
 func (s *Server) awaitsFirstLeader() bool {
-	meta := lookupRaftNode(s.nats, metaGroup)
+	meta := natsd.Meta(s.nats)
 	if meta == nil || s.voters.Load().only {
 		return false
 	}
@@ -83,7 +85,7 @@ func (s *Server) awaitsFirstLeader() bool {
 // hastenFirstElection starts an election in a new cluster. The first election needs all votes, so it often fails, and
 // the next one would wait for the election timeout. Only the voter with the lowest name does this; the others return false.
 func (s *Server) hastenFirstElection() bool {
-	peers, meta := s.Peers(), lookupRaftNode(s.nats, metaGroup)
+	peers, meta := s.Peers(), natsd.Meta(s.nats)
 	if meta == nil || len(peers) == 0 || peers[0] < s.options.Name || len(s.Missing()) > 0 || !s.awaitsFirstLeader() {
 		return false
 	}
@@ -104,10 +106,10 @@ func (l *metaLog) compactIfDue(s *Server) {
 	if l.members = len(s.Members()); l.members < before {
 		l.removedAt = time.Now()
 	}
-	if !l.removedAt.IsZero() && time.Since(l.removedAt) > namesEvery/2 && s.compactMeta() == nil { // by then the removal is applied
+	if !l.removedAt.IsZero() && time.Since(l.removedAt) > namesEvery/2 && natsd.CompactMeta(s.nats) == nil { // by then the removal is applied
 		l.removedAt = time.Time{}
 	}
-	l.withoutTwo = s.leadsWithoutTwo() && (l.withoutTwo || s.compactMeta() == nil)
+	l.withoutTwo = s.leadsWithoutTwo() && (l.withoutTwo || natsd.CompactMeta(s.nats) == nil)
 }
 
 // leadsWithoutTwo reports whether this server leads the meta group while two members are down. Both may return
@@ -131,7 +133,7 @@ func (s *Server) replaceLostLeaders() bool {
 		return false
 	}
 	for _, stream := range s.details() {
-		if node := lookupRaftNode(s.nats, stream.RaftGroup); node != nil && stream.Cluster != nil && slices.Contains(missing, stream.Cluster.Leader) {
+		if node := natsd.Group(s.nats, stream.RaftGroup); node != nil && stream.Cluster != nil && slices.Contains(missing, stream.Cluster.Leader) {
 			_ = node.Campaign() // an error means that this server leads already
 		}
 	}

@@ -10,18 +10,16 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"net/url"
-	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/resolve"
 )
 
@@ -60,15 +58,6 @@ func listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// listenerOf returns a pointer to an unexported field, because nats-server has no option to set a listener.
-func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
-	f := reflect.ValueOf(ns).Elem().FieldByName(field)
-	if !f.IsValid() || f.Type() != reflect.TypeFor[net.Listener]() {
-		return nil, fmt.Errorf("regent can't protect the ports of nats-server %s. Build with the version in regent's go.mod", server.VERSION)
-	}
-	return (*net.Listener)(f.Addr().UnsafePointer()), nil
-}
-
 // routeResolver looks up the hosts of other voters. The lookups of nats-server have no time limit, and its shutdown waits for them.
 type routeResolver struct{}
 
@@ -84,13 +73,6 @@ func (routeResolver) LookupHost(ctx context.Context, host string) ([]string, err
 		}
 	}
 	return addrs, err
-}
-
-// setRouteResolver writes an unexported field, because nats-server has no option for it. Call it before the server starts.
-func setRouteResolver(ns *server.Server) {
-	if f := reflect.ValueOf(ns).Elem().FieldByName("routeResolver"); f.IsValid() && reflect.TypeFor[routeResolver]().AssignableTo(f.Type()) {
-		reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(routeResolver{}))
-	}
 }
 
 // maxClientConns limits clients to half of the files that the process may open.
@@ -114,7 +96,7 @@ func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
 		case p.slots <- struct{}{}:
 			return conn, sync.OnceFunc(func() { <-p.slots }), nil
 		default:
-			p.log.conn(slog.LevelWarn, conn.RemoteAddr().String(), p.from, server.ErrTooManyConnections.Error(), RefusedFull)
+			p.log.conn(slog.LevelWarn, conn.RemoteAddr().String(), p.from, natsd.Problem{Kind: natsd.Full, Text: server.ErrTooManyConnections.Error()})
 			_ = conn.Close()
 		}
 	}
@@ -132,19 +114,15 @@ type clientPort struct {
 
 // startOnClientPort starts nats-server with regent's listener. The server closes it at its shutdown.
 func (s *Server) startOnClientPort(config *tls.Config) error {
-	listener, err := listenerOf(s.nats, "listener")
-	if err != nil {
-		return err
-	}
 	l, err := listen(s.options.ClientListen)
 	if err != nil {
 		return err
 	}
 	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config, open: s.accounts.loaded, nodes: &s.nodes}
-	*listener = port
+	natsd.SetClientListener(s.nats, port)
 	s.nats.Start()
 	if !port.taken.Load() { // the start has failed, and Shutdown would wait forever for the accept loop
-		*listener = nil
+		natsd.SetClientListener(s.nats, nil)
 		close(s.accounts.loaded)
 		return port.Close()
 	}
@@ -207,8 +185,7 @@ func (c *clientConn) Read(p []byte) (n int, _ error) {
 // handshake returns the reader for the client's commands.
 func (c *clientConn) handshake() (io.Reader, error) {
 	if err := c.Handshake(); err != nil {
-		text := "TLS handshake error: " + err.Error() // crypto/tls has no type for a missing certificate
-		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, text, refusalOf(text))
+		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, natsd.Problem{Kind: natsd.Handshake, Text: err.Error()})
 		return nil, err
 	}
 	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
@@ -218,7 +195,7 @@ func (c *clientConn) handshake() (io.Reader, error) {
 }
 
 func (c *clientConn) logFiltered(err error) {
-	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, err.Error(), RefusedMessage)
+	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, natsd.Problem{Kind: natsd.Filtered, Text: err.Error()})
 }
 
 // Close does not wait for the TLS close alert, which can take 5 s, because the server holds a lock here.
@@ -260,26 +237,10 @@ func (s *Server) RefuseNodes(refuse bool) {
 	}
 }
 
-// createRoute hands a connection from another server to nats-server. It returns after the TLS handshake.
-//
-//go:linkname createRoute github.com/nats-io/nats-server/v2/server.(*Server).createRoute
-func createRoute(s *server.Server, conn net.Conn, dialed *url.URL, _ server.RouteType, gossip byte, account string) unsafe.Pointer
-
-// stopAccepting stops an accept loop of a server that is ready, with a deadline in the past. Closing the
-// listener instead would make the loop retry without a pause.
-func stopAccepting(ns *server.Server, field string) (*net.TCPListener, error) {
-	listener, err := listenerOf(ns, field)
-	if err != nil {
-		return nil, err
-	}
-	theirs := (*listener).(*net.TCPListener)
-	return theirs, theirs.SetDeadline(time.Unix(1, 0))
-}
-
 // takeClusterPort accepts the connections to the cluster port until ctx ends.
 func (s *Server) takeClusterPort(ctx context.Context) error {
 	// Do this first, because duplicating the socket below briefly puts it into blocking mode.
-	theirs, err := stopAccepting(s.nats, "routeListener")
+	theirs, err := natsd.StopAccepting(s.nats, natsd.ClusterPort)
 	if err != nil {
 		return err
 	}
@@ -311,7 +272,7 @@ func (s *Server) acceptRoutes(ctx context.Context, l net.Listener) {
 		}
 		s.background.Go(func() {
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			createRoute(s.nats, conn, nil, server.Implicit, 0, "")
+			natsd.AcceptRoute(s.nats, conn)
 			release()
 		})
 	}

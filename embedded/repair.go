@@ -2,23 +2,15 @@ package embedded
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
-	"math"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
-	"github.com/minio/highwayhash"
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // Refetch removes this voter's copy of a stream and restarts JetStream, which fetches the stream
@@ -35,13 +27,13 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
 	group := s.detail(stream).RaftGroup
-	node := lookupRaftNode(s.nats, group)
+	node := natsd.Group(s.nats, group)
 	if node == nil {
 		return fmt.Errorf("this server has no copy of %s", stream)
 	}
 	return s.restartAfterRemoving(ctx, node.WaitForStop, safe, func() error {
 		// Remove the raft log too. Its snapshot would say that the stream begins after the lost messages.
-		return errors.Join(s.removeLogs(group), os.RemoveAll(s.messagesDir(stream)))
+		return errors.Join(s.files().RemoveLogs(group), os.RemoveAll(s.files().MessagesDir(stream)))
 	})
 }
 
@@ -53,7 +45,7 @@ func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
 func (s *Server) RefetchLogs(ctx context.Context, safe func() bool) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
-	return s.restartAfterRemoving(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.removeLogs(*s.damagedLogs.Load()...) })
+	return s.restartAfterRemoving(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.files().RemoveLogs(*s.damagedLogs.Load()...) })
 }
 
 // restartAfterRemoving stops JetStream, calls remove if that is safe, and starts JetStream again.
@@ -118,53 +110,29 @@ func (s *Server) RestartJetStream() error {
 // result is also true for a moment while a stream is being deleted.
 func (s *Server) LacksFiles(stream string) bool {
 	group := s.detail(stream).RaftGroup
-	return lookupRaftNode(s.nats, group) != nil && (isMissing(s.logDir(group)) || isMissing(s.messagesDir(stream)))
+	return natsd.Group(s.nats, group) != nil && (isMissing(s.files().LogDir(group)) || isMissing(s.files().MessagesDir(stream)))
 }
-
-// metaGroup is the raft group that agrees on the list of streams.
-const metaGroup = "_meta_"
 
 // checkLogs finds the raft logs with a damaged snapshot. nats-server neither starts nor repairs
 // such a log. Call checkLogs before each start of JetStream.
 func (s *Server) checkLogs() error {
 	var damaged []string
-	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/snapshots/snap.*[0-9]") // the pattern is valid
-	for _, file := range files {
-		group, _, _ := strings.Cut(file, "/")
-		path := s.logDir(file)
-		if !snapshotDamaged(path, group) {
-			continue
-		}
+	for path, group := range s.files().DamagedSnapshots() {
 		s.log.Warn("a file of the store (a raft snapshot) is damaged: this node needs a good copy from another voter", "file", path,
 			"hint", "start all voters; if this file is damaged on all of them, restore a backup")
 		damaged = append(damaged, group)
 	}
-	if slices.Contains(damaged, metaGroup) {
-		if err := s.resetLogs(damaged); err != nil {
+	// This repair can't wait for the other voters: the server does not start with a damaged meta log. The other
+	// damaged logs must go too, or the server would report their streams as not created. If such a stream is only
+	// seconds old, the leader would then delete it on all voters.
+	if slices.Contains(damaged, natsd.MetaGroup) {
+		if err := s.files().RemoveLogs(damaged...); err != nil {
 			return fmt.Errorf("a raft snapshot is damaged, and the repair needs a writable disk: %w", err)
 		}
 		damaged = nil
 	}
 	s.damagedLogs.Store(&damaged)
-	return s.removeImpossibleVotes()
-}
-
-// The file with the last vote has a term and the id of a voter, 8 bytes each, and no checksum.
-const (
-	voteSize = 16
-	termMax  = 1 << 48 // no cluster has that many elections
-)
-
-// removeImpossibleVotes removes corrupt vote files. Otherwise all voters would adopt a huge term from
-// such a file, and could never elect a leader again.
-func (s *Server) removeImpossibleVotes() error {
-	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/tav.idx") // the pattern is valid
-	for _, file := range files {
-		path := s.logDir(file)
-		vote, _ := os.ReadFile(path) // nats-server reports read errors itself
-		if len(vote) < 8 || len(vote) <= voteSize && binary.LittleEndian.Uint64(vote) <= termMax {
-			continue
-		}
+	for _, path := range s.files().ImpossibleVotes() {
 		s.log.Warn("the file with this voter's last vote is damaged: the node removes it", "file", path)
 		if err := os.Remove(path); err != nil {
 			return err
@@ -173,51 +141,6 @@ func (s *Server) removeImpossibleVotes() error {
 	return nil
 }
 
-// snapshotDamaged verifies the checksum at the end of a snapshot.
-func snapshotDamaged(path, group string) bool {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return errors.Is(err, syscall.EIO)
-	}
-	key, end := sha256.Sum256([]byte(group)), len(data)-highwayhash.Size64
-	return end < 0 || highwayhash.Sum64(data[:end], key[:]) != binary.LittleEndian.Uint64(data[end:])
-}
-
-// resetLogs empties the damaged raft logs, and keeps all messages. It is called when the log of
-// metaGroup is among them. This repair can't wait for the other voters: the server does not start with a
-// damaged meta log. The other damaged logs must go too, or the server would report their streams as not
-// created. If such a stream is only seconds old, the leader would then delete it on all voters.
-//
-// A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores a
-// false, huge group size, so that this voter can never get a majority. The leader's log brings the true
-// size back.
-func (s *Server) resetLogs(groups []string) error {
-	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group
-	peers = binary.LittleEndian.AppendUint32(peers, 0)             // the number of names that follow
-	if err := cred.WriteSecret(filepath.Join(s.logDir(metaGroup), "peers.idx"), peers); err != nil {
-		return err
-	}
-	return s.removeLogs(groups...)
-}
-
-// removeLogs deletes the logs of these raft groups. It keeps the file with this voter's last vote, so
-// that the voter never votes twice in one election. It removes the snapshots last, so that checkLogs
-// finds the damage again after a crash.
-func (s *Server) removeLogs(groups ...string) error {
-	for _, group := range groups {
-		for _, dir := range []string{"msgs", "snapshots"} {
-			if err := os.RemoveAll(filepath.Join(s.logDir(group), dir)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (s *Server) logDir(group string) string {
-	return filepath.Join(s.options.DataDir, streamsDir, s.options.Authority.Identity().System, "_js_", group)
-}
-
-func (s *Server) messagesDir(stream string) string {
-	return filepath.Join(s.options.DataDir, streamsDir, s.account(), "streams", stream, "msgs")
+func (s *Server) files() natsd.Files {
+	return natsd.Files{DataDir: s.options.DataDir, Accounts: s.options.Authority.Identity()}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // Server is one running voter.
@@ -57,12 +58,16 @@ const startMax = 10 * time.Second
 
 // Start starts a voter and returns when its ports are open. Ready says when JetStream works too.
 // It converts the data of the first release, and waits with that while other voters run that release.
-// The errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken, or the server's own.
+// It refuses to start if the program was built with another version of nats-server than regent's go.mod names.
+// The other errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken, or the server's own.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Voters = slices.Clone(o.Voters)
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	if err := natsd.Check(); err != nil {
+		return nil, err
 	}
 	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
@@ -115,7 +120,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("configure server: %w", err)
 	}
-	setRouteResolver(s.nats)
+	natsd.SetResolver(s.nats, routeResolver{})
 	s.nats.SetLoggerV2(s.log, false, false, false)
 	if err := s.startOnClientPort(so.TLSConfig); err != nil {
 		return err

@@ -1,42 +1,35 @@
 package embedded
 
 import (
+	"bytes"
 	"log/slog"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
-// timingAtStart holds nats-server's timers from before any test has started a server.
-var timingAtStart = currentTiming()
-
-var fastTiming = raftTiming{
-	electionMin: 300 * time.Millisecond, electionMax: 600 * time.Millisecond,
-	campaignMin: 30 * time.Millisecond, campaignMax: 150 * time.Millisecond,
-	heartbeat:  100 * time.Millisecond,
-	lostQuorum: 1200 * time.Millisecond, lostQuorumCheck: 1200 * time.Millisecond,
-}
-
-// If this test fails, a new version of nats-server has renamed or changed its timers. Read its
-// server/raft.go, measure again, and update stockTiming and the timer names.
-func TestStockRaftTimersAreUnchanged(t *testing.T) {
-	if timingAtStart != stockTiming {
-		t.Errorf("nats-server %s has %+v, expected %+v", server.VERSION, timingAtStart, stockTiming)
-	}
+var fastTiming = natsd.Timing{
+	IgnoreRemoved: 2 * time.Second,
+	ElectionMin:   300 * time.Millisecond, ElectionMax: 600 * time.Millisecond,
+	CampaignMin: 30 * time.Millisecond, CampaignMax: 150 * time.Millisecond,
+	Heartbeat:  100 * time.Millisecond,
+	LostQuorum: 1200 * time.Millisecond, LostQuorumCheck: 1200 * time.Millisecond,
 }
 
 func TestRaftTimersAreConsistentForEveryLease(t *testing.T) {
 	for _, lease := range []time.Duration{0, time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Hour} {
+		slowest := natsd.Stock
+		slowest.IgnoreRemoved = fastTiming.IgnoreRemoved
 		switch v := timingFor(lease); {
-		case v.electionMin < 3*v.heartbeat:
+		case v.ElectionMin < 3*v.Heartbeat:
 			t.Errorf("%v: two lost heartbeats cause an election", lease)
-		case v.electionMax <= v.electionMin || v.campaignMax <= v.campaignMin:
+		case v.ElectionMax <= v.ElectionMin || v.CampaignMax <= v.CampaignMin:
 			t.Errorf("%v: no room for chance, elections would collide", lease)
-		case v.lostQuorum < v.electionMax:
+		case v.LostQuorum < v.ElectionMax:
 			t.Errorf("%v: a leader resigns before others could want it to", lease)
-		case lease <= 3*time.Second && v != fastTiming, lease == time.Hour && v != stockTiming:
+		case lease <= 3*time.Second && v != fastTiming, lease == time.Hour && v != slowest:
 			t.Errorf("%v: %+v", lease, v)
 		}
 	}
@@ -44,38 +37,18 @@ func TestRaftTimersAreConsistentForEveryLease(t *testing.T) {
 
 func TestElectionTimeoutsAreFarEnoughApartForSlowDisks(t *testing.T) {
 	for rank, fsync := range []time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 20 * time.Millisecond} {
-		own, next := fastTiming.staggerByRank(rank, fsync), fastTiming.staggerByRank(rank+1, fsync)
-		if own.electionMin <= 8*fsync || own.electionMax <= own.electionMin || next.electionMin-own.electionMax <= 4*fsync {
+		own, next := staggerByRank(fastTiming, rank, fsync), staggerByRank(fastTiming, rank+1, fsync)
+		if own.ElectionMin <= 8*fsync || own.ElectionMax <= own.ElectionMin || next.ElectionMin-own.ElectionMax <= 4*fsync {
 			t.Errorf("rank %d has %+v, the next %+v", rank, own, next)
 		}
 	}
 }
 
 func TestRaftTimersAreSetOncePerProcess(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	linked, before := currentTiming(), chosen
-	t.Cleanup(func() {
-		linked.apply()
-		if chosen = before; before == (raftTiming{}) {
-			chooseOnce = sync.Once{}
-		}
-	})
-	for _, lease := range []time.Duration{time.Hour, 3 * time.Second} {
-		stockTiming.apply()
-		chooseOnce = sync.Once{}
-		chooseTiming(timingFor(lease), log)
-		chooseTiming(timingFor(10*time.Second), log)
-		if got := currentTiming(); got != timingFor(lease) {
-			t.Errorf("%v: %+v", lease, got)
-		}
-	}
-
-	chooseOnce = sync.Once{}
-	stockTiming.apply()
-	lostQuorumCheck++ // as if nats-server had other values
-	moved := currentTiming()
-	chooseTiming(timingFor(0), log)
-	if currentTiming() != moved {
-		t.Error("unknown timers were touched")
+	var out bytes.Buffer
+	log := slog.New(slog.NewTextHandler(&out, nil))
+	first := chooseTiming(fastTiming, log)
+	if got := chooseTiming(timingFor(time.Hour), log); got != first || !strings.Contains(out.String(), "share the election timers") {
+		t.Errorf("%+v after %+v: %s", got, first, &out)
 	}
 }

@@ -1,0 +1,85 @@
+// Package natsd has all that regent knows about the private parts of nats-server: its unexported functions,
+// variables and fields, its files, and the texts of its log. Use nothing here unless Check has returned nil.
+//
+// The linker checks only names, and patch releases of nats-server have changed what these functions take and
+// return. So the package fits one version. docs/dev/nats-server.md says how to go to the next one.
+package natsd
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+const module = "github.com/nats-io/nats-server/v2"
+
+// Fits is the version of nats-server that this package was checked against. Only a test changes it.
+var Fits = "2.15.3"
+
+// fields has the type of each unexported field that this package uses.
+var fields = map[string]string{
+	"Server.listener":                          "net.Listener",
+	"Server.routeListener":                     "net.Listener",
+	"Server.routeResolver":                     "server.netResolver",
+	"Server.js.mu":                             "sync.RWMutex",
+	"Server.js.cluster":                        "*server.jetStreamCluster",
+	"Server.js.cluster.streams":                "map[string]map[string]*server.streamAssignment",
+	"Server.js.cluster.streams.Group":          "*server.raftGroup",
+	"Server.js.cluster.streams.Group.Excluded": "[]string",
+	"StoreMsg.msg":                             "[]uint8",
+}
+
+// Check returns an error if the program was built with a nats-server that is not known to fit. The go.mod
+// of a program that embeds regent can select any newer version.
+func Check() error { return check(server.VERSION, fields) }
+
+func check(version string, fields map[string]string) error {
+	for path, want := range fields {
+		if found := typeAt(path); version == Fits && fmt.Sprint(found) != want {
+			version += " with a changed field " + path
+		}
+	}
+	if version == Fits {
+		return nil
+	}
+	return fmt.Errorf("this program was built with nats-server %s, but a voter works only with %s. The store was not touched. "+
+		"Pin that version, and build again. Run: go mod edit -replace %[3]s=%[3]s@v%[2]s && go mod tidy", version, Fits, module)
+}
+
+// typeAt returns the type of a field, or nil.
+func typeAt(path string) reflect.Type {
+	t := reflect.TypeFor[struct {
+		Server   *server.Server
+		StoreMsg *server.StoreMsg
+	}]()
+	for name := range strings.SplitSeq(path, ".") {
+		if t = inside(t); t.Kind() != reflect.Struct {
+			return nil
+		}
+		f, ok := t.FieldByName(name)
+		if !ok {
+			return nil
+		}
+		t = f.Type
+	}
+	return t
+}
+
+// inside returns the type that pointers and maps lead to.
+func inside(t reflect.Type) reflect.Type {
+	if load, ok := reflect.PointerTo(t).MethodByName("Load"); ok && t.PkgPath() == "sync/atomic" {
+		t = load.Type.Out(0)
+	}
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Map {
+		t = t.Elem()
+	}
+	return t
+}
+
+// field returns a field of the struct that p points to. The result can be read and set, even if it is unexported.
+func field(p reflect.Value, name string) reflect.Value {
+	f := p.Elem().FieldByName(name)
+	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
+}

@@ -155,13 +155,8 @@ func (c *costCluster) awaitApps(n *costNode) {
 
 // warden returns the part of a node's warden that talks to the store.
 func (c *costCluster) warden(n *costNode) *certifier {
-	w := &certifier{
-		watched: warden.Node{NodeRun: proof.NodeRun{Node: n.Name(), Process: n.id, TTL: n.plan.lease.TTL}, Cluster: n.opts.Cluster},
-		access:  c.access(c.server.Link()), log: n.log, connected: make(chan struct{}),
-	}
-	if err := w.connect(c.t.Context()); err != nil {
-		c.t.Fatal(err)
-	}
-	close(w.connected)
+	watched := warden.Node{NodeRun: proof.NodeRun{Node: n.Name(), Process: n.id, TTL: n.plan.lease.TTL}, Cluster: n.opts.Cluster}
+	w := dialCertifier(c.t.Context(), watched, c.access(c.server.Link()), n.log)
+	<-w.conn.Connected()
 	return w
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/internal/wardenconn"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/proof"
@@ -128,21 +128,16 @@ type certifier struct {
 	watched warden.Node
 	access  cred.Access
 	log     *slog.Logger
+	conn    *wardenconn.Conn
 
-	connected chan struct{} // closed when conn and store are set
-	conn      *bus.Conn
-	store     *kv.Store
-
-	patience  time.Duration                 // the timeout of the last attempt
 	readAhead atomic.Pointer[policy.Record] // the node's record as Prepare has read it; may be outdated
 	written   *policy.SessionRecord         // the record with the proof, once it is in the store
 }
 
 const (
-	wardenRetry  = 500 * time.Millisecond // pause between attempts to connect or to write to the history
-	certifyRetry = 10 * time.Millisecond  // pause between attempts to write the proof; short, because a failover is waiting
+	wardenRetry = 500 * time.Millisecond // pause between attempts to connect or to write to the history
 
-	// Each attempt may take twice as long as the one before. The first is short: if the node has led the store, nobody answers it.
+	// The first attempt to write the proof is short: if the node has led the store, nobody answers it.
 	certifyMin, certifyMax = 50 * time.Millisecond, 400 * time.Millisecond
 )
 
@@ -151,20 +146,25 @@ func newCertifier(watched warden.Node, log *slog.Logger) (warden.Certifier, erro
 	if err != nil {
 		return nil, fmt.Errorf("read the node's credentials: %w", err)
 	}
-	c := &certifier{watched: watched, access: access, log: log, connected: make(chan struct{})}
-	go func() {
-		for c.connect(context.Background()) != nil { // in a new cluster the store does not exist yet
-			time.Sleep(wardenRetry)
-		}
-		close(c.connected)
-		c.avoidOwnServer()
-	}()
+	c := dialCertifier(context.Background(), watched, access, log)
+	go c.avoidOwnServer()
 	return c, nil
+}
+
+func dialCertifier(ctx context.Context, watched warden.Node, access cred.Access, log *slog.Logger) *certifier {
+	// The limit grows with the lease, because a node with a long lease may be far from the store.
+	name, longest := string(watched.Node), max(certifyMax, policy.NewLease(watched.TTL, 0).Request)
+	return &certifier{watched: watched, access: access, log: log, conn: wardenconn.Dial(ctx, wardenconn.Options{
+		Access: access, Bus: bus.Options{Name: name + " warden", RedialPause: policy.FailoverHeadStart},
+		Store: kv.Options{Cluster: watched.Cluster, Node: name, APIPrefix: access.JetStream, AttemptMax: longest},
+		Log:   log, Pause: wardenRetry, First: certifyMin, Longest: longest,
+	})}
 }
 
 // avoidOwnServer keeps the connection at another voter, if one is up. The node's own server dies with the node, and
 // a failover would then wait for a new connection.
 func (c *certifier) avoidOwnServer() {
+	<-c.conn.Connected()
 	nc := c.conn.NATS()
 	for connected := nc.StatusChanged(nats.CONNECTED); ; <-connected {
 		for pause := wardenRetry; len(c.access.URLs()) > 1 && nc.ConnectedServerName() == string(c.watched.Node); pause = min(2*pause, time.Minute) {
@@ -175,23 +175,6 @@ func (c *certifier) avoidOwnServer() {
 	}
 }
 
-func (c *certifier) connect(ctx context.Context) (err error) {
-	name := string(c.watched.Node)
-	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden", RedialPause: policy.FailoverHeadStart}); err != nil {
-		return err
-	}
-	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream, AttemptMax: c.patienceMax()})
-	if err != nil {
-		c.conn.Close()
-	}
-	return err
-}
-
-// patienceMax grows with the lease, because a node with a long lease may be far from the store.
-func (c *certifier) patienceMax() time.Duration {
-	return max(certifyMax, policy.NewLease(c.watched.TTL, 0).Request)
-}
-
 // Renew implements warden.Certifier.
 func (c *certifier) Renew(credentials json.RawMessage) error {
 	access, err := cred.Import(credentials, c.watched.Cluster)
@@ -200,7 +183,7 @@ func (c *certifier) Renew(credentials json.RawMessage) error {
 	}
 	c.access.Cookie().Set(access.Cookie().Get())
 	select {
-	case <-c.connected:
+	case <-c.conn.Connected():
 		return c.conn.NATS().ForceReconnect()
 	default: // the connection is being made, and will use the new keys
 		return nil
@@ -210,10 +193,10 @@ func (c *certifier) Renew(credentials json.RawMessage) error {
 // Prepare implements warden.Certifier.
 func (c *certifier) Prepare() {
 	select {
-	case <-c.connected:
+	case <-c.conn.Connected():
 		ctx, cancel := context.WithTimeout(context.Background(), certifyMax)
 		defer cancel()
-		if record, err := c.store.Read(ctx, policy.NodeKey(c.watched.Node)); err == nil {
+		if record, err := c.conn.Store.Read(ctx, policy.NodeKey(c.watched.Node)); err == nil {
 			c.readAhead.Store(&record)
 		}
 	default:
@@ -223,53 +206,29 @@ func (c *certifier) Prepare() {
 // Certify implements warden.Certifier.
 func (c *certifier) Certify(ctx context.Context) error {
 	select {
-	case <-c.connected:
+	case <-c.conn.Connected():
 	case <-ctx.Done():
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}
 	defer c.conn.Close()
 	if record := c.readAhead.Load(); record != nil {
-		_ = c.markDead(ctx, func(context.Context, policy.Key) (policy.Record, error) { return *record, nil })
+		readAhead := func(context.Context, policy.Key) (policy.Record, error) { return *record, nil }
+		_ = c.conn.Attempt(ctx, func(ctx context.Context) error { return c.markDead(ctx, readAhead) })
 	}
-	if c.written == nil {
-		err := c.retry(ctx, certifyRetry, "the proof of death is not in the store yet", func() error { return c.markDead(ctx, c.store.Read) })
-		if err != nil || c.written == nil {
-			return err
-		}
+	if c.written == nil && c.conn.Prove(ctx, func(ctx context.Context) error { return c.markDead(ctx, c.conn.Store.Read) }) != nil {
+		return context.Cause(ctx)
 	}
-	// The nodes report the death too, but perhaps no other node runs.
-	time.Sleep(policy.FailoverHeadStart)
-	for _, event := range audit.ReportDeath(c.written.Node, c.written.Death) {
-		_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
-			_, err := kv.BindHistory(c.store).Append(ctx, event)
-			return err
-		})
+	if c.written != nil { // the nodes report the death too, but perhaps no other node runs
+		time.Sleep(policy.FailoverHeadStart)
+		c.conn.Report(ctx, c.written.Node, c.written.Death)
 	}
 	return nil
-}
-
-// retry calls attempt() until it succeeds or ctx ends. It does not log the same error twice in a row.
-func (c *certifier) retry(ctx context.Context, pause time.Duration, warning string, attempt func() error) error {
-	for logged := ""; ctx.Err() == nil; time.Sleep(pause) {
-		err := attempt()
-		if err == nil {
-			return nil
-		}
-		if err.Error() != logged {
-			logged = err.Error()
-			c.log.Warn(warning, "err", err)
-		}
-	}
-	return context.Cause(ctx)
 }
 
 // markDead writes the proof of death into the node's record, by compare-and-set. It returns nil once the
 // record no longer shows this run as alive. It is safe to repeat after an unanswered write: the next
 // read shows whether that write has arrived, and only one write can replace a given revision.
 func (c *certifier) markDead(ctx context.Context, read func(context.Context, policy.Key) (policy.Record, error)) error {
-	c.patience = min(max(2*c.patience, certifyMin), c.patienceMax())
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
-	defer cancel()
 	record, err := read(ctx, policy.NodeKey(c.watched.Node))
 	if err != nil {
 		return err
@@ -282,7 +241,7 @@ func (c *certifier) markDead(ctx context.Context, read func(context.Context, pol
 		return nil
 	}
 	w.ID, w.Record.Node.Death.Shortage = uuid.NewString(), warden.ShortageIn(ctx)
-	rev, outcome, err := c.store.CAS(ctx, w)
+	rev, outcome, err := c.conn.Store.CAS(ctx, w)
 	if outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}

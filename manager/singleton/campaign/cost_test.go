@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/virtual"
 )
 
@@ -36,10 +38,12 @@ func TestCostOfCandidates(t *testing.T) {
 			second, third = startCandidate(t, s, 2), startCandidate(t, s, 1)
 		})
 		s.Check(t, "idle", virtual.Cost{Writes: 11, Requests: 20, Heartbeats: 6, KiloAllocs: 8}, func() {})
+		w := Watched{Name: first.Name, Self: first.Self, Process: first.Process, Clock: first.Clock, TTL: costLease, Cluster: storeOptions.Cluster}
+		warden := w.dial(t.Context(), cred.Access{Server: "nats://" + port.Addrs(t, 1)[0], User: "anybody", Password: "any", InProcess: s.Link()})
+		<-warden.Connected()
 		s.Check(t, "kill -9", virtual.Cost{RoundTrips: 5, Writes: 12, Events: 6, Requests: 29, Heartbeats: 4, KiloAllocs: 17}, func() {
 			first.link.Cut()
-			w := Watched{Name: first.Name, Self: first.Self, Process: first.Process, Clock: first.Clock, TTL: costLease}
-			go w.certify(t.Context(), store, candidate.Ended{Outcome: candidate.Killed}, true)
+			go w.certify(t.Context(), warden, candidate.Ended{Outcome: candidate.Killed}, true)
 			second.awaitStart(t)
 		})
 		s.Check(t, "stop", virtual.Cost{RoundTrips: 4, Writes: 12, Events: 4, Requests: 24, Heartbeats: 4, KiloAllocs: 14}, func() {

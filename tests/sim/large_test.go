@@ -116,8 +116,9 @@ func TestAppsSpreadWhenTheQuorumReturns(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED: slow: make test SLOW=1")
 	}
-	const nodes, apps, lease = 5, 100, 10 * time.Second
-	for seed := range uint64(4) {
+	const nodes, apps, lease, seeds = 5, 100, 10 * time.Second, 12
+	busiest := 0 // summed over all seeds: claims race, so a single run may be uneven
+	for seed := range uint64(seeds) {
 		w := New(seed+1, slowDisks(nodes, apps, time.Millisecond, lease))
 		for _, a := range w.nodes {
 			w.boot(a)
@@ -131,8 +132,12 @@ func TestAppsSpreadWhenTheQuorumReturns(t *testing.T) {
 		for _, r := range w.allRuns() {
 			load[r.node.name]++
 		}
-		if most := slices.Max(slices.Collect(maps.Values(load))); most > 40 || len(w.allRuns()) != apps || w.check.Err() != nil {
+		most := slices.Max(slices.Collect(maps.Values(load)))
+		if busiest += most; most > 45 || len(w.allRuns()) != apps || w.check.Err() != nil {
 			t.Errorf("seed %d: %v, %v", seed+1, load, w.check.Err())
 		}
+	}
+	if busiest > 37*seeds {
+		t.Errorf("the busiest of three nodes has %d of %d apps on average", busiest/seeds, apps)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // Which apps must run before an app starts? The key "after" names them. It delays claims, takeovers and
@@ -35,18 +34,16 @@ func (m *Machine) awaitedApp(a *app) *app {
 		if m.runsOnUnheardNode(m.head(b)) {
 			continue
 		}
-		s := m.appStatus(b)
-		m.showReadiness(b, &s)
-		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
-			m.showStuck(b, &s)
-		}
-		stays := func(n node.Name) bool { return n != "" && !m.groupIsStoppingOn(b, n) }
-		if s.State != status.AppRunning || m.appStatus(m.head(b)).Next != "" || !slices.ContainsFunc(append(s.RunningOn, s.Node), stays) {
+		stays := func(n node.Name) bool { return !m.groupIsStoppingOn(b, n) }
+		if m.isAskedFor(m.head(b)) || !slices.ContainsFunc(m.readyOn(b), stays) {
 			return b
 		}
 	}
 	return nil
 }
+
+// isAskedFor reports whether a live node has asked to take the app over.
+func (m *Machine) isAskedFor(a *app) bool { return a.Spec != nil && a.rec != nil && m.live(a.rec.Next) }
 
 // waited names the dependency that the app has last waited for, while its record had this revision.
 type waited struct {
@@ -163,45 +160,4 @@ func (m *Machine) warnOfEarlyStarts() {
 			m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: refusal.Error()})
 		}
 	}
-}
-
-// addAfter says in the status of an app that it waits for another one.
-func (m *Machine) addAfter(a *app, s *status.App) {
-	s.After = a.After
-	due := s.Cause == status.CauseClaiming || s.Cause == status.CauseReserved || a.Spec == nil && s.State == status.AppStopped && len(s.StartedOn) > 0
-	switch b := m.awaitedApp(a); {
-	case b != nil && due:
-		s.State, s.Cause, s.Error = status.AppWaiting, status.CauseAfter, fmt.Sprintf("waits until %s runs. See: regent why %[1]s", b.App)
-	case s.Cause != status.CauseHandOver || s.Next != "":
-	case b != nil:
-		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node when %s runs. See: regent why %[1]s", b.App)
-	case m.movingDependency(a) != nil:
-		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved. See: regent why %[1]s", m.movingDependency(a).App)
-	case m.movingDependant(m.head(a)) != nil:
-		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved, because %[1]s needs it to start. See: regent why %[1]s", m.movingDependant(m.head(a)).App)
-	}
-}
-
-// StartOrder returns all apps that must be started before an app, and then the app itself. It names only
-// one member of each group.
-func (s *Status) StartOrder(name policy.App) (order []policy.App) {
-	apps, seen := map[policy.App]status.App{}, map[policy.App]bool{}
-	for _, a := range s.Apps {
-		apps[a.Name] = a
-	}
-	var visit func(policy.App)
-	visit = func(name policy.App) {
-		var needed []policy.App
-		for _, member := range append([]policy.App{name}, apps[name].Together...) {
-			seen[member], needed = true, append(needed, apps[member].After...)
-		}
-		for _, other := range needed {
-			if !seen[other] {
-				visit(other)
-			}
-		}
-		order = append(order, name)
-	}
-	visit(name)
-	return order
 }

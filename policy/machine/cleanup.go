@@ -3,7 +3,6 @@ package machine
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -140,35 +139,6 @@ func (m *Machine) awaitsReset(a *app) bool {
 
 func describeUnclean(app policy.App, n node.Name, why string) string {
 	return fmt.Sprintf("the cleanup failed on %s: %s. Fix the cause, then run: regent reset %s", n, why, app)
-}
-
-// showUnclean shows a failed cleanup, even if the app runs elsewhere or is stopped. The app is blocked
-// if no other node can run it, or if an infinite failover timeout keeps it on the node of the failure.
-func (m *Machine) showUnclean(a *app, s *status.App) {
-	var failures []string
-	needed, awaited := false, false
-	add := func(n node.Name, unable status.Standing, why string) {
-		if unable == status.StandingCleanup {
-			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
-			awaited = awaited || s.Cause == status.CauseInfinite && n == a.rec.Owner.Node
-		}
-	}
-	if b := m.unclean(a); b == a {
-		add(m.cfg.Self, status.StandingCleanup, b.CleanupError)
-	} else if b != nil {
-		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
-	}
-	for mb, ab := range m.reporters(a) {
-		if mb.isUp() {
-			add(mb.name, ab.Unable, ab.Error)
-		}
-	}
-	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
-	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
-	if awaited || needed && nowhere && !othersTry {
-		s.State, s.Cause, s.FailoverAt, s.NextAttempt, s.Error = status.AppBlocked, status.CauseCleanup, 0, 0, ""
-	}
-	s.Error = strings.TrimPrefix(strings.Join(append([]string{s.Error}, failures...), "; "), "; ")
 }
 
 // unclean returns the last app of the app's group whose cleanup has failed here, or nil.

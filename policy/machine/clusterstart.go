@@ -286,8 +286,8 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 
 // awaitsTakeover reports whether a better node is about to ask for the app, now that it is started there.
 func (m *Machine) awaitsTakeover(a *app, c *call) bool {
-	cause, _ := m.explain(a, m.countWeights())
-	return cause == status.CauseHandOver && !m.passed(c.at.Add(m.cfg.Lease.TTL))
+	stays := a.order != orderStop && !m.mustLeave(a, a.rec.Owner.Node)
+	return m.knowsRecordOf(a) && stays && m.betterNodeWillAsk(a, m.chosen(a, m.countWeights())) && !m.passed(c.at.Add(m.cfg.Lease.TTL))
 }
 
 // anyMayRun reports whether some node can run the app now, or as soon as it has joined the cluster.
@@ -337,22 +337,4 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 		return false
 	}
 	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
-}
-
-// isWanted reports whether the app should run: it is started, and no operator has stopped it. An app that
-// has ended by itself is still wanted, unless it ended without an error.
-func (m *Machine) isWanted(a *app, s *status.App) bool {
-	o, failed := m.runOrder(a), s.LastExit != nil && s.LastExit.Status != 0 && s.Cause == status.CauseEnded
-	switch {
-	case o.Is(policy.OrderStop) || a.dropped:
-		return false
-	case failed || s.State == status.AppFailed:
-		return true
-	case a.Spec == nil:
-		return len(s.StartedOn) > 0 || o.Is(policy.OrderStart) && s.LastExit == nil && a.followed != o.Serial
-	case m.head(a).rec == nil:
-		return len(s.StartedOn) > 0
-	}
-	rec := m.head(a).rec
-	return rec.Want == policy.WantRun || rec.Error != ""
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -185,4 +186,11 @@ func (m *Machine) isUp(a *app) bool {
 		return a.run.up && a.run.goneAt == 0
 	}
 	return m.isRunning(a) && m.reportOf(a, a.rec.Owner.Node).Run != 0
+}
+
+// allFailed reports whether the app has failed on every node where it is started.
+func (m *Machine) allFailed(a *app) bool {
+	return !slices.ContainsFunc(m.startedOn(a), func(n node.Name) bool {
+		return !m.failedOn(a, n) || n != m.cfg.Self && a.startedAgain()
+	})
 }

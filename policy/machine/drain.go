@@ -147,22 +147,6 @@ func (m *Machine) drainObstacle(a *app, n node.Name) *app {
 	return nil
 }
 
-// drainObstacles has the result of drainObstacle for each node. The status carries it, so that a dry run agrees with the drain.
-func (m *Machine) drainObstacles(a *app) (all map[node.Name]policy.App) {
-	if a.Spec == nil {
-		return nil
-	}
-	for _, n := range append(a.Spec.Nodes(), a.home()) {
-		if b := m.drainObstacle(a, n); b != nil && n != "" {
-			if all == nil {
-				all = map[node.Name]policy.App{}
-			}
-			all[n] = b.App
-		}
-	}
-	return all
-}
-
 // noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.
 func (m *Machine) noteAppsToMove(c *call) {
 	for _, a := range m.apps {
@@ -207,4 +191,20 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 // anyUntried reports whether some node can run the app, and the app has not failed there.
 func (m *Machine) anyUntried(a *app) bool {
 	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) && !m.failedOn(a, n) })
+}
+
+// drainObstacles has the result of drainObstacle for each node. The status carries it, so that a dry run agrees with the drain.
+func (m *Machine) drainObstacles(a *app) (all map[node.Name]policy.App) {
+	if a.Spec == nil {
+		return nil
+	}
+	for _, n := range append(a.Spec.Nodes(), a.home()) {
+		if b := m.drainObstacle(a, n); b != nil && n != "" {
+			if all == nil {
+				all = map[node.Name]policy.App{}
+			}
+			all[n] = b.App
+		}
+	}
+	return all
 }

@@ -2,11 +2,8 @@ package machine
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // FilesRead describes this node's configuration files. It is only for display.
@@ -38,27 +35,4 @@ func (m *Machine) filesReport() *policy.Files {
 		f.Files.NewSpec = f.Files.OtherSpec && !(current.Applied && slices.Contains(current.Before, policy.Digest(m.cfg.Cluster, current.Voters, f.Specs)))
 	}
 	return new(f.Files)
-}
-
-// fileProblems compares the files of all nodes that are up.
-func (m *Machine) fileProblems() []status.FileProblem {
-	reports := map[node.Name]*policy.Files{}
-	if own := m.filesReport(); own != nil {
-		reports[m.cfg.Self] = own
-	}
-	for _, mb := range m.members {
-		if mb.isUp() && mb.heartbeat.Config != nil {
-			reports[mb.name] = mb.heartbeat.Config
-		}
-	}
-	return status.CompareFiles(reports, func(n node.Name, key string) bool {
-		if name, isApp := strings.CutPrefix(key, "apps."); isApp {
-			a := m.findApp(policy.App(name))
-			return a != nil && (a.Spec == nil || a.listed(n))
-		}
-		if mb := m.memberOf[n]; mb != nil {
-			return !mb.heartbeat.Hidden
-		}
-		return !m.cfg.Hidden
-	})
 }

@@ -297,3 +297,22 @@ func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 	*r = ignoredProcess{}
 	return true
 }
+
+// nodesWhere returns, sorted by name, the live nodes whose heartbeat about the app passes the filter.
+// The boolean says whether to include this node.
+func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
+	if here {
+		nodes = append(nodes, m.cfg.Self)
+	}
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() && says(*ab) {
+			nodes = append(nodes, mb.name)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+func (m *Machine) startedOn(a *app) []node.Name {
+	return m.nodesWhere(a, a.started, func(ab AppHeartbeat) bool { return ab.Started })
+}

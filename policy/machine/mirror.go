@@ -233,3 +233,8 @@ func (m *Machine) revisionReused(c policy.Record) {
 	}
 	m.storeWasSetBack()
 }
+
+// knowsRecordOf reports whether this node has a current record of the app, and understands it.
+func (m *Machine) knowsRecordOf(a *app) bool {
+	return m.bucket.ready && m.bucket.lost == "" && a.rec != nil && !a.newer && (!m.spec.newer || m.spec.settled())
+}

@@ -1,12 +1,10 @@
 package machine
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // A pause holds back the moves that no operator has asked for: a failover, the move after a crash loop,
@@ -92,60 +90,5 @@ func (r *orderRecord) noteHeld(move string) {
 	}
 	if len(r.held) < heldMax && !slices.Contains(r.held, move) {
 		r.held = append(slices.Clip(r.held), move) // a status may share the list
-	}
-}
-
-// noteHeldMoves remembers what would have moved without a pause.
-func (m *Machine) noteHeldMoves() {
-	var load weights
-	for _, a := range m.agenda.apps {
-		home := m.heldOn(a)
-		if home == "" || m.follows(a) {
-			continue
-		}
-		if load == nil {
-			load = m.countWeights()
-		}
-		to, what := m.chosen(a, load), "return"
-		if to == "" || m.cause(a, to) != status.CausePaused {
-			continue
-		}
-		if m.liveOwner(a) == "" {
-			if what = "failover"; !a.rec.Owner.Empty() && !m.timeoutOver(a) {
-				continue
-			}
-		}
-		m.pauseOf(a).noteHeld(fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to))
-	}
-}
-
-// pauses lists the pauses that are in force.
-func (m *Machine) pauses() (all []status.Pause) {
-	for _, r := range m.orders {
-		if r.last.Is(policy.OrderPause) && (r.key.Name == "" || m.findApp(policy.App(r.key.Name)) != nil) {
-			all = append(all, status.Pause{Order: r.last, HeldBack: r.held})
-		}
-	}
-	return all
-}
-
-// addOrders adds to the status of an app what operators have ordered.
-func (m *Machine) addOrders(a *app, s *status.App) {
-	if o := m.runOrder(a); !o.Is(policy.OrderUnstop) {
-		s.Order = o
-	}
-	if s.Order.Is(policy.OrderStop) && s.State != status.AppStopping && s.Cause != status.CauseStuck && s.Node == "" && len(s.RunningOn) == 0 {
-		s.State, s.Cause, s.FailoverAt, s.NextAttempt = status.AppStopped, status.CauseStopped, 0, 0
-		s.Since = s.Order.At
-	}
-	if head := m.head(a); head.isStopped() {
-		s.StoppedBy = head.rec.StoppedBy
-	}
-	s.Paused = a.Spec != nil && m.pauseOf(a) != nil
-	if s.Cause == status.CausePaused && s.State == status.AppFailingOver {
-		s.State, s.FailoverAt = status.AppWaiting, 0
-	}
-	if s.Cause == status.CauseFailback {
-		s.Failback = new(m.nextFailback(a))
 	}
 }

@@ -179,3 +179,9 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 	until := m.session.began.Add(m.cfg.Lease.TTL / 2)
 	return m.now < until && !a.rec.Owner.Empty() && slices.ContainsFunc(a.Spec.Nodes(), registers) && !m.passed(until)
 }
+
+// chosen returns the node that should run the app now, or "".
+func (m *Machine) chosen(a *app, load weights) node.Name {
+	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
+	return a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
+}

@@ -1,7 +1,6 @@
 package machine
 
-// This file limits the time of a start, and shows what the checks of an instance have found. The
-// checks themselves run in manager/run.
+// This file limits the time of a start, and says where an app is ready. The checks themselves run in manager/run.
 
 import (
 	"cmp"
@@ -86,26 +85,50 @@ func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condi
 	return r.Unready, r.Condition
 }
 
-// showReadiness adds the results of checks to the status of an app.
-func (m *Machine) showReadiness(a *app, s *status.App) {
-	if a.Spec != nil {
-		var unready bool
-		if unready, s.Condition = m.readinessOn(a, s.Node); unready && s.State == status.AppRunning {
-			s.State, s.Cause = status.AppStarting, status.CauseStarting
-		}
-		return
+// readyOn returns the nodes on which the app has completed its start, and works.
+func (m *Machine) readyOn(a *app) []node.Name {
+	if a.Spec == nil {
+		return m.localCopiesUp(a)
 	}
-	for _, n := range s.StartedOn { // of many copies, the first one with a text is shown
-		unready, c := m.readinessOn(a, n)
-		if unready && len(s.RunningOn) == 0 {
-			s.State = status.AppStarting
-		}
-		named := func(text string) string {
-			if text == "" || len(s.StartedOn) == 1 {
-				return text
-			}
-			return string(n) + ": " + text
-		}
-		s.StatusText, s.Check = cmp.Or(s.StatusText, named(c.StatusText)), cmp.Or(s.Check, named(c.Check))
+	n, _ := m.runsUnderNewerRecord(a)
+	if n == "" && a.rec != nil && !a.isStopped() && m.liveOwner(a) != "" && m.ownerRuns(a) {
+		n = a.rec.Owner.Node
 	}
+	_, stuck := m.stuckProcess(a)
+	if unready, _ := m.readinessOn(a, n); n == "" || unready || stuck != 0 {
+		return nil
+	}
+	return []node.Name{n}
+}
+
+func (m *Machine) localCopiesUp(a *app) []node.Name {
+	return m.nodesWhere(a, a.run != nil && a.run.up, func(ab AppHeartbeat) bool { return ab.Running })
+}
+
+// ownerRuns reports whether the live owner has an instance that neither starts nor stops.
+func (m *Machine) ownerRuns(a *app) bool {
+	return a.rec.Phase != policy.PhaseStarting && !m.ownerLacksInstance(a) && !m.isStoppingOn(a, a.rec.Owner.Node) && !a.startedAgain()
+}
+
+func (m *Machine) ownerLacksInstance(a *app) bool {
+	if m.owns(a) {
+		return a.run == nil
+	}
+	return m.member(a.rec.Owner.Node).known && a.reportBy(a.rec.Owner.Node).Run == 0
+}
+
+// runsUnderNewerRecord returns where heartbeats say that the app runs, if a newer regent wrote its record. The epoch is 0 for this node.
+func (m *Machine) runsUnderNewerRecord(a *app) (n node.Name, epoch policy.Epoch) {
+	if !a.newer {
+		return "", 0
+	}
+	if a.run != nil {
+		n = m.cfg.Self
+	}
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() && ab.Run != 0 {
+			n, epoch = mb.name, ab.Run
+		}
+	}
+	return n, epoch
 }

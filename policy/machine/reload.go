@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/status"
 )
 
 // Reload has the apps of a node's files after a change. A reload changes no list of nodes, and makes no
@@ -128,10 +127,4 @@ func (m *Machine) reloadResult(c *call) (bool, *Refusal) {
 		}
 	}
 	return len(c.restarts) == 0, nil
-}
-
-func (a *app) showAwaitsApply(s *status.App) {
-	if a.awaitsApply {
-		s.Error = notAppliedYet
-	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/status"
 )
 
 // Was a failover slower than forecast? The forecast is the end of the failover timeout, or the proof of death if that
@@ -140,12 +139,4 @@ func (m *Machine) reportSlowFailover(a *app, epoch policy.Epoch) {
 		m.slowFailovers++
 		m.emit(audit.Event{Type: audit.SlowFailover, App: a.App, Node: m.cfg.Self, Epoch: epoch, Warning: true, Detail: detail})
 	}
-}
-
-// mayFailOverHere reports whether this node may be about to start the app in place of another node.
-func (m *Machine) mayFailOverHere(a *app, s *status.App) bool {
-	if a.run != nil {
-		return a.failover.ordered != 0 // its program does not run yet
-	}
-	return s.State == status.AppFailingOver && s.TimeoutMS != nil && a.listed(m.cfg.Self) || s.State == status.AppStarting && s.Node == m.cfg.Self
 }

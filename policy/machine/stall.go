@@ -6,7 +6,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/status"
 )
 
 // What does the operator hear of a stalled store, and of a lost lease? No decision reads this file.
@@ -28,19 +27,6 @@ func (m *Machine) noteStall() {
 		}
 		s.stalledAt = 0
 	}
-}
-
-// stallStatus returns nil unless this node's renewals are overdue.
-func (m *Machine) stallStatus() *status.Stall {
-	s, l := &m.session, m.cfg.Lease
-	if s.stalledAt == 0 {
-		return nil
-	}
-	end := s.deadline
-	if m.pulsesCount() && m.silentWitness() == "" {
-		end = s.acked.at.Add(l.PulsesFor() + l.Fence())
-	}
-	return &status.Stall{ForMS: m.now.Sub(s.stalledAt).Milliseconds(), LeftMS: max(end.Sub(m.now), 0).Milliseconds()}
 }
 
 // silentWitness returns a witness whose answers are missing, or "".

@@ -7,7 +7,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/status"
 )
 
 // commanded is the combined effect of all start and stop commands on this node.
@@ -239,8 +238,19 @@ func (m *Machine) awaitsDisk(a *app) bool {
 // awaitsReturn reports whether the app waits until its dead owner comes back, or a pause ends. If this node
 // was the owner, it has come back only once it can run the app.
 func (m *Machine) awaitsReturn(a *app) bool {
-	cause := m.cause(a, "")
-	return cause == status.CausePaused || cause == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
+	if !m.knowsRecordOf(a) || a.isStopped() || m.live(a.rec.Owner) || m.localCopy(a) != "" || m.allFailed(a) {
+		return false
+	}
+	return m.isHeldForAbsentHome(a) || m.awaitsDeadOwner(a) && a.Spec.Timeout == policy.Infinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
+}
+
+func (m *Machine) isHeldForAbsentHome(a *app) bool {
+	return m.heldOn(a) != "" && !m.candidate(a, a.home())
+}
+
+// awaitsDeadOwner reports whether the failover timeout of an app without a live owner still runs.
+func (m *Machine) awaitsDeadOwner(a *app) bool {
+	return !a.rec.Owner.Empty() && a.rec.First == policy.FirstNone && !m.timeoutOver(a)
 }
 
 // commandStop handles a stop command (OTP: application:stop/1). On the owner, or with --all, it stops the

@@ -5,7 +5,6 @@ import (
 
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // This file handles processes that survive SIGKILL. The node reports them, and stops the later members of
@@ -40,15 +39,13 @@ func (a *app) stuckPID() int {
 	return a.run.stuckPID
 }
 
-// showStuck shows an app as blocked if one of its processes is stuck on any node.
-func (m *Machine) showStuck(a *app, s *status.App) {
-	where, pid := m.cfg.Self, a.stuckPID()
+// stuckProcess returns a stuck process of the app on any node; 0: there is none.
+func (m *Machine) stuckProcess(a *app) (where node.Name, pid int) {
+	where, pid = m.cfg.Self, a.stuckPID()
 	for mb, ab := range m.reporters(a) {
 		if pid == 0 && mb.isUp() {
 			where, pid = mb.name, ab.Stuck
 		}
 	}
-	if pid != 0 {
-		s.State, s.Cause, s.Error = status.AppBlocked, status.CauseStuck, describeStuck(where, pid)
-	}
+	return where, pid
 }

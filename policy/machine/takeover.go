@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -207,4 +208,17 @@ func (m *Machine) decideAsked(a *app) {
 	case m.mayClaim(a):
 		m.sendClaim(a)
 	}
+}
+
+// betterNodeWillAsk reports whether the chosen node is better than the app's owner, and nothing keeps it from taking over.
+func (m *Machine) betterNodeWillAsk(a *app, chosenNode node.Name) bool {
+	owner := a.rec.Owner.Node
+	if chosenNode == "" || !a.Spec.Better(chosenNode, owner) || !a.listed(owner) || m.nextFailback(a).At != 0 {
+		return false
+	}
+	return a.Spec.Takeover == policy.Exclusive && !m.staysDespiteBetterNode(a) && m.pauseOf(a) == nil
+}
+
+func (m *Machine) staysDespiteBetterNode(a *app) bool {
+	return a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
 }

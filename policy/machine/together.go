@@ -254,35 +254,3 @@ func (m *Machine) refuseRegroup(s *policy.Spec) *Refusal {
 	}
 	return nil
 }
-
-// addGroups completes the status of followers from that of their heads. The list is sorted by name.
-func (m *Machine) addGroups(all []status.App) {
-	for i := range all {
-		s, a := &all[i], m.findApp(all[i].Name)
-		if m.group(a) == nil {
-			continue
-		}
-		s.Together = a.Spec.Together
-		at, found := slices.BinarySearchFunc(all, s.Together[0], func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
-		if !found || at == i {
-			continue
-		}
-		head := &all[at]
-		s.Candidates, s.Next = head.Candidates, head.Next
-		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
-			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
-		}
-		switch owned := m.liveOwner(a) != ""; {
-		case s.State == status.AppRunning, s.State == status.AppStarting:
-			s.Cause = status.CauseTogether
-		case owned, a.newer:
-		case s.Cause == status.CauseEnded && head.State == status.AppStopped:
-			s.State = head.State
-		case head.Node == "":
-			s.State, s.Cause, s.Error = head.State, head.Cause, head.Error
-			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
-		case !a.isStopped():
-			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
-		}
-	}
-}

@@ -31,6 +31,7 @@ func shop() *Document {
 		app("web", StandingRuns, StandingPriority),
 	}}
 	d.Apps[2].State, d.Apps[2].Cause, d.Apps[3].After = AppFailed, CauseFailed, []policy.App{"db"}
+	d.Apps[1].BlocksDrain = map[node.Name]policy.App{"n2@h": "mail-in"}
 	for _, n := range voters {
 		d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
 	}

@@ -591,7 +591,7 @@ var packageTeeth = []tooth{
 		{inMachine + "throttle.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
-		{inMachine + "statuscache.go", "cloneEach(m.members)", "m.members"},
+		{inMachine + "showcache.go", "cloneEach(m.members)", "m.members"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
@@ -651,7 +651,7 @@ var packageTeeth = []tooth{
 		{inMachine + "placement.go", "return !undone && ", "return (!undone || true) && "},
 	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
-		{inMachine + "crashstatus.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
+		{inMachine + "showdetails.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
 	}},
 	{name: "orders: a node with an old mirror undoes a stop", pkg: "tests/machinetest", by: "TestNodeWithAnOldMirrorDoesNotUndoAStop", edits: []edit{
 		{inMachine + "clusterstart.go", "m.carriedOut(a) > o.Serial && ", "m.carriedOut(a) > o.Serial && false && "},

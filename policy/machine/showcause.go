@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -25,12 +26,6 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 		vs = append(vs, v)
 	}
 	return cause, vs
-}
-
-// chosen returns the node that should run the app now, or "".
-func (m *Machine) chosen(a *app, load weights) node.Name {
-	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
-	return a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
 }
 
 // cause returns the main reason for the app's current state. chosenNode is the node that should run the
@@ -72,7 +67,7 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
-	stays := better && a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
+	stays := better && m.staysDespiteBetterNode(a)
 	switch {
 	case a.startedAgain():
 		return status.CauseRestarted
@@ -94,10 +89,10 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CausePinned
 	case stays:
 		return status.CauseChanged
-	case better && m.pauseOf(a) != nil:
-		return status.CausePaused
-	case better:
+	case m.betterNodeWillAsk(a, chosenNode):
 		return status.CauseHandOver
+	case better:
+		return status.CausePaused
 	case m.hasEqual(a, owner):
 		return status.CauseEqual
 	}
@@ -114,7 +109,6 @@ func (m *Machine) hasEqual(a *app, owner node.Name) bool {
 // causeFree returns the reason for the state of an app that has no owner, or a dead one.
 func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
-	dead := !rec.Owner.Empty() && rec.First == policy.FirstNone
 	awaited := func(n node.Name) bool {
 		return (chosenNode == "" || a.Spec.Better(n, chosenNode)) && m.mayStillBeStarted(a, n, cmp.Or(chosenNode, m.cfg.Self))
 	}
@@ -123,11 +117,11 @@ func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 		return status.CauseUnstarted
 	case m.allFailed(a):
 		return status.CauseFailed
-	case m.heldOn(a) != "" && !m.candidate(a, a.home()):
+	case m.isHeldForAbsentHome(a):
 		return status.CausePaused
-	case dead && a.Spec.Timeout == policy.Infinite && !m.timeoutOver(a):
+	case m.awaitsDeadOwner(a) && a.Spec.Timeout == policy.Infinite:
 		return status.CauseInfinite
-	case dead && !m.timeoutOver(a):
+	case m.awaitsDeadOwner(a):
 		return status.CauseTimeout
 	case rec.First == policy.FirstWait && slices.ContainsFunc(a.Spec.Nodes(), awaited):
 		return status.CauseAwaited
@@ -167,4 +161,28 @@ func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 		return status.StandingWeight, ""
 	}
 	return status.StandingName, ""
+}
+
+// noteHeldMoves remembers what would have moved without a pause.
+func (m *Machine) noteHeldMoves() {
+	var load weights
+	for _, a := range m.agenda.apps {
+		home := m.heldOn(a)
+		if home == "" || m.follows(a) {
+			continue
+		}
+		if load == nil {
+			load = m.countWeights()
+		}
+		to, what := m.chosen(a, load), "return"
+		if to == "" || m.cause(a, to) != status.CausePaused {
+			continue
+		}
+		if m.liveOwner(a) == "" {
+			if what = "failover"; !a.rec.Owner.Empty() && !m.timeoutOver(a) {
+				continue
+			}
+		}
+		m.pauseOf(a).noteHeld(fmt.Sprintf("the %s of %s from %s to %s", what, a.App, home, to))
+	}
 }

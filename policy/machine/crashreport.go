@@ -1,0 +1,59 @@
+package machine
+
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// CrashReport is what a node tells about an app's crashes there. Safety does not depend on it.
+type CrashReport struct {
+	Last     status.Exit `json:"last,omitzero"`
+	Down     bool        `json:"down,omitempty"` // the app has not run there since, and got no start or stop command
+	Loop     bool        `json:"loop,omitempty"` // the node has given up after a crash loop
+	Restarts int         `json:"restarts,omitempty"`
+	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
+}
+
+func (m *Machine) crashReport(a *app) CrashReport {
+	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.isCrashLoop(), Restarts: a.crashes.restarts}
+	if next := m.nextAttempt(a); next.at > m.now {
+		r.Next = next.wall
+	}
+	return r
+}
+
+// attempt is the end of a pause after a crash or a failed start.
+type attempt struct {
+	at   Instant
+	wall policy.Time // computed only once, so that a step of the wall clock does not change the report
+}
+
+func (m *Machine) nextAttempt(a *app) attempt {
+	var at Instant
+	switch {
+	case !a.started || !a.permitted || a.run != nil:
+	case a.failed != "":
+		if a.Spec != nil || a.retriesLocally() {
+			at = a.tryAgain
+		}
+	case a.Spec == nil:
+		at = a.restartAt
+	case a.claim != nil && a.claim.state == claimRestarting:
+		at = a.claim.restart
+	}
+	if at == a.crashes.next.at {
+		return a.crashes.next
+	}
+	return attempt{at, m.wallAt(at)}
+}
+
+// startUndoneOn reports whether a failed start on node n has ended the start command.
+func (m *Machine) startUndoneOn(a *app, n node.Name) bool {
+	return m.failedOn(m.head(a), n) && (!m.reportOf(m.head(a), n).Started || m.runOrder(a).Is(policy.OrderStart))
+}
+
+// wallAt returns what the wall clock showed at an instant.
+func (m *Machine) wallAt(t Instant) policy.Time {
+	return m.cfg.Wall() - policy.Time(m.now.Sub(t).Milliseconds())
+}

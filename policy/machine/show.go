@@ -1,0 +1,216 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// What does a node show? The files show*.go build the status from the facts that the decisions use.
+// No decision calls them, so a change of the display changes nothing else. tests/arch checks that.
+
+// Status is everything that a node reports. The caller may keep it, but must not change it.
+type Status struct {
+	Node         node.Name
+	Phase        NodePhase
+	DoubtsServer bool     // this node's usual server may be unable to reach the records
+	Waiting      []string // what this node waits for, as readable text
+	Missing      []node.Name
+	Session      policy.Session
+	Fence        Instant       // when the apps of Session must be gone; 0 without a session
+	Stall        *status.Stall // nil: the store answers this node's renewals
+	Trusted      bool          // this node may write to the bucket
+	Renewal      time.Duration // average time of the latest acknowledged renewals
+	Nodes        []status.Node
+	Apps         []status.App
+	Pauses       []status.Pause
+	Files        []status.FileProblem
+	Instances    []policy.App  // the apps that have processes on this node, also while they start or stop
+	Specs        []policy.Spec // the specification in use, without the apps that were loaded at run time
+
+	// ProofsIgnored counts messages about the death of a node process that this node does not
+	// know as live.
+	ProofsIgnored uint64
+	FailsOver     bool   // this node may be about to start an app in place of another node
+	SlowFailovers uint64 // how many failovers to this node were slower than forecast
+}
+
+// Document returns the status as "regent status" shows it.
+func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []node.Name) status.Document {
+	if quorum.Stall = s.Stall; s.Stall != nil { // a leader with a stalled disk still answers questions
+		quorum.OK = false
+	}
+	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
+	d.Files = s.Files
+	d.Paused, d.Pauses = len(s.Pauses) > 0, s.Pauses
+	return d.Complete(downVoters)
+}
+
+// Status describes what this node knows now.
+func (m *Machine) Status() Status {
+	apps := make([]*app, len(m.apps))
+	for i, a := range m.apps {
+		apps[i] = a.clone()
+	}
+	return m.copyWith(apps).status(&statusCache{})
+}
+
+func (m *Machine) status(cache *statusCache) Status {
+	s := Status{
+		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.session.viaOtherServer || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
+		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
+		Stall: m.stallStatus(), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
+	}
+	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
+	s.Nodes = append(s.Nodes, m.selfStatus())
+	for _, mb := range m.members {
+		if st, known := m.nodeStatus(mb); known && !m.isForgotten(mb) {
+			s.Nodes = append(s.Nodes, st)
+		}
+	}
+	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
+	cache.update(m)
+	s.Apps, s.Instances, s.FailsOver, s.Pauses = cache.apps, cache.instances, cache.failsOver, m.pauses()
+	for i := range s.Nodes {
+		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
+		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
+			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o
+		}
+	}
+	return s
+}
+
+func (m *Machine) selfStatus() status.Node {
+	s := status.Node{
+		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
+		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
+		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(),
+	}
+	if m.phase == PhaseSyncing {
+		s.State = status.NodeSyncing
+	}
+	return s
+}
+
+// nodeStatus combines a node's heartbeats and its session record. It returns false if there is
+// neither. The session is that of the process heard last: if the record still has the session of an
+// earlier process, there is none.
+func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
+	s := status.Node{
+		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
+		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version, BadDisk: mb.isUp() && mb.heartbeat.BadDisk,
+	}
+	rec := mb.value.Node
+	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {
+		s.Session, s.Since = rec.Session, rec.Since
+	}
+	if rec != nil && mb.isUp() && rec.Process == mb.process {
+		s.PID, s.LeaseMS = rec.PID, rec.Lease().Milliseconds()
+	}
+	switch {
+	case mb.process == "" && rec == nil:
+		return s, false
+	case mb.isUp() && mb.heartbeat.Phase == PhaseSyncing:
+		s.State = status.NodeSyncing
+	case mb.isUp():
+		s.State = status.NodeUp
+	case mb.process != "" && mb.heartbeat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
+		s.State = status.NodeLeft
+	case mb.newer || rec != nil && !rec.State.Over():
+		s.State = status.NodeSuspect
+	}
+	if !s.State.Alive() {
+		s.Joined, s.Since = s.Since, m.downSince(mb)
+	}
+	return s, true
+}
+
+// downSince returns since when a node that is not up has been silent; 0: unknown. A node that has booted
+// later knows only what the session record says.
+func (m *Machine) downSince(mb *member) policy.Time {
+	rec := mb.value.Node
+	switch {
+	case rec != nil && rec.State == policy.SessionClosed && (mb.process == "" || mb.process == rec.Process):
+		return rec.Since
+	case mb.process != "":
+		return mb.silentSince
+	case rec != nil && rec.State.Over():
+		return rec.Death.At
+	}
+	return 0
+}
+
+// stallStatus returns nil unless this node's renewals are overdue.
+func (m *Machine) stallStatus() *status.Stall {
+	s, l := &m.session, m.cfg.Lease
+	if s.stalledAt == 0 {
+		return nil
+	}
+	end := s.deadline
+	if m.pulsesCount() && m.silentWitness() == "" {
+		end = s.acked.at.Add(l.PulsesFor() + l.Fence())
+	}
+	return &status.Stall{ForMS: m.now.Sub(s.stalledAt).Milliseconds(), LeftMS: max(end.Sub(m.now), 0).Milliseconds()}
+}
+
+// fileProblems compares the files of all nodes that are up.
+func (m *Machine) fileProblems() []status.FileProblem {
+	reports := map[node.Name]*policy.Files{}
+	if own := m.filesReport(); own != nil {
+		reports[m.cfg.Self] = own
+	}
+	for _, mb := range m.members {
+		if mb.isUp() && mb.heartbeat.Config != nil {
+			reports[mb.name] = mb.heartbeat.Config
+		}
+	}
+	return status.CompareFiles(reports, func(n node.Name, key string) bool {
+		if name, isApp := strings.CutPrefix(key, "apps."); isApp {
+			a := m.findApp(policy.App(name))
+			return a != nil && (a.Spec == nil || a.listed(n))
+		}
+		if mb := m.memberOf[n]; mb != nil {
+			return !mb.heartbeat.Hidden
+		}
+		return !m.cfg.Hidden
+	})
+}
+
+// pauses lists the pauses that are in force.
+func (m *Machine) pauses() (all []status.Pause) {
+	for _, r := range m.orders {
+		if r.last.Is(policy.OrderPause) && (r.key.Name == "" || m.findApp(policy.App(r.key.Name)) != nil) {
+			all = append(all, status.Pause{Order: r.last, HeldBack: r.held})
+		}
+	}
+	return all
+}
+
+// StartOrder returns all apps that must be started before an app, and then the app itself. It names only
+// one member of each group.
+func (s *Status) StartOrder(name policy.App) (order []policy.App) {
+	apps, seen := map[policy.App]status.App{}, map[policy.App]bool{}
+	for _, a := range s.Apps {
+		apps[a.Name] = a
+	}
+	var visit func(policy.App)
+	visit = func(name policy.App) {
+		var needed []policy.App
+		for _, member := range append([]policy.App{name}, apps[name].Together...) {
+			seen[member], needed = true, append(needed, apps[member].After...)
+		}
+		for _, other := range needed {
+			if !seen[other] {
+				visit(other)
+			}
+		}
+		order = append(order, name)
+	}
+	visit(name)
+	return order
+}

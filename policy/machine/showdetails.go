@@ -1,0 +1,236 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// What does each feature add to the status of an app? describe and the cache call these functions.
+
+// addCrashes adds the reports of all nodes to the status of an app, and detects the state "backoff".
+func (m *Machine) addCrashes(a *app, s *status.App) {
+	var down, crashed bool
+	var next policy.Time
+	add := func(n node.Name, r CrashReport, failure string) {
+		s.Restarts += r.Restarts
+		if old := cmp.Or(s.LastExit, &status.Exit{}); cmp.Or(cmp.Compare(r.Last.Epoch, old.Epoch), cmp.Compare(r.Last.Time, old.Time)) > 0 {
+			r.Last.Node = n
+			s.LastExit, down = new(r.Last), r.Down && (s.Local() || r.Last.Epoch == s.Epoch)
+		}
+		if r.Next != 0 && (s.Node == "" || s.Node == n && failure == "") {
+			next = min(cmp.Or(next, r.Next), r.Next)
+			crashed = crashed || failure == "" || r.Loop
+		}
+	}
+	add(m.cfg.Self, m.crashReport(a), a.failed)
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() {
+			add(mb.name, ab.Crashes, ab.Error)
+		}
+	}
+	switch {
+	case s.State == status.AppStarting && crashed, s.Local() && s.State == status.AppStopped && crashed:
+		s.State, s.Cause, s.Node, s.NextAttempt = status.AppBackoff, status.CauseBackoff, "", next
+	case s.State == status.AppFailed, s.State == status.AppWaiting && s.Cause == status.CauseNobody:
+		if s.NextAttempt = next; crashed {
+			s.State = status.AppBackoff
+		}
+	case s.State == status.AppStopped && down && (s.Local() || s.Cause == status.CauseStopped),
+		s.State == status.AppStopped && s.Cause == status.CauseStopped && a.hasEndedNodes() && !m.isOrderedToStop(a): // a node that exits loses its crash reports
+		s.Cause = status.CauseEnded
+	}
+	if s.State == status.AppStopped && down && m.startUndoneOn(a, s.LastExit.Node) && !a.hasErlangDefaults() {
+		s.State = status.AppFailed
+	}
+	if e := s.LastExit; e != nil && (s.State == status.AppBackoff || s.Cause == status.CauseEnded && s.Error == "") {
+		s.Error, s.Since = fmt.Sprintf("%s: %s", e.Node, e.Reason), e.Time
+	}
+}
+
+// addBlocked marks an app as blocked if it looks about to start, but can't run until an operator acts.
+func (m *Machine) addBlocked(a *app, s *status.App) {
+	broken := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool {
+		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords
+	})
+	switch {
+	case s.State == status.AppStopped && m.phase == PhaseUp && !m.bucket.ready && m.disk.remembers(): // it may start when the records are read
+		s.State, s.Cause = status.AppWaiting, status.CauseStore
+	case s.State != status.AppWaiting && s.State != status.AppFailingOver:
+	case a.rec != nil && m.cannotReadStore() && !m.session.valid(m.now):
+		s.State, s.FailoverAt, s.Error = status.AppBlocked, 0, fmt.Sprintf("no quorum: %s can't reach the store", m.cfg.Self)
+	case s.Cause == status.CauseNobody && broken >= 0:
+		s.State, s.Error = status.AppBlocked, s.Candidates[broken].Sentence()
+	}
+}
+
+// showReadiness adds the results of checks to the status of an app.
+func (m *Machine) showReadiness(a *app, s *status.App) {
+	if a.Spec != nil {
+		var unready bool
+		if unready, s.Condition = m.readinessOn(a, s.Node); unready && s.State == status.AppRunning {
+			s.State, s.Cause = status.AppStarting, status.CauseStarting
+		}
+		return
+	}
+	for _, n := range s.StartedOn { // of many copies, the first one with a text is shown
+		unready, c := m.readinessOn(a, n)
+		if unready && len(s.RunningOn) == 0 {
+			s.State = status.AppStarting
+		}
+		named := func(text string) string {
+			if text == "" || len(s.StartedOn) == 1 {
+				return text
+			}
+			return string(n) + ": " + text
+		}
+		s.StatusText, s.Check = cmp.Or(s.StatusText, named(c.StatusText)), cmp.Or(s.Check, named(c.Check))
+	}
+}
+
+// showStuck shows an app as blocked if one of its processes is stuck on any node.
+func (m *Machine) showStuck(a *app, s *status.App) {
+	if where, pid := m.stuckProcess(a); pid != 0 {
+		s.State, s.Cause, s.Error = status.AppBlocked, status.CauseStuck, describeStuck(where, pid)
+	}
+}
+
+// addAfter says in the status of an app that it waits for another one.
+func (m *Machine) addAfter(a *app, s *status.App) {
+	s.After = a.After
+	due := s.Cause == status.CauseClaiming || s.Cause == status.CauseReserved || a.Spec == nil && s.State == status.AppStopped && len(s.StartedOn) > 0
+	switch b := m.awaitedApp(a); {
+	case b != nil && due:
+		s.State, s.Cause, s.Error = status.AppWaiting, status.CauseAfter, fmt.Sprintf("waits until %s runs. See: regent why %[1]s", b.App)
+	case s.Cause != status.CauseHandOver || s.Next != "":
+	case b != nil:
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node when %s runs. See: regent why %[1]s", b.App)
+	case m.movingDependency(a) != nil:
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved. See: regent why %[1]s", m.movingDependency(a).App)
+	case m.movingDependant(m.head(a)) != nil:
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node after %s has moved, because %[1]s needs it to start. See: regent why %[1]s", m.movingDependant(m.head(a)).App)
+	}
+}
+
+// showUnclean shows a failed cleanup, even if the app runs elsewhere or is stopped. The app is blocked
+// if no other node can run it, or if an infinite failover timeout keeps it on the node of the failure.
+func (m *Machine) showUnclean(a *app, s *status.App) {
+	var failures []string
+	needed, awaited := false, false
+	add := func(n node.Name, unable status.Standing, why string) {
+		if unable == status.StandingCleanup {
+			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
+			awaited = awaited || s.Cause == status.CauseInfinite && n == a.rec.Owner.Node
+		}
+	}
+	if b := m.unclean(a); b == a {
+		add(m.cfg.Self, status.StandingCleanup, b.CleanupError)
+	} else if b != nil {
+		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
+	}
+	for mb, ab := range m.reporters(a) {
+		if mb.isUp() {
+			add(mb.name, ab.Unable, ab.Error)
+		}
+	}
+	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
+	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
+	if awaited || needed && nowhere && !othersTry {
+		s.State, s.Cause, s.FailoverAt, s.NextAttempt, s.Error = status.AppBlocked, status.CauseCleanup, 0, 0, ""
+	}
+	s.Error = strings.TrimPrefix(strings.Join(append([]string{s.Error}, failures...), "; "), "; ")
+}
+
+// addSince corrects the time in the status of an app. The app's record does not change when its owner
+// dies, or when the owner restarts the app. A local app has no record.
+func (m *Machine) addSince(a *app, s *status.App) {
+	switch {
+	case s.State == status.AppRunning && s.Local():
+		for _, n := range s.RunningOn {
+			if began := m.beganOn(a, n); s.Since == 0 || began != 0 && began < s.Since {
+				s.Since = began
+			}
+		}
+	case s.State == status.AppRunning, s.State == status.AppStarting:
+		s.Since = max(s.Since, m.beganOn(a, s.Node))
+	case a.rec == nil || a.silence.session == "" || a.isStopped():
+	default:
+		lost := m.wallAt(a.silence.since)
+		if owner := m.memberOf[a.rec.Owner.Node]; owner != nil && !owner.isUp() && m.downSince(owner) != 0 {
+			lost = min(lost, m.downSince(owner))
+		}
+		s.Since = max(s.Since, lost)
+	}
+}
+
+// beganOn returns when the app's instance on node n began to start; 0: unknown.
+func (m *Machine) beganOn(a *app, n node.Name) policy.Time {
+	if n == m.cfg.Self && a.run != nil {
+		return a.run.beganWall
+	}
+	return m.reportOf(a, n).Began
+}
+
+func (a *app) showAwaitsApply(s *status.App) {
+	if a.awaitsApply {
+		s.Error = notAppliedYet
+	}
+}
+
+// addOrders adds to the status of an app what operators have ordered.
+func (m *Machine) addOrders(a *app, s *status.App) {
+	if o := m.runOrder(a); !o.Is(policy.OrderUnstop) {
+		s.Order = o
+	}
+	if s.Order.Is(policy.OrderStop) && s.State != status.AppStopping && s.Cause != status.CauseStuck && s.Node == "" && len(s.RunningOn) == 0 {
+		s.State, s.Cause, s.FailoverAt, s.NextAttempt = status.AppStopped, status.CauseStopped, 0, 0
+		s.Since = s.Order.At
+	}
+	if head := m.head(a); head.isStopped() {
+		s.StoppedBy = head.rec.StoppedBy
+	}
+	s.Paused = a.Spec != nil && m.pauseOf(a) != nil
+	if s.Cause == status.CausePaused && s.State == status.AppFailingOver {
+		s.State, s.FailoverAt = status.AppWaiting, 0
+	}
+	if s.Cause == status.CauseFailback {
+		s.Failback = new(m.nextFailback(a))
+	}
+}
+
+// addGroups completes the status of followers from that of their heads. The list is sorted by name.
+func (m *Machine) addGroups(all []status.App) {
+	for i := range all {
+		s, a := &all[i], m.findApp(all[i].Name)
+		if m.group(a) == nil {
+			continue
+		}
+		s.Together = a.Spec.Together
+		at, found := slices.BinarySearchFunc(all, s.Together[0], func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
+		if !found || at == i {
+			continue
+		}
+		head := &all[at]
+		s.Candidates, s.Next = head.Candidates, head.Next
+		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
+			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
+		}
+		switch owned := m.liveOwner(a) != ""; {
+		case s.State == status.AppRunning, s.State == status.AppStarting:
+			s.Cause = status.CauseTogether
+		case owned, a.newer:
+		case s.Cause == status.CauseEnded && head.State == status.AppStopped:
+			s.State = head.State
+		case head.Node == "":
+			s.State, s.Cause, s.Error = head.State, head.Cause, head.Error
+			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
+		case !a.isStopped():
+			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package machine
+
+import (
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// What does this node wait for? Its heartbeats and its status say it in words.
+
+// waitingFor says what this node waits for. Each text continues the words "waits for".
+func (m *Machine) waitingFor() []string {
+	out := m.describeAbsent(m.missing())
+	switch b := &m.bucket; {
+	case m.phase != PhaseUp:
+	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
+		out = append(out, status.WaitsForStore+": "+b.lost)
+	case !b.ready:
+		out = append(out, status.WaitsForStore+" to answer")
+	case b.maybeSetBack:
+		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
+	case m.spec.newer:
+		out = append(out, "the specification: "+policy.ByNewer)
+	case m.self.newer && m.session.id == "":
+		out = append(out, "its own lease: "+policy.ByNewer)
+	case !m.spec.settled() && m.session.id != "" && m.spec.stored() != nil:
+		out = append(out, "the nodes that may still use the specification of "+string(m.spec.stored().Node))
+	case !m.spec.settled() && m.session.id != "":
+		out = append(out, "the specification to be stored")
+	case !b.trusted:
+		out = append(out, m.describeNewBucketWait())
+	case m.disk.broken || m.diskStuck():
+		out = append(out, noStateFile)
+	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
+		out = append(out, "the end of the lease that this node had before its restart")
+	}
+	return out
+}
+
+func (m *Machine) describeNewBucketWait() string {
+	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
+	if doubts := m.firstBootDoubts(); len(doubts) > 0 {
+		text += " (" + strings.Join(doubts, ", ") + ")"
+	}
+	if !m.bucket.notFirst {
+		text += ". If no other node runs, --new-cluster skips this wait"
+	}
+	return text
+}

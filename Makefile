@@ -141,7 +141,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 # These need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client. The first two also
 # need kube-apiserver, for example from conda-forge's kubernetes-server.
 RUNS ?= 20
-bench: ## measures regent, Erlang and etcd, and writes the tables of docs/benchmarks.md, docs/scale.md and docs/run.md
+bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md
 	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
@@ -150,7 +150,7 @@ bench-run: ## only the tables about regent run; takes three minutes
 bench-quick: ## fails if regent has become much slower than these tables say
 	go test ./tests/bench -v -count=1 -timeout 10m -runs=5 -quick -run 'TestRatios|TestManyCommands'
 
-# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/reliability.md, -row=A,B* runs
+# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md, -row=A,B* runs
 # only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
 chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1

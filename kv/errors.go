@@ -16,7 +16,7 @@ var (
 	ErrNoAnswer = withHint("no answer from JetStream",
 		"check that a majority of the JetStream servers run, and that this login may use $JS.API.>")
 	ErrNoRights = withHint("permission denied by the NATS server",
-		"give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists")
+		"give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/nats.md lists")
 	ErrOldServer = withHint("NATS server is too old",
 		fmt.Sprintf("upgrade the NATS servers to 2.%d.0 or later", serverMinor))
 	ErrNoJetStream = withHint("JetStream is not available",

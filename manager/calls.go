@@ -29,8 +29,8 @@ import (
 var (
 	ErrNotLoaded             error = machine.RefuseNotLoaded      // the node does not know the app
 	ErrUndefined             error = machine.RefuseUndefined      // the app has no command and is not registered
-	ErrAlreadyStarted        error = machine.RefuseAlreadyStarted // from StartApp
-	ErrNotStarted            error = machine.RefuseNotStarted     // from StopApp
+	ErrAlreadyStarted        error = machine.RefuseAlreadyStarted // from StartApp: the app is started on this node
+	ErrNotStarted            error = machine.RefuseNotStarted     // from StopApp: the app is not started on this node
 	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
 	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
 	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
@@ -43,8 +43,8 @@ var (
 	ErrTooManyApps           error = machine.RefuseTooMany        // the specification does not fit into its record
 	ErrVoters                error = machine.RefuseVoters         // the key servers names other voters than the cluster has
 	ErrClosing               error = machine.RefuseClosing        // the node is stopping
-	ErrBehind                error = machine.RefuseBehind         // not all nodes have the new specification yet
-	ErrGivenUp               error = machine.RefuseGivenUp        // there was no quorum in time
+	ErrBehind                error = machine.RefuseBehind         // a node has not read the new specification within 25 s
+	ErrGivenUp               error = machine.RefuseGivenUp        // no quorum for 25 s; the change may still happen, so check Status before you retry
 
 	ErrBadDistribution = errors.New("bad distribution spec") // from LoadDistributed
 )

@@ -25,7 +25,7 @@ import (
 // give up at once, because one of those servers may be about to restart with this node's cookie.
 const refusedFor = 3 * time.Second
 
-const hintRights = "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"
+const hintRights = "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/nats.md lists"
 
 // connections are the connections of a node to NATS.
 type connections struct {
@@ -64,7 +64,7 @@ func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, 
 	}
 	if o.Keyless {
 		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
-			"hint", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server")
+			"hint", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server")
 	}
 	if addr := bus.ClearText(c.NATS()); addr != "" {
 		log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)

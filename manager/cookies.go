@@ -26,10 +26,10 @@ import (
 // Errors about replacing the cookie. The first three are RefusalKinds, so that clients can recognize
 // them in a reply.
 var (
-	ErrNoCookie      error = machine.RefusalKind("this node has no such cookie")
-	ErrCookieStep    error = machine.RefusalKind("this change of cookies is more than one step")
-	ErrCookieKey     error = machine.RefusalKind("an external NATS server does not accept the new cookie's key")
-	ErrCookieDropped       = errors.New("the cookie was replaced by another one")
+	ErrNoCookie      error = machine.RefusalKind("this node has no such cookie")                                 // from ChangeCookies
+	ErrCookieStep    error = machine.RefusalKind("this change of cookies is more than one step")                 // from ChangeCookies: a step was skipped
+	ErrCookieKey     error = machine.RefusalKind("an external NATS server does not accept the new cookie's key") // from ChangeCookies
+	ErrCookieDropped       = errors.New("the cookie was replaced by another one")                                // the node was started with an old cookie
 )
 
 // CookieState has the fingerprints of the cookies that a node uses and accepts.

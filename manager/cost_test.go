@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/tests/virtual"
 )
 
-// These tests guard the figures of docs/benchmarks.md by counts that are the same on every machine. Three whole nodes
+// These tests guard the figures of docs/measurements.md by counts that are the same on every machine. Three whole nodes
 // use a real NATS server, in virtual time. If a count has to grow, run "make bench" and look at the price.
 //
 // Some counts depend on the order of goroutines at one instant, so their limits have some room. "go test -v" prints all counts.

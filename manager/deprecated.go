@@ -52,6 +52,6 @@ func (a *apps) overlapReporter(app config.App) func(error) {
 	a.log.Warn(config.OverlapWarning, "app", string(app.Name))
 	return func(err error) {
 		a.log.Warn("the takeover has failed, perhaps because the app asks its predecessor, which has stopped. The app starts again, as in a failover",
-			"app", string(app.Name), "err", err, "hint", "pass the state with the method HandOver: see docs/state.md")
+			"app", string(app.Name), "err", err, "hint", "pass the state with the method HandOver: see docs/embed.md")
 	}
 }

@@ -21,12 +21,12 @@
 //
 // A program can also start and move apps itself. It waits for Connected first, then calls StartApp,
 // StopApp, Takeover, Permit, Load and so on. These are the calls of OTP's application module;
-// docs/erlang/semantics.md has a table. ApplyConfig and LoadDistributed change the specification of a
+// docs/erlang.md has a table. ApplyConfig and LoadDistributed change the specification of a
 // running cluster.
 //
 // After a pause of its machine, an old instance of an app may still run for a moment. The database or
 // service that the app writes to can recognize that instance by its old epoch, and refuse it: see
-// docs/fencing.md. With Start.NATS, an app can keep such data in the cluster's NATS.
+// docs/guarantee.md. With Start.NATS, an app can keep such data in the cluster's NATS.
 //
 // Programs on different nodes talk through Node.Processes: Erlang's processes and messages, see
 // package bus/proc. They have no influence on where apps run.
@@ -89,7 +89,7 @@ type (
 	PrepStopper = run.PrepStopper
 	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1).
 	Stopper = run.Stopper
-	// Predecessor is an Application that passes its state to its successor. See docs/state.md.
+	// Predecessor is an Application that passes its state to its successor. See docs/embed.md.
 	Predecessor = run.Predecessor
 
 	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.

@@ -122,8 +122,8 @@ type Line = policy.Line
 // ErrOptions is wrapped by errors about Options. ErrConfig is wrapped by errors about this node's
 // configuration. The caller has to correct both.
 var (
-	ErrOptions = errors.New("invalid node options")
-	ErrConfig  = errors.New("invalid configuration")
+	ErrOptions = errors.New("invalid node options")  // the options are wrong
+	ErrConfig  = errors.New("invalid configuration") // the configuration is wrong
 )
 
 // DefaultCluster is the cluster name if Options.Cluster is empty.

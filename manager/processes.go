@@ -358,9 +358,9 @@ const (
 
 // Errors of FunctionExec. The caller gets them as text.
 var (
-	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true")
-	ErrExecBusy       = fmt.Errorf("%d commands are already running", execAtOnce)
-	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")
+	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true") // exec is forbidden
+	ErrExecBusy       = fmt.Errorf("%d commands are already running", execAtOnce)                                            // try again later
+	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")                                      // see timeout_ms
 )
 
 func execFunc(allowed bool, log *slog.Logger) proc.Func {

@@ -6,6 +6,7 @@
 #
 # hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
 # servers: [regent@a, regent@b, regent@c]
+# sync: {optional: [regent@a, regent@b, regent@c], timeout: 3s}
 # distributed:
 #   - {app: myapp, nodes: [regent@a, regent@b, regent@c]}
 # apps:

@@ -11,12 +11,12 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the permissions of docs/deploy.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the permissions of docs/nats.md anew")
 
-// TestPermissionsAreDocumented checks that docs/deploy.md lists exactly the minimal permissions.
+// TestPermissionsAreDocumented checks that docs/nats.md lists exactly the minimal permissions.
 // tests/external runs a cluster with only these permissions.
 func TestPermissionsAreDocumented(t *testing.T) {
-	const file, begin, end = "../../docs/deploy.md", "<!-- permissions -->\n```\n", "```\n<!-- end: permissions -->"
+	const file, begin, end = "../../docs/nats.md", "<!-- permissions -->\n```\n", "```\n<!-- end: permissions -->"
 	page, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

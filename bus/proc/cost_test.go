@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 )
 
-// This test guards the figures about messages in docs/benchmarks.md by counts that are the same on every machine.
+// This test guards the figures about messages in docs/measurements.md by counts that are the same on every machine.
 // The counts include both nodes, and one allocation of the transport for each frame.
 func TestCostOfAMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

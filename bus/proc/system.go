@@ -1,14 +1,3 @@
-// Package proc provides Erlang's processes and messages between the nodes of a cluster: spawn,
-// send, call, link, monitor, exit, names and groups.
-//
-// A [System] is one run of one node. A process is a function on its own goroutine, with a mailbox
-// and a [PID]. Systems exchange frames over a [Transport], such as core NATS.
-//
-// Messages from one process to another arrive in order and at most once. If a frame is lost, the
-// connection ends, and all links, monitors and calls over it end with [NoConnection]. The next
-// message makes a new connection. docs/embed/messaging.md has all guarantees and limits.
-//
-// This package is meant for users.
 package proc
 
 import (

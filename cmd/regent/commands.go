@@ -14,7 +14,7 @@ import (
 //     print with printResult. Return errors: exit.go adds the command's name and the exit code.
 //  2. Add the function to a section below.
 //  3. If people without the cookie may use the command, add it to leastRole below.
-//  4. Show the command on a page in docs/. A test checks this.
+//  4. Put it into the reference: go test ./cmd/regent -run TestReferenceIsCurrent -rewrite
 //  5. If the command changes nothing, add it to harmless (guess.go).
 //
 // If the nodes must do something new, also add a verb. One service.Request then travels from the
@@ -36,7 +36,7 @@ cluster. To see how it works, run: regent demo
 
 Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
 		Example: `  regent demo
-  regent run backup-job -- ./backup.sh --all
+  regent run scheduler -- ./scheduler
   regent node --sname node1@lxw --config node1.config --start myapp
   regent status --watch`,
 		SilenceErrors: true,

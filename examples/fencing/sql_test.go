@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// sqlite runs the SQL statements of docs/fencing.md as two instances would. Each instance has its
+// sqlite runs the SQL statements of docs/guarantee.md as two instances would. Each instance has its
 // own connection.
 const sqlite = `
 import json, sqlite3, sys
@@ -50,13 +50,13 @@ assert begin(new, 2**62 + 1), "an instance that is restarted in place is refused
 print(old.execute("SELECT n, epoch - :base FROM ledger ORDER BY n", {"base": 2**62}).fetchall())
 `
 
-// The SQL statements of docs/fencing.md do what the page says.
+// The SQL statements of docs/guarantee.md do what the page says.
 func TestDocumentedSQLRefusesOldEpochs(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip("SKIPPED: no python3, whose SQLite runs the statements")
 	}
-	page, err := os.ReadFile("../../docs/fencing.md")
+	page, err := os.ReadFile("../../docs/guarantee.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/alerts.md says how to install them.
+# Alert rules for Prometheus. docs/monitoring.md says how to install them.
 # Scrape all nodes of a cluster in one job, whose name begins with "regent". Use one job for each cluster.
 #
 # One cause fires one alert. For example, a lost quorum stops all apps, but only RegentNoQuorum fires.

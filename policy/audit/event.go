@@ -102,36 +102,36 @@ func (e *Event) UnmarshalJSON(b []byte) (err error) {
 // EventType says what happened.
 type EventType string
 
-// The types of events.
+// The types of events. Their comments are in docs/reference.md.
 const (
-	NodeSyncing    EventType = "node_syncing"
-	NodeUp         EventType = "node_up"
-	NodeSuspect    EventType = "node_suspect"
-	NodeDown       EventType = "node_down"
-	NodeLeft       EventType = "node_left"
-	AppStarting    EventType = "app_starting"
-	AppStarted     EventType = "app_started"
-	AppStartFailed EventType = "app_start_failed"
-	AppStopping    EventType = "app_stopping"
-	AppStopped     EventType = "app_stopped"
-	AppExited      EventType = "app_exited"
-	Failover       EventType = "failover"
-	SlowFailover   EventType = "slow_failover"
-	Takeover       EventType = "takeover"
-	Claimed        EventType = "claimed"
-	Fenced         EventType = "fenced"
-	StoreStalled   EventType = "store_stalled"
-	Certified      EventType = "certified"
-	CleanupFailed  EventType = "cleanup_failed"
-	DoubleOwner    EventType = "double_owner"
-	Permit         EventType = "permit"
-	Drain          EventType = "drain"
-	Undrain        EventType = "undrain"
-	Pause          EventType = "pause"
-	Resume         EventType = "resume"
-	Config         EventType = "config"
-	Voters         EventType = "voters"
-	Command        EventType = "command"
+	NodeSyncing    EventType = "node_syncing"     // a booting node waits for other nodes
+	NodeUp         EventType = "node_up"          // a node has booted, or has a lease again
+	NodeSuspect    EventType = "node_suspect"     // a node is silent, or has lost its connection
+	NodeDown       EventType = "node_down"        // a node is proved dead; once for each death
+	NodeLeft       EventType = "node_left"        // a node has shut down
+	AppStarting    EventType = "app_starting"     // a start has begun
+	AppStarted     EventType = "app_started"      // a start is complete
+	AppStartFailed EventType = "app_start_failed" // a start has failed
+	AppStopping    EventType = "app_stopping"     // a stop has begun
+	AppStopped     EventType = "app_stopped"      // a stop is complete
+	AppExited      EventType = "app_exited"       // an instance has ended by itself
+	Failover       EventType = "failover"         // an app has moved because its node went down, or it kept crashing there
+	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
+	Takeover       EventType = "takeover"         // an app has moved in an orderly way
+	Claimed        EventType = "claimed"          // a node has become the owner of an app
+	Fenced         EventType = "fenced"           // a node has lost its lease, and has killed its apps
+	StoreStalled   EventType = "store_stalled"    // the store answers again after a stall that the apps have outlasted
+	Certified      EventType = "certified"        // a warden or a node has seen that the processes of a node are gone
+	CleanupFailed  EventType = "cleanup_failed"   // a cleanup has failed, so this node can't run the app
+	DoubleOwner    EventType = "double_owner"     // a node has seen two owners of one app
+	Permit         EventType = "permit"           // a permission has changed
+	Drain          EventType = "drain"            // a node was drained
+	Undrain        EventType = "undrain"          // a drain has ended
+	Pause          EventType = "pause"            // automatic moves were paused
+	Resume         EventType = "resume"           // a pause has ended; lists the moves that had to wait
+	Config         EventType = "config"           // the specification or the store has changed
+	Voters         EventType = "voters"           // the voters have changed
+	Command        EventType = "command"          // somebody has given a command
 )
 
 // EventTypes lists the types that this version writes.

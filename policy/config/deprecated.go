@@ -13,7 +13,7 @@ const OverlapWarning = "takeover overlap acts as exclusive: the old copy stops b
 func takeoverMode(a *App) field {
 	return oneOf(&a.Takeover, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
 		if a.Overlap = v.Text == "overlap"; a.Overlap {
-			d.warnf(v.At, OverlapWarning).Hint = "remove the key; docs/state.md says how the new copy gets its state"
+			d.warnf(v.At, OverlapWarning).Hint = "remove the key; docs/embed.md says how the new copy gets its state"
 			v.Text = string(policy.Exclusive)
 		}
 	})

@@ -76,9 +76,9 @@ func (c *Config) keys() []key {
 		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),
 			"One more voter, which runs no app."},
 		{"replace_voter_after", timeout(&c.ReplaceVoterAfter, time.Second),
-			"A spare node [replaces a voter](procedures.md#changing-voters) that is down for this long. `infinity` turns that off."},
+			"A spare node [replaces a voter](maintenance.md#changing-voters) that is down for this long. `infinity` turns that off."},
 		{"allow_exec", boolean(&c.AllowExec),
-			"Whoever may send [messages](embed/messaging.md) to this node may also run programs on it."},
+			"Whoever may send [messages](embed.md#how-do-nodes-send-messages) to this node may also run programs on it."},
 		{"cookies", cookies(&c.Cookies), ""},
 		{"apps", apps(&c.Apps), ""},
 		{"application_env", environments(c.Env),
@@ -139,7 +139,7 @@ type Foreign struct{ File, Server, Cluster string }
 
 func (f *Foreign) keys() []key {
 	return []key{
-		{"file", text(&f.File, "a cookie file").before(warnAboutExpansion), "The cookie file for [messages](embed/messaging.md) to a node of another cluster."},
+		{"file", text(&f.File, "a cookie file").before(warnAboutExpansion), "The cookie file for [messages](embed.md#how-do-nodes-send-messages) to a node of another cluster."},
 		{"server", text(&f.Server, "the URL of a NATS server"), "The NATS URLs of that cluster, separated by commas."},
 		{"cluster", text(&f.Cluster, "the name of a cluster"), "The name of that cluster, if it differs."},
 	}
@@ -204,7 +204,7 @@ func (a *App) keys() []key {
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
 		{"limits", block(limitKeys(&a.Limits)), ""},
-		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
+		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](recipes.md#where-does-my-app-keep-its-state). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
@@ -214,10 +214,10 @@ func (a *App) keys() []key {
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(restartKeys(&a.Restart)), ""},
-		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#how-do-i-keep-apps-together), on any node."},
+		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#when-may-an-app-with-after-start), on any node."},
 		{"logs", inline(a.Logs.keys()), ""},
 		{"included_applications", includedApps(a),
-			"Apps whose [start phases](erlang/README.md#start-types-and-phases) run with those of this app."},
+			"Apps whose [start phases](erlang.md#start-types-and-phases) run with those of this app."},
 	}, a.specKeys()...)
 }
 
@@ -259,7 +259,7 @@ type Stop struct {
 func (s *Stop) keys() []key {
 	return []key{
 		{"signal", signal(&s.Signal), "Asks the app to stop."},
-		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed/README.md)."},
+		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
 	}
 }
 

@@ -104,14 +104,15 @@ func TestEveryConfigKeyIsDocumented(t *testing.T) {
 	if len(keys) < 40 {
 		t.Errorf("only %d keys", len(keys))
 	}
-	src, err := os.ReadFile(page)
+	const erlangPage = "../../docs/erlang.md"
+	src, err := os.ReadFile(erlangPage)
 	if err != nil {
 		t.Fatal(err)
 	}
 	kernel, _ := newConfig().erlangKeys()
 	for _, k := range kernel {
 		if !strings.Contains(string(src), code(k.name)) {
-			t.Errorf("%s lacks the kernel parameter %s", page, k.name)
+			t.Errorf("%s lacks the kernel parameter %s", erlangPage, k.name)
 		}
 	}
 }

@@ -227,13 +227,13 @@ type Stall struct {
 // NodeState is the state of a node as seen by the node that reports it.
 type NodeState string
 
-// Node states.
+// Node states. Their comments are in docs/reference.md.
 const (
-	NodeSyncing NodeState = "syncing"
-	NodeUp      NodeState = "up"
-	NodeSuspect NodeState = "suspect" // not heard, but its session has not ended: it may still run apps
-	NodeDown    NodeState = "down"
-	NodeLeft    NodeState = "left"
+	NodeSyncing NodeState = "syncing" // the node boots, and waits for other nodes
+	NodeUp      NodeState = "up"      // the node has booted, and answers
+	NodeSuspect NodeState = "suspect" // the node is silent, but not proved dead, so it may still run apps
+	NodeDown    NodeState = "down"    // the node is dead, or has never been heard
+	NodeLeft    NodeState = "left"    // the node has shut down in an orderly way
 )
 
 // Alive reports whether a node in this state sends heartbeats.
@@ -260,17 +260,17 @@ type Node struct {
 // AppState is the state of an app in the cluster.
 type AppState string
 
-// App states.
+// App states. Their comments are in docs/reference.md.
 const (
-	AppStopped     AppState = "stopped"
-	AppWaiting     AppState = "waiting"
-	AppStarting    AppState = "starting"
-	AppRunning     AppState = "running"
-	AppStopping    AppState = "stopping"
-	AppFailingOver AppState = "failing_over"
-	AppFailed      AppState = "failed"
-	AppBackoff     AppState = "backoff" // the app has crashed, and starts again after a delay
-	AppBlocked     AppState = "blocked" // the app can't run until somebody removes the cause, which Error names
+	AppStopped     AppState = "stopped"      // nobody has started the app, or it was stopped or has finished
+	AppWaiting     AppState = "waiting"      // the app waits for a better node, or for an app that it needs
+	AppStarting    AppState = "starting"     // an instance has begun, but is not ready yet
+	AppRunning     AppState = "running"      // an instance runs
+	AppStopping    AppState = "stopping"     // the instance was told to stop, and is not gone yet
+	AppFailingOver AppState = "failing_over" // the owner is silent, and the app waits for the lease or the failover timeout
+	AppFailed      AppState = "failed"       // the first start has failed, or the start has failed on every node
+	AppBackoff     AppState = "backoff"      // the app has crashed, and starts again after a delay
+	AppBlocked     AppState = "blocked"      // the app can't run until somebody removes the cause, which the status names
 )
 
 // App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since is the

@@ -17,12 +17,12 @@ import (
 // The documents that users and operators read.
 const (
 	protocol      = "docs/dev/protocol.md"
-	semantics     = "docs/erlang/semantics.md"
+	semantics     = "docs/dev/semantics.md"
 	configuration = "docs/configuration.md"
 	operations    = "docs/operations.md"
 	reference     = "docs/reference.md"
 	wire          = "docs/dev/wire.md"
-	goAPI         = "docs/embed/README.md"
+	maintenance   = "docs/maintenance.md"
 )
 
 // mentions fails the test if one of the words is not in code style in the document. doc may name
@@ -100,7 +100,7 @@ func TestSubjectsDocumented(t *testing.T) {
 
 // The documents must list every type of event.
 func TestEventsDocumented(t *testing.T) {
-	mentions(t, protocol, "event type", valuesOf(constants(t, "policy/audit", "EventType", "")))
+	mentions(t, reference, "event type", valuesOf(constants(t, "policy/audit", "EventType", "")))
 }
 
 // The documents must list every field of an event.
@@ -289,9 +289,8 @@ func number(s string) int {
 }
 
 // TestExportedErrorsDocumented checks that every exported error has a comment that says when it is
-// returned. The errors of the Go API must be in docs/embed/README.md.
+// returned. Each error of the Go API needs a comment of its own, because users read only that.
 func TestExportedErrorsDocumented(t *testing.T) {
-	var api []string
 	for _, f := range loaded(t).files {
 		if f.test {
 			continue
@@ -307,16 +306,13 @@ func TestExportedErrorsDocumented(t *testing.T) {
 				if !strings.HasPrefix(name, "Err") {
 					continue
 				}
-				if g.Doc == nil && v.Doc == nil && v.Comment == nil {
+				shared := g.Doc != nil && (f.pkg != "manager" || len(g.Specs) == 1)
+				if !shared && v.Doc == nil && v.Comment == nil {
 					t.Errorf("%s: nothing says when %s is returned", f.path, name)
-				}
-				if f.pkg == "manager" {
-					api = append(api, name)
 				}
 			}
 		}
 	}
-	mentions(t, goAPI, "sentinel", api)
 }
 
 // TestRulesDocumented checks that every cited rule exists, and that the rule numbers have no gaps.
@@ -369,6 +365,9 @@ func TestCommandsDocumented(t *testing.T) {
 		})
 	}
 	typed := map[string]bool{"regent": true}
+	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z]+)(?: ([a-z]+))?").FindAllStringSubmatch(read(t, reference), -1) {
+		typed[m[1]], typed[m[2]] = true, true
+	}
 	command := regexp.MustCompile(`(?m)(?:^\s*(?:\$ )?|[^a-zA-Z0-9_/ -]|&& )regent ([a-z]+)\b(?: ([a-z]+)\b)?`)
 	if err := walk(".md", func(name string, src []byte) error {
 		text := string(src)

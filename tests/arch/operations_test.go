@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// TestOperationsCommandsAreRun checks that a test runs each regent command of docs/operations.md,
+// TestOperationsCommandsAreRun checks that a test runs each regent command of the runbook,
 // with the same flags. That includes the commands in tables and sentences.
 func TestOperationsCommandsAreRun(t *testing.T) {
-	page := read(t, operations)
+	page := runbook(t)
 	commands := commandsIn(page)
 	if len(commands) < 50 {
 		t.Errorf("found only %d commands: the test looks for the wrong thing", len(commands))
@@ -19,13 +19,20 @@ func TestOperationsCommandsAreRun(t *testing.T) {
 	ran := commandsRun(t, page)
 	for _, c := range commands {
 		if !isRun(c, ran) {
-			t.Errorf("%s: no test runs %q; add it to tests/external/night_test.go", operations, c)
+			t.Errorf("%s or %s: no test runs %q; add it to tests/external/night_test.go", operations, maintenance, c)
 		}
 	}
 }
 
+// runbook returns the emergencies and the routine work. The longer procedures after it have their own tests.
+func runbook(t *testing.T) string {
+	t.Helper()
+	routine, _, _ := strings.Cut(read(t, maintenance), "\n## Upgrade regent\n")
+	return read(t, operations) + routine
+}
+
 func TestUntestedOperationsCommandsAreNoticed(t *testing.T) {
-	ran := commandsRun(t, read(t, operations))
+	ran := commandsRun(t, runbook(t))
 	for _, text := range []string{
 		"Run `regent drain NODE --force`.", "| a | `regent restore FILE` |", "```\nregent pause APP   holds it\n```",
 		"```\na$ sudo regent forget\n```", "Run `regent why APP\n--json`.", "`regent reload --all FLAG`",

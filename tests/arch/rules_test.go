@@ -17,7 +17,7 @@ var (
 	ruleCited = regexp.MustCompile(`\b[AB]-\d+\b`)
 )
 
-// Each implemented rule of docs/erlang/semantics.md must be cited by a test or
+// Each implemented rule of docs/dev/semantics.md must be cited by a test or
 // a golden scenario.
 func TestEveryImplementedRuleIsCitedByATest(t *testing.T) {
 	tested := testedRules(t)

@@ -20,7 +20,7 @@ import (
 var (
 	runs  = flag.Int("runs", 0, "measure so many failovers of each kind, and other things a few times")
 	write = flag.Bool("write", false, "write the tables into the docs")
-	quick = flag.Bool("quick", false, "only compare the ratios with those in docs/benchmarks.md")
+	quick = flag.Bool("quick", false, "only compare the ratios with those in docs/measurements.md")
 )
 
 func measures(t *testing.T) {
@@ -30,7 +30,7 @@ func measures(t *testing.T) {
 }
 
 // comparison is one row of the main table.
-type comparison struct{ what, unit, peer, goal string }
+type comparison struct{ what, unit, peer string }
 
 // suite measures regent and its peer for some rows. The results have one series for each row.
 type suite struct {
@@ -39,22 +39,22 @@ type suite struct {
 }
 
 var suites = []suite{
-	{[]comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang", "ratio 1.0"}}, failovers(processApp)},
-	{[]comparison{{"the same for an app inside the node", "ms", "Erlang", "ratio 1.2"}}, failovers(goApp)},
-	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", "ratio 1.0"}}, stops},
+	{[]comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang"}}, failovers(processApp)},
+	{[]comparison{{"the same for an app inside the node", "ms", "Erlang"}}, failovers(goApp)},
+	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock"}}, stops},
 	{[]comparison{
-		{"first boot of three nodes, until they work", "ms", "Erlang", "900 ms"},
-		{"idle node, CPU", "% of a core", "etcd", "2.5 %"},
-		{"idle node with its warden, resident memory", "MB", "etcd", "44 MB"},
+		{"first boot of three nodes, until they work", "ms", "Erlang"},
+		{"idle node, CPU", "% of a core", "etcd"},
+		{"idle node with its warden, resident memory", "MB", "etcd"},
 	}, bootAndIdle},
 	{[]comparison{
-		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", "500 ms"},
-		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", "500 ms"},
+		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang"},
+		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang"},
 	}, manyApps},
 }
 
 func newFullLab(t *testing.T) *lab {
-	for _, program := range []string{"erl", "etcd", "etcdctl"} {
+	for _, program := range []string{"erl", "etcd"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Fatalf("%v. On Debian, run: apt-get install erlang-base etcd-server etcd-client", err)
 		}
@@ -67,11 +67,11 @@ func newFullLab(t *testing.T) *lab {
 func TestCompare(t *testing.T) {
 	measures(t)
 	b := newFullLab(t)
-	tab := &table{page: "benchmarks.md", name: "peers", head: []string{"what", "unit", "goal", "regent", "peer", "the peer's figure", "ratio"}}
+	tab := &table{name: "peers", head: []string{"what", "unit", "regent", "peer", "the peer's figure", "ratio"}}
 	for _, s := range suites {
 		ours, theirs := s.measure(b, *runs)
 		for i, c := range s.rows {
-			tab.add(t, c.what, c.unit, c.goal, ours[i].String(), c.peer, theirs[i].String(), fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median()))
+			tab.add(t, c.what, c.unit, ours[i].String(), c.peer, theirs[i].String(), fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median()))
 		}
 	}
 	var manyCommands series
@@ -88,7 +88,7 @@ func TestCompare(t *testing.T) {
 	for _, details := range b.details {
 		details.write(t)
 	}
-	(&table{page: "benchmarks.md", name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
+	(&table{name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
 }
 
 // worseMax is how much worse than the recorded ratio a new one may be.
@@ -100,7 +100,7 @@ func TestRatiosHaveNotBecomeWorse(t *testing.T) {
 	if !*quick {
 		t.Skip("SKIPPED: measures for a minute: make bench-quick")
 	}
-	b, recorded := newFullLab(t), (&table{page: "benchmarks.md", name: "peers"}).read(t)
+	b, recorded := newFullLab(t), (&table{name: "peers"}).read(t)
 	var first []map[string]float64
 	for _, s := range suites {
 		first = append(first, b.worseRatios(s, *runs, recorded))
@@ -125,7 +125,7 @@ func (b *lab) worseRatios(s suite, n int, recorded map[string]string) map[string
 	for i, c := range s.rows {
 		was, err := strconv.ParseFloat(recorded[c.what], 64)
 		if err != nil {
-			b.t.Fatalf("docs/benchmarks.md has no ratio for %q. Run: make bench", c.what)
+			b.t.Fatalf("docs/measurements.md has no ratio for %q. Run: make bench", c.what)
 		}
 		ratio := ours[i].least() / theirs[i].median()
 		b.t.Logf("%s: %v %s, %s %v: ratio %.2f at best, recorded %.2f", c.what, ours[i], c.unit, c.peer, theirs[i], ratio, was)

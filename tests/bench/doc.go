@@ -1,7 +1,7 @@
 // Package bench measures regent beside Erlang/OTP and etcd, in one run on one host.
 //
-//	make bench         writes the tables of docs/benchmarks.md and docs/scale.md
-//	make bench-run     writes only the tables about regent run, also that of docs/run.md
+//	make bench         writes the tables of docs/measurements.md
+//	make bench-run     writes only the tables about regent run
 //	make bench-quick   fails if regent has become much slower than these tables say
 //
 // A failover begins with kill -9 of the process that runs the app. It ends when the app does its

@@ -29,7 +29,7 @@ func newLab(t *testing.T, programs ...string) *lab {
 	leftover.RemoveAfter(t)
 	b := &lab{t, t.TempDir(), map[string]*table{}}
 	for unit, name := range map[string]string{"ms": "times", "% of a core": "cpu", "MB": "memory"} {
-		b.details[unit] = &table{page: "benchmarks.md", name: name, head: []string{"what", unit}}
+		b.details[unit] = &table{name: name, head: []string{"what", unit}}
 	}
 	for _, program := range programs {
 		rig.Check(t, os.Symlink(rig.Build(t, "./"+program), b.path(filepath.Base(program))))

@@ -26,7 +26,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// docs/run.md names these figures.
+// docs/measurements.md names these figures.
 const (
 	lockLease  = 15 * time.Second
 	frozenFor  = 25 * time.Second // every tool with a lease has a new holder by then
@@ -95,7 +95,7 @@ func TestRunBesideOtherLocks(t *testing.T) {
 			}
 		}
 	}
-	tab := &table{page: "run.md", name: "locks", head: []string{"tool", "the holder is", "the old copy stops working after", "the next starts after", "two copies run"}}
+	tab := &table{name: "locks", head: []string{"tool", "the holder is", "the old copy stops working after", "the next starts after", "two copies run"}}
 	for row := range slices.Chunk(tries, lockTries) {
 		tab.add(t, lockRow(t, row)...)
 	}

@@ -367,7 +367,7 @@ func erlangResults(file string) (out []measured) {
 // messageTable returns the median results, with one row for each kind of
 // message and transport.
 func messageTable(all []measured) *table {
-	tab := &table{page: "benchmarks.md", name: "messages", head: []string{"what", "measured with", "median µs", "least µs", "messages/s", "allocations", "times as fast as nats.go", "times as fast as Erlang"}}
+	tab := &table{name: "messages", head: []string{"what", "measured with", "median µs", "least µs", "messages/s", "allocations", "times as fast as nats.go", "times as fast as Erlang"}}
 	for _, what := range []string{"call", "apply", "spawn", "one-way-100", "one-way-1000", "one-way-10000"} {
 		for _, way := range []string{"regent", "plain nats.go", "Erlang/OTP"} {
 			if cells := messageRow(all, what, way); cells != nil {

@@ -29,7 +29,7 @@ func TestManyNodes(t *testing.T) {
 	measures(t)
 	c := newLab(t, "cmd/regent", "tests/bench/stamp").regent(processApp)
 	c.calm(false)
-	tab := &table{page: "scale.md", name: "nodes", head: []string{
+	tab := &table{name: "nodes", head: []string{
 		"clients", "messages a second that the voters send", "MB a second", "CPU of the three voters together, % of a core", "slowest renewal of a client, ms",
 	}}
 	system, err := bus.Dial(t.Context(), c.login(cred.System, 0), bus.Options{Name: "bench"})

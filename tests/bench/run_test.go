@@ -21,22 +21,20 @@ import (
 func TestRunCosts(t *testing.T) {
 	measures(t)
 	b := newLab(t, "cmd/regent", "tests/bench/stamp")
-	tab := &table{page: "benchmarks.md", name: "run", head: []string{"what", "unit", "on three nodes", "on one NATS server", "goal"}}
+	tab := &table{name: "run", head: []string{"what", "unit", "on three nodes", "on one NATS server"}}
 	c := b.regent(processApp)
-	between := inMS(c.measure(*runs, false, syscall.SIGKILL))
 	c.calm(false)
 	nodes := b.runCosts(append(c.env, "REGENT_COOKIE="+cookieText))
 	c.end()
 	nats := b.runCosts([]string{"HOME=" + b.dir, "NATS_URL=" + b.nats()})
-	row := func(what, unit string, nodes, nats series, goal string) {
-		tab.add(t, what, unit, nodes.String(), nats.String(), goal)
+	row := func(what, unit string, nodes, nats series) {
+		tab.add(t, what, unit, nodes.String(), nats.String())
 	}
-	row("start of `regent run`, until its command starts", "ms", nodes.starts, nats.starts, "150")
-	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers, "as fast as a node")
-	tab.add(t, "for comparison: kill -9 of a node", "ms", between.String(), "", "")
-	row("standby, resident memory", "MB", nodes.resident, nats.resident, "25")
-	row("standby, private memory", "MB", nodes.private, nats.private, "")
-	row("standby, CPU", "% of a core", nodes.cpu, nats.cpu, "0")
+	row("start of `regent run`, until its command starts", "ms", nodes.starts, nats.starts)
+	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers)
+	row("standby, resident memory", "MB", nodes.resident, nats.resident)
+	row("standby, private memory", "MB", nodes.private, nats.private)
+	row("standby, CPU", "% of a core", nodes.cpu, nats.cpu)
 	tab.write(t)
 }
 

@@ -44,11 +44,13 @@ func (s series) String() string {
 	return fmt.Sprintf("**%s** (%s to %s, n=%d)", number(s.median()), number(s.least()), number(slices.Max(s)), len(s))
 }
 
-// table is a table in a page of docs. Two HTML comments mark its place.
+const page = "../../docs/measurements.md"
+
+// table is a table in the page. Two HTML comments mark its place.
 type table struct {
-	page, name string
-	head       []string
-	rows       [][]string
+	name string
+	head []string
+	rows [][]string
 }
 
 func (tab *table) add(t *testing.T, cells ...string) {
@@ -71,12 +73,12 @@ func (tab *table) String() string {
 // cut splits the page into the text before the table, the table, and the rest.
 func (tab *table) cut(t *testing.T) (before, old, after string) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/" + tab.page)
+	text, err := os.ReadFile(page)
 	begin, end := "<!-- measured: "+tab.name+" -->\n", "<!-- end -->\n"
 	before, rest, found := strings.Cut(string(text), begin)
 	old, after, ended := strings.Cut(rest, end)
 	if !found || !ended {
-		t.Fatalf("docs/%s has no place for the table %q: %v", tab.page, tab.name, err)
+		t.Fatalf("%s has no place for the table %q: %v", page, tab.name, err)
 	}
 	return before + begin, old, end + after
 }
@@ -96,7 +98,7 @@ func (tab *table) read(t *testing.T) map[string]string {
 func (tab *table) write(t *testing.T) {
 	t.Helper()
 	if before, _, after := tab.cut(t); *write {
-		if err := os.WriteFile("../../docs/"+tab.page, []byte(before+tab.String()+after), 0o644); err != nil {
+		if err := os.WriteFile(page, []byte(before+tab.String()+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -82,10 +82,10 @@ func table(results []result) string {
 	return b.String()
 }
 
-// replace puts text between two marks in docs/reliability.md.
+// replace puts text between two marks in docs/measurements.md.
 func replace(t *testing.T, mark, text string) {
 	t.Helper()
-	const path = "../../docs/reliability.md"
+	const path = "../../docs/measurements.md"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

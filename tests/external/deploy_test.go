@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// sleepers sets up nodes with an app that only sleeps, like the app in docs/deploy.md.
+// sleepers sets up nodes with an app that only sleeps, like the app in docs/install.md.
 func sleepers(t *testing.T, names ...string) *world {
 	t.Helper()
 	w := newWorld(t, "", names...)
@@ -25,12 +24,12 @@ func sleepers(t *testing.T, names ...string) *world {
 	return w
 }
 
-// TestDeploySingle checks the transcript in docs/deploy.md for one external server.
+// TestDeploySingle follows docs/nats.md for one external server.
 func TestDeploySingle(t *testing.T) {
 	t.Parallel()
 	w := sleepers(t, "node1", "node2")
 	s := rig.NewServer(t, "nats1", rig.JetStream)
-	tr := newTranscript(t, w, "regent ", rig.Regent(t)+" ", "nats://nats.example:4222", s.URL(""), "nats.conf", s.Conf, "~/.regent.cookie", w.File("cookie"))
+	tr := newTranscript(t, w, "single", "regent ", rig.Regent(t)+" ", "nats://nats.example:4222", s.URL(""), "nats.conf", s.Conf, "~/.regent.cookie", w.File("cookie"))
 	tr.run("regent cookie creds --stanza >> nats.conf")
 	tr.typed("nats-server --signal reload")
 	s.Boot()
@@ -38,18 +37,19 @@ func TestDeploySingle(t *testing.T) {
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	w.runsAt("node1@lxw", "--server", s.URL(""))
-	tr.look(deployPage, "regent status --server nats://nats.example:4222")
+	tr.look("regent status --server nats://nats.example:4222")
 	said := tr.run("regent cookie creds --role operator --name alice --dir alice --server nats://nats.example:4222")
 	tr.typed("nats-server --signal reload")
 	letIn(s, said)
 	tr.run("regent stop myapp --creds alice")
-	tr.look(deployPage, "regent events --creds alice | grep alice")
+	tr.look("regent events --creds alice | grep alice")
 	tr.run("regent cookie revoke alice")
-	tr.look(deployPage, "regent doctor --server nats://nats.example:4222")
-	tr.check(deployPage, "single")
+	tr.look("regent doctor --server nats://nats.example:4222")
+	tr.check()
+	tr.quotedIn("docs/nats.md")
 }
 
-// TestDeployOperator checks the transcript in docs/deploy.md for three external servers in operator
+// TestDeployOperator follows docs/nats.md for three external servers in operator
 // mode. The nodes have the minimal permissions.
 func TestDeployOperator(t *testing.T) {
 	rig.Slow(t)
@@ -60,15 +60,15 @@ func TestDeployOperator(t *testing.T) {
 	w.Write("node.creds", string(newCreds(t, op.account, least(w.cluster))))
 	w.context("prod", fmt.Sprintf(`{"description":"","url":%q,"creds":%q}`, rig.URLs(servers), w.File("node.creds")))
 	const page = "nats://s1.example:4222,nats://s2.example:4222"
-	tr := newTranscript(t, w, "regent ", rig.Regent(t)+" ", page, servers[0].URL("")+","+servers[1].URL(""), "~/.regent.cookie", w.File("cookie"))
+	tr := newTranscript(t, w, "operator", "regent ", rig.Regent(t)+" ", page, servers[0].URL("")+","+servers[1].URL(""), "~/.regent.cookie", w.File("cookie"))
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	w.runsAt("node1@lxw", "--context", "prod")
-	tr.look(deployPage, "regent status --context prod")
+	tr.look("regent status --context prod")
 	tr.run("regent takeover myapp --to node2@lxw --context prod")
-	tr.look(deployPage, "regent doctor --config cluster.yaml --context prod")
+	tr.look("regent doctor --config cluster.yaml --context prod")
 	tr.run("regent backup cluster.json --context prod")
-	tr.check(deployPage, "operator")
+	tr.check()
 }
 
 // runsAt waits until the app runs on a node and all nodes are known.
@@ -91,7 +91,7 @@ type computer struct {
 	w        *world
 }
 
-// TestDeployMachines checks the documented transcript for three machines. The machines are network
+// TestDeployMachines runs the configuration of docs/install.md without the packages. The machines are network
 // namespaces, connected by a switch. They share only the program.
 func TestDeployMachines(t *testing.T) {
 	rig.Slow(t)
@@ -101,8 +101,8 @@ func TestDeployMachines(t *testing.T) {
 	}
 	machines := newMachines(t, "a", "b", "c")
 	a, b := machines[0], machines[1]
-	config := firstYAML(t, "## Three machines, nothing else")
-	tr := newTranscript(t, a.w, "regent ", rig.Regent(t)+" ", "~/.regent.cookie", a.w.File(".regent.cookie"), "~/.local/state/", a.w.File("state")+"/")
+	config := firstYAML(t, "## 3. Write the configuration")
+	tr := newTranscript(t, a.w, "machines", "regent ", rig.Regent(t)+" ", "~/.regent.cookie", a.w.File(".regent.cookie"), "~/.local/state/", a.w.File("state")+"/")
 	on := func(m *computer) *transcript { tr.at = m; return tr }
 	for _, m := range machines {
 		m.w.Write("cluster.yaml", config)
@@ -118,31 +118,31 @@ func TestDeployMachines(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	on(a).run("regent doctor --config cluster.yaml --sname node1@a || true")
-	for i, m := range machines {
-		on(m).begin(fmt.Sprintf("regent node --sname node%d@%s --config cluster.yaml --start myapp", i+1, m.name))
+	on(a).run("regent doctor --config cluster.yaml --sname regent@a || true")
+	for _, m := range machines {
+		on(m).begin(fmt.Sprintf("regent node --sname regent@%s --config cluster.yaml --start myapp", m.name))
 	}
 	settle := func() {
 		for _, m := range machines {
-			m.waits(t, "running  node1@a", "quorum ok")
+			m.waits(t, "running  regent@a", "quorum ok")
 		}
 	}
 	settle()
-	on(b).look(deployPage, "regent status")
+	on(b).look("regent status")
 	rotates(machines)
 	settle()
 	on(a).typed("ip link set eth0 down")
 	a.ip(t, "link", "set", "eth0", "down")
-	b.waits(t, "running  node2@b", "node1@a  down", "quorum ok")
-	on(b).look(deployPage, "regent status")
-	tr.check(deployPage, "machines")
+	b.waits(t, "running  regent@b", "regent@a  down", "quorum ok")
+	on(b).look("regent status")
+	tr.check()
 }
 
 // rotates rotates the cookie while the nodes run, and records the commands and
 // their output.
 func rotates(machines []*computer) {
 	a := machines[0]
-	tr := newTranscript(a.w.T, a.w, "regent ", a.w.Program+" ", "~/.regent.cookie", a.w.File(".regent.cookie"))
+	tr := newTranscript(a.w.T, a.w, "rotation", "regent ", a.w.Program+" ", "~/.regent.cookie", a.w.File(".regent.cookie"))
 	tr.at = a
 	tr.run("regent cookie init --cookie-file ~/.regent.cookie.next")
 	next, err := os.ReadFile(a.w.File(".regent.cookie.next"))
@@ -166,8 +166,9 @@ func rotates(machines []*computer) {
 		}
 	}
 	tr.at = machines[1]
-	tr.look(proceduresPage, "regent apps")
-	tr.check(proceduresPage, "rotation")
+	tr.look("regent apps")
+	tr.check()
+	tr.quotedIn("docs/maintenance.md")
 }
 
 // newMachines makes network namespaces with the addresses 10.0.0.1, 10.0.0.2 and so on.
@@ -234,11 +235,10 @@ func (m *computer) waits(t *testing.T, parts ...string) {
 	})
 }
 
-// firstYAML returns the first YAML block below the given heading of
-// docs/deploy.md.
+// firstYAML returns the first YAML block below the given heading of docs/install.md.
 func firstYAML(t *testing.T, heading string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Clean(deployPage))
+	page, err := os.ReadFile("../../docs/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func firstYAML(t *testing.T, heading string) string {
 	_, rest, ok2 := strings.Cut(section, "```yaml\n")
 	text, _, ok3 := strings.Cut(rest, "```\n")
 	if !ok || !ok2 || !ok3 {
-		t.Fatalf("%s: no YAML below %q", deployPage, heading)
+		t.Fatalf("docs/install.md: no YAML below %q", heading)
 	}
 	return text
 }

@@ -9,28 +9,19 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-var rewrite = flag.Bool("rewrite", false, "update the transcripts in the docs")
+var rewrite = flag.Bool("rewrite", false, "update the transcripts in testdata")
 
-const (
-	deployPage     = "../../docs/deploy.md"
-	proceduresPage = "../../docs/procedures.md"
-)
-
-// pageLock keeps parallel tests from writing a documentation page at the same
-// time.
-var pageLock sync.Mutex
-
-// transcript is what a user types and sees, for a documentation page. The
-// commands run as the page shows them, in the test cluster's directory. Values
-// that differ from run to run are replaced by those of the page.
+// transcript is what a user types and sees, as recorded in testdata/transcripts. The
+// commands run as the documentation shows them, in the test cluster's directory. Values
+// that differ from run to run are replaced by those of the documentation.
 type transcript struct {
+	name string
 	t    *testing.T
 	w    *world
 	text strings.Builder
@@ -41,12 +32,12 @@ type transcript struct {
 
 // newTranscript starts a transcript. Each pair is a value from the
 // documentation, followed by the value that the test uses instead.
-func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
+func newTranscript(t *testing.T, w *world, name string, pairs ...string) *transcript {
 	var as []string
 	for i := 0; i < len(pairs); i += 2 {
 		as = append(as, pairs[i+1], pairs[i])
 	}
-	return &transcript{t: t, w: w, as: strings.NewReplacer(as...), real: strings.NewReplacer(pairs...)}
+	return &transcript{name: name, t: t, w: w, as: strings.NewReplacer(as...), real: strings.NewReplacer(pairs...)}
 }
 
 // prompt returns the shell prompt of the current machine.
@@ -98,22 +89,17 @@ func (tr *transcript) entry(line string, out []byte) string {
 }
 
 // look runs a read-only command. It waits until the cluster is in the state
-// that the page shows, because nodes and the history learn of a change a moment
+// that the file shows, because nodes and the history learn of a change a moment
 // later.
-func (tr *transcript) look(path, line string) {
+func (tr *transcript) look(line string) {
 	tr.t.Helper()
-	pageLock.Lock()
-	page, err := os.ReadFile(path)
-	pageLock.Unlock()
-	if err != nil {
-		tr.t.Fatal(err)
-	}
-	const next = "\n(\\w*\\$ |```)" // a prompt, or the end of the transcript
+	recorded := tr.read(tr.file())
+	const next = `(\n\w*\$ |$)` // a prompt, or the end of the transcript
 	var entry string
 	shown := rig.Within(map[bool]time.Duration{false: rig.Patience, true: 10 * time.Second}[*rewrite], func() bool {
 		out, err := tr.command(line).CombinedOutput()
 		entry = tr.entry(line, out)
-		return err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(string(page)))
+		return err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(recorded))
 	})
 	if !shown {
 		tr.run(line) // tr.check will report the difference
@@ -136,7 +122,7 @@ var varies = []struct {
 	{regexp.MustCompile(`(?m)^warning +protection:.*\n +hint: .*\n`), ""},
 	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|clocks|data directory):.*$`), "$2 as on this machine"},
 	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|free some space|start a time service).*$\n`), ""},
-	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|node[123]@\S+)`), "$1 ONE"},
+	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|\w+@\S+)`), "$1 ONE"},
 	{regexp.MustCompile(`(DURATION +0\.1\.0 +)\d+`), "${1}PID"},
 	{regexp.MustCompile(`(DURATION +)\d+( +\d+ +DURATION)`), "${1}PID$2"},
 	{regexp.MustCompile(`[ \t]+`), " "},
@@ -149,27 +135,42 @@ func masked(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// check compares the transcript with the page, or writes it into the page.
-func (tr *transcript) check(path, section string) {
+func (tr *transcript) file() string { return "testdata/transcripts/" + tr.name + ".txt" }
+
+func (tr *transcript) read(path string) string {
 	tr.t.Helper()
-	pageLock.Lock()
-	defer pageLock.Unlock()
-	page, err := os.ReadFile(path)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		tr.t.Fatal(err)
 	}
-	begin, end := "<!-- transcript: "+section+" -->\n```\n", "```\n<!-- end: "+section+" -->"
-	before, rest, ok := strings.Cut(string(page), begin)
-	have, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		tr.t.Fatalf("%s has no transcript %q", path, section)
-	}
-	switch got := tr.text.String(); {
+	return string(text)
+}
+
+// check compares the transcript with its file, or writes the file.
+func (tr *transcript) check() {
+	tr.t.Helper()
+	switch got, have := tr.text.String(), tr.read(tr.file()); {
 	case *rewrite:
-		if err := os.WriteFile(path, []byte(before+begin+got+end+after), 0o644); err != nil {
+		if err := os.WriteFile(tr.file(), []byte(got), 0o644); err != nil {
 			tr.t.Fatal(err)
 		}
 	case masked(got) != masked(have):
-		tr.t.Errorf("%s shows\n%s\nand it is\n%s\n(go test ./tests/external -run %s -rewrite)", path, masked(have), masked(got), tr.t.Name())
+		tr.t.Errorf("%s shows\n%s\nand it is\n%s\n(go test ./tests/external -run %s -rewrite)", tr.file(), masked(have), masked(got), tr.t.Name())
+	}
+}
+
+// quotedIn checks that the lines of a page's excerpt are in the transcript, in the same order.
+func (tr *transcript) quotedIn(page string) {
+	tr.t.Helper()
+	_, rest, ok := strings.Cut(tr.read("../../"+page), "<!-- transcript: "+tr.name+" -->\n```\n")
+	if !ok {
+		tr.t.Fatalf("%s has no transcript %q", page, tr.name)
+	}
+	excerpt, _, _ := strings.Cut(rest, "```")
+	rest = tr.text.String()
+	for line := range strings.Lines(excerpt) {
+		if _, rest, ok = strings.Cut(rest, line); !ok {
+			tr.t.Fatalf("%s shows %q, which the test does not run there", page, line)
+		}
 	}
 }

@@ -129,7 +129,7 @@ func TestDefaultConfiguration(t *testing.T) {
 	m.run(t, "sudo dpkg -i regent_*.deb; sudo systemctl start regent")
 	m.awaits(t, "sudo regent status", "quorum ok")
 	m.awaits(t, property("StatusText"), "regent@alone runs no app")
-	m.run(t, block.FindStringSubmatch(read(t, "docs/alerts.md")[strings.Index(read(t, "docs/alerts.md"), "<!-- on a"):])[3])
+	m.run(t, block.FindStringSubmatch(read(t, "docs/monitoring.md")[strings.Index(read(t, "docs/monitoring.md"), "<!-- on a"):])[3])
 	m.awaits(t, "sudo journalctl -u regent-notify", "ready: events from now on")
 	m.run(t, "sudo systemctl stop regent")
 	equal(t, "the result of the stop", m.run(t, property("Result")), "success")

@@ -19,9 +19,9 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// TestTypedCommands runs the example of docs/erlang/README.md. In the same
-// cluster it runs all commands of nats-cli.md and the everyday ones of
-// operations.md, in the order of the pages. If a page shows output, the real
+// TestTypedCommands runs the example of docs/erlang.md. In the same
+// cluster it runs the commands for the nats CLI in nats.md, and the everyday ones of
+// maintenance.md, in the order of the pages. If a page shows output, the real
 // output must match.
 func TestTypedCommands(t *testing.T) {
 	rig.Slow(t)
@@ -29,7 +29,7 @@ func TestTypedCommands(t *testing.T) {
 	d := &documented{cli: &cli{host: newHost(t), nats: natscli.Path(t)}}
 	d.classic()
 	const example = "Run the example of the Erlang manual"
-	readme := readPage(t, "../../docs/erlang/README.md")
+	readme := readPage(t, "../../docs/erlang.md")
 	for _, args := range readme.commands(example) {
 		if args[0] == "erl" {
 			d.boot(args)
@@ -39,10 +39,8 @@ func TestTypedCommands(t *testing.T) {
 		d.Until("the cluster is at rest", d.at, rig.AtRest)
 		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
-	for _, heading := range []string{"Getting in", "Records", "History", "Heartbeats and changes", "The nodes' service", "The servers"} {
-		d.typed(readPage(t, "../../docs/nats-cli.md"), heading)
-	}
-	d.everyday(readPage(t, "../../docs/operations.md"))
+	d.typed(readPage(t, "../../docs/nats.md"), "Looking inside with the nats CLI")
+	d.everyday(readPage(t, "../../docs/maintenance.md"))
 	for name, p := range d.nodes {
 		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", name, code)
@@ -211,37 +209,24 @@ func (d *documented) interrupted(args []string) {
 	}
 }
 
-// TestThreeMachines starts the nodes for the three machines of docs/quickstart.md. Here all
-// addresses belong to this machine, so the cookie need not be copied.
-func TestThreeMachines(t *testing.T) {
+// TestTwoMachines runs the recipe for two machines and an arbiter. Here all addresses belong to this machine.
+func TestTwoMachines(t *testing.T) {
 	t.Parallel()
-	doc := readPage(t, "../../docs/quickstart.md")
+	recipe := readPage(t, "../../docs/recipes.md").blocks["What if I have only two machines?"][0]
 	h := newHost(t)
-	const section = "Three machines"
 	ports := port.Free(t, 6)
+	names := []string{"regent@a", "regent@b", "regent@c"}
 	var text strings.Builder
-	text.WriteString(strings.ReplaceAll(doc.blocks[section][0], "10.0.0.", "127.0.0.") + "\naddresses:\n")
-	for i, n := range []string{"node1@a", "node2@b", "node3@c"} {
+	text.WriteString(strings.NewReplacer("10.0.0.", "127.0.0.", ", user: nobody", "").Replace(recipe) + "\naddresses:\n")
+	for i, n := range names {
 		fmt.Fprintf(&text, "  %s: {client: \"127.0.0.%d:%d\", cluster: \"127.0.0.%d:%d\"}\n", n, i+1, ports[2*i], i+1, ports[2*i+1])
 	}
 	h.Write("cluster.yaml", text.String())
 	var nodes []*rig.Process
-	for _, args := range doc.commands(section) {
-		if args[0] == "node" {
-			nodes = append(nodes, h.Begin(args...))
-			continue
-		}
-		if i := slices.Index(args, "#"); i >= 0 {
-			args = args[:i]
-		}
-		if r := h.Run(args...); r.Code != 0 {
-			t.Errorf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
-		}
+	for _, n := range names {
+		nodes = append(nodes, h.Begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "myapp"))
 	}
-	if len(nodes) != 3 {
-		t.Fatalf("the page boots %d nodes", len(nodes))
-	}
-	h.Until("myapp runs", fmt.Sprintf("127.0.0.2:%d", ports[2]), runsWhere("node1@a", "normal"))
+	h.Until("myapp runs", fmt.Sprintf("127.0.0.2:%d", ports[2]), runsWhere("regent@a", "normal"))
 	for _, p := range nodes {
 		if code := p.Terminate(); code != 0 {
 			t.Errorf("%v ended with %d", p, code)

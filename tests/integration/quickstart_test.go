@@ -62,30 +62,30 @@ func (p page) commands(heading string) (out [][]string) {
 	return out
 }
 
-// TestQuickstart does what docs/quickstart.md says for one machine. It uses the configuration and
+// TestQuickstart does what docs/quickstart.md says. It uses the configuration and
 // the commands of the page, with free ports and a long lease.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")
 	h := newHost(t)
-	setup := "Three nodes on one machine"
+	setup := "Start three nodes"
 	ports := port.Free(t, 6)
 	h.Write("cluster.yaml", doc.blocks[setup][0]+fmt.Sprintf(
-		"\naddresses:\n  node1@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
+		"\naddresses:\n  node1@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
 	if err := os.Remove(h.File("cookie")); err != nil { // one of the documented commands creates the cookie
 		t.Fatal(err)
 	}
 	clients := map[string]string{}
-	for i, n := range three {
-		clients[n] = fmt.Sprintf("127.0.0.1:%d", ports[2*i])
+	for i := range 3 {
+		clients[fmt.Sprintf("node%d@localhost", i+1)] = fmt.Sprintf("127.0.0.1:%d", ports[2*i])
 	}
-	at := clients["node2@lxw"]
+	at := clients["node2@localhost"]
 	runsOn := func(node, kind string) {
 		t.Helper()
 		h.Until("runs on "+node+" as "+kind, at, func(d manager.ClusterStatus) bool {
 			a := d.Apps[0]
-			return a.State == status.AppRunning && (node == "" && a.Node != "node1@lxw" || string(a.Node) == node) && string(a.StartType) == kind
+			return a.State == status.AppRunning && (node == "" && a.Node != "node1@localhost" || string(a.Node) == node) && string(a.StartType) == kind
 		})
 	}
 	nodes := map[string]*rig.Process{}
@@ -103,19 +103,19 @@ func TestQuickstart(t *testing.T) {
 			t.Fatalf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
-	runsOn("node1@lxw", "normal")
+	runsOn("node1@localhost", "normal")
 	h.Ready(clients, "myapp")
-	nodes["node1@lxw"].Kill() // the documentation uses pkill -9 here
+	nodes["node1@localhost"].Kill()
 	runsOn("", "failover")
 	boot(first)
-	runsOn("node1@lxw", "takeover")
+	runsOn("node1@localhost", "takeover")
 	h.Ready(clients, "myapp")
 	for _, args := range doc.commands("Give orders") {
 		if r := h.Run(args...); r.Code != 0 {
 			t.Errorf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}
 	}
-	runsOn("node1@lxw", "normal")
+	runsOn("node1@localhost", "normal")
 	for name, p := range nodes {
 		if code := p.Terminate(); code != 0 {
 			t.Errorf("%s ended with %d", name, code)

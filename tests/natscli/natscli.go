@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// The version of the nats CLI for which docs/nats-cli.md was written.
+// The version of the nats CLI for which docs/nats.md was written.
 const (
 	natsPackage = "github.com/nats-io/natscli/nats"
 	natsVersion = "v0.5.1"

@@ -52,10 +52,10 @@ var untold = map[string]string{
 	"B-25": "hidden nodes: policy/machine",
 }
 
-// TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/erlang/semantics.md has a scenario or an entry in
+// TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/dev/semantics.md has a scenario or an entry in
 // untold. The rules about messages between nodes have Go tests instead.
 func TestEveryRuleHasAScenarioOrAnExemption(t *testing.T) {
-	text, err := os.ReadFile("../../docs/erlang/semantics.md")
+	text, err := os.ReadFile("../../docs/dev/semantics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,13 +79,13 @@ func TestEveryRuleHasAScenarioOrAnExemption(t *testing.T) {
 	}
 	for _, r := range told {
 		if !slices.Contains(rules, r) {
-			t.Errorf("docs/erlang/semantics.md has no rule %s", r)
+			t.Errorf("docs/dev/semantics.md has no rule %s", r)
 		}
 	}
 }
 
 // Each difference between Erlang and regent must cite a rule with a number that
-// begins with "B-" in docs/erlang/semantics.md. The scenario must also list
+// begins with "B-" in docs/dev/semantics.md. The scenario must also list
 // that rule.
 func TestEachDifferenceFromErlangCitesARule(t *testing.T) {
 	for _, s := range load(t) {

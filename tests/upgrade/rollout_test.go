@@ -22,7 +22,7 @@ type rollout struct {
 	t        *testing.T
 	old, new string // paths of the programs
 	voters   []*voter
-	steps    []string   // the commands of docs/upgrading.md for each machine
+	steps    []string   // the commands of docs/maintenance.md for each machine
 	newest   policy.App // the app that uses a feature of the new version, if any
 }
 
@@ -37,7 +37,7 @@ type voter struct {
 // times at which they run.
 var pulses = map[string]string{"one": "1 2 3", "two": "2 3 1", "three": "3 1 2", "fresh": "1 2 3"}
 
-const upgradePage = "../../docs/upgrading.md"
+const upgradePage = "../../docs/maintenance.md"
 
 func newRollout(t *testing.T, old, new string) *rollout {
 	t.Helper()
@@ -65,7 +65,8 @@ func newRollout(t *testing.T, old, new string) *rollout {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := strings.Split(string(page), "```\n")
+	_, section, _ := strings.Cut(string(page), "\n## Upgrade regent\n")
+	blocks := strings.Split(section, "```\n")
 	r.settled()
 	r.voters[0].does(strings.TrimSpace(blocks[1]), "")
 	r.steps = strings.Split(strings.TrimSpace(blocks[3]), "\n")
@@ -85,7 +86,7 @@ func (v *voter) boot() {
 	v.node = v.Begin(args...)
 }
 
-// does runs one command from docs/upgrading.md, with the given program in place
+// does runs one command from docs/maintenance.md, with the given program in place
 // of "regent-new".
 func (v *voter) does(line, program string) {
 	v.T.Helper()
@@ -125,7 +126,7 @@ func (r *rollout) settled() {
 	})
 }
 
-// roll installs the given program on one host, following docs/upgrading.md.
+// roll installs the given program on one host, following docs/maintenance.md.
 func (r *rollout) roll(v *voter, program string) {
 	r.t.Helper()
 	for _, line := range r.steps {

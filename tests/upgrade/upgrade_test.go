@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// These tests upgrade and downgrade running clusters, following docs/upgrading.md.
+// These tests upgrade and downgrade running clusters, following docs/maintenance.md.
 
 func TestRolloutFromRelease(t *testing.T) {
 	t.Parallel()

@@ -22,7 +22,7 @@ const sharedAccount = "$G"
 // Accounts checks that an app can't reach the account of the nodes. Without the app's connection, it
 // checks only the account of the nodes.
 func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) Check {
-	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server"
+	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server"
 	ours := AccountOf(ctx, nodes)
 	switch {
 	case ours.ID == sharedAccount:
@@ -39,7 +39,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	case err != nil:
 		return failed(name, hintUnreachable, "can't test the accounts: %v", err)
 	case heard || asPerson || ours.ID != "" && ours.ID == theirs.ID:
-		return failed(name, hint+"; and give each app an account, as docs/state.md shows", "the app reaches the account of the nodes: it can control the cluster")
+		return failed(name, hint+"; and give each app an account, as docs/nats.md shows", "the app reaches the account of the nodes: it can control the cluster")
 	case ours.ID == "" || theirs.ID == "":
 		return warning(name, "allow both users to publish to $SYS.REQ.USER.INFO", "a message of the app does not reach the nodes, but the server does not say which accounts they are in")
 	}

@@ -44,7 +44,7 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 	if len(missing) == 0 {
 		return ok(name, "this login has all rights that a node needs: %d to publish, %d to subscribe", len(need.Publish), len(need.Subscribe))
 	}
-	const hint = "grant these rights to this user in the server's configuration. With nsc, use \"nsc edit user\". For all rights, see docs/deploy.md"
+	const hint = "grant these rights to this user in the server's configuration. With nsc, use \"nsc edit user\". For all rights, see docs/nats.md"
 	return failed(name, hint, "a node lacks: %s", strings.Join(missing, ", "))
 }
 

@@ -28,9 +28,9 @@ import (
 func KeyHint(external bool) string {
 	if external {
 		return "have you upgraded from the first release? Then the key has changed. Put the new key into the NATS account of the old key, " +
-			"because another account has no records. See docs/upgrading.md"
+			"because another account has no records. See CHANGELOG.md, Upgrading from the first release"
 	}
-	return "do the voters still run the first release? Then upgrade them before this node. See docs/upgrading.md"
+	return "do the voters still run the first release? Then upgrade them before this node. See CHANGELOG.md, Upgrading from the first release"
 }
 
 // MoveGroups moves the lists of process groups from the data directory to groupsDir, so that the node kills

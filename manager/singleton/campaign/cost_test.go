@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/tests/virtual"
 )
 
-// This test guards the figures about "regent run" in docs/benchmarks.md by counts that are the same on every machine.
+// This test guards the figures about "regent run" in docs/measurements.md by counts that are the same on every machine.
 // A look at the record has four requests. If a timer and an announcement come at one instant, their order decides
 // whether a candidate looks. So the limits have room for four more looks.
 func TestCostOfCandidates(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -120,7 +121,14 @@ func (o *Options) refuseApp(app config.App) error {
 			return fmt.Errorf("app %s: %w", app.Name, err)
 		}
 	}
-	return refuseLimits(app, inGo)
+	switch {
+	case app.Limits == policy.Limits{}:
+	case inGo:
+		return fmt.Errorf("app %s is written in Go and shares the node's process. Remove its limits", app.Name)
+	case runtime.GOOS != "linux":
+		return fmt.Errorf("app %s has limits, which work only on Linux. Remove them", app.Name)
+	}
+	return nil
 }
 
 // prepareOtherUsers creates the directory otherFiles when the first app needs it. Other users can't read the data directory.
@@ -182,11 +190,19 @@ func cleanupCommand(app config.App) osproc.Command {
 }
 
 // checkCleanup returns an error if the app has a cleanup that could not run now.
-func (a *apps) checkCleanup(name policy.App) error {
-	if app, _ := a.opts.Config.App(name); hasCleanup(*app) {
-		if err := cleanupCommand(*app).Check(); err != nil {
+func checkCleanup(app config.App) error {
+	if hasCleanup(app) {
+		if err := cleanupCommand(app).Check(); err != nil {
 			return fmt.Errorf("cleanup: %w", err)
 		}
+	}
+	return nil
+}
+
+// checkLimits returns an error if this node can't enforce an app's limits now.
+func (a *apps) checkLimits(app policy.App) error {
+	if r, ok := a.runners[app].(*osproc.Runner); ok {
+		return r.Limits.Check()
 	}
 	return nil
 }
@@ -273,8 +289,9 @@ func (a *apps) markBroken(apps []machine.AppConfig) {
 		if !ok {
 			continue
 		}
+		def, _ := a.opts.Config.App(app.App)
 		result := make(chan error, 1)
-		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), a.checkCleanup(app.App), checkDisk()) }()
+		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), checkCleanup(*def), checkDisk()) }()
 		select {
 		case err := <-result:
 			if err != nil {

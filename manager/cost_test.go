@@ -157,6 +157,6 @@ func (c *costCluster) awaitApps(n *costNode) {
 func (c *costCluster) warden(n *costNode) *certifier {
 	watched := warden.Node{NodeRun: proof.NodeRun{Node: n.Name(), Process: n.id, TTL: n.plan.lease.TTL}, Cluster: n.opts.Cluster}
 	w := dialCertifier(c.t.Context(), watched, c.access(c.server.Link()), n.log)
-	<-w.conn.Connected()
+	<-w.conn.Connected
 	return w
 }

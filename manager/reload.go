@@ -97,10 +97,8 @@ func (r *reloader) checkStart(app config.App) error {
 	if len(app.Command) == 0 || r.opts.Apps[string(app.Name)] != nil {
 		return nil
 	}
-	if hasCleanup(app) {
-		if err := cleanupCommand(app).Check(); err != nil {
-			return fmt.Errorf("cleanup: %w", err)
-		}
+	if err := checkCleanup(app); err != nil {
+		return err
 	}
 	if err := (osproc.Limits{Limits: app.Limits, NodeRun: r.guard.id}).Check(); err != nil {
 		return fmt.Errorf("%w. If these are the node's first limits, restart the node", err)

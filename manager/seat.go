@@ -161,7 +161,11 @@ func (s *seat) stop(leave func()) {
 	}
 	s.logins.forgetServer()
 	leave()
-	stopServer(server, s.roster.log)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second) // time to hand over its leadership
+	defer cancel()
+	if err := server.Shutdown(ctx); err != nil {
+		s.roster.log.Warn("the NATS server did not stop gracefully", "err", err)
+	}
 }
 
 // setDataAside renames the store of a former voter. A server must never start with that store again: it

@@ -36,15 +36,6 @@ func startServer(ctx context.Context, o embedded.Options) (*embedded.Server, err
 	return s, err
 }
 
-// stopServer gives the server some time to hand over its leadership.
-func stopServer(s *embedded.Server, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
-		log.Warn("the NATS server did not stop gracefully", "err", err)
-	}
-}
-
 // nameTaken reports whether the program on this node's port is a node with the same name and the
 // same cookie.
 func nameTaken(ctx context.Context, o embedded.Options) bool {
@@ -64,6 +55,7 @@ const (
 	checkAgeMax = 3 * time.Second        // after this time without a check, the copy counts as incomplete
 	diskEvery   = 2 * time.Second        // interval between test writes
 	reviveEvery = 5 * time.Second        // interval between attempts to restart JetStream
+	lostMax     = 3                      // how many lost records a status names
 )
 
 // replica checks a voter's copy of the records, and carries out the decisions of policy/repair.
@@ -203,7 +195,7 @@ func (r *replica) begin(records *kv.Store) repair.Action {
 // show gives the state's findings to the log and the status.
 func (r *replica) show() {
 	if r.state.Damage != "" && !r.warned {
-		r.log.Warn("this node's copy of the records is damaged", "because", r.state.Damage)
+		r.log.Warn("this node's copy of the records is damaged", "because", strings.TrimPrefix(r.state.Damage, "damaged, "))
 	}
 	r.warned = r.state.Damage != ""
 	r.fault.Store(r.state.Fault)
@@ -247,26 +239,30 @@ func (r *replica) compare(ctx context.Context, records *kv.Store) repair.Action 
 	}
 	maps.DeleteFunc(newest, func(subject string, _ uint64) bool { return !records.Has(subject) })
 	own := policy.Copy{Last: last, Newest: newest}
-	c := repair.Comparison{Lost: keysOf(records, own.Lost(leader)), LeaderLost: keysOf(records, leader.Lost(own))}
+	c := repair.Comparison{Lost: listKeys(records, own.Lost(leader)), LeaderLost: listKeys(records, leader.Lost(own))}
 	if action := r.state.Compared(c, time.Now()); action != repair.Lead {
 		return action
 	}
 	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
 	defer cancel()
 	err = records.StepDown(ctx, string(r.self))
-	r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", string(r.state.Leader), "lost", repair.ListKeys(c.LeaderLost), "err", err)
+	r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", string(r.state.Leader), "lost", c.LeaderLost, "err", err)
 	return repair.Rest
 }
 
-func keysOf(records *kv.Store, subjects []string) (keys []string) {
-	for _, subject := range subjects {
+func listKeys(records *kv.Store, subjects []string) string {
+	var keys []string
+	for i, subject := range subjects {
+		if i == lostMax {
+			return fmt.Sprintf("%s and %d more", strings.Join(keys, ", "), len(subjects)-i)
+		}
 		keys = append(keys, records.Key(subject))
 	}
-	return keys
+	return strings.Join(keys, ", ")
 }
 
 func (r *replica) refetch(ctx context.Context, fetch func(safe func() bool) error) {
-	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", "damaged, "+r.state.Damage)
+	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", r.state.Damage)
 	err := fetch(func() bool {
 		time.Sleep(calmEvery + 2*checkEvery) // wait until the other voters have checked their copies again
 		defer r.show()

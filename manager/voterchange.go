@@ -115,19 +115,14 @@ func union(a, b []node.Name) []node.Name {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-func names(texts []string) (all []node.Name) {
-	for _, text := range texts {
-		all = append(all, node.Name(text))
+func convert[To, From ~string](from []From) (all []To) {
+	for _, x := range from {
+		all = append(all, To(x))
 	}
 	return all
 }
 
-func texts(names []node.Name) (all []string) {
-	for _, n := range names {
-		all = append(all, string(n))
-	}
-	return all
-}
+var names, texts = convert[node.Name, string], convert[string, node.Name]
 
 // work takes the next step, if this voter leads.
 func (v *voterChanges) work(ctx context.Context, server *embedded.Server) error {

@@ -164,7 +164,7 @@ func dialCertifier(ctx context.Context, watched warden.Node, access cred.Access,
 // avoidOwnServer keeps the connection at another voter, if one is up. The node's own server dies with the node, and
 // a failover would then wait for a new connection.
 func (c *certifier) avoidOwnServer() {
-	<-c.conn.Connected()
+	<-c.conn.Connected
 	nc := c.conn.NATS()
 	for connected := nc.StatusChanged(nats.CONNECTED); ; <-connected {
 		for pause := wardenRetry; len(c.access.URLs()) > 1 && nc.ConnectedServerName() == string(c.watched.Node); pause = min(2*pause, time.Minute) {
@@ -183,7 +183,7 @@ func (c *certifier) Renew(credentials json.RawMessage) error {
 	}
 	c.access.Cookie().Set(access.Cookie().Get())
 	select {
-	case <-c.conn.Connected():
+	case <-c.conn.Connected:
 		return c.conn.NATS().ForceReconnect()
 	default: // the connection is being made, and will use the new keys
 		return nil
@@ -193,7 +193,7 @@ func (c *certifier) Renew(credentials json.RawMessage) error {
 // Prepare implements warden.Certifier.
 func (c *certifier) Prepare() {
 	select {
-	case <-c.conn.Connected():
+	case <-c.conn.Connected:
 		ctx, cancel := context.WithTimeout(context.Background(), certifyMax)
 		defer cancel()
 		if record, err := c.conn.Store.Read(ctx, policy.NodeKey(c.watched.Node)); err == nil {
@@ -206,7 +206,7 @@ func (c *certifier) Prepare() {
 // Certify implements warden.Certifier.
 func (c *certifier) Certify(ctx context.Context) error {
 	select {
-	case <-c.conn.Connected():
+	case <-c.conn.Connected:
 	case <-ctx.Done():
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}

@@ -8,14 +8,12 @@
 // other voters are up and complete. So the last good copy is never deleted. If the leader's copy is the damaged one,
 // the voter asks to lead. A voter with an empty disk is another case: see policy/voters/disks.go.
 //
-// manager/internal/voter/replica.go tells a State what it sees, and carries out the Action that it gets back.
+// manager/voter.go tells a State what it sees, and carries out the Action that it gets back.
 //
 // This package is not meant for users.
 package repair
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy/node"
@@ -28,7 +26,6 @@ const (
 	refetchEvery = 10 * time.Minute // least time between refetches of the records, because each one stops JetStream
 	refetchRetry = 30 * time.Second
 	removedMax   = 10 * time.Second // how long a voter without files waits for the others to have complete copies
-	lostMax      = 3                // how many lost records a status names
 )
 
 // notCompared is what the status shows until this voter has compared its copy of the records with the
@@ -61,8 +58,7 @@ type State struct {
 	removedAt time.Time // when somebody deleted files of this copy; zero: nobody did
 	lacked    bool      // a directory of this copy was missing at the last check
 	repair    Action    // the refetch that this round works towards; Rest: the round only compares
-
-	lastCopy, lastLogs refetchResult
+	last      map[Action]refetchResult
 }
 
 type refetchResult struct {
@@ -72,10 +68,11 @@ type refetchResult struct {
 
 // New returns the state of a voter whose server has just started.
 func New(self node.Name, alone bool) *State {
-	if alone {
-		return &State{self: self}
+	s := &State{self: self, last: map[Action]refetchResult{}}
+	if !alone {
+		s.Fault = notCompared
 	}
-	return &State{self: self, Fault: notCompared}
+	return s
 }
 
 // FilesChecked reports whether somebody has removed files. A directory must be missing twice in a row, because it is
@@ -103,7 +100,7 @@ func (s *State) LogsDamaged(now time.Time) Action {
 
 // Alone begins a round without other voters. There is nothing to compare with.
 func (s *State) Alone() Action {
-	s.Fault = s.damaged()
+	s.Fault = s.Damage
 	return Rest
 }
 
@@ -125,7 +122,7 @@ func (s *State) Look(leader node.Name, allConnected bool, now time.Time) Action 
 	case leader == s.self && removed:
 		return HandOver
 	case leader == s.self: // the other voters compare their copies with this one
-		s.Fault = s.damaged()
+		s.Fault = s.Damage
 		return Rest
 	case now.Before(s.next):
 		return Rest
@@ -155,15 +152,15 @@ func (s *State) Asked(incomplete []node.Name, now time.Time) Action {
 // asks once more when its JetStream has stopped, just before it deletes.
 func (s *State) MayDelete(incomplete []node.Name) bool {
 	if len(incomplete) > 0 {
-		s.Fault = s.damaged() + "; this node copies it again when these voters are up and complete: " + voters.List(incomplete)
+		s.Fault = s.Damage + "; this node copies it again when these voters are up and complete: " + voters.List(incomplete)
 	}
 	return len(incomplete) == 0
 }
 
 // Comparison is the difference between this copy and the leader's.
 type Comparison struct {
-	Unreadable       error    // of this copy
-	Lost, LeaderLost []string // the keys that only the leader's copy has, and those that only this copy has
+	Unreadable       error  // of this copy
+	Lost, LeaderLost string // the keys that only the leader's copy has, and those that only this copy has
 }
 
 // Compared replaces a damaged copy only if the leader's has everything that this one has.
@@ -171,23 +168,23 @@ func (s *State) Compared(c Comparison, now time.Time) Action {
 	switch {
 	case c.Unreadable != nil:
 		s.setDamage(c.Unreadable.Error())
-	case len(c.Lost) > 0:
-		s.setDamage("it has lost " + ListKeys(c.Lost))
-	case len(c.LeaderLost) > 0:
+	case c.Lost != "":
+		s.setDamage("it has lost " + c.Lost)
+	case c.LeaderLost != "":
 		return Lead
 	default:
 		s.Damage, s.Fault, s.next = "", "", now.Add(compareEvery)
 		return Rest
 	}
-	if s.repair != Refetch || len(c.LeaderLost) > 0 {
+	if s.repair != Refetch || c.LeaderLost != "" {
 		return Rest
 	}
 	return s.refetchIfDue(now)
 }
 
 func (s *State) refetchIfDue(now time.Time) Action {
-	if last := s.last(); now.Before(last.next) {
-		s.Fault = s.damaged() + last.text
+	if last := s.last[s.repair]; now.Before(last.next) {
+		s.Fault = s.Damage + last.text
 		return Rest
 	}
 	return s.repair
@@ -196,36 +193,14 @@ func (s *State) refetchIfDue(now time.Time) Action {
 // Refetched takes the result of Refetch or RefetchLogs.
 func (s *State) Refetched(err error, now time.Time) {
 	if err != nil {
-		*s.last() = refetchResult{now.Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
+		s.last[s.repair] = refetchResult{now.Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
 		return
 	}
-	*s.last() = refetchResult{now.Add(refetchEvery), ", soon after it was copied again: check the disk"}
+	s.last[s.repair] = refetchResult{now.Add(refetchEvery), ", soon after it was copied again: check the disk"}
 	s.Reopened()
 }
 
 // Reopened forgets the damage, because JetStream has started again.
 func (s *State) Reopened() { s.Damage, s.Fault, s.removedAt = "", notCompared, time.Time{} }
 
-func (s *State) last() *refetchResult {
-	if s.repair == RefetchLogs {
-		return &s.lastLogs
-	}
-	return &s.lastCopy
-}
-
-func (s *State) setDamage(how string) { s.Damage, s.Fault = how, "damaged, "+how }
-
-func (s *State) damaged() string {
-	if s.Damage == "" {
-		return ""
-	}
-	return "damaged, " + s.Damage
-}
-
-// ListKeys names the first few keys.
-func ListKeys(keys []string) string {
-	if len(keys) > lostMax {
-		return fmt.Sprintf("%s and %d more", strings.Join(keys[:lostMax], ", "), len(keys)-lostMax)
-	}
-	return strings.Join(keys, ", ")
-}
+func (s *State) setDamage(how string) { s.Damage, s.Fault = "damaged, "+how, "damaged, "+how }

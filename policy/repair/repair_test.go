@@ -71,7 +71,7 @@ const (
 )
 
 var (
-	lost      = Comparison{Lost: []string{"k"}}
+	lost      = Comparison{Lost: "k"}
 	cIsDown   = []node.Name{"c@h"}
 	findsLoss = world{comparison: lost, actions: "compare", fault: lostK, avoidsLeading: true}
 )
@@ -97,12 +97,9 @@ func TestCopyIsCompared(t *testing.T) {
 			{alone: true, fault: noLog},
 		},
 		"the leader has lost records": {
-			{comparison: Comparison{LeaderLost: []string{"k"}}, actions: "compare, lead", fault: notCompared},
+			{comparison: Comparison{LeaderLost: "k"}, actions: "compare, lead", fault: notCompared},
 			{fault: notCompared},
 			{after: time.Second, actions: "compare"},
-		},
-		"the status names three lost records": {
-			{comparison: Comparison{Lost: strings.Fields("k l m n o")}, actions: "compare", fault: lostK + ", l, m and 2 more", avoidsLeading: true},
 		},
 	})
 }
@@ -143,7 +140,7 @@ func TestLastGoodCopyIsNeverDeleted(t *testing.T) {
 		},
 		"only this copy has some records": {
 			findsLoss,
-			{after: time.Hour, comparison: Comparison{Lost: []string{"k"}, LeaderLost: []string{"l"}}, actions: "ask voters, compare", fault: lostK, avoidsLeading: true},
+			{after: time.Hour, comparison: Comparison{Lost: "k", LeaderLost: "l"}, actions: "ask voters, compare", fault: lostK, avoidsLeading: true},
 		},
 		"a new leader lacks the same records": {findsLoss, {leader: "c@h", actions: "ask voters, compare"}},
 		"this voter leads":                    {findsLoss, {after: time.Hour, leader: "a@h", comparison: lost, fault: lostK, avoidsLeading: true}},

@@ -6,7 +6,7 @@ var voterTeeth = []tooth{
 		{"policy/repair/repair.go", "return len(incomplete) == 0", "return true"},
 	}},
 	{name: "repair: a copy is deleted although the leader lacks its records", pkg: "policy/repair", by: "TestLastGoodCopyIsNeverDeleted", edits: []edit{
-		{"policy/repair/repair.go", " || len(c.LeaderLost) > 0", ""},
+		{"policy/repair/repair.go", " || c.LeaderLost != \"\"", ""},
 	}},
 	{name: "repair: a copy is deleted without a second comparison", pkg: "policy/repair", by: "TestLastGoodCopyIsNeverDeleted", edits: []edit{
 		{"policy/repair/repair.go", "s.repair == Refetch && s.removedAt.IsZero()", "false"},

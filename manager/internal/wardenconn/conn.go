@@ -31,19 +31,19 @@ type Options struct {
 	First, Longest time.Duration
 }
 
-// Conn is the connection. Use its fields only after Connected is closed.
+// Conn is the connection. Use its other fields only after Connected is closed.
 type Conn struct {
 	*bus.Conn
-	Store *kv.Store
+	Store     *kv.Store
+	Connected chan struct{}
 
-	opts      Options
-	connected chan struct{}
-	patience  time.Duration // the timeout of the last attempt
+	opts     Options
+	patience time.Duration // the timeout of the last attempt
 }
 
 // Dial connects in the background. It tries until ctx ends, and then closes the connection.
 func Dial(ctx context.Context, o Options) *Conn {
-	c := &Conn{opts: o, connected: make(chan struct{})}
+	c := &Conn{opts: o, Connected: make(chan struct{})}
 	go func() {
 		for c.connect(ctx) != nil { // in a new cluster the store does not exist yet
 			if !bus.Sleep(ctx, o.Pause) {
@@ -51,7 +51,7 @@ func Dial(ctx context.Context, o Options) *Conn {
 			}
 		}
 		context.AfterFunc(ctx, c.Close)
-		close(c.connected)
+		close(c.Connected)
 	}()
 	return c
 }
@@ -65,9 +65,6 @@ func (c *Conn) connect(ctx context.Context) (err error) {
 	}
 	return err
 }
-
-// Connected is closed when the connection is ready.
-func (c *Conn) Connected() <-chan struct{} { return c.connected }
 
 // Attempt calls write() once, with the next timeout.
 func (c *Conn) Attempt(ctx context.Context, write func(context.Context) error) error {

@@ -44,7 +44,7 @@ func (w Watched) Connect(ctx context.Context) (certify func(e candidate.Ended, d
 		select {
 		case <-ctx.Done():
 			return errors.New("no connection to NATS")
-		case <-conn.Connected():
+		case <-conn.Connected:
 			return conn.Prove(ctx, func(ctx context.Context) error { return w.certify(ctx, conn, e, died) })
 		}
 	}

@@ -40,7 +40,7 @@ func TestCostOfCandidates(t *testing.T) {
 		s.Check(t, "idle", virtual.Cost{Writes: 11, Requests: 20, Heartbeats: 6, KiloAllocs: 8}, func() {})
 		w := Watched{Name: first.Name, Self: first.Self, Process: first.Process, Clock: first.Clock, TTL: costLease, Cluster: storeOptions.Cluster}
 		warden := w.dial(t.Context(), cred.Access{Server: "nats://" + port.Addrs(t, 1)[0], User: "anybody", Password: "any", InProcess: s.Link()})
-		<-warden.Connected()
+		<-warden.Connected
 		s.Check(t, "kill -9", virtual.Cost{RoundTrips: 5, Writes: 12, Events: 6, Requests: 29, Heartbeats: 4, KiloAllocs: 17}, func() {
 			first.link.Cut()
 			go w.certify(t.Context(), warden, candidate.Ended{Outcome: candidate.Killed}, true)

@@ -6,5 +6,21 @@
 //   - [NATS] runs a NATS server inside the test's process, and a [Server] is a stock nats-server.
 //   - [Await] waits for something that must happen.
 //
+// A test with three real nodes looks like this:
+//
+//	c := rig.NewCluster(t, "distributed: [{app: web, timeout: 0s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
+//	c.Apps = func(node string) map[string]func() manager.Application {
+//		return map[string]func() manager.Application{"web": newWeb}
+//	}
+//	for _, name := range []string{"node1", "node2", "node3"} {
+//		c.Boot(name)
+//	}
+//	c.StartOn("web", "node1", "node2", "node3")
+//	c.Ready("web")
+//	c.Halt("node1")
+//	c.Until("web has moved", "node2", func(s manager.ClusterStatus) bool { return s.Apps[0].Node == "node2@lxw" })
+//
+// To kill or pause a node, run it as a process of a [Host].
+//
 // The end of a test ends everything that the test has started. Programs and processes need Linux.
 package rig

@@ -174,7 +174,7 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	for subject := range info.State.Subjects {
 		key, inBucket := strings.CutPrefix(subject, s.prefix)
 		_, isRecord := keyOf(key)
-		ours := inBucket && (isRecord || key == probeKey || key == LoginsKey)
+		ours := inBucket && (isRecord || key == probeKey || key == termKey || key == LoginsKey)
 		if key == identityKey || !ours && !s.opts.OwnAccount {
 			return foreign
 		}

@@ -47,22 +47,24 @@ func (s *Store) ReadSingleton(ctx context.Context, name policy.App) (candidate.S
 func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) (l candidate.Looked, err error) {
 	via := s.through(look.Alt)
 	defer func() { s.noteFailure(via, err) }()
+	terms := termReads{server: via.nc.ConnectedServerId()}
 	var record, config, identity message
 	var info *jetstream.StreamInfo
-	both := func(a, b func() error) error {
+	atOnce := func(all ...func() error) error {
 		var requests errgroup.Group
-		requests.Go(a)
-		requests.Go(b)
+		for _, request := range all {
+			requests.Go(request)
+		}
 		return requests.Wait()
 	}
 	read := func(key string, into *message) func() error {
 		return func() (err error) { *into, err = via.last(ctx, s.prefix+key); return err }
 	}
-	if err := both(read(singletonKey(name), &record), read(policy.ConfigKey().String(), &config)); err != nil {
+	if err := atOnce(read(singletonKey(name), &record), read(policy.ConfigKey().String(), &config), read(termKey, &terms.record)); err != nil {
 		return l, err
 	}
 	// The identity comes after the record. So if the identity is a known one, the record is not from a later bucket.
-	if err := both(read(identityKey, &identity), func() (err error) { info, err = via.info(ctx, ""); return err }); err != nil {
+	if err := atOnce(read(identityKey, &identity), func() (err error) { info, err = via.info(ctx, ""); return err }); err != nil {
 		return l, err
 	}
 	id := parseIdentity(identity)
@@ -72,6 +74,14 @@ func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) 
 	l.Stored, l.Bucket, l.Floor = s.singleton(record), identityOf(info.Created, id.ID), id.Floor
 	if l.BucketAge = info.TimeStamp.Sub(identity.Time); record.Seq > 0 {
 		l.Age = max(info.TimeStamp.Sub(record.Time), 0)
+	}
+	var began time.Time
+	terms.info = info
+	if l.Term, began, err = s.term(via, terms); err != nil {
+		return l, err
+	}
+	if l.Restarted = began.After(identity.Time); l.Restarted {
+		l.TermAge = info.TimeStamp.Sub(began)
 	}
 	if l.Record == nil && l.Rev > 0 { // the earlier revisions of a deleted or damaged record still have its epoch
 		err := via.scan(ctx, record.Subject, 0, 1, func(m message) error {

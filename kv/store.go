@@ -42,6 +42,7 @@ type Options struct {
 
 	Recreate   bool // Watch creates the bucket or its identity again if they are gone
 	OwnAccount bool // only this cluster uses the NATS account, so no key can be somebody else's data
+	Unsynced   bool // the servers may lose acknowledged writes in a power failure; see candidate.Term
 
 	// WaitFor is how long Open retries after "no JetStream" and "too few servers". Servers that are
 	// starting give these answers too. 0: until the context ends.

@@ -144,6 +144,9 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	defer asking.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	if w.store.opts.Unsynced {
+		asking.Go(func() { w.store.noteTerm(ctx) })
+	}
 	tick := time.Tick(cmp.Or(w.store.opts.Check, 5*time.Second))
 	var answer chan policy.Revision // nil: no request to the leader is pending
 	var grace <-chan time.Time      // nil: no change is overdue

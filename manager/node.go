@@ -307,7 +307,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 		return server == nil || server.Ready()
 	}
 	if a := n.cookies.authority.Get(); n.plan.external { // the voters' servers check the cookie themselves
-		o.Fingerprint, o.Accepted, o.WaitFor = a.Fingerprint(), a.Fingerprints(), externalWait
+		o.Fingerprint, o.Accepted, o.WaitFor, o.Unsynced = a.Fingerprint(), a.Fingerprints(), externalWait, true
 	}
 	n.conn, err = connect(ctx, login, n.opts.Name, n.log, func(forbidden Exit) {
 		if n.agent.Status().Session == "" { // a node with a session continues until its lease ends

@@ -48,6 +48,10 @@ type Looked struct {
 	BucketAge  time.Duration   // the time since the identity was written, by the clock of the NATS server
 	Floor      policy.Epoch    // the next epoch must be higher; see policy.View.Floor
 	Configured []node.Name     // if the cluster has an app with this name: the nodes of that app
+
+	Term      Term          // read after the record
+	Restarted bool          // the term has begun after the identity was written
+	TermAge   time.Duration // if Restarted: the term has lasted at least this long
 }
 
 // Wrote answers Write.

@@ -60,7 +60,7 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 		return
 	}
 	timeLeft := c.deadline-m.now.Boot > m.Lease.Fence()/2
-	if !m.owns() || m.view.doubted || m.view.Rev != shown || !timeLeft || m.ending != nil || m.stopping {
+	if !m.owns() || m.view.doubted || m.view.outdated() || m.view.Rev != shown || !timeLeft || m.ending != nil || m.stopping {
 		m.release(Result{})
 		return
 	}
@@ -82,6 +82,7 @@ func (m *Machine) acknowledged(written Record, sent Time) {
 		m.request.lookAt = 0
 	case m.now.Boot < c.deadline:
 		c.renewed, c.deadline = sent, sent.Boot+m.Lease.Fence()
+		c.Term = written.Term
 	}
 }
 
@@ -110,7 +111,7 @@ func (m *Machine) renew() {
 	}
 	m.reached(m.now.Boot + pauseCheck)
 	every := m.Lease.Renew
-	if m.rivals.changed || v.doubted {
+	if m.rivals.changed || v.doubted || v.outdated() {
 		every = min(every, turn)
 	}
 	if m.mayWrite() && m.reached(c.renewed.Boot+every) {
@@ -121,6 +122,9 @@ func (m *Machine) renew() {
 func (m *Machine) renewal() *Record {
 	r := m.claim.Record
 	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.born+m.Job.Waited), m.listStandbys()
+	if r.Term = m.view.term; m.claim.state == releasing { // a release does not show that nobody else has claimed
+		r.Term = m.view.Record.Term
+	}
 	return &r
 }
 
@@ -166,7 +170,7 @@ func (m *Machine) sendRelease() {
 	case m.ending != nil && m.reached(c.giveUpAt):
 		m.dropClaim()
 	case !m.mayWrite():
-	case c.unrecorded && v.wentBack: // perhaps only the read was old, and the next Look shows the claim again
+	case c.unrecorded && v.wentBack && c.Term == v.term: // perhaps only the read was old, and the next Look shows the claim again
 	case !m.owns() || v.doubted: // a doubtful record may hide a later owner
 		m.dropClaim()
 	default:

@@ -25,11 +25,12 @@ type Record struct {
 
 	// Bucket is the identity of the bucket that the writer meant. In any other bucket, the record proves nothing.
 	Bucket  policy.Identity `json:"bucket"`
-	Claim   policy.Nonce    `json:"claim"`   // random, new for each claim
-	Process policy.Nonce    `json:"process"` // the candidate that made the last claim
-	TTL     policy.Duration `json:"ttl"`     // that candidate's lease
-	Command string          `json:"command"` // a hash of its command
-	Ran     policy.Duration `json:"ran"`     // the time from the start of that candidate until this write
+	Term    Term            `json:"term,omitempty"` // that the writer knew when it claimed or renewed
+	Claim   policy.Nonce    `json:"claim"`          // random, new for each claim
+	Process policy.Nonce    `json:"process"`        // the candidate that made the last claim
+	TTL     policy.Duration `json:"ttl"`            // that candidate's lease
+	Command string          `json:"command"`        // a hash of its command
+	Ran     policy.Duration `json:"ran"`            // the time from the start of that candidate until this write
 
 	Last     Result          `json:"last,omitzero"`      // how the last claim ended; unset if it has started nothing
 	Window   policy.Duration `json:"window,omitempty"`   // Job.Window of the last claim
@@ -42,6 +43,10 @@ type Record struct {
 
 	Extra policy.Extra `json:"-"`
 }
+
+// Term names a time in which the store has certainly lost no write: one run of a single server, or the time of one
+// leader. It is empty if the store syncs every write, or if the candidate can't tell.
+type Term string
 
 // Standby is a candidate that the owner has heard recently.
 type Standby struct {

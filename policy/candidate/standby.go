@@ -48,6 +48,9 @@ func (m *Machine) explainWait() {
 	case v.doubted && v.bucketAt+v.longest < m.now.Boot:
 		v.explained = v.freeAt()
 		m.note("%s: its record was deleted or damaged. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
+	case v.freeAt() == v.restartOver():
+		v.explained = v.freeAt()
+		m.note("%s: NATS has restarted or has a new leader. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
 	default:
 		v.explained = v.freeAt()
 		m.note("%s: the records in NATS are new. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
@@ -57,7 +60,7 @@ func (m *Machine) explainWait() {
 func (m *Machine) sendClaim() {
 	v := &m.view
 	c := &claim{replaced: v.Record, Record: Record{
-		Owner: m.Self, Epoch: v.nextEpoch(), Since: m.now.Wall, Name: m.Name, Bucket: v.bucket, Claim: policy.Nonce(m.NewID()),
+		Owner: m.Self, Epoch: v.nextEpoch(m.born), Since: m.now.Wall, Name: m.Name, Bucket: v.bucket, Term: v.term, Claim: policy.Nonce(m.NewID()),
 		Process: m.Process, TTL: policy.Duration(m.Lease.TTL), Command: m.commandHash(), Failures: m.failuresSoFar(),
 	}}
 	if m.Job.Once || m.Job.Skip {

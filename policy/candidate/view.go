@@ -20,6 +20,11 @@ type view struct {
 	bucketAt  time.Duration   // no candidate has renewed a lease in an earlier bucket after this time
 	contactAt time.Duration   // the bucket certainly existed at this time
 
+	term       Term
+	termAt     time.Duration // the store has lost no write after this time; 0: no restart is known
+	sawRestart bool          // the candidate knows the epochs of an earlier term
+	recheck    bool          // the revision was read before the term, so the store may have used it again
+
 	explained time.Duration // the end of the last wait that the operator was told about
 
 	high    policy.Epoch  // the highest epoch that the candidate has seen
@@ -34,10 +39,26 @@ func (v *view) current(now time.Duration) Stored {
 	return s
 }
 
+// outdated reports whether the record lacks the present term. The store may then have lost a later claim.
+func (v *view) outdated() bool { return v.term != "" && (v.Record == nil || v.Record.Term != v.term) }
+
+// restartOver returns when each lease has ended that the store may have lost.
+func (v *view) restartOver() time.Duration {
+	switch {
+	case !v.outdated():
+		return 0
+	case v.Record != nil && v.Record.Term != "": // a late write of an earlier term can have replaced an owner
+		return max(v.termAt, v.seenAt-v.Age) + v.longest
+	case v.termAt == 0:
+		return 0
+	}
+	return v.termAt + v.longest
+}
+
 // freeAt returns the time from which no other candidate can be running the command, unless the record changes.
 func (v *view) freeAt() time.Duration {
 	at := max(v.bucketAt+v.longest, v.seenAt)
-	switch {
+	switch at = max(at, v.restartOver()); {
 	case v.doubted:
 		return max(at, v.seenAt+v.longest)
 	case v.Record != nil && v.Record.Owner != "":
@@ -47,8 +68,9 @@ func (v *view) freeAt() time.Duration {
 }
 
 // nextEpoch returns the epoch of a new claim.
-func (v *view) nextEpoch() policy.Epoch {
-	if v.doubted && v.high > 0 { // a lost record may have had epochs that this candidate has not seen
+func (v *view) nextEpoch(born time.Duration) policy.Epoch {
+	free := v.Record == nil || v.Record.Owner == ""
+	if v.doubted && v.high > 0 || free && !v.sawRestart && born < v.restartOver() { // a lost record may have had epochs that this candidate has not seen
 		return max(v.high, v.floor) + policy.EpochGap
 	}
 	return max(v.high, v.floor) + 1
@@ -75,7 +97,8 @@ func (m *Machine) adopt(s Stored, lost bool) {
 // changed handles an announcement. It does not say which bucket has sent it, so anything unusual needs a Look.
 func (m *Machine) changed(s Stored) {
 	switch v, r := &m.view, &m.request; {
-	case v.bucket == "" || s.Record == nil || s.Record.Bucket != v.bucket || s.Rev < v.Rev:
+	case v.bucket == "" || s.Record == nil || s.Record.Bucket != v.bucket || s.Rev < v.Rev,
+		v.term != "" && s.Record.Term != "" && s.Record.Term != v.term:
 		r.lookAt = 0
 	case s.Rev > v.Rev:
 		m.adopt(s, false)
@@ -90,6 +113,7 @@ func (m *Machine) changed(s Stored) {
 
 func (m *Machine) looked(l Looked) {
 	v, r := &m.view, &m.request
+	newTerm := l.Term != v.term
 	switch {
 	case l.Bucket != v.bucket:
 		m.enterBucket(l)
@@ -99,6 +123,15 @@ func (m *Machine) looked(l Looked) {
 		m.adopt(l.Stored, false)
 	case l.Rev == v.Rev && !sameClaim(l.Record, v.Record):
 		m.adopt(l.Stored, true)
+	case l.Rev == v.Rev && (newTerm || v.recheck): // the revision may belong to a later renewal now
+		m.adopt(l.Stored, v.wentBack)
+	}
+	v.sawRestart = v.sawRestart || newTerm && v.term != ""
+	if v.term = l.Term; newTerm && l.Restarted {
+		v.termAt = m.now.Boot - max(l.TermAge, 0)
+	}
+	if v.recheck = newTerm && v.Rev > 0 && v.outdated(); v.recheck {
+		r.lookAt = 0
 	}
 	v.contactAt, v.floor = r.sent.Boot, l.Floor
 	switch {

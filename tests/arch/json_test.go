@@ -61,6 +61,7 @@ var messages = map[string]string{
 	"record notify":                    "policy/notice Cursor",
 	"record permit":                    "policy PermitRecord",
 	"record run, drain, pause, forget": "policy Order",
+	"record term":                      "kv termRecord",
 	"record singleton":                 "policy/candidate Record",
 	"record voters":                    "policy/voters Roster",
 

@@ -19,3 +19,16 @@ func TestOneCopyOfASingletonRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCopyOfASingletonRunsAfterAPowerFailure(t *testing.T) {
+	holds(t, &singleton.Model{PowerFails: true})
+	flaws := []singleton.Flaw{singleton.IgnoresRestart, singleton.StartsInNewTerm}
+	if *everything {
+		flaws = append(flaws, singleton.TrustsLateWrite, singleton.FreesInNewTerm)
+	}
+	for _, flaw := range flaws {
+		if v := model.Explore(&singleton.Model{Flaw: flaw, PowerFails: true}); v.Broken == "" {
+			t.Errorf("%s: expected two copies: %v", flaw, v)
+		}
+	}
+}

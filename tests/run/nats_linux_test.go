@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -166,6 +167,29 @@ func TestNATSRestartsWithoutItsData(t *testing.T) {
 			}
 			w.started(2)
 			w.shows("regent events", "app_started")
+		})
+	}
+}
+
+// The server returns with its files from before the claim, and at an address that the owner does not know.
+func TestPowerFailureLosesAClaim(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]string{"there was no record": "other", "the record was free": "$NAME"} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			s, options := w.ownNATS(server.Options{JetStream: true})
+			w.must("regent run " + before + " --lease 4s -- true")
+			onDisk := t.TempDir()
+			check(os.CopyFS(onDisk, os.DirFS(options.StoreDir)))
+			w.start(w.run + "-- ./app")
+			w.started(1)
+			s.Shutdown()
+			w.ownNATS(server.Options{JetStream: true, StoreDir: onDisk})
+			w.start(w.run + "-- ./app").says("NATS has restarted")
+			w.started(2)
+			if said := w.must("regent run third --lease 4s -- true").Stderr(); strings.Contains(said, "Waiting") {
+				t.Errorf("another name waits again:\n%s", said)
+			}
 		})
 	}
 }

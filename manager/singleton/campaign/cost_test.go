@@ -14,8 +14,8 @@ import (
 )
 
 // This test guards the figures about "regent run" in docs/measurements.md by counts that are the same on every machine.
-// A look at the record has four requests. If a timer and an announcement come at one instant, their order decides
-// whether a candidate looks. So the limits have room for four more looks.
+// A look at the record has five requests. If a timer and an announcement come at one instant, their order decides
+// whether a candidate looks. So the limits have room for three more looks.
 func TestCostOfCandidates(t *testing.T) {
 	virtual.Test(t, func(t *testing.T, s *virtual.Server) {
 		began := time.Now()

@@ -35,6 +35,7 @@ func (s *store) open() error {
 	defer cancel()
 	o := s.Store
 	o.Node, o.WaitFor, o.Attempt = string(s.Self), startingMax, min(s.Lease.Request, time.Second)
+	o.Unsynced = o.Recreate // voters make their own bucket, and sync every write
 	b, err := kv.Bind(ctx, s.Conn, o)
 	if errors.Is(err, kv.ErrNoBucket) && o.Recreate {
 		o.Fingerprint = "" // candidates need no cookie, so their bucket must not ask for one

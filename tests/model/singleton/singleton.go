@@ -1,5 +1,6 @@
-// Package singleton models rules 1 to 7 of docs/dev/singleton.md: two candidates share one record, and the
-// bucket is lost once.
+// Package singleton models rules 1 to 7 and 9 of docs/dev/singleton.md: two candidates share one record, and the
+// bucket is lost once. Or the power fails once: the number of the bucket then stands for the term, and any record of
+// the first term may remain.
 //
 // Time passes in ticks, and any number of steps may happen between two ticks. So a candidate may be frozen or cut
 // off at any moment. The store may apply a write at any later time, also in the new bucket.
@@ -25,6 +26,11 @@ const (
 	ReplacesLate   Flaw = "6: an owner replaces a doubtful record after its deadline, and runs again"
 	FreesEarly     Flaw = "7: the owner frees the record while the command runs"
 	FreesDoubtful  Flaw = "7: the owner frees a doubtful record"
+
+	IgnoresRestart  Flaw = "9: a candidate claims in a young term"
+	TrustsLateWrite Flaw = "9: a late write of the first term is claimed at once"
+	StartsInNewTerm Flaw = "9: a claim of the first term starts the command"
+	FreesInNewTerm  Flaw = "9: a release names the present term"
 )
 
 const (
@@ -33,7 +39,10 @@ const (
 )
 
 // Model is the protocol, with at most one flaw.
-type Model struct{ Flaw Flaw }
+type Model struct {
+	Flaw       Flaw
+	PowerFails bool
+}
 
 type record struct {
 	bucket int8 // that the writer meant; 0: there is no record
@@ -90,6 +99,7 @@ type candidate struct {
 // State is the state of the store and the candidates.
 type State struct {
 	bucket, age int8
+	recent      int8 // ticks until a late write of the first term is one lease old
 	record      record
 	candidates  [2]candidate
 	late        write // its writer has given up; at most one at a time; bucket 0: none
@@ -101,17 +111,19 @@ func (*Model) First() State { return State{bucket: oldBucket, age: lease} }
 // Next implements model.System.
 func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	to := steps.Add(s, true, "a tick passes")
-	to.age = min(to.age+1, lease)
+	to.age, to.recent = min(to.age+1, lease), max(to.recent-1, 0)
 	for i := range to.candidates {
 		c := &to.candidates[i]
 		c.left, c.wait, c.grants = max(c.left-1, 0), max(c.wait-1, 0), max(c.grants-1, 0)
 	}
 	if s.bucket == oldBucket {
-		to := steps.Add(s, false, "the bucket is replaced")
-		to.bucket, to.age, to.record = oldBucket+1, 0, record{}
-		for _, rev := range to.revisions() {
-			if *rev == latest {
-				*rev = reusable
+		for _, r := range m.remains() {
+			to := steps.Add(s, false, "the store loses its writes, and has owner %d of bucket %d", r.owner, r.bucket)
+			to.bucket, to.age, to.record = oldBucket+1, 0, r
+			for _, rev := range to.revisions() {
+				if *rev == latest {
+					*rev = reusable
+				}
 			}
 		}
 	}
@@ -122,7 +134,7 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	}
 	if s.late.bucket != 0 && m.accepts(s, s.late) {
 		to := steps.Add(s, false, "the store applies a late write")
-		to.store(s.late.record)
+		m.store(to, s.late.record)
 		to.late = write{}
 	}
 	for i := range s.candidates {
@@ -133,6 +145,14 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 			to.forget()
 		}
 	}
+}
+
+// remains returns the records that the store may have after its loss.
+func (m *Model) remains() []record {
+	if !m.PowerFails {
+		return []record{{}}
+	}
+	return []record{{}, {oldBucket, 0, false}, {oldBucket, 1, false}, {oldBucket, 1, true}, {oldBucket, 2, false}, {oldBucket, 2, true}}
 }
 
 // forget clears what has no effect any more. That merges many states.
@@ -169,8 +189,10 @@ func (m *Model) accepts(s *State, w write) bool {
 	return w.expect == latest || w.expect == none && s.record.bucket == 0 || m.Flaw == NoCompare
 }
 
-func (s *State) store(r record) {
-	s.record = r
+func (m *Model) store(s *State, r record) {
+	if s.record, s.recent = r, 0; m.PowerFails && r.bucket != s.bucket && m.Flaw != TrustsLateWrite {
+		s.recent = lease
+	}
 	for _, rev := range s.revisions() {
 		if *rev == latest {
 			*rev = outdated
@@ -220,8 +242,11 @@ func (m *Model) act(s *State, i int8, steps *model.Steps[State]) {
 		if m.Flaw == FreesEarly {
 			send("frees the record", 0)
 		}
-	case c.phase == releasing && owns && (!doubtful || m.Flaw == FreesDoubtful):
+	case c.phase == releasing && owns && (!doubtful || m.Flaw == FreesDoubtful || m.Flaw == FreesInNewTerm):
 		send("frees the record", 0)
+	case c.phase == releasing && owns && m.PowerFails:
+		_, n := send("frees the record of the first term", 0)
+		n.write.bucket = c.view.bucket
 	}
 	if c.phase == releasing {
 		_, n := step(true, "stands by again")
@@ -238,7 +263,7 @@ func (m *Model) exchange(s *State, c *candidate, step func(bool, string) (*State
 	if c.request == sent {
 		if m.accepts(s, c.write) {
 			to, n := step(true, "has its write applied")
-			to.store(c.write.record)
+			m.store(to, c.write.record)
 			n.request, n.write.expect = applied, latest
 		}
 		if s.late.bucket == 0 && c.write.expect != outdated {
@@ -274,19 +299,19 @@ func (m *Model) read(s *State, c *candidate, self int8) {
 	}
 	owns, doubtful := c.view == record{bucket: c.view.bucket, owner: self}, m.doubtful(c)
 	switch {
-	case c.phase == unconfirmed && owns && !doubtful && claimedIn == s.bucket:
+	case c.phase == unconfirmed && owns && (!doubtful && claimedIn == s.bucket || m.Flaw == StartsInNewTerm):
 		c.phase = running
 	case c.phase == unconfirmed, c.phase == running && !owns && !doubtful:
 		c.phase, c.left = releasing, 0
 	case c.phase != standby || unchanged:
 	case c.view.owner != 0 && m.Flaw == ClaimsOwned:
 		c.wait = lease - 1
-	case c.view.owner != 0, doubtful && m.Flaw != ClaimsDoubtful:
+	case c.view.owner != 0, doubtful && m.Flaw != ClaimsDoubtful && !m.PowerFails:
 		c.wait = lease
-	case m.Flaw == ClaimsYoung:
+	case m.Flaw == ClaimsYoung, m.Flaw == IgnoresRestart, m.PowerFails && c.view.bucket == s.bucket:
 		c.wait = 0
 	default:
-		c.wait = lease - s.age
+		c.wait = max(lease-s.age, s.recent)
 	}
 }
 

@@ -38,6 +38,7 @@ type process struct {
 // run is one run of the command.
 type run struct {
 	*process
+	epoch    policy.Epoch
 	deadline time.Duration
 	dying    bool
 }
@@ -168,7 +169,7 @@ func (w *world) start(p *process, s candidate.Start) {
 		w.require(!w.job.Once || w.failures <= w.job.Retry, "job: it runs again after %d failures", w.failures)
 		w.require(!w.job.Skip || w.starts == 0, "job: it runs twice in one window")
 	}
-	r := &run{process: p}
+	r := &run{process: p, epoch: s.Epoch}
 	w.running, w.highest = r, s.Epoch
 	w.starts++
 	started := candidate.Started{At: w.clock(p).Boot}

@@ -49,7 +49,9 @@ func simulate(t *testing.T, seed uint64) {
 	if !w.forgets && w.chance(0.5) { // a lost record is safe only if all leases are equal
 		w.leases = append(w.leases, 2*w.leases[0])
 	}
-	w.lease = slices.Max(w.leases)
+	if w.lease = slices.Max(w.leases); len(w.leases) == 1 && seed%3 == 0 {
+		w.term = "first"
+	}
 	window, skew := clocksOff+4*w.lease, clocksOff
 	switch w.IntN(5) {
 	case 0:
@@ -90,6 +92,12 @@ func (w *world) fault() {
 	p, d := oneOf(w, w.living...), w.upTo(oneOf(w, w.lease, 4*w.lease))
 	if r := w.running; r != nil && !r.dead && w.chance(0.5) {
 		p = r.process
+	}
+	if w.term != "" && w.chance(0.3) {
+		w.losePower(w.IntN(oneOf(w, 4, 40)))
+		if w.chance(0.5) {
+			w.reconnect(0, w.living...)
+		}
 	}
 	switch w.IntN(12) {
 	case 0:
@@ -161,6 +169,8 @@ func (w *world) serviceRound() {
 	}
 	switch {
 	case len(w.living) < 2 || w.running == nil:
+	case w.term != "" && w.chance(0.3):
+		w.checkPowerFailure()
 	case w.forgets && w.chance(0.5):
 		w.checkLoss()
 	default:
@@ -180,6 +190,23 @@ func (w *world) checkLoss() {
 	w.require(record != nil && record.Epoch >= w.highest, "epoch: a new candidate could not learn it")
 	w.pass(w.lease)
 	w.require(dies || w.running == r, "loss: the command was killed")
+}
+
+// checkPowerFailure makes the store lose the claim of an owner that is cut off. Only a new candidate reaches the store.
+func (w *world) checkPowerFailure() {
+	r := w.running
+	for _, p := range w.living {
+		p.cutUntil = w.now + 3*w.lease
+	}
+	w.reconnect(3*w.lease, w.living...)
+	w.pass(w.lease / 10)
+	claimed := slices.IndexFunc(w.versions, func(v version) bool { return v.Record != nil && v.Record.Epoch >= r.epoch })
+	w.losePower(len(w.versions) - claimed)
+	kept := cmp.Or(w.last().Record, &candidate.Record{})
+	w.spawn(r.Command, 0)
+	w.pass(w.takeoverMax())
+	w.require(w.running != nil && w.running != r, "takeover: the new candidate does not run")
+	w.require(w.running.epoch > r.epoch || kept.Owner != "" || r.epoch >= kept.Epoch+policy.EpochGap, "epoch: %d comes after the lost %d", w.running.epoch, r.epoch)
 }
 
 // checkHandOver ends the owner of candidates that have no other fault.

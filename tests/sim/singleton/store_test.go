@@ -13,6 +13,9 @@ type store struct {
 	created  time.Duration
 	versions []version // of the record in this bucket; the first one has revision 0
 	traps    []*trap
+
+	term   candidate.Term // empty: the store syncs every write
+	termAt time.Duration
 }
 
 type version struct {
@@ -58,6 +61,15 @@ func (w *world) loseBucket(d time.Duration) {
 		create()
 	}
 	w.after(d, create)
+}
+
+// losePower restarts the store without some of its last writes.
+func (w *world) losePower(lost int) {
+	w.log("the power fails, and %d writes are lost", lost)
+	w.versions = w.versions[:max(len(w.versions)-lost, 1)]
+	w.term, w.termAt = candidate.Term(w.newID()), w.now
+	w.forgot, w.highest, w.restarted = true, 0, true // lost epochs may be used again
+	w.disturb(2 * w.lease)                           // the owner may need a lease to notice
 }
 
 // damage deletes the record, or makes it unreadable. Candidates can't tell the two apart.
@@ -110,6 +122,9 @@ func (w *world) look(p *process, result func(candidate.Looked)) {
 		if w.forgets && w.troubled() && w.chance(0.1) {
 			w.loseBucket(0)
 		}
+		if w.term != "" && w.troubled() && w.chance(0.1) {
+			w.losePower(w.IntN(4))
+		}
 		w.send(p, p.Lease.Request, func() { // the identity is a second read
 			if v.Rev > 0 {
 				v.Age = w.now - v.at
@@ -117,7 +132,8 @@ func (w *world) look(p *process, result func(candidate.Looked)) {
 			if w.bucket == "" {
 				answer(candidate.Looked{Error: "no bucket"})
 			} else {
-				answer(candidate.Looked{Stored: v.Stored, Bucket: w.bucket, BucketAge: w.now - w.created})
+				answer(candidate.Looked{Stored: v.Stored, Bucket: w.bucket, BucketAge: w.now - w.created,
+					Term: w.term, Restarted: w.termAt > w.created, TermAge: w.now - w.termAt})
 			}
 		})
 	}, result)
@@ -155,6 +171,9 @@ func (w *world) noteWrite(r *candidate.Record, seen policy.Epoch) {
 	w.claims[r.Claim] = true
 	if lost && r.Owner != "" && r.Epoch <= w.highest && isClaim && (seen == 0 || seen+policy.EpochGap <= w.highest) {
 		w.highest, w.restarted = 0, true
+	}
+	if r.Term != "" && r.Term != w.term { // a late write can replace a higher epoch
+		w.highest = 0
 	}
 	switch r.Last.Outcome {
 	case candidate.Succeeded:

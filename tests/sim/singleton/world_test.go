@@ -80,7 +80,12 @@ func (w *world) disturb(d time.Duration) { w.quietAt = max(w.quietAt, w.now+d) }
 func (w *world) troubled() bool { return w.now < w.stormUntil && w.chance(w.trouble) }
 
 // takeoverMax is the longest time without a run, if there is no fault.
-func (w *world) takeoverMax() time.Duration { return w.lease + 500*time.Millisecond }
+func (w *world) takeoverMax() time.Duration {
+	if w.termAt > 0 { // a standby learns of a new term only with its next Look
+		return w.lease + w.lease/3 + 500*time.Millisecond
+	}
+	return w.lease + 500*time.Millisecond
+}
 
 // steady reports whether the candidates have had the time to recover from all faults.
 func (w *world) steady() bool { return w.now > w.quietAt+w.takeoverMax() }

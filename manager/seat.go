@@ -136,7 +136,7 @@ func (s *seat) admitDisk(own, voter, id string) error {
 func (s *seat) prepareAlone(o *embedded.Options) {
 	if embedded.WasStandalone(o.DataDir) {
 		o.ClusterListen = ""
-		s.objection.Store(`an older regent has made its store for one voter only. See "Changing voters" in docs/maintenance.md`)
+		s.objection.Store(`an older regent has made its store for one voter only. See "Upgrading from the first release" in CHANGELOG.md`)
 		return
 	}
 	l, err := net.Listen("tcp", o.ClusterListen)

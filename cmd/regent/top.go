@@ -25,7 +25,8 @@ Keys:
   ↑ ↓ or j k  choose an app or a node      Tab  switch between apps and nodes
   w or Enter  why does the app run there?  l    the app's logs
   t           move the app (takeover)      d    drain the node, or undrain it
-  /           filter the apps              q    go back, or quit
+  /           filter the apps              p    list all problems
+  q           go back, or quit
 
 Before t and d change anything, they show what will happen, and ask.`,
 		Example: `  regent top

@@ -60,7 +60,7 @@ func TestDocumentedSQLRefusesOldEpochs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## SQL\n")
+	_, section, _ := strings.Cut(string(page), "\n### SQL\n")
 	_, block, _ := strings.Cut(section, "```\n")
 	block, _, _ = strings.Cut(block, "```")
 	var statements []string

@@ -18,7 +18,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/resolve"
 )
 
 // The defaults of nats.go are too slow for us: it notices a frozen server after four to six minutes,
@@ -213,6 +212,8 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 	switch {
 	case c.access.Embedded && cred.OtherCookie(err): // the TLS error is long, and does not name the cause
 		return nil, fmt.Errorf("%w: %s has another cookie, or belongs to another cluster", ErrRefused, addr)
+	case NoGreeting(err) && !c.access.Embedded && !c.access.TLSFirst && c.opts.RefusedFor > 0: // a node logs this while it waits
+		return nil, fmt.Errorf("%w: %s: %w (%s)", ErrUnreachable, addr, err, TLSFirstHint)
 	case Refuses(err):
 		return nil, fmt.Errorf("%w: %s: %w", ErrRefused, addr, err)
 	case err != nil:
@@ -259,7 +260,7 @@ func (f dialFunc) Dial(network, addr string) (net.Conn, error) { return f(networ
 func (c *Conn) dialTCP(_, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, connectMax)
 	defer cancel()
-	conn, err := resolve.Dial(ctx, addr)
+	conn, err := dialThrough(ctx, c.access.Proxy, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,15 @@ import (
 
 const greetingMax = 16 << 10 // bytes
 
+// TLSFirstHint is the advice for an external server that sends no greeting.
+const TLSFirstHint = "if the NATS server has handshake_first, add --tlsfirst"
+
+// NoGreeting reports whether a server has accepted the connection, and then stayed silent or hung up.
+func NoGreeting(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return errors.Is(err, io.EOF) || op != nil && op.Op == "read"
+}
+
 // greetedConn hides the addresses in a server's greeting from nats.go. The greeting comes before TLS. So a stranger
 // at a dead voter's address could name many silent addresses, and delay each reconnect beyond the lease.
 type greetedConn struct {

@@ -23,12 +23,14 @@ type Access struct {
 	Server      string // URLs, separated by commas; a URL may have USER:PASSWORD@ or TOKEN@
 	JetStream   string // prefix of the JetStream API, "$JS.D.API" for the domain D; empty: "$JS.API"
 	InboxPrefix string // prefix of the subjects for replies; empty: "_INBOX"
+	Proxy       string // URL of a SOCKS5 proxy; empty: none. Package bus uses it, Options does not
 
-	// Set at most one kind of login.
+	// Set at most one kind of login, unless SeveralLogins is true.
 	Creds          string // file with the token and the key of a user
 	NKey           string // file with the seed of a user's key
 	User, Password string
 	Token          string
+	SeveralLogins  bool // send a user or a token beside Creds or NKey, as a server with an auth callout may want
 
 	CA        string // file with the CA of the servers' certificates; empty: the CAs of the system
 	Cert, Key string // files with the client's certificate and its key
@@ -109,6 +111,9 @@ func (a Access) Checked() (Access, error) {
 	if a.Server != "" && len(urls) == 0 {
 		return a, fmt.Errorf("%w: no server URL", ErrURL)
 	}
+	if u, err := url.Parse(a.Proxy); a.Proxy != "" && (err != nil || u.Scheme != "socks5" && u.Scheme != "socks5h") {
+		return a, fmt.Errorf("%w of the proxy: expected socks5://HOST:PORT", ErrURL)
+	}
 	if password, ok := login.Password(); ok {
 		a.User, a.Password = login.Username(), password
 	} else if login != nil {
@@ -123,7 +128,7 @@ func (a Access) Checked() (Access, error) {
 func (a Access) checkLogin() error {
 	logins := slices.DeleteFunc([]string{a.Creds, a.NKey, a.User, a.Token}, func(s string) bool { return s == "" })
 	switch {
-	case len(logins) > 1:
+	case len(logins) > 1 && !a.SeveralLogins:
 		return errors.New("give only one of these: a credentials file, an nkey, user and password, or a token")
 	case (a.Cert == "") != (a.Key == ""):
 		return errors.New("give both the certificate and its key, or neither")
@@ -175,9 +180,11 @@ func (a Access) Options(name string) ([]nats.Option, error) {
 			return nil, fmt.Errorf("%w: nkey file %s: %w", ErrAccess, a.NKey, err)
 		}
 		opts = append(opts, o)
-	case a.User != "":
+	}
+	if a.User != "" {
 		opts = append(opts, nats.UserInfo(a.User, a.Password))
-	case a.Token != "":
+	}
+	if a.Token != "" {
 		opts = append(opts, nats.Token(a.Token))
 	}
 	if a.Embedded { // must be first: the other TLS options extend this one

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +16,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/spf13/cobra"
-	"github.com/synadia-io/orbit.go/natscontext"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -118,7 +115,7 @@ type client struct {
 	svc           service.Client
 	nc            *nats.Conn
 	close         func()
-	conn          *bus.Conn              // nil if the command uses a context of the nats CLI
+	conn          *bus.Conn
 	authority     *cred.CurrentAuthority // set only if the command has logged in to a voter with the cookie
 	cookieKeys    *cred.Authority        // set if the command has the cookie, also with an external NATS
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
@@ -168,27 +165,24 @@ type derivedKeys struct {
 	err          error
 }
 
-// connect finds the servers in the first of these: --server, --context, $NATS_URL, the URL in the directory of
-// --creds, the nodes on this machine.
+// connect uses the servers of readLogin, or else the nodes on this machine.
 func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	local, localURLs, err := t.findNodes()
 	var keys derivedKeys
-	if !t.login.HasLogin() && (t.server != "" || t.context == "") {
+	if !t.login.HasLogin() {
 		keys.cookie, keys.next, keys.err = t.cookie.authorities(t.cluster)
 	}
 	c := &client{target: t, apiPrefix: t.login.JetStream, local: local}
 	defer waitsFor(ctx, step{text: t.connectingText(local)})()
 	began := time.Now()
-	if (t.server != "" || t.context == "") && anyResolves(ctx, cmp.Or(t.namedServer(), strings.Join(localURLs, ","))) {
+	if t.login.Proxy == "" && anyResolves(ctx, cmp.Or(t.login.Server, strings.Join(localURLs, ","))) {
 		began = time.Now() // a slow DNS must not use up the time
 	}
 	ctx, cancel := context.WithDeadline(ctx, began.Add(reachMax))
 	defer cancel()
 	switch {
-	case t.server == "" && t.context != "":
-		err = c.dialContext()
-	case t.namedServer() != "":
-		err = c.dialServers(ctx, t.login.At(t.namedServer()), keys, user)
+	case t.login.Server != "":
+		err = c.dialServers(ctx, t.login, keys, user)
 	case err == nil:
 		err = c.dialLocal(ctx, localURLs, keys, user)
 	}
@@ -213,22 +207,21 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	return c, nil
 }
 
-// connectingText completes "waiting for" while the command connects. It leaves out the logins that URLs may contain.
+// connectingText completes "waiting for" while the command connects.
 func (t *target) connectingText(local []node.Name) string {
 	to := status.Join(local, " or ") + " on this machine. The node may be frozen or still starting"
-	if t.server == "" && t.context != "" {
-		to = "the server of nats context " + t.context + ". Check that it runs"
-	} else if t.namedServer() != "" {
-		to = loginInURL.ReplaceAllString(t.namedServer(), "") + ". Check the address, and that a node runs there"
+	if t.login.Server != "" {
+		to = t.login.Server + ". Check the address, and that a node runs there"
 	}
 	return "a connection to " + to + ". To use another node, add --server URL"
 }
 
-var loginInURL = regexp.MustCompile(`[^/,]*@`)
-
-// namedServer returns the URLs that the user has named, separated by commas. The user may
-// also separate URLs with spaces.
+// namedServer returns the URLs that the user has named, separated by commas. They may contain logins. Those of
+// --context and --creds are known only after readLogin.
 func (t *target) namedServer() string {
+	if t.context != "" {
+		return t.login.Server
+	}
 	return strings.ReplaceAll(cmp.Or(t.server, os.Getenv("NATS_URL"), t.login.Server), " ", ",")
 }
 
@@ -238,8 +231,8 @@ func anyResolves(ctx context.Context, urls string) bool {
 	defer cancel()
 	var asking sync.WaitGroup
 	var found atomic.Bool
-	for text := range strings.SplitSeq(loginInURL.ReplaceAllString(urls, ""), ",") {
-		if u, err := url.Parse("//" + text[strings.LastIndex(text, "/")+1:]); err == nil {
+	for text := range strings.SplitSeq(urls, ",") {
+		if u, err := url.Parse(text); err == nil {
 			asking.Go(func() {
 				if _, err := resolve.Host(ctx, u.Hostname()); err == nil {
 					found.Store(true)
@@ -326,19 +319,17 @@ func (c *client) dialLocal(ctx context.Context, urls []string, keys derivedKeys,
 // dialServers connects with the given login. If no login is set, it tries the cookie, and then connects
 // anonymously.
 func (c *client) dialServers(ctx context.Context, a cred.Access, keys derivedKeys, user cred.User) error {
-	a, err := a.Checked()
-	if err != nil {
-		return c.dialError(err)
-	}
 	o := bus.Options{Name: clientName, OnRefused: c.refused}
 	if a.HasLogin() {
 		return c.dialError(c.use(bus.Dial(ctx, a, o)))
 	}
 	cookie, next, err := keys.cookie, keys.next, keys.err
 	switch {
-	case errors.Is(err, os.ErrNotExist) && c.namedServer() != "":
+	case errors.Is(err, os.ErrNotExist) && c.login.Server != "":
 		c.warn("no cookie and no --creds: connecting without credentials", "")
 		return c.dialError(c.use(bus.Dial(ctx, a, o)))
+	case err != nil && c.context != "" && c.use(bus.Dial(ctx, a, o)) == nil: // the server of a context may need no login
+		return nil
 	case err != nil:
 		return err
 	case next != nil: // during a rotation the servers may have either cookie
@@ -369,8 +360,12 @@ func (c *client) use(conn *bus.Conn, err error) error {
 // dialWithCookie finds out whether the servers are built in or external, and which cookie they
 // accept. The next cookie may be nil. The second result is the login of the last attempt.
 func dialWithCookie(ctx context.Context, a cred.Access, user cred.User, cookie, next *cred.Authority, o bus.Options) (*bus.Conn, cred.Access, error) {
-	a.Embedded = a.CA == "" && a.Cert == "" // the voters' servers need no TLS files
-	for {
+	// The voters' servers need no TLS files, greet before the TLS handshake, and have no websockets.
+	a.Embedded = a.CA == "" && a.Cert == "" && !a.TLSFirst && !strings.Contains(a.Server, "ws://") && !strings.Contains(a.Server, "wss://")
+	for inbox := a.InboxPrefix; ; {
+		if a.InboxPrefix = inbox; a.Embedded {
+			a.InboxPrefix = "" // the cookie's users have only the usual one there
+		}
 		if !a.Embedded && user == cred.Holder {
 			user = cred.Cluster // external servers know only this user
 		}
@@ -395,29 +390,10 @@ func (t *target) dialError(err error) error {
 		return usage("", "%w", err)
 	case errors.Is(err, bus.ErrRefused):
 		return t.refusedError(err)
+	case bus.NoGreeting(err) && t.login.Server != "" && !t.login.Embedded && !t.login.TLSFirst:
+		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the address, and that the server is not frozen; " + bus.TLSFirstHint}
+	case t.server == "" && t.context != "":
+		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + t.context}
 	}
 	return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check that a node runs, or give --server URL"}
-}
-
-// dialContext connects with the library of the nats CLI, which also supports proxies. Flags override
-// the context.
-func (c *client) dialContext() error {
-	settings, path, badContext := loadContext(c.context)
-	opts, badFlags := c.login.Options(clientName)
-	if err := cmp.Or(badContext, badFlags); err != nil {
-		return usage("--context "+c.context, "%w", err)
-	}
-	gaveUp := func(nc *nats.Conn) { c.refused(fmt.Errorf("%w: %w", bus.ErrRefused, nc.LastError()), time.Time{}) }
-	quiet := func(*nats.Conn, *nats.Subscription, error) {}
-	nc, _, err := natscontext.Connect(path, append(opts, nats.Timeout(reachMax), nats.ClosedHandler(gaveUp), nats.ErrorHandler(quiet))...)
-	switch _, network := errors.AsType[net.Error](err); {
-	case bus.Refuses(err):
-		return c.refusedError(err)
-	case network, errors.Is(err, nats.ErrNoServers), errors.Is(err, nats.ErrTimeout):
-		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + c.context}
-	case err != nil:
-		return usage("--context "+c.context, "%w", err)
-	}
-	c.nc, c.close, c.apiPrefix = nc, nc.Close, withContext(c.login, settings).JetStream
-	return nil
 }

@@ -81,6 +81,7 @@ If the cluster uses an external NATS:
 	fs.Var(&f.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
 	fs.StringVar(&f.server, "server", "", "NATS `URL` (default $NATS_URL, else the nodes on this machine)")
 	fs.StringVar(&f.files.CA, "tlsca", "", "`FILE` with the CA of an external server's certificate")
+	f.bindTransport(fs)
 	fs.StringVar(&f.domain, "js-domain", "", "with --stanza: JetStream `DOMAIN` of the bucket")
 	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &f.cookie.File)
@@ -202,7 +203,7 @@ func (f *credsCommand) saveContext(path, dir string) error {
 	if err != nil {
 		return err
 	}
-	s := natscontext.Settings{Description: madeByRegent + f.cluster, URL: a.Server}
+	s := natscontext.Settings{Description: madeByRegent + f.cluster, URL: a.Server, TLSFirst: f.files.TLSFirst}
 	s.Creds, s.NKey, s.CA, s.Cert, s.Key = a.Creds, a.NKey, cmp.Or(f.files.CA, a.CA), a.Cert, a.Key
 	switch {
 	case f.system:

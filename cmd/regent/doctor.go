@@ -11,8 +11,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
@@ -353,7 +355,11 @@ func (f *doctorFlags) checkStore(ctx context.Context, c *client, doc *status.Doc
 func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.Check {
 	app := client{target: &target{loginFlags: loginFlags{context: f.appContext}}}
 	if f.appContext != "" {
-		if err := app.dialContext(); err != nil {
+		var err error
+		if app.login, err = app.settings(nats.DefaultURL); err == nil { // never the cookie: that is the login of the nodes
+			err = app.dialError(app.use(bus.Dial(ctx, app.login, bus.Options{Name: clientName, Once: true})))
+		}
+		if err != nil {
 			return failedCheck("accounts", fmt.Errorf("the login of the app: %w", err), "")
 		}
 		defer app.close()

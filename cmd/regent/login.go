@@ -7,9 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/nats-io/nats.go"
 	"github.com/spf13/pflag"
-	"github.com/synadia-io/orbit.go/natscontext"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
@@ -30,49 +31,51 @@ func (f *loginFlags) bind(fs *pflag.FlagSet, defaultLogin string) {
 	fs.StringVar(&f.files.Cert, "tlscert", "", "`FILE` with the client certificate for the NATS servers")
 	fs.StringVar(&f.files.Key, "tlskey", "", "`FILE` with the key of the client certificate")
 	fs.StringVar(&f.domain, "js-domain", "", "JetStream `DOMAIN` on the NATS servers")
+	f.bindTransport(fs)
 }
 
-// fromFlags reads and checks the files that the flags name. The result has servers only if --creds
-// is a directory.
-func (f *loginFlags) fromFlags() (cred.Access, error) {
+// bindTransport adds the flags that "regent cookie creds" has too.
+func (f *loginFlags) bindTransport(fs *pflag.FlagSet) {
+	fs.BoolVar(&f.files.TLSFirst, "tlsfirst", false, "begin with the TLS handshake, for NATS servers with handshake_first")
+	fs.StringVar(&f.files.InboxPrefix, "inbox-prefix", "", "`PREFIX` of the subjects for replies (default _INBOX)")
+}
+
+// settings returns the checked settings for every connection of a node, of "regent run" and of a command. As in the
+// nats CLI, each flag replaces only its own setting of the context. The servers are the first of these: --server,
+// those of the context, fallback, those in the directory of --creds.
+func (f *loginFlags) settings(fallback string) (cred.Access, error) {
 	a, err := f.files.WithDir()
 	if err != nil {
 		return a, fmt.Errorf("--creds: %w", err)
 	}
-	a.JetStream = cmp.Or(domainPrefix(f.domain), a.JetStream)
-	return a.Checked()
+	a.Server, a.JetStream = cmp.Or(fallback, a.Server), cmp.Or(domainPrefix(f.domain), a.JetStream)
+	if f.context != "" {
+		if a, err = withContext(a, f.context, a.HasLogin() || strings.Contains(f.server, "@")); err != nil {
+			return a, fmt.Errorf("--context %s: %w", f.context, err)
+		}
+	}
+	if strings.ContainsAny(a.InboxPrefix, "*> \t\r\n") || a.InboxPrefix != "" && slices.Contains(strings.Split(a.InboxPrefix, "."), "") {
+		return a, fmt.Errorf("invalid inbox prefix %q: expected a subject without wildcards, such as _INBOX_regent", a.InboxPrefix)
+	}
+	return a.At(strings.Split(cmp.Or(f.server, a.Server), " ")...).Checked()
 }
 
-// withContext fills in the settings that no flag has set, from a context of the nats CLI.
-func withContext(a cred.Access, s natscontext.Settings) cred.Access {
-	a.Server, a.InboxPrefix, a.TLSFirst = s.URL, s.InboxPrefix, s.TLSFirst
-	a.JetStream = cmp.Or(a.JetStream, domainPrefix(s.JSDomain), s.JSAPIPrefix)
-	a.CA = cmp.Or(a.CA, s.CA)
-	if a.Cert == "" {
-		a.Cert, a.Key = s.Cert, s.Key
-	}
-	if !a.HasLogin() {
-		a.Creds, a.NKey, a.User, a.Password, a.Token = s.Creds, s.NKey, s.User, s.Password, s.Token
-	}
-	return a
-}
-
-// readLogin reads the login of a command from the flags and the context. If the login has a role, that
-// role must allow the command.
+// readLogin sets the login of a command. If the login has a role, that role must allow the command.
 func (t *target) readLogin() (err error) {
-	if t.login, err = t.fromFlags(); err != nil {
+	fallback := os.Getenv("NATS_URL")
+	if t.context != "" {
+		fallback = cmp.Or(fallback, nats.DefaultURL)
+	}
+	if t.login, err = t.settings(fallback); errors.Is(err, cred.ErrURL) && t.context == "" {
+		return t.dialError(err)
+	} else if err != nil {
 		return usage("", "%w", err)
 	}
-	login := t.login
-	if t.context != "" {
-		s, _, _ := loadContext(t.context) // dialContext reports the error
-		login = withContext(login, s)
-	}
-	who, key, hasRole := cred.ReadRole(login)
+	who, key, hasRole := cred.ReadRole(t.login)
 	if !hasRole {
 		return nil
 	}
-	t.who, t.key, t.isNKey = who, key, login.NKey != ""
+	t.who, t.key, t.isNKey = who, key, t.login.NKey != ""
 	t.login.JetStream = domainPrefix(cmp.Or(t.domain, cred.RoleDomain))
 	if !t.command.Flags().Changed("cluster") {
 		t.cluster = cmp.Or(who.Cluster, t.cluster)
@@ -82,26 +85,15 @@ func (t *target) readLogin() (err error) {
 
 // forNode returns the external NATS of a node. The result is zero if the flags name none.
 func (f *loginFlags) forNode() (cred.Access, error) {
-	a, err := f.fromFlags()
-	a.Embedded = false // a node treats all servers that the flags name as external
-	switch {
-	case f.server != "" && f.context != "":
-		return a, errors.New("--server and --context exclude each other")
-	case f.server == "" && f.context == "" && *f != loginFlags{}:
-		return a, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey and --js-domain are for an external NATS: name it with --server or --context")
-	case err != nil || f.context == "":
-		return a.At(f.server), err
+	if f.server == "" && f.context == "" && *f != (loginFlags{}) {
+		return cred.Access{}, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey, --tlsfirst, --inbox-prefix and --js-domain are for an external NATS: name it with --server or --context")
 	}
-	s, _, err := loadContext(f.context)
-	switch {
-	case err != nil:
-		return a, fmt.Errorf("--context %s: %w", f.context, err)
-	case s.URL == "":
-		return a, fmt.Errorf("--context %s: the context has no URL", f.context)
-	case cmp.Or(s.SocksProxy, s.NSCLookup, s.UserJwt, s.WinCertStoreType) != "":
-		return a, fmt.Errorf("--context %s: socks_proxy, nsc, user_jwt and windows_cert_store in a context can't be used here. Use --server and --creds", f.context)
+	a, err := f.settings("") // a node never guesses where its store is
+	a.Embedded = false       // a node treats all servers that the flags name as external
+	if err == nil && f.context != "" && a.Server == "" {
+		err = fmt.Errorf("--context %s: the context has no URL. Add --server", f.context)
 	}
-	return withContext(a, s).Checked()
+	return a, err
 }
 
 func domainPrefix(domain string) string {
@@ -251,7 +243,8 @@ func cookieError(err error) error {
 	e := &ExitError{Code: exitUsage, Err: err}
 	switch {
 	case errors.Is(err, cred.ErrCookieReadable):
-		e.Hint = "run chmod 0400 on this file. Could somebody else read it? Then replace the cookie on all machines: regent cookie rotate"
+		e.Hint = "run chmod 0400 on this file. If it is a mounted secret, mount it with mode 0400, or with 0440 and a group that only this user has. " +
+			"Could somebody else read it? Then replace the cookie on all machines: regent cookie rotate"
 	case errors.Is(err, cred.ErrCookieWeak):
 		e.Hint = "for a new cluster, remove this cookie and run: regent cookie init. If a cluster uses it, start the nodes with --insecure-cookie, then replace it: regent cookie rotate"
 	}

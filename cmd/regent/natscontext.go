@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/synadia-io/orbit.go/natscontext"
@@ -31,9 +33,10 @@ func contextPath(name string) (string, error) {
 	return filepath.Abs(filepath.Join(config, "nats", "context", name+".json"))
 }
 
-// loadContext reads a context like the nats CLI does. The name may be an absolute path.
+// loadContext reads a context like the nats CLI does. The name may be an absolute path, or that of a .json file.
 func loadContext(name string) (s natscontext.Settings, path string, err error) {
-	if path = name; !filepath.IsAbs(name) {
+	path = name
+	if _, noFile := os.Stat(path); !filepath.IsAbs(path) && (noFile != nil || filepath.Ext(path) != ".json") {
 		if path, err = contextPath(name); err != nil {
 			return s, "", err
 		}
@@ -48,11 +51,42 @@ func loadContext(name string) (s natscontext.Settings, path string, err error) {
 	s.Creds = os.ExpandEnv(s.Creds)
 	home, noHome := os.UserHomeDir()
 	for _, file := range []*string{&s.Creds, &s.NKey, &s.CA, &s.Cert, &s.Key} {
+		*file = strings.TrimPrefix(*file, "file://")
 		if rest, ok := strings.CutPrefix(*file, "~/"); ok {
 			*file, err = filepath.Join(home, rest), noHome
 		}
 	}
 	return s, path, err
+}
+
+// secretElsewhere matches the references that only the nats CLI can resolve.
+var secretElsewhere = regexp.MustCompile(`^((nsc|op|env|file)://|data:)`)
+
+// withContext fills in the settings that no flag has set. It takes the context's login unless hasLogin is true.
+func withContext(a cred.Access, name string, hasLogin bool) (cred.Access, error) {
+	s, _, err := loadContext(name)
+	if err != nil {
+		return a, err
+	}
+	a.Server, a.Proxy, a.SeveralLogins = cmp.Or(s.URL, a.Server), s.SocksProxy, true
+	a.InboxPrefix, a.TLSFirst = cmp.Or(a.InboxPrefix, s.InboxPrefix), a.TLSFirst || s.TLSFirst
+	a.CA, a.JetStream = cmp.Or(a.CA, s.CA), cmp.Or(a.JetStream, domainPrefix(s.JSDomain), s.JSAPIPrefix)
+	if a.Cert == "" {
+		if a.Cert, a.Key = s.Cert, cmp.Or(a.Key, s.Key); s.WinCertStoreType != "" {
+			return a, errors.New("regent can't use windows_cert_store. Add --tlscert FILE and --tlskey FILE")
+		}
+	}
+	if hasLogin {
+		return a, nil
+	}
+	if a.User, a.Password, a.Token = s.User, s.Password, s.Token; s.User == "" {
+		a.Creds, a.NKey = s.Creds, s.NKey
+	}
+	if cmp.Or(s.NSCLookup, s.UserJwt) != "" && cmp.Or(a.User, a.Creds, a.NKey) == "" ||
+		slices.ContainsFunc([]string{a.Creds, a.NKey, a.Password, a.Token}, secretElsewhere.MatchString) {
+		return a, errors.New("regent can't use a login from nsc, user_jwt, env://, op:// or data:. Save the login as a file, and add --creds FILE")
+	}
+	return a, nil
 }
 
 var errNoContext = errors.New("no such context")

@@ -63,8 +63,8 @@ func (t *target) refusedError(err error) error {
 	switch {
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		e.Hint = "this server does not use TLS. Your login was not sent. Name a server with TLS: --server tls://HOST:4222"
-		if t.login.Server != "" {
-			e.Hint += "; the login was made for " + t.login.Server
+		if dir, _ := t.files.WithDir(); dir.Server != "" {
+			e.Hint += "; the login was made for " + dir.Server
 		}
 	case cred.ForeignCertificate(err) && (t.isNKey || t.who.Role == ""):
 		e.Hint = "name the CA of the server's certificate with --tlsca FILE, and use a host name that the certificate has"
@@ -77,7 +77,7 @@ func (t *target) refusedError(err error) error {
 		e.Hint = "this server does not accept the key of this login. Check --server"
 	case t.who.Role != "":
 		e.Hint = "the login was revoked or has expired, or it belongs to another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
-	case t.context != "":
+	case t.context != "" && t.login.HasLogin():
 		e.Hint = "check the credentials of nats context " + t.context
 	default:
 		e.Hint = "use this cluster's cookie (--cookie-file, REGENT_COOKIE_FILE) or credentials (--creds, --nkey, --context); compare with: regent cookie show"

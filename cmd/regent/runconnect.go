@@ -34,15 +34,11 @@ type runStore struct {
 // connectForRun connects as other commands do. A later failure that no retry can fix ends ctx.
 func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFunc, loginChanged func()) (*runStore, error) {
 	stopVoter := func() {}
-	var err error
-	switch {
-	case len(f.peers) > 0:
-		stopVoter, err = f.joinPeers(ctx, fail)
-	case f.context != "":
-		err = f.expandContext()
-	}
-	if err != nil {
-		return nil, err
+	if len(f.peers) > 0 {
+		var err error
+		if stopVoter, err = f.joinPeers(ctx, fail); err != nil {
+			return nil, err
+		}
 	}
 	f.quiet = true // it is normal here to have no cookie
 	notice := time.AfterFunc(noticeAfter, func() {
@@ -53,7 +49,7 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		stopVoter()
 		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {
 			e.Hint = "name a NATS with --server URL, or three machines with --peers HOST1,HOST2,HOST3. Or " + e.Hint
-		} else if ok && e.Code == exitNoCluster {
+		} else if ok && e.Code == exitNoCluster && !bus.NoGreeting(e.Err) {
 			e.Hint = "check the address, and that a NATS server runs there"
 		}
 		return nil, err
@@ -77,20 +73,6 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		s.lookForSecondCluster(ctx, fail)
 	}
 	return s, nil
-}
-
-// expandContext replaces --context by its settings. The warden needs them too, and a candidate reconnects for ever.
-func (f *runFlags) expandContext() error {
-	server := f.server
-	f.server = ""
-	login, err := f.forNode()
-	if err != nil {
-		return err
-	}
-	if f.files, f.server, f.context = login, server, ""; f.server == "" {
-		f.server = login.Server
-	}
-	return nil
 }
 
 func (s *runStore) defaultLease() time.Duration {

@@ -57,6 +57,7 @@ var libraries = map[string][]string{
 	"github.com/spf13/...":                     {"cmd/regent"},
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
+	"golang.org/x/net/proxy":                   {"bus"},
 	"golang.org/x/sys/unix":                    {"manager/run/...", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
 

@@ -163,8 +163,15 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if newCookie != "" {
 		f.Logger.Info("made a new cookie, because there was none. All nodes of a cluster need the same cookie", "file", newCookie)
 	}
+	if flaw := f.Cookie.Flaw(); flaw != "" { // only --insecure-cookie lets such a cookie pass
+		f.Logger.Warn("the cookie has "+flaw+", which counts as a part of it", "hint", "all nodes need exactly the same cookie. Compare with: regent cookie show")
+	}
 	for _, w := range f.Config.Warnings {
-		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
+		args := []any{"at", w.Position.String(), "warning", w.Message}
+		if w.Hint != "" {
+			args = append(args, "hint", w.Hint)
+		}
+		f.Logger.Warn("configuration", args...)
 	}
 	if pid := f.nodeFile().Twin(); pid != 0 && f.NATS.Server == "" { // with other ports in its files, the node would never meet its twin
 		return &ExitError{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", manager.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
@@ -153,10 +152,18 @@ func TestServerWithHandshakeFirstGetsItsFlagNamed(t *testing.T) {
 func TestContextWithoutLoginReachesVoters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
-	clients := w.Configure("cluster.yaml", "", "node1@lxw")
+	clients := w.Configure("cluster.yaml", strings.Replace(w.config, "hosts: {lxw: 127.0.0.1}\n", "", 1), "node1@lxw")
 	w.node("node1")
-	w.Until("a quorum", clients["node1@lxw"], func(d status.Document) bool { return d.Quorum.OK })
 	w.context("c", fmt.Sprintf(`{"url":%q, "inbox_prefix":"_in"}`, clients["node1@lxw"]))
-	w.must("status", "--context", "c")
+	w.waitSessions(w.names, "--context", "c")
 	w.Must("run", "job", "--once", "--lease", "3s", "--context", "c", "--", "true")
+}
+
+func TestNodeLogsTheFlawOfItsCookieAndTheHintsOfWarnings(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "sync: {optional: [node2@lxw]}\n", "node1", "node2")
+	w.Write("cookie", `"`+rig.HostCookie+`"`)
+	n := w.node("node1", "--insecure-cookie", "--server", port.Addrs(t, 1)[0])
+	n.Says("the cookie has quotes around it")
+	n.Says("the list has no effect", `hint="give a timeout, or infinity"`)
 }

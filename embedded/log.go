@@ -150,21 +150,13 @@ func (l *serverLog) conn(level slog.Level, addr, from string, p natsd.Problem) {
 
 // refusalOf returns "" if the problem is no refusal.
 func refusalOf(p natsd.Problem) RefusalCause {
-	switch p.Kind {
-	case natsd.Handshake: // crypto/tls has no type for a missing certificate
-		if strings.Contains(p.Text, "certificate") || strings.Contains(p.Text, "does not look like a TLS") {
-			return RefusedCertificate
-		}
-	case natsd.Publish, natsd.Subscription:
-		return RefusedSubject
-	case natsd.Login:
-		return RefusedLogin
-	case natsd.Full:
-		return RefusedFull
-	case natsd.Filtered:
-		return RefusedMessage
+	if p.Kind == natsd.Handshake && !strings.Contains(p.Text, "certificate") && !strings.Contains(p.Text, "does not look like a TLS") {
+		return "" // crypto/tls has no type for a missing certificate
 	}
-	return ""
+	return map[natsd.ProblemKind]RefusalCause{
+		natsd.Handshake: RefusedCertificate, natsd.Publish: RefusedSubject, natsd.Subscription: RefusedSubject,
+		natsd.Login: RefusedLogin, natsd.Full: RefusedFull, natsd.Filtered: RefusedMessage,
+	}[p.Kind]
 }
 
 // limited logs a line, unless there were too many with this key.

@@ -15,7 +15,9 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -166,13 +168,10 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 		return ErrNotRunning
 	}
 	err := n.agent.Call(ctx, c)
-	switch {
-	case errors.Is(err, agent.ErrEnded):
-		return ErrNotRunning
-	case errors.Is(err, machine.RefuseNoVerb):
+	if errors.Is(err, machine.RefuseNoVerb) {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	return err
+	return orNotRunning(err)
 }
 
 // View returns what this node knows, without asking the store or other nodes. The result is at most
@@ -300,17 +299,17 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 	if !n.running.Load() {
 		return Applied{}, ErrNotRunning
 	}
-	stored := n.store.specification(ctx)
+	stored := n.store.Specification(ctx)
 	if stored == nil { // for example, the store is electing a leader
 		stored = &policy.SpecRecord{Voters: n.plan.spec.Voters, Specs: n.View().Specs}
 	}
-	if now := n.roster.get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
+	if now := n.roster.Get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
 		return Applied{}, &machine.Refusal{Kind: machine.RefuseVoters, Reason: fmt.Sprintf(
 			"the running nodes have the voters %v, but the new configuration has %v. Write the present voters into servers, and try again. "+
 				"Only if the voters should change, run first: %s", now, listed, voters.Command(listed))}
 	}
 	for _, s := range specs {
-		if conflict := n.store.singletonConflict(s.App); conflict != "" {
+		if conflict := n.store.SingletonConflict(s.App); conflict != "" {
 			return Applied{}, &machine.Refusal{Kind: machine.RefuseInUse, Reason: conflict}
 		}
 	}
@@ -339,7 +338,7 @@ func (n *Node) PlanReload(c *Config) ([]Change, error) {
 	if !n.running.Load() {
 		return nil, ErrNotRunning
 	}
-	plan, err := n.reloader.plan(c)
+	plan, err := n.reloader.Plan(c)
 	return plan.Changes, err
 }
 
@@ -353,14 +352,23 @@ func (n *Node) Reload(ctx context.Context, c *Config) ([]Change, error) {
 	if !n.running.Load() {
 		return nil, ErrNotRunning
 	}
-	return n.reloader.reload(ctx, c, nil)
+	changes, err := n.reloader.Reload(ctx, c, nil)
+	return changes, orNotRunning(err)
 }
 
 func (n *Node) serveReload(ctx context.Context, plan string) (service.ReloadReply, error) {
 	if !n.running.Load() {
 		return service.ReloadReply{}, ErrNotRunning
 	}
-	return n.reloader.serve(ctx, plan)
+	reply, err := n.reloader.Serve(ctx, plan)
+	return reply, orNotRunning(err)
+}
+
+func orNotRunning(err error) error {
+	if errors.Is(err, agent.ErrEnded) {
+		return ErrNotRunning
+	}
+	return err
 }
 
 // describeSpecDiff says how the cluster's specification differs from this node's.
@@ -375,12 +383,24 @@ func describeSpecDiff(theirs, ours *policy.SpecRecord) string {
 	return ": " + strings.Join(texts, "; ")
 }
 
+// Errors about replacing the cookie. The first three are RefusalKinds, so that clients can recognize
+// them in a reply.
+var (
+	ErrNoCookie      error = keys.ErrNoCookie      // from ChangeCookies
+	ErrCookieStep    error = keys.ErrCookieStep    // from ChangeCookies: a step was skipped
+	ErrCookieKey     error = keys.ErrCookieKey     // from ChangeCookies
+	ErrCookieDropped       = keys.ErrCookieDropped // the node was started with an old cookie
+)
+
+// CookieState has the fingerprints of the cookies that a node uses and accepts.
+type CookieState = access.Cookies
+
 // CookieState returns which cookies the node uses and accepts.
 func (n *Node) CookieState() (CookieState, error) {
 	if !n.running.Load() {
 		return CookieState{}, ErrNotRunning
 	}
-	return n.cookies.current(), nil
+	return n.cookies.Current(), nil
 }
 
 // ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
@@ -393,9 +413,9 @@ func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState
 	if !n.running.Load() {
 		return CookieState{}, ErrNotRunning
 	}
-	return n.cookies.change(ctx, want, cookieUsers{
-		conn: n.conn, server: n.seat.server.Load, store: n.store, apps: n.appLogins,
-		renewWarden: n.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
+	return n.cookies.Change(ctx, want, keys.Users{
+		Conn: n.conn, Server: n.server.Load, Store: n.store, Apps: n.appLogins,
+		RenewWarden: n.guard.Warden.Renew, OutageMax: n.plan.lease.KVOutage,
 	})
 }
 

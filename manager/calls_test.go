@@ -8,6 +8,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
+const self = "node1@lxw"
+
 const manyApps = `
 distributed:
   - {app: b, timeout: infinity, nodes: [node1@lxw, [node3@lxw, node2@lxw]]}

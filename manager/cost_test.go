@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/run/warden"
 	"github.com/regent/regent/policy/proof"
 	"github.com/regent/regent/tests/port"
@@ -154,9 +155,9 @@ func (c *costCluster) awaitApps(n *costNode) {
 }
 
 // warden returns the part of a node's warden that talks to the store.
-func (c *costCluster) warden(n *costNode) *certifier {
+func (c *costCluster) warden(n *costNode) *guard.Certifier {
 	watched := warden.Node{NodeRun: proof.NodeRun{Node: n.Name(), Process: n.id, TTL: n.plan.lease.TTL}, Cluster: n.opts.Cluster}
-	w := dialCertifier(c.t.Context(), watched, c.access(c.server.Link()), n.log)
-	<-w.conn.Connected
+	w := guard.DialCertifier(c.t.Context(), watched, c.access(c.server.Link()), n.log)
+	<-w.Conn.Connected
 	return w
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-
-	"github.com/regent/regent/policy/config"
 )
 
 // This file keeps programs working that were written before version 0.1.0.
@@ -42,16 +40,4 @@ func (o *Options) forwardDeprecated() error {
 		o.NATS = old
 	}
 	return nil
-}
-
-// overlapReporter returns run.Go.Overlap for an app, and warns if the app has "takeover: overlap".
-func (a *apps) overlapReporter(app config.App) func(error) {
-	if !app.Overlap {
-		return nil
-	}
-	a.log.Warn(config.OverlapWarning, "app", string(app.Name))
-	return func(err error) {
-		a.log.Warn("the takeover has failed, perhaps because the app asks its predecessor, which has stopped. The app starts again, as in a failover",
-			"app", string(app.Name), "err", err, "hint", "pass the state with the method HandOver: see docs/embed.md")
-	}
 }

@@ -29,7 +29,7 @@ func TestDeprecatedOptionsBecomeNATS(t *testing.T) {
 
 func TestOutputSaysWhetherALineIsFromStderr(t *testing.T) {
 	var got []bool
-	a := &apps{output: func(l Line) { got = append(got, l.Stderr) }} //lint:ignore SA1019 old programs read it
+	a := &reporter{opts: &Options{Output: func(l Line) { got = append(got, l.Stderr) }}} //lint:ignore SA1019 old programs read it
 	a.print(Line{Stream: "stdout"})
 	a.print(Line{Stream: "stderr"})
 	if got[0] || !got[1] {

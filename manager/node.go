@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -23,11 +22,20 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/apps"
+	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/manager/internal/diskid"
 	"github.com/regent/regent/manager/internal/firstrelease"
+	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
+	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/link"
+	"github.com/regent/regent/manager/internal/roster"
+	"github.com/regent/regent/manager/internal/turns"
+	"github.com/regent/regent/manager/internal/voter"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/run/applog"
+	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/manager/web"
@@ -54,33 +62,49 @@ type Node struct {
 	agent    *agent.Agent
 	metrics  *web.Metrics
 	reporter *reporter
-	roster   *roster
-	seat     *seat
 
 	connected chan struct{}
-	running   atomic.Bool          // true from when Connected is closed until Run returns
-	exit      atomic.Pointer[Exit] // set by end()
+	running   atomic.Bool                     // true from when Connected is closed until Run returns
+	exit      atomic.Pointer[Exit]            // set by end()
+	server    atomic.Pointer[embedded.Server] // set by the seat; nil: the node is not a voter
 
 	// Run sets the following fields. Other goroutines may read them once the node is connected.
-	dir       *dataDir
+	dir       *datadir.Dir
 	page      *nodePage // nil without Options.HTTP
-	apps      *apps
-	appLogins *appLogins // nil with an external NATS
-	cookies   *cookies
-	logins    *loginList
-	voters    *voterChanges // nil with an external NATS
-	conn      *connections
+	appDirs   *apps.Dirs
+	appLogs   *applog.Logs
+	runners   *apps.Runners
+	handovers *handover.Carrier
+	appLogins *keys.AppLogins // nil with an external NATS
+	cookies   *keys.Cookies
+	logins    *keys.Logins
+	roster    *roster.Roster
+	seat      *voter.Seat
+	voters    *voter.Changes // nil with an external NATS
+	conn      *link.Connections
 	bus       *bus.Bus
-	store     *store
-	guard     *guard
+	store     *link.Store
+	guard     *guard.Guard
 	procs     *processes
-	reloader  *reloader
+	reloader  *apps.Reloader
 	service   *service.Service
 	cleanups  []func() // called in reverse order
 }
 
 // ErrNotRunning is returned by calls to a node that is not connected yet or has ended.
 var ErrNotRunning = errors.New("the node is not running")
+
+// ErrNameTaken is wrapped if a running node with the same name uses this node's port.
+var ErrNameTaken = roster.ErrNameTaken
+
+// ErrState is wrapped by errors about a state file that can't be used. The node never overwrites
+// such a file: without its content, an epoch could be used twice.
+var ErrState = datadir.ErrState
+
+const (
+	externalWait    = 10 * time.Second // how long the node waits for an external NATS that may still be starting
+	handoverWaitMax = time.Second      // longest delay of a release or a start for the state that an app hands over
+)
 
 // New checks the options and makes a node. It looks host names up, but connects to no node and writes
 // no file. Errors wrap ErrOptions or ErrConfig.
@@ -100,12 +124,9 @@ func New(opts Options) (n *Node, err error) {
 	n.opts.warnIfNeverRuns(n.log)
 	n.metrics = web.NewMetrics(opts.Config.Apps, append(slices.Clone(embedded.Refusals), refusedCommand))
 	n.agent = agent.New(agent.Options{
-		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
+		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: guard.ClockID(n.id), Metrics: n.metrics, Logger: n.log,
 	})
-	n.roster = &roster{self: n.Name(), process: n.id, cluster: bus.Cluster(opts.Cluster), config: opts.Config, addresses: n.plan.addresses, log: n.log, news: make(chan struct{}, 1)}
-	n.seat = &seat{roster: n.roster, opts: &n.opts, fatal: func(err error) { n.end(exitFor(err, false)) }}
-	n.roster.server = n.seat.server.Load
-	n.reporter = &reporter{roster: n.roster, opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
+	n.reporter = &reporter{opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
 
@@ -122,7 +143,7 @@ func (n *Node) Connected() <-chan struct{} { return n.connected }
 func (n *Node) URL() string {
 	select {
 	case <-n.connected:
-		return n.seat.url(n.conn.NATS())
+		return n.conn.URL()
 	default:
 		return ""
 	}
@@ -148,18 +169,20 @@ func (n *Node) run(ctx context.Context) Exit {
 			return exitFor(err, n.plan.external)
 		}
 	}
-	c := n.machineConfig()
-	runners, cleanups := n.apps.runners, n.apps.cleanups // a reload may replace them as soon as the tasks run
-	n.reloader = &reloader{opts: n.opts, lease: n.plan.lease, agent: n.agent, log: n.log, apps: n.apps, guard: n.guard, logins: n.appLogins, roster: n.roster, authority: n.cookies.authority}
-	n.onClose(n.reloader.close)
+	configs, defs := n.runners.First() // a reload may replace them as soon as the tasks run
+	c := n.machineConfig(configs)
+	n.reloader = apps.NewReloader(apps.ReloadSettings{
+		Runners: n.runners, Defs: n.opts.definitions(), ReadConfig: n.opts.ReadConfig, Agent: n.agent, Roster: n.roster, Hidden: n.opts.Hidden, External: n.plan.external,
+	})
+	n.onClose(n.reloader.Close)
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)
 	defer context.AfterFunc(ctx, n.expectStop)()
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
-		Store: n.store, Append: n.store.appendEvents, Publish: n.bus.PublishHeartbeat, Pulse: n.bus.PublishPulse,
-		Journal: n.dir.journal, Save: n.dir.state.Save,
-		Runners: runners, Cleanups: cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.singletonConflict,
-		BeforeWrite: n.apps.handovers.BeforeWrite,
+		Store: n.store, Append: n.store.AppendEvents, Publish: n.bus.PublishHeartbeat, Pulse: n.bus.PublishPulse,
+		Journal: n.dir.Journal, Save: n.dir.State.Save,
+		Runners: defs.Runners, Cleanups: defs.Cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.SingletonConflict,
+		BeforeWrite: n.handovers.BeforeWrite,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
@@ -169,10 +192,10 @@ func (n *Node) run(ctx context.Context) Exit {
 
 // expectStop runs when the node is told to stop.
 func (n *Node) expectStop() {
-	if server := n.seat.server.Load(); server != nil {
+	if server := n.server.Load(); server != nil {
 		server.ExpectStop()
 	}
-	embedded.MarkStopping(n.dir.lock)
+	embedded.MarkStopping(n.dir.Lock)
 }
 
 // end stops the node for a reason outside the state machine. After several calls, Run returns the
@@ -181,6 +204,8 @@ func (n *Node) end(e Exit) {
 	n.exit.CompareAndSwap(nil, &e)
 	n.agent.Shutdown(e.Code)
 }
+
+func (n *Node) fail(err error) { n.end(exitFor(err, n.plan.external)) }
 
 func (n *Node) onClose(cleanup func()) { n.cleanups = append(n.cleanups, cleanup) }
 
@@ -201,76 +226,93 @@ func (n *Node) checkFirstBoot(ctx context.Context) error {
 	if _, err := os.Stat(n.opts.DataDir); err == nil {
 		return nil // openServer decides
 	}
-	keys, err := cred.Derive(n.opts.Cookie, n.opts.Cluster)
+	authority, err := cred.Derive(n.opts.Cookie, n.opts.Cluster)
 	if err != nil {
 		return err
 	}
-	n.roster.dir, n.roster.keys = n.opts.DataDir, cred.NewCurrentAuthority(keys)
-	return n.roster.open(ctx, &n.plan)
+	return n.newRoster(n.opts.DataDir, cred.NewCurrentAuthority(authority)).Open(ctx, n.plan.noVoters)
+}
+
+func (n *Node) newRoster(dir string, authority *cred.CurrentAuthority) *roster.Roster {
+	return roster.New(roster.Settings{
+		Self: n.Name(), Process: n.id, Cluster: bus.Cluster(n.opts.Cluster), Config: n.opts.Config, Addresses: n.plan.addresses, Guess: n.plan.guess,
+		Dir: dir, Keys: authority, Log: n.log, Server: n.server.Load, Listen: n.opts.Listen, ClusterListen: n.opts.ClusterListen,
+	})
 }
 
 func (n *Node) openDisk(context.Context) (err error) {
-	if n.dir, err = openDataDir(n.opts.DataDir, n.opts.Name, n.log); err != nil {
+	if n.dir, err = datadir.Open(n.opts.DataDir, n.opts.Name, n.log); errors.Is(err, private.ErrUnsafe) {
+		return fmt.Errorf("%w: %w", ErrOptions, err)
+	} else if err != nil {
 		return err
 	}
-	n.onClose(n.dir.close)
-	if err := firstrelease.MoveGroups(n.dir.path, filepath.Join(n.dir.path, groupsDir)); err != nil {
+	n.onClose(n.dir.Close)
+	if err := firstrelease.MoveGroups(n.dir.Path, filepath.Join(n.dir.Path, datadir.GroupsDir)); err != nil {
 		return err
 	}
 	// Kill leftover apps before any other step can fail: other nodes may run them by now.
-	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.opts.Name, n.log); err != nil {
+	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.Path, datadir.GroupsDir), n.opts.Name, n.log); err != nil {
 		return err
 	}
-	samehost.CleanUpEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.log)
-	if n.apps, err = openApps(&n.opts, n.dir.path, n.log); err != nil {
+	samehost.CleanUpEarlierRuns(filepath.Join(n.dir.Path, datadir.GroupsDir), n.log)
+	if n.appDirs, err = apps.OpenDirs(n.opts.definitions(), n.dir.Path); err != nil {
 		return err
 	}
-	n.onClose(n.apps.close)
-	n.apps.logs = &applog.Logs{
-		Dir: filepath.Join(n.dir.path, "logs"), Node: n.Name(), Logger: n.log, Print: n.apps.print, OnDrop: n.metrics.CountDroppedLines,
+	n.onClose(n.appDirs.Close)
+	n.appLogs = &applog.Logs{
+		Dir: filepath.Join(n.dir.Path, "logs"), Node: n.Name(), Logger: n.log, Print: n.reporter.print, OnDrop: n.metrics.CountDroppedLines,
 	}
-	n.onClose(n.apps.logs.Close)
-	return n.dir.load()
+	n.onClose(n.appLogs.Close)
+	return n.dir.Load()
 }
 
 func (n *Node) openCredentials(context.Context) (err error) {
-	if n.cookies, err = openCookies(&n.opts, n.dir.path, n.log); err != nil {
+	if n.opts.Cookie.IsZero() {
+		return fmt.Errorf("%w: %w", ErrOptions, cred.ErrCookieEmpty)
+	}
+	n.cookies, err = keys.OpenCookies(keys.CookieSettings{Cluster: n.opts.Cluster, Dir: n.dir.Path, Cookie: n.opts.Cookie, Also: n.opts.Also, ReadFiles: n.opts.Cookies, Log: n.log})
+	if err != nil {
 		return err
 	}
-	n.logins, err = openLoginList(n.dir.path, n.log, func() access.Servers {
-		return access.Servers{External: n.plan.external, Cookies: n.cookies.authority.Get().Fingerprints()}
+	n.logins, err = keys.OpenLogins(n.dir.Path, n.log, n.bucket, func() access.Servers {
+		return access.Servers{External: n.plan.external, Cookies: n.cookies.Authority.Get().Fingerprints()}
 	})
 	return err
 }
 
+// bucket is for the parts that start before the store. They use it only after the node is connected.
+func (n *Node) bucket() (*kv.Store, error) { return n.store.Bucket() }
+
 // openServer finds the voters, and starts a server if this node is one of them.
 func (n *Node) openServer(ctx context.Context) error {
+	n.roster = n.newRoster(n.dir.Path, n.cookies.Authority)
+	n.reporter.roster.Store(n.roster)
+	n.seat = voter.NewSeat(voter.SeatSettings{
+		Roster: n.roster, Server: &n.server, Cookies: n.cookies, Logins: n.logins, Clock: clock{}, Hidden: n.opts.Hidden, Fatal: n.fail,
+		Hooks: embedded.Options{Lease: n.plan.electionLease(), Apps: n.knownApps, OnRefusal: n.countRefusal, OnPeer: n.onPeer},
+	})
 	if n.plan.external {
 		return nil
 	}
-	n.roster.dir, n.roster.keys = n.dir.path, n.cookies.authority
-	if err := n.roster.open(ctx, &n.plan); err != nil {
+	if err := n.roster.Open(ctx, n.plan.noVoters); err != nil {
 		return err
 	}
 	keeping, stop := context.WithCancel(ctx)
 	var keeper sync.WaitGroup
-	keeper.Go(func() { n.roster.keepHosts(keeping) })
+	keeper.Go(func() { n.roster.KeepHosts(keeping) })
 	n.onClose(func() { stop(); keeper.Wait() })
-	if n.roster.seated() {
-		n.reporter.measureDisk(n.dir.path)
+	if n.roster.Seated() {
+		n.reporter.measureDisk(n.dir.Path)
 	}
-	n.seat.cookies, n.seat.logins = n.cookies, n.logins
-	n.seat.hooks = embedded.Options{Lease: n.plan.electionLease(), Apps: n.knownApps, OnRefusal: n.countRefusal, OnPeer: func(name string, up bool) {
-		if !up && n.running.Load() && slices.Contains(n.roster.get().Target(), node.Name(name)) { // that voter has ended or is cut off
-			n.agent.Post(machine.Disconnected{Node: node.Name(name)})
-			n.procs.lost(node.Name(name))
-		}
-	}}
-	n.onClose(func() { n.seat.stop(func() {}) })
-	if err := n.seat.apply(ctx, func() {}); !errors.Is(err, errRosterUnsaved) { // the node tries that again later
-		return err
+	n.onClose(n.seat.Close)
+	return n.seat.Start(ctx)
+}
+
+func (n *Node) onPeer(name string, up bool) {
+	if !up && n.running.Load() && slices.Contains(n.roster.Get().Target(), node.Name(name)) { // that voter has ended or is cut off
+		n.agent.Post(machine.Disconnected{Node: node.Name(name)})
+		n.procs.lost(node.Name(name))
 	}
-	return nil
 }
 
 // knownApps returns the apps of the configuration. Once the node is connected, it adds the apps
@@ -291,27 +333,24 @@ func (n *Node) countRefusal(r embedded.RefusalCause) { n.metrics.CountRefusal(st
 func (n *Node) openConnection(ctx context.Context) (err error) {
 	login := n.opts.NATS
 	if !n.plan.external {
-		login = Access{Embedded: true}.At(n.roster.urls()...)
+		login = Access{Embedded: true}.At(n.roster.URLs()...)
 	}
-	login = login.WithCookie(n.cookies.authority, cred.Cluster)
+	login = login.WithCookie(n.cookies.Authority, cred.Cluster)
 	o := kv.Options{
-		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.memory.Identity, Recreate: true,
-		OwnAccount: !n.plan.external, Voters: n.roster.replicas, APIPrefix: login.JetStream, AttemptMax: n.plan.lease.Request,
+		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.Memory.Identity, Recreate: true,
+		OwnAccount: !n.plan.external, Voters: n.roster.Replicas, APIPrefix: login.JetStream, AttemptMax: n.plan.lease.Request,
 		Warn: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
-	if n.seat.server.Load() != nil {
-		login.InProcess = n.seat
-	}
 	o.Current = func() bool {
-		server := n.seat.server.Load()
+		server := n.server.Load()
 		return server == nil || server.Ready()
 	}
-	if a := n.cookies.authority.Get(); n.plan.external { // the voters' servers check the cookie themselves
+	if a := n.cookies.Authority.Get(); n.plan.external { // the voters' servers check the cookie themselves
 		o.Fingerprint, o.Accepted, o.WaitFor, o.Unsynced = a.Fingerprint(), a.Fingerprints(), externalWait, true
 	}
-	n.conn, err = connect(ctx, login, n.opts.Name, n.log, func(forbidden Exit) {
+	n.conn, err = link.Connect(ctx, login, n.roster, n.log, func(forbidden error) {
 		if n.agent.Status().Session == "" { // a node with a session continues until its lease ends
-			n.end(forbidden)
+			n.fail(forbidden)
 		}
 	})
 	if errors.Is(err, bus.ErrRefused) && o.Remembered != "" && (login.Embedded || login.UsesCookieKey()) {
@@ -321,38 +360,49 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.conn.Close)
-	o.Alternate, o.AlternateFailed = n.conn.Alternate, n.conn.AlternateFailed
-	n.store = &store{
-		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake, roster: n.roster,
-		files: n.plan.spec.Specs, firstFingerprints: func() map[string]string { return firstFingerprints(&n.opts) },
-		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
-	}
-	n.logins.bucket = n.store.bucket
+	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
+	o.Alternate, o.AlternateFailed, o.Changes = n.conn.Alternate, n.conn.AlternateFailed, n.bus.Changes()
+	n.store = link.NewStore(link.StoreSettings{
+		NATS: n.conn.NATS(), Opts: o, Log: n.log, Roster: n.roster, Fatal: n.fail, Files: n.plan.spec.Specs, FirstFingerprints: n.cookies.FirstFingerprints,
+		Loaded: func() {
+			if n.logins.Wake(); n.voters != nil {
+				n.voters.Reread()
+			}
+		},
+	})
 	return nil
 }
 
 func (n *Node) openGuard(context.Context) (err error) {
-	if n.guard, err = startGuard(&n.opts, n.dir.path, n.id, n.plan.lease, n.conn.wardenLogin(), n.log); err != nil {
+	n.guard, err = guard.Start(guard.Settings{
+		Self: n.Name(), ID: n.id, Lease: n.plan.lease, Cluster: n.opts.Cluster, Dir: n.dir.Path, Login: n.conn.WardenLogin(), Log: n.log,
+		Watchdog: n.opts.Config.Watchdog, Shared: n.opts.Shared, NoWarden: n.opts.Warden == WardenOff, NeedsWarden: n.opts.Warden == WardenRequire,
+	})
+	if errors.As(err, new(guard.WardenError)) {
+		return fmt.Errorf("%w: %w", ErrOptions, err)
+	} else if err != nil {
 		return err
 	}
-	n.onClose(n.guard.close)
+	n.onClose(n.guard.Close)
 	if !n.plan.external {
-		n.appLogins = &appLogins{urls: n.seat.urls, authority: n.cookies.authority}
+		n.appLogins = &keys.AppLogins{URLs: n.roster.URLsForApps, Authority: n.cookies.Authority}
 	}
-	n.apps.abort = (&aborter{node: n, custom: n.opts.Abort}).abort
-	n.apps.handovers = handover.New(func() (handover.Store, error) { return n.store.bucket() }, min(n.plan.lease.Request/2, handoverWaitMax), n.log)
-	n.onClose(n.apps.prepare(n.guard, n.appLogins))
+	n.handovers = handover.New(func() (handover.Store, error) { return n.store.Bucket() }, min(n.plan.lease.Request/2, handoverWaitMax), n.log)
+	n.runners = apps.New(apps.Settings{
+		Dirs: n.appDirs, Guard: n.guard, Logins: n.appLogins, Logs: n.appLogs, Handovers: n.handovers, Abort: (&aborter{node: n, custom: n.opts.Abort}).abort, Log: n.log,
+	}, n.opts.definitions())
+	n.onClose(n.runners.Close)
 	return nil
 }
 
 func (n *Node) openProcesses(ctx context.Context) error {
-	conn, err := n.conn.dialExtra(ctx, "messages")
+	conn, err := n.conn.DialExtra(ctx, "messages")
 	if err != nil {
 		return err
 	}
 	o := proc.Options{
 		Node: n.Name(), RunID: n.id, Hidden: n.opts.Hidden, Logger: n.log,
-		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{n.store.bucket},
+		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{n.store.Bucket},
 	}
 	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: execFunc(n.opts.Config.AllowExec, n.log)}
 	n.procs, err = openProcesses(bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.Name()), o, builtIn, n.opts.Functions)
@@ -376,8 +426,6 @@ func (n *Node) openBus(context.Context) error {
 		}
 		return err
 	}
-	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
-	n.store.opts.Changes = n.bus.Changes()
 	if !n.plan.external {
 		if err := keep(n.bus.Relay(n.plan.lease.Heartbeat / 2)); err != nil {
 			return err
@@ -388,49 +436,38 @@ func (n *Node) openBus(context.Context) error {
 }
 
 // openVoters listens for changes of the voters, and for the questions of other nodes about them.
-func (n *Node) openVoters(ctx context.Context) error {
+func (n *Node) openVoters(ctx context.Context) (err error) {
 	if n.plan.external {
 		return nil
 	}
-	n.voters = &voterChanges{
-		seat: n.seat, roster: n.roster, store: n.store, agent: n.agent, log: n.log, apps: n.knownApps, looks: newTurns(),
-		after: time.Duration(n.opts.Config.ReplaceVoterAfter),
-		leave: func() { n.conn.leaveServer(ctx, n.log) },
-		follow: func() {
-			n.agent.Post(machine.VotersChanged{Voters: n.roster.get().Current()})
-			if n.conn.setServers(n.roster.urls()) {
-				n.guard.warden.Renew(n.conn.wardenLogin())
+	n.voters, err = voter.Listen(ctx, voter.Settings{
+		Seat: n.seat, Roster: n.roster, Store: n.store, Agent: n.agent, Apps: n.knownApps, After: time.Duration(n.opts.Config.ReplaceVoterAfter),
+		Leave: func() { n.conn.LeaveServer(ctx, n.log) },
+		Follow: func() {
+			n.agent.Post(machine.VotersChanged{Voters: n.roster.Get().Current()})
+			if n.conn.SetServers(n.roster.URLs()) {
+				n.guard.Warden.Renew(n.conn.WardenLogin())
 			}
 		},
-	}
-	n.seat.nc.Store(n.conn.NATS())
-	n.store.loaded = func() { n.logins.wake(); n.voters.reread() }
-	_, noChanges := n.conn.NATS().Subscribe("regent."+n.opts.Cluster+".kv."+kv.RosterKey, func(*nats.Msg) { n.voters.reread() })
-	answers := newTurns() // not those of the looks: a question can't wait that long
-	_, noQuestions := n.conn.NATS().Subscribe(n.roster.cluster.Voters(n.Name()), func(question *nats.Msg) {
-		if done, err := answers.take(context.WithoutCancel(ctx), ""); err == nil {
-			defer done()
-			n.seat.answer(question)
-		}
 	})
-	return cmp.Or(noChanges, noQuestions) // the subscriptions end with the connection
+	return err
 }
 
 // openService starts to answer requests. The service doesn't need JetStream, so it also answers without
 // a quorum, and while the booting node waits for other nodes.
 func (n *Node) openService(ctx context.Context) error {
-	conn, err := n.conn.dialExtra(ctx, "requests")
+	conn, err := n.conn.DialExtra(ctx, "requests")
 	if err != nil {
 		return err
 	}
 	if n.page != nil {
 		client := service.Client{Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster)}
-		n.page.watcher = remote.NewWatcher(remote.Client{Service: client, APIPrefix: n.store.opts.APIPrefix, Own: n.reporter.status})
+		n.page.watcher = remote.NewWatcher(remote.Client{Service: client, APIPrefix: n.store.Opts.APIPrefix, Own: n.reporter.status})
 	}
 	h := requestHandler{
-		node: n, logins: n.logins, logs: n.apps.logs, reads: newTurns(),
-		examiner:    &examiner{opts: &n.opts, config: n.agent.Config, apps: n.apps, guard: n.guard},
-		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
+		node: n, logins: n.logins, logs: n.appLogs, reads: turns.New(),
+		examiner:    &apps.Examiner{Self: n.Name(), Version: n.opts.Version, Dir: n.dir.Path, Config: n.agent.Config, InGo: n.opts.Apps, Guard: n.guard, Clock: clock{}},
+		isCookieKey: func(key string) bool { return n.cookies.Authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },
 	}
@@ -445,23 +482,19 @@ func (n *Node) openService(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) machineConfig() machine.Config {
+func (n *Node) machineConfig(configs []machine.AppConfig) machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
-		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.get().Current(),
-		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory, Disk: diskid.Of(n.dir.path, n.opts.Name),
+		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.roster.Get().Current(),
+		Sync: n.opts.Config.Sync, Apps: configs, Memory: n.dir.Memory, Disk: diskid.Of(n.dir.Path, n.opts.Name),
 		Shortage: func() policy.Shortage { return samehost.Shortage(os.Getpid()) },
-		PID:      os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
+		PID:      os.Getpid(), UID: os.Getuid(), Groups: n.guard.Groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	if n.plan.external {
 		c.FirstBoot = n.opts.Config.Nodes()
 	} else {
-		c.Voters = n.roster.get().Current()
+		c.Voters = n.roster.Get().Current()
 		c.TakesSpec = len(n.plan.spec.Specs) == 0 && !slices.Contains(n.plan.guess.Voters, n.Name())
-	}
-	n.apps.markBroken(c.Apps)
-	for i, a := range c.Apps {
-		c.Apps[i].CleanupError = n.apps.cleanupErrors[a.App]
 	}
 	// Other processes on this host need the host's identity and the start time to prove this node's death.
 	host, hostErr := samehost.Host()
@@ -482,46 +515,48 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.onClose(cancel)
 
 	if n.voters != nil {
-		n.seat.watchCopy(ctx, n.store, func() { n.agent.Post(machine.DiskDoubted{}) })
+		n.voters.WatchCopy(ctx)
 	}
-	watch := serverWatch{n.Name(), n.conn, n.seat, n.agent, kv.Assume(n.conn.NATS(), n.store.opts), n.plan.lease, n.log}
-	tasks.Go(func() { watch.run(ctx) })
+	watch := link.Watch{
+		Conn: n.conn, Store: n.store, Records: kv.Assume(n.conn.NATS(), n.store.Opts), Roster: n.roster, Agent: n.agent, Clock: clock{}, Lease: n.plan.lease, Log: n.log,
+	}
+	tasks.Go(func() { watch.Server(ctx) })
 	n.reporter.connected(n.bus, n.store, n.seat)
 	n.running.Store(true)
 	close(n.connected)
 
 	if !n.plan.external {
-		tasks.Go(func() { n.voters.run(ctx) })
+		tasks.Go(func() { n.voters.Run(ctx) })
 		tasks.Go(func() {
-			n.roster.keepSearching(ctx, func() bool {
-				server := n.seat.server.Load()
+			n.roster.KeepSearching(ctx, func() bool {
+				server := n.server.Load()
 				return n.agent.Status().Session == "" && !n.opts.Hidden || !n.conn.NATS().IsConnected() || server != nil && len(server.Missing()) > 0
-			}, n.seat.fatal)
+			}, n.fail)
 		})
-		tasks.Go(func() { n.roster.tellFormerVoters(ctx, n.agent) })
-		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
+		tasks.Go(func() { n.roster.TellFormerVoters(ctx, n.agent) })
+		tasks.Go(func() { watch.Leader(ctx) })
 		tasks.Go(func() {
-			if exit := probeVoters(ctx, n.roster, n.agent); exit != nil {
-				n.end(*exit)
+			if err := watch.ProbeVoters(ctx); err != nil {
+				n.fail(err)
 			}
 		})
 	}
-	go n.reloader.watchPrograms(ctx)
-	go n.reloader.watchFiles(ctx) // nobody waits for these two, because a file may be on a mount that hangs
+	go n.reloader.WatchPrograms(ctx)
+	go n.reloader.WatchFiles(ctx) // nobody waits for these two, because a file may be on a mount that hangs
 	if !n.opts.Shared {
-		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.path, n.log) })
+		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.Path, n.log) })
 	}
 	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
 	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })
 	tasks.Go(func() { connectForeign(ctx, n.opts.Config.Cookies, n.SetCookie, n.log) })
-	tasks.Go(func() { n.logins.follow(ctx, n.conn.NATS(), n.opts.Cluster) })
+	tasks.Go(func() { n.logins.Follow(ctx, n.conn.NATS(), n.opts.Cluster) })
 	tasks.Go(func() {
 		for st := range n.agent.Statuses(ctx) {
 			if st.Session != "" {
 				for _, s := range n.opts.Start {
 					tasks.Go(func() { n.startLoadedApp(ctx, s) })
 				}
-				n.guard.groups.RemoveEarlierRuns()
+				n.guard.Groups.RemoveEarlierRuns()
 				return
 			}
 		}
@@ -566,15 +601,18 @@ var exits = []struct {
 	{ErrOptions, ExitConfig, ""},
 	{ErrConfig, ExitConfig, ""},
 	{embedded.ErrOptions, ExitConfig, ""},
-	{voters.ErrOtherCluster, ExitConfig, hintOtherCluster},
-	{voters.ErrRefounded, ExitConfig, hintRefounded},
+	{voters.ErrOtherCluster, ExitConfig, roster.HintOtherCluster},
+	{voters.ErrRefounded, ExitConfig, roster.HintRefounded},
 	{ErrCookieDropped, ExitRefused, "copy the cluster's cookie file to this machine. To compare two machines, run on both: regent cookie show"},
+	{link.ErrForbidden, ExitRefused, "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/nats.md lists"},
+	{link.ErrAllRefuse, ExitRefused, hintCookie},
+	{link.ErrWrongPort, ExitConfig, "all nodes need the same configuration of nodes, hosts, ports and addresses. Run: regent config check FILE..."},
 	{kv.ErrOtherCookie, ExitRefused, ""},
 	{kv.ErrNoRights, ExitRefused, ""},
 	{bus.ErrRefused, ExitRefused, hintCookie},
 	{embedded.ErrStillStopping, ExitDuplicate, "that process is stopping its apps. Wait until it has ended, then start the node again"},
 	{embedded.ErrDataDirInUse, ExitDuplicate, "a node with this name runs on this machine already"},
-	{errTwin, ExitDuplicate, "a node with this name runs already. Stop that node, or choose another name"},
+	{roster.ErrTwin, ExitDuplicate, "a node with this name runs already. Stop that node, or choose another name"},
 	{ErrNameTaken, ExitDuplicate, "a node with this name runs on this machine already"},
 	{samehost.ErrUnrecognized, ExitDuplicate, "do these processes belong to the app? Then run: kill -9 -- -GROUP. Otherwise remove the file that lists them"},
 	{embedded.ErrModeChanged, ExitFailed, "start with the old configuration, or with an empty --data directory. If only server.json is damaged and the other voters run, remove the directory that holds this file"},
@@ -607,7 +645,3 @@ var boottime = samehost.Boottime // a test in virtual time replaces it
 func (clock) Now() machine.Instant { return machine.Instant(boottime()) }
 
 func (clock) Wall() int64 { return time.Now().UnixMilli() }
-
-// clockID identifies the clock of this host. If the OS does not say which processes share a clock, each
-// process gets its own ID.
-func clockID(process policy.Nonce) string { return cmp.Or(samehost.ClockID(), string(process)) }

@@ -30,7 +30,7 @@ func runAgent(t *testing.T, n *Node) {
 	t.Cleanup(running.Wait)
 	running.Go(func() {
 		defer journal.Close()
-		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Dependencies{
+		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.definitions().Configs()}, agent.Dependencies{
 			Store: kvtest.New(), Journal: journal,
 			Publish:  func(machine.Heartbeat, ...node.Name) error { return nil },
 			Append:   func(context.Context, ...audit.Event) error { return nil },

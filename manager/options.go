@@ -12,14 +12,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/resolve"
+	"github.com/regent/regent/manager/internal/apps"
+	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
@@ -110,6 +110,16 @@ type Options struct {
 	Access Access
 }
 
+// WardenMode says whether a node needs its warden.
+type WardenMode string
+
+// Warden modes.
+const (
+	WardenAuto    WardenMode = "auto"    // start a warden; if none answers within one renewal period, start apps anyway
+	WardenOff     WardenMode = "off"     // start no warden; the kernel still kills a node that hangs
+	WardenRequire WardenMode = "require" // apps don't start without a warden
+)
+
 // StartRequest is an app to start. See StartApp.
 type StartRequest struct {
 	App  policy.App
@@ -122,8 +132,8 @@ type Line = policy.Line
 // ErrOptions is wrapped by errors about Options. ErrConfig is wrapped by errors about this node's
 // configuration. The caller has to correct both.
 var (
-	ErrOptions = errors.New("invalid node options")  // the options are wrong
-	ErrConfig  = errors.New("invalid configuration") // the configuration is wrong
+	ErrOptions = errors.New("invalid node options") // the options are wrong
+	ErrConfig  = apps.ErrConfig                     // the configuration is wrong
 )
 
 // DefaultCluster is the cluster name if Options.Cluster is empty.
@@ -190,10 +200,18 @@ func (o *Options) Check() error {
 	return cmp.Or(badName, badCluster, o.HTTPExposure.Check())
 }
 
+func (o *Options) definitions() apps.Definitions {
+	start := map[App]RestartType{}
+	for _, s := range o.Start {
+		start[s.App] = cmp.Or(s.Type, start[s.App])
+	}
+	return apps.Definitions{Config: o.Config, InGo: o.Apps, Start: start}
+}
+
 // warnIfNeverRuns warns if the node's name is probably a mistake.
 func (o *Options) warnIfNeverRuns(log *slog.Logger) {
 	self, what := node.Name(o.Name), "anything"
-	for _, a := range o.allApps() {
+	for _, a := range o.definitions().All() {
 		if _, distributed := o.Config.Spec(a.Name); !distributed {
 			what = "anything but local apps"
 		}
@@ -232,7 +250,7 @@ func newPlan(o *Options) (p plan, err error) {
 }
 
 func (p *plan) guessVoters(o *Options) (err error) {
-	self, c, machines := node.Name(o.Name), o.Config, o.machines()
+	self, c, machines := node.Name(o.Name), o.Config, roster.Machines(o.Config, node.Name(o.Name), o.DataDir)
 	if c.ClientOnly(self) {
 		p.addresses = c.NamedAddresses()
 		return nil
@@ -256,45 +274,13 @@ func (p *plan) guessVoters(o *Options) (err error) {
 // electionLease returns the part of the lease in which apps survive an election.
 func (p *plan) electionLease() time.Duration { return p.lease.TTL - p.lease.Cleanup - p.lease.Reset }
 
-// serverOptions chooses where this node's server listens: where the options say, else on the address
-// that the configuration has for the node, else on all interfaces.
-func (o *Options) serverOptions(a voters.Seat) (s embedded.Options) {
-	configured := o.Config.Addresses[a.Node]
-	if o.Config.Hosts[a.Node.Host()] != "" {
-		configured = config.Address(a)
-	}
-	s.Name, s.Hosts = o.Name, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
-	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
-	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
-		s.ClientListen = OnAllInterfaces(a.Client)
-	}
-	if s.ClusterListen = cmp.Or(o.ClusterListen, configured.Cluster); s.ClusterListen == "" {
-		s.ClusterListen = OnAllInterfaces(a.Cluster)
-	}
-	return s
-}
-
-func hostOf(checkedAddr string) string {
-	host, _, _ := net.SplitHostPort(checkedAddr)
-	return host
-}
-
 // OnAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
 // IPv6, because systems without IPv6 can't listen on "::".
-func OnAllInterfaces(addr string) string {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	if ips := resolve.All(context.Background(), lookupMax, host)[host]; ips != nil && strings.Contains(ips[0], ":") {
-		return net.JoinHostPort("::", port)
-	}
-	return net.JoinHostPort("0.0.0.0", port)
-}
+func OnAllInterfaces(addr string) string { return roster.OnAllInterfaces(addr) }
 
 // ResolveHost returns the address of a host, so that two names of one machine count as one machine.
 func ResolveHost(host string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), firstBootMax)
+	ctx, cancel := context.WithTimeout(context.Background(), roster.FirstBootMax)
 	defer cancel()
 	addrs, err := resolve.Host(ctx, host)
 	if err != nil {

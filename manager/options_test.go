@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/internal/apps"
+	"github.com/regent/regent/manager/internal/guard"
+	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -46,14 +49,14 @@ func planned(t *testing.T, o Options, yaml string) plan {
 func TestStartupPlanOfAVoter(t *testing.T) {
 	c := configured(t, threeNodes)
 	p := planned(t, Options{Name: "node2@lxw"}, threeNodes)
-	r := &roster{self: "node2@lxw", config: c}
-	if r.value.Store(&p.guess); !r.seated() || len(p.guess.Voters) != 3 || p.external {
+	r := roster.New(roster.Settings{Self: "node2@lxw", Config: c, Guess: p.guess})
+	if !r.Seated() || len(p.guess.Voters) != 3 || p.external {
 		t.Errorf("voters %v", p.guess.Voters)
 	}
-	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(r.urls(), want) {
-		t.Errorf("servers %v, want its own first: %v", r.urls(), want)
+	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(r.URLs(), want) {
+		t.Errorf("servers %v, want its own first: %v", r.URLs(), want)
 	}
-	if v := r.peers(p.guess); len(v) != 3 || v[2] != (embedded.Peer{Name: "node3@lxw", ClusterAddr: "127.0.0.1:6224"}) {
+	if v := r.Peers(p.guess); len(v) != 3 || v[2] != (embedded.Peer{Name: "node3@lxw", ClusterAddr: "127.0.0.1:6224"}) {
 		t.Errorf("voters of the server: %v", v)
 	}
 	if p.lease.TTL != policy.EmbeddedTTL {
@@ -131,7 +134,8 @@ func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 			"127.0.0.9:5000", "127.0.0.9:7000", "127.0.0.9:5000", "127.0.0.9:7000"},
 	} {
 		o := Options{Name: "n@" + c.host, Listen: c.listen, ClusterListen: c.clusterListen, Config: configured(t, one(c.host, c.more))}
-		s := o.serverOptions(planned(t, o, one(c.host, c.more)).guess.Seats[0])
+		r := roster.New(roster.Settings{Self: NodeName(o.Name), Config: o.Config, Listen: o.Listen, ClusterListen: o.ClusterListen})
+		s := r.ServerOptions(planned(t, o, one(c.host, c.more)).guess.Seats[0])
 		if s.ClientListen != c.client || s.ClusterListen != c.cluster {
 			t.Errorf("%s: binds %s and %s, want %s and %s", c.what, s.ClientListen, s.ClusterListen, c.client, c.cluster)
 		}
@@ -197,7 +201,7 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	configs := n.opts.appConfigs()
+	configs := n.opts.definitions().Configs()
 	here, dist := configs[0], configs[1]
 	if here.Spec != nil || !here.Defined || here.Denied || here.Type != Permanent || !here.Start {
 		t.Errorf("local app: %+v", here)
@@ -205,15 +209,20 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	if dist.Spec == nil || !dist.Defined || !dist.Denied || dist.Type != Temporary || !dist.Start || dist.Restart.Max != 2 {
 		t.Errorf("distributed app: %+v", dist)
 	}
-	g, err := startGuard(&Options{Shared: true}, t.TempDir(), "run", n.plan.lease, nil, n.log)
+	g, err := guard.Start(guard.Settings{Shared: true, Dir: t.TempDir(), ID: "run", Lease: n.plan.lease, Log: n.log})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer g.close()
-	all := &apps{opts: &n.opts, logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}
-	defer all.prepare(g, nil)()
+	defer g.Close()
+	dirs, err := apps.OpenDirs(n.opts.definitions(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := apps.New(apps.Settings{Dirs: dirs, Guard: g, Logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}, n.opts.definitions())
+	defer all.Close()
+	_, defs := all.First()
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
-		if _, ok := all.runners[name]; ok != want {
+		if _, ok := defs.Runners[name]; ok != want {
 			t.Errorf("runner of %s: %t", name, ok)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"
@@ -27,7 +29,7 @@ func (n *Node) openHTTP(ctx context.Context) error {
 	if n.opts.HTTP == "" {
 		return nil
 	}
-	if _, err := n.roster.awaitAddress(ctx, n.opts.HTTP, true); err != nil {
+	if _, err := roster.New(roster.Settings{Log: n.log}).AwaitAddress(ctx, n.opts.HTTP, true); err != nil {
 		return err
 	}
 	l, err := web.Listen(n.opts.HTTP, n.opts.HTTPExposure)
@@ -52,19 +54,19 @@ func (h requestHandler) admit(asker service.Asker, hash string) (any, error) {
 	if err != nil {
 		return nil, service.Errorf(service.CodeRefused, "%v", err)
 	}
-	cookie := h.node.cookies.authority.Get().FingerprintOfHolder(asker.Key)
+	cookie := h.node.cookies.Authority.Get().FingerprintOfHolder(asker.Key)
 	if h.isCookieKey(asker.Key) {
 		asker.Key = ""
 	}
 	asker = service.Asker{Key: asker.Key, From: h.node.opts.Name}
 	identify := func() (access.Caller, error) {
-		who, err := h.logins.authorize(asker, time.Now())
+		who, err := h.logins.Authorize(asker, time.Now())
 		switch {
-		case err != nil && !errors.Is(err, errLoginsUnread): // without a quorum, the list on the disk counts
+		case err != nil && !errors.Is(err, keys.ErrLoginsUnread): // without a quorum, the list on the disk counts
 			return who, err
 		case asker.Key != "" && who.Role == "": // nobody could tell when such a login ends
-			return who, errUnlisted
-		case asker.Key == "" && !slices.Contains(h.node.cookies.authority.Get().Fingerprints(), cookie):
+			return who, keys.ErrUnlisted
+		case asker.Key == "" && !slices.Contains(h.node.cookies.Authority.Get().Fingerprints(), cookie):
 			return who, access.ErrEnded
 		case asker.Key == "":
 			who.Role = access.Holder

@@ -10,6 +10,9 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/apps"
+	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/turns"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -19,10 +22,10 @@ import (
 // requestHandler carries out the requests that a node gets over NATS.
 type requestHandler struct {
 	node        *Node
-	logins      *loginList
+	logins      *keys.Logins
 	logs        *applog.Logs
-	reads       *turns
-	examiner    *examiner
+	reads       *turns.Turns
+	examiner    *apps.Examiner
 	isCookieKey func(key string) bool // reports whether a key is derived from the cookie
 	hasLease    func() bool
 	onForbidden func()
@@ -31,7 +34,7 @@ type requestHandler struct {
 // handle checks the sender of a request, writes the request to the history, and carries it out.
 func (h requestHandler) handle(ctx context.Context, call service.Call) (any, error) {
 	who, err := h.authorize(ctx, call.Asker, call.Verb)
-	if err == nil && !who.MayChooseType(call.Type, h.logins.servers()) {
+	if err == nil && !who.MayChooseType(call.Type, h.logins.Servers()) {
 		err = service.Errorf(service.CodeForbidden, "the type %s needs the role admin, because such an app can end its node", call.Type)
 	}
 	if service.Code(err) == service.CodeForbidden {
@@ -65,9 +68,9 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	if h.isCookieKey(asker.Key) {
 		asker.Key = ""
 	}
-	who, err := h.logins.identify(ctx, asker, !service.OnlyReads(verb), h.hasLease())
+	who, err := h.logins.Identify(ctx, asker, !service.OnlyReads(verb), h.hasLease())
 	switch {
-	case (verb == service.VerbStatus || verb == service.VerbVoters) && errors.Is(err, errLoginsUnread):
+	case (verb == service.VerbStatus || verb == service.VerbVoters) && errors.Is(err, keys.ErrLoginsUnread):
 		return who, nil // without a quorum the node can't read the logins, but operators still need the status
 	case err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb):
 		// NATS normally blocks such a request. It gets here if an external NATS lists the user's key in
@@ -82,28 +85,28 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbStatus:
 		switch {
 		case r.History != nil:
-			return inTurn(ctx, h.reads, who.Name, func() (any, error) { return h.node.readOwnHistory(*r.History) })
+			return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.node.readOwnHistory(*r.History) })
 		case r.Examine == service.ExamineMachine:
-			return h.examiner.examine(), nil
+			return h.examiner.Examine(), nil
 		case r.Examine == service.ExamineClock:
-			return h.examiner.readClock(), nil
+			return h.examiner.ReadClock(), nil
 		}
 		return h.node.sharedStatus()
 	case service.VerbLogs:
-		return inTurn(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
+		return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
 		if r.Use == "" {
 			return h.node.CookieState()
 		}
 		return h.node.ChangeCookies(ctx, CookieState{Use: r.Use, Also: r.Also})
 	case service.VerbLogin:
-		return h.logins.handle(ctx, r)
+		return h.logins.Handle(ctx, r)
 	case service.VerbRecord:
 		return nil, nil // handle() has written the event
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return nil, h.changeConnections(ctx, r)
 	case service.VerbVoters, service.VerbSetVoters, service.VerbRecover:
-		return h.node.voters.handle(ctx, r, who.Name)
+		return h.node.voters.Handle(ctx, r, who.Name)
 	case service.VerbConfig:
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:
@@ -112,7 +115,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		if !h.node.running.Load() {
 			return nil, ErrNotRunning
 		}
-		if err := h.node.reloader.checkRestart(r.App); err != nil {
+		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}
 	case service.VerbLoad:
@@ -126,7 +129,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		Verb: machine.Verb(r.Verb), App: r.App, Type: r.Type, All: r.All,
 		Permitted: r.Permitted != nil && *r.Permitted, Persist: r.Persist,
 		Cluster: r.Cluster, Node: r.Node, For: r.Duration(), Force: r.Force, Reason: r.Reason, By: who.Calling(r.User),
-		Voters: h.node.reporter.roster.get().Current(),
+		Voters: h.node.roster.Get().Current(),
 	})
 }
 
@@ -150,9 +153,9 @@ func (h requestHandler) changeConnections(ctx context.Context, r service.Request
 // readOwnHistory reads events from this node's own files. It needs no quorum.
 func (n *Node) readOwnHistory(q audit.PageQuery) (audit.Page, error) {
 	if q.Source == audit.FromJournal {
-		lines, err := agent.ReadJournal(n.dir.path)
+		lines, err := agent.ReadJournal(n.dir.Path)
 		return audit.ReadPage(q, 1, uint64(len(lines)), func(i uint64) []byte { return lines[i-1] }), err
 	}
-	first, last, load := n.seat.server.Load().Messages(kv.HistoryStream(n.opts.Cluster))
+	first, last, load := n.server.Load().Messages(kv.HistoryStream(n.opts.Cluster))
 	return audit.ReadPage(q, first, last, load), nil
 }

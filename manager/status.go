@@ -17,6 +17,9 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/link"
+	"github.com/regent/regent/manager/internal/roster"
+	"github.com/regent/regent/manager/internal/voter"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -42,7 +45,7 @@ var errHTTP = errors.New("http")
 type reporter struct {
 	opts    *Options
 	plan    *plan
-	roster  *roster
+	roster  atomic.Pointer[roster.Roster] // nil until the node has its keys
 	agent   *agent.Agent
 	log     *slog.Logger
 	sources atomic.Pointer[statusSources] // nil until the node is connected
@@ -56,11 +59,11 @@ type reporter struct {
 
 type statusSources struct {
 	bus   *bus.Bus
-	store *store
-	seat  *seat
+	store *link.Store
+	seat  *voter.Seat
 }
 
-func (r *reporter) connected(b *bus.Bus, s *store, own *seat) {
+func (r *reporter) connected(b *bus.Bus, s *link.Store, own *voter.Seat) {
 	r.sources.Store(&statusSources{b, s, own})
 	l := r.plan.lease
 	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kill_grace", l.KillGrace(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
@@ -72,7 +75,7 @@ func (r *reporter) connected(b *bus.Bus, s *store, own *seat) {
 // status combines what the node knows with the state of the store. It also works if the store does not
 // answer.
 func (r *reporter) status(ctx context.Context) status.Document {
-	quorum := status.Quorum{Servers: len(r.roster.get().Current()), Mode: status.Embedded}
+	quorum := status.Quorum{Servers: len(r.roster.Load().Get().Current()), Mode: status.Embedded}
 	if r.plan.external {
 		quorum.Mode = status.External
 	}
@@ -85,13 +88,13 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if q.OK || r.plan.external { // without a quorum, the store's count may be from before a change of the voters
 		quorum.Servers = cmp.Or(q.Servers, quorum.Servers)
 	}
-	quorum.Behind = s.seat.replica.Load().behind(clock{}.Now())
+	quorum.Behind = s.seat.Behind()
 	r.awaitFirstStatus(ctx)
 	st := r.agent.Status()
 	if !r.plan.external {
-		quorum.Voters, quorum.GivenUp = r.roster.get().Current(), r.roster.get().GivenUp
+		quorum.Voters, quorum.GivenUp = r.roster.Load().Get().Current(), r.roster.Load().Get().GivenUp
 		quorum.Up = s.reachable(quorum.Voters, st)
-		if lost, answered := r.roster.lostDisks(); len(lost) > 0 && !quorum.OK {
+		if lost, answered := r.roster.Load().LostDisks(); len(lost) > 0 && !quorum.OK {
 			quorum.LostDisks, quorum.Up = lost, answered
 		}
 		renewalsFail := r.agent.Fence() > 0 && !r.canWrite()
@@ -100,7 +103,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		}
 	}
 	doc := st.Document(r.opts.Cluster, quorum, quorum.Down())
-	if b := s.store.opened.Load(); b != nil {
+	if b := s.store.Opened(); b != nil {
 		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
 	}
 	return doc
@@ -112,9 +115,9 @@ func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum
 	const retryFor, retryPause, outageLasts = time.Second, 10 * time.Millisecond, 5 * time.Second
 	asking, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
-	last, voters := r.noLeaderAt.Load(), r.roster.get().Current()
+	last, voters := r.noLeaderAt.Load(), r.roster.Load().Get().Current()
 	for inOutage := last != nil && time.Since(*last) < outageLasts; ; {
-		q, err := s.store.quorum(asking)
+		q, err := s.store.Quorum(asking)
 		if ctx.Err() != nil || !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
 			r.noLeaderAt.Store(nil)
 			return q
@@ -131,7 +134,7 @@ func (r *reporter) askForQuorum(ctx context.Context, s *statusSources) kv.Quorum
 // other voters, and any other node at their heartbeats.
 func (s *statusSources) reachable(voters []node.Name, st *machine.Status) []node.Name {
 	return slices.DeleteFunc(slices.Clone(voters), func(voter node.Name) bool {
-		if server := s.seat.server.Load(); server != nil {
+		if server := s.seat.Server.Load(); server != nil {
 			return voter != st.Node && !slices.Contains(server.Peers(), string(voter))
 		}
 		return !slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == voter && n.State.Alive() })
@@ -205,7 +208,7 @@ func (r *reporter) Unready() (why []string) {
 	if !r.sharedStatus(httpStatusAge).Quorum.OK {
 		why = append(why, "no quorum")
 	}
-	if behind := s.seat.replica.Load().behind(now); behind != "" {
+	if behind := s.seat.Behind(); behind != "" {
 		why = append(why, "this node's copy of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)
@@ -230,6 +233,16 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 			r.log.Info("this node waits for " + strings.Join(st.Waiting, ", "))
 		}
 		last = st
+	}
+}
+
+// print writes a line of an app to the node's own log.
+func (r *reporter) print(l Line) {
+	if r.opts.Output != nil {
+		l.Stderr = l.Stream == "stderr" //lint:ignore SA1019 old programs read it
+		r.opts.Output(l)
+	} else {
+		r.log.Info("output", "app", string(l.App), "epoch", l.Epoch, "stream", l.Stream, "line", l.Text)
 	}
 }
 

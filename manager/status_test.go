@@ -11,6 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/manager/internal/link"
+	"github.com/regent/regent/manager/internal/voter"
 )
 
 func httpNode(t *testing.T, addr string, log io.Writer) *Node {
@@ -77,7 +80,8 @@ func TestHTTPIsOffByDefault(t *testing.T) {
 func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWith(t, threeNodes)
-		n.reporter.connected(nil, &store{roster: new(roster)}, n.seat)
+		n.reporter.roster.Store(n.newRoster("", nil))
+		n.reporter.connected(nil, new(link.Store), voter.NewSeat(voter.SeatSettings{Server: &n.server, Clock: clock{}}))
 		answer := make(chan ClusterStatus, 1)
 		go func() { answer <- n.reporter.status(t.Context()) }()
 		synctest.Wait() // the request waits now

@@ -8,7 +8,7 @@
 // other voters are up and complete. So the last good copy is never deleted. If the leader's copy is the damaged one,
 // the voter asks to lead. A voter with an empty disk is another case: see policy/voters/disks.go.
 //
-// manager/voter.go tells a State what it sees, and carries out the Action that it gets back.
+// manager/internal/voter/replica.go tells a State what it sees, and carries out the Action that it gets back.
 //
 // This package is not meant for users.
 package repair

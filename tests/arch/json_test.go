@@ -28,8 +28,8 @@ var messages = map[string]string{
 	"subject ping, reply":    "bus pong",
 	"subject pulse":          "bus versionedPulse",
 	"subject singleton":      "bus hello",
-	"subject voters":         "manager question",
-	"subject voters, reply":  "manager answer",
+	"subject voters":         "manager/internal/roster Question",
+	"subject voters, reply":  "manager/internal/roster Answer",
 
 	"request":                       "bus/service Request",
 	"request, header Regent-For":    "bus/service Asker",
@@ -86,10 +86,10 @@ var messages = map[string]string{
 	"regent why":              "policy/status Why",
 
 	"file of a running node": "cmd/regent/nodefile File",
-	"file of the cookies":    "manager cookieFile",
+	"file of the cookies":    "manager/internal/keys cookieFile",
 	"file of the demo's app": "cmd/regent/demo entry",
 	"file of the server":     "embedded marker",
-	"file of the state":      "manager stateDoc",
+	"file of the state":      "manager/internal/datadir stateDoc",
 
 	"warden of a candidate, input":  "manager/run/foreground message",
 	"warden of a candidate, output": "manager/run/foreground report",

@@ -1,0 +1,40 @@
+package apps
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/regent/regent/manager/internal/datadir"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+)
+
+func canCleanUp(app config.App) error {
+	return cmp.Or(osproc.CanCleanUp(), cleanupCommand(app).User.Check())
+}
+
+// newCleanup returns the app's cleanup, or nil. If the previous cleanup failed, it also returns why.
+// After a reload, earlier is the cleanup that the app had before.
+func newCleanup(cfg *config.Config, app config.App, earlier run.Cleanup, groupsFile string, inGo bool, output func(line string)) (_ run.Cleanup, failure string) {
+	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: datadir.ReplaceFile}
+	c.Output, c.Order.InNode = output, inGo
+	group := cfg.Together(app.Name)
+	c.Order.After = group[slices.Index(group, app.Name)+1:]
+	if hasCleanup(app) || len(group) > 0 { // only these can wait, and CleanupLaunch looks at all apps
+		lease := policy.NewLease(0, 0)
+		c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupLaunch() + cfg.CleanupTime(c.Order.After...)
+	}
+	if earlier, ok := earlier.(*osproc.Cleanup); ok { // even without a command: the earlier cleanup may still fail
+		c.Replace(earlier)
+		return c, ""
+	}
+	if err := c.Failure(); err != nil {
+		return c, err.Error()
+	}
+	if !hasCleanup(app) {
+		return nil, ""
+	}
+	return c, ""
+}

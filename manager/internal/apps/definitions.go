@@ -1,0 +1,87 @@
+// Package apps turns the definitions of apps into runners, and replaces them at a reload.
+package apps
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+)
+
+// ErrConfig is wrapped by errors about the node's configuration.
+var ErrConfig = errors.New("invalid configuration")
+
+// Definitions are all that a node knows about its apps.
+type Definitions struct {
+	Config *config.Config
+	InGo   map[string]func() run.Application
+	Start  map[policy.App]policy.RestartType // the apps that start with the node; an empty type is the configured one
+}
+
+// All returns the node's apps, sorted by name. An app in Go that the configuration does not mention
+// is a local app without a NATS login.
+func (d Definitions) All() []config.App {
+	all := slices.Clone(d.Config.Apps)
+	for name := range d.InGo {
+		if _, mentioned := d.Config.App(policy.App(name)); !mentioned {
+			all = append(all, config.App{Name: policy.App(name), Type: policy.Temporary, NoLogin: true, Stop: config.Stop{Timeout: config.DefaultStopTimeout}})
+		}
+	}
+	slices.SortFunc(all, func(a, b config.App) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+// Configs describes all apps for the state machine.
+func (d Definitions) Configs() (all []machine.AppConfig) {
+	for _, a := range d.All() {
+		spec, _ := d.Config.Spec(a.Name)
+		permitted, listed := d.Config.Permissions[a.Name]
+		c := machine.AppConfig{
+			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || d.InGo[string(a.Name)] != nil,
+			Restart: a.Restart,
+			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
+			After: a.After,
+		}
+		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
+		if d.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
+			c.Restart.Jitter, c.Restart.KeepGrowing = 0.2, true
+		}
+		if t, start := d.Start[a.Name]; start {
+			c.Start, c.Type = true, cmp.Or(t, c.Type)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// refuseApp returns an error if this node can never run the app as it is defined.
+func (d Definitions) refuseApp(app config.App) error {
+	inGo := d.InGo[string(app.Name)] != nil
+	if len(app.Command) > 0 && !inGo {
+		if err := commandOf(app).User.Check(); err != nil {
+			return fmt.Errorf("app %s: %w. Run the node as root, or remove user and group from the app", app.Name, err)
+		}
+	}
+	if c := app.Checks; inGo && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
+		return fmt.Errorf("app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", app.Name)
+	}
+	if hasCleanup(app) {
+		if err := canCleanUp(app); err != nil {
+			return fmt.Errorf("app %s: %w", app.Name, err)
+		}
+	}
+	switch {
+	case app.Limits == policy.Limits{}:
+	case inGo:
+		return fmt.Errorf("app %s is written in Go and shares the node's process. Remove its limits", app.Name)
+	case runtime.GOOS != "linux":
+		return fmt.Errorf("app %s has limits, which work only on Linux. Remove them", app.Name)
+	}
+	return nil
+}

@@ -1,0 +1,317 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/roster"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+const (
+	plansMax    = 16              // plans that wait for a confirmation
+	readFileMax = 5 * time.Second // a file may be on a mount that hangs
+	detailsFile = "reload.json"   // in the data directory; see service.ReloadReply.Details
+)
+
+// ReloadSettings are what a Reloader needs.
+type ReloadSettings struct {
+	Runners    *Runners
+	Defs       Definitions                    // as at the start of the node
+	ReadConfig func() (*config.Config, error) // may be nil
+	Agent      *agent.Agent
+	Roster     *roster.Roster
+
+	Hidden, External bool
+}
+
+// Reloader gives a running node a new configuration. config.PlanReload decides what changes.
+type Reloader struct {
+	ReloadSettings
+
+	mu     sync.Mutex // also for the fields of Runners
+	shown  []shownPlan
+	told   machine.FilesRead // what the state machine knows
+	closed bool
+}
+
+// shownPlan keeps the files as an operator has seen them. They may change while the operator decides.
+type shownPlan struct {
+	id          string
+	from, files *config.Config
+}
+
+// NewReloader returns a Reloader. It changes the Runners, so call their method First before.
+func NewReloader(s ReloadSettings) *Reloader { return &Reloader{ReloadSettings: s} }
+
+// Close makes later reloads fail with agent.ErrEnded.
+func (r *Reloader) Close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = true
+}
+
+// Plan compares the running node with c. The error wraps ErrConfig: the node could not start with c.
+func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
+	if c == nil {
+		return config.Reload{}, fmt.Errorf("%w: no configuration", ErrConfig)
+	}
+	self, st := r.Roster.Self, r.Agent.Status()
+	_, badLease := c.Timing(r.External)
+	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
+		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, Voters: r.Roster.Get().Target(), Runs: st.Instances}
+	for _, a := range st.Apps {
+		if slices.Contains(a.StartedOn, self) {
+			running.Started = append(running.Started, a.Name)
+		}
+	}
+	running.Check = func(app config.App) error {
+		spec, _ := c.Spec(app.Name)
+		if err := r.Defs.refuseApp(app); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
+			return err
+		}
+		return samehost.AwaitDisk(time.Second, func() error { return r.checkStart(app) })
+	}
+	return config.PlanReload(running, c), nil
+}
+
+// checkStart returns why the app's command could not start now.
+func (r *Reloader) checkStart(app config.App) error {
+	if len(app.Command) == 0 || r.Defs.InGo[string(app.Name)] != nil {
+		return nil
+	}
+	if err := checkCleanup(app); err != nil {
+		return err
+	}
+	if err := (osproc.Limits{Limits: app.Limits, NodeRun: r.Runners.Guard.ID}).Check(); err != nil {
+		return fmt.Errorf("%w. If these are the node's first limits, restart the node", err)
+	}
+	return commandOf(app).Check()
+}
+
+// CheckRestart returns why an app that runs here could not start again.
+func (r *Reloader) CheckRestart(name policy.App) error {
+	if !slices.Contains(r.Agent.Status().Instances, name) {
+		return nil
+	}
+	app, configured := r.Agent.Config().App(name)
+	if !configured {
+		return nil
+	}
+	return samehost.AwaitDisk(time.Second, func() error { return r.checkStart(*app) })
+}
+
+// Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
+func (r *Reloader) Reload(ctx context.Context, c, from *config.Config) ([]config.Change, error) {
+	changes, await, err := r.apply(ctx, c, from)
+	if err == nil {
+		err = await()
+	}
+	return changes, err
+}
+
+func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []config.Change, await func() error, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	plan, err := r.Plan(c)
+	switch {
+	case r.closed:
+		return nil, nil, agent.ErrEnded
+	case err != nil:
+		return nil, nil, err
+	case from != nil && from != r.Agent.Config() && plan.FileState() == policy.FilesChanged:
+		return nil, nil, service.Errorf(service.CodeRefused, "somebody else has reloaded this node meanwhile. Run the command again")
+	}
+	if err := r.Runners.Dirs.prepareOtherUsers(plan.Config); err != nil {
+		return nil, nil, err
+	}
+	r.Runners.defs.Config = plan.Config
+	r.Runners.makeRunners()
+	configs, defs := r.Runners.describe()
+	r.record(plan.Changes)
+	await = r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
+	r.tell(r.describe(c, nil))
+	return plan.Changes, await, nil
+}
+
+// record writes the changes into the node's log, and their keys into the history.
+func (r *Reloader) record(changes []config.Change) {
+	var keys []string
+	for _, c := range changes {
+		if c.Effect.Applies() {
+			keys = append(keys, c.Key)
+			r.Runners.Log.Info("reload", "key", c.Key, "effect", string(c.Effect), "change", c.ForLog())
+		} else {
+			r.Runners.Log.Warn("reload: not applied", "key", c.Key, "change", c.ForLog(), "hint", c.Advice)
+		}
+	}
+	const keysMax = 20
+	if len(keys) > keysMax {
+		keys = append(keys[:keysMax], fmt.Sprintf("and %d more", len(keys)-keysMax))
+	}
+	if len(keys) > 0 {
+		r.Agent.Note(audit.Event{Type: audit.Config, Node: r.Roster.Self, Detail: "reloaded: " + strings.Join(keys, ", ")})
+	} else if len(changes) == 0 {
+		r.Runners.Log.Info("reload: no change")
+	}
+}
+
+// Serve answers a request. Without the ID of a plan, it reads the files and makes a plan.
+func (r *Reloader) Serve(ctx context.Context, id string) (reply service.ReloadReply, err error) {
+	a := r.Roster.Keys.Get()
+	reply.Cookie, reply.Hashes = a.Fingerprint(), r.Agent.Config().OwnSettings().Hashed(a.Hasher())
+	if id != "" {
+		reply.Changes, err = r.confirm(ctx, id)
+		if errors.Is(err, machine.RefuseFailed) {
+			reply.Failure, err = err.Error(), nil
+		}
+	} else if r.ReadConfig != nil {
+		r.show(&reply)
+	}
+	reply.Changes = append([]config.Change{}, reply.Changes...)
+	for i := range reply.Changes {
+		reply.Changes[i].Detail = ""
+	}
+	return reply, err
+}
+
+func (r *Reloader) confirm(ctx context.Context, id string) ([]config.Change, error) {
+	r.mu.Lock()
+	shown := slices.Clone(r.shown)
+	r.mu.Unlock()
+	i := slices.IndexFunc(shown, func(p shownPlan) bool { return p.id == id })
+	if i < 0 {
+		return nil, service.Errorf(service.CodeRefused, "the node no longer has this plan. Run the command again")
+	}
+	return r.Reload(ctx, shown[i].files, shown[i].from)
+}
+
+// show puts a new plan into the reply. Values and error messages may quote secrets, so they go only into a file.
+func (r *Reloader) show(reply *service.ReloadReply) {
+	p := shownPlan{id: rand.Text(), from: r.Agent.Config()}
+	read := make(chan *config.Config, 1)
+	err := samehost.AwaitDisk(readFileMax, func() error {
+		c, err := r.ReadConfig()
+		read <- c
+		return err
+	})
+	var plan config.Reload
+	if err == nil {
+		p.files = <-read
+		plan, err = r.Plan(p.files)
+	}
+	details := service.ReloadReply{Plan: p.id, Changes: plan.Changes}
+	reply.Plan, reply.Changes = p.id, plan.Changes
+	if err != nil {
+		r.Runners.Log.Warn("reload: the configuration has errors", "err", err)
+		reply.Errors, details.Errors = config.DescribeErrors(err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil {
+		r.shown = append(r.shown[max(len(r.shown)-plansMax+1, 0):], p)
+	}
+	path, _ := filepath.Abs(filepath.Join(r.Runners.Dirs.data, detailsFile))
+	body, _ := json.Marshal(details) // texts can always be encoded
+	if !r.closed && len(details.Changes)+len(details.Errors) > 0 && samehost.AwaitDisk(time.Second, func() error { return os.WriteFile(path, body, 0o600) }) == nil {
+		reply.Details = path
+	}
+}
+
+// WatchFiles keeps the state machine informed about the files on disk, until ctx ends.
+func (r *Reloader) WatchFiles(ctx context.Context) {
+	var next time.Time
+	var shown []status.FileProblem
+	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = time.Second {
+		begun, used, problems := time.Now(), r.Agent.Config(), r.Agent.Status().Files
+		if begun.Before(next) && reflect.DeepEqual(problems, shown) { // a new problem may come from an outdated look at the files
+			continue
+		}
+		shown = problems
+		var files *config.Config
+		var err error
+		if r.ReadConfig != nil {
+			files, err = r.ReadConfig()
+		}
+		description := r.describe(files, err)
+		r.mu.Lock()
+		if used == r.Agent.Config() { // otherwise a reload has told something newer
+			r.tell(description)
+		}
+		r.mu.Unlock()
+		next = begun.Add(min(200*time.Since(begun), time.Minute)) // large files take long
+	}
+}
+
+// programsEvery is how often a standby checks that its programs are still there. With many apps it checks less often.
+const programsEvery = 10 * time.Second
+
+// WatchPrograms tells the state machine which commands of its standby apps could not start, until ctx ends.
+func (r *Reloader) WatchPrograms(ctx context.Context) {
+	self := r.Roster.Self
+	for pause, brokenBefore := programsEvery, false; bus.SleepToBeat(ctx, pause); {
+		begun, used, broken := time.Now(), r.Agent.Config(), map[policy.App]string{}
+		for _, a := range r.Agent.Status().Apps {
+			if a.Node == "" || a.Node == self || !slices.Contains(a.StartedOn, self) || r.Defs.InGo[string(a.Name)] != nil {
+				continue
+			}
+			if app, ok := used.App(a.Name); ok && len(app.Command) > 0 {
+				if err := commandOf(*app).Check(); err != nil {
+					broken[a.Name] = err.Error()
+				}
+			}
+		}
+		r.mu.Lock()
+		if used == r.Agent.Config() && (brokenBefore || len(broken) > 0) { // after a reload, the result is outdated
+			brokenBefore = len(broken) > 0
+			r.Agent.Post(machine.ProgramsChecked{Broken: broken})
+		}
+		r.mu.Unlock()
+		pause = max(programsEvery, min(1000*time.Since(begun), 2*time.Minute))
+	}
+}
+
+// describe compares the node with its files, which are nil if the node has none or can't read them.
+func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
+	used, a := r.Agent.Config(), r.Roster.Keys.Get()
+	d := machine.FilesRead{Files: policy.Files{Cookie: a.Fingerprint(), Hashes: used.Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}}
+	if files != nil && err == nil && r.ReadConfig != nil {
+		var plan config.Reload
+		plan, err = r.Plan(files)
+		d.Files.State, d.Specs = plan.FileState(), files.Specs
+	}
+	if err != nil {
+		d.Files.State = policy.FilesBroken
+	}
+	return d
+}
+
+// tell passes news about the files to the state machine. The caller holds r.mu.
+func (r *Reloader) tell(d machine.FilesRead) {
+	if !reflect.DeepEqual(d, r.told) {
+		r.told = d
+		r.Agent.Post(d)
+	}
+}

@@ -1,0 +1,117 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// AppLogins makes a NATS login for each instance, and renews the logins when the cookie changes.
+type AppLogins struct {
+	URLs      func() []string // this node's own server is first
+	Authority *cred.CurrentAuthority
+
+	// mu is held while a login is made, so that renew() misses no login. Never hold it during a write:
+	// the disk may hang.
+	mu      sync.Mutex
+	running map[*cred.Login]func(*cred.Login) error // the function gives the renewed login to its instance
+}
+
+// create makes a NATS user in the app's account. The user is renewed until ctx ends.
+func (l *AppLogins) create(ctx context.Context, s run.Start, deliver func(*cred.Login) error) (*cred.Login, bus.AppRights, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	rights := bus.Cluster(s.Cluster).AppRights(s.App)
+	login, err := l.Authority.Get().NewLogin(cred.Grant{
+		Name: fmt.Sprintf("app %s at %s", s.App, s.Node), App: string(s.App), Deny: rights.Deny,
+	})
+	if err != nil {
+		return nil, rights, fmt.Errorf("NATS login of the app: %w", err)
+	}
+	if l.running == nil {
+		l.running = map[*cred.Login]func(*cred.Login) error{}
+	}
+	l.running[login] = deliver
+	context.AfterFunc(ctx, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.running, login)
+	})
+	return login, rights, nil
+}
+
+// ForGo gives an app in Go its login.
+func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
+	start, rights := *s, bus.Cluster(s.Cluster).AppRights(s.App)
+	login := cred.LazyLogin(func() (*cred.Login, error) { // most apps never connect, and a login takes half a millisecond
+		login, _, err := l.create(ctx, start, func(*cred.Login) error { return nil }) // the app shares the login's memory
+		return login, err
+	})
+	s.NATS = &run.NATS{
+		URL: strings.Join(l.URLs(), ","), Inbox: rights.Inbox, Store: rights.Store, Stream: rights.Store, //lint:ignore SA1019 old programs read Stream
+		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
+	}
+	return nil
+}
+
+// rewriteMax limits the wait for the files of a renewed login. All apps sync their files at the same time.
+const rewriteMax = 20 * time.Second
+
+// ForCommand writes a login into dir. A command reads the files again when it reconnects.
+func (l *AppLogins) ForCommand(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
+	var writing sync.Mutex // one write at a time, so that the last write has the newest login
+	writing.Lock()
+	defer writing.Unlock()
+	login, rights, err := l.create(ctx, s, func(login *cred.Login) error {
+		err := samehost.AwaitDisk(rewriteMax, func() error {
+			writing.Lock()
+			defer writing.Unlock()
+			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) || ctx.Err() != nil {
+				return nil // the files are removed, or soon will be
+			}
+			return errors.Join(login.Rewrite(dir), owner.Own(dir))
+		})
+		if err == nil || ctx.Err() != nil { // after the end of the instance, an error does not matter
+			return nil
+		}
+		return fmt.Errorf("renew the NATS login of app %s: %w", s.App, err)
+	})
+	if err != nil {
+		return osproc.NATS{}, err
+	}
+	in := func(name string) string { return filepath.Join(dir, name) }
+	return osproc.NATS{
+		URL: strings.Join(l.URLs(), ","), Inbox: rights.Inbox,
+		Creds: in(cred.FileCreds), CA: in(cred.FileCA), Cert: in(cred.FileCert), Key: in(cred.FileKey),
+	}, login.Write(dir)
+}
+
+// renew renews the logins of all running instances. Set l.Authority first: later logins come from there.
+// A write that hangs is an error, but continues in the background. Only one goroutine may call renew.
+func (l *AppLogins) renew(a *cred.Authority) error {
+	l.mu.Lock()
+	running := maps.Clone(l.running)
+	l.mu.Unlock()
+	var errs []error
+	delivered := make(chan error, len(running))
+	for login, deliver := range running {
+		errs = append(errs, login.Renew(a))
+		go func() { delivered <- deliver(login) }()
+	}
+	for range running {
+		errs = append(errs, <-delivered)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,182 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/roster"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
+)
+
+// Watch has the loops that watch a node's way to the records. policy/voters decides what they change.
+type Watch struct {
+	Conn    *Connections
+	Store   *Store
+	Records *kv.Store // only for reads; it works before the node has opened the bucket
+	Roster  *roster.Roster
+	Agent   *agent.Agent
+	Clock   agent.Clock
+	Lease   policy.Lease
+	Log     *slog.Logger
+}
+
+// Server connects the node to another server whenever that helps, until ctx ends.
+func (w *Watch) Server(ctx context.Context) {
+	for bus.SleepToBeat(ctx, w.Lease.Heartbeat) {
+		inProcess := w.Conn.Access.InProcess != nil && w.Roster.Server() != nil
+		if !voters.DoubtsServer(inProcess, w.Agent.Status(), w.Lease, w.Agent.FenceByStore(), w.Clock.Now()) {
+			continue
+		}
+		pause := time.Second
+		if to := w.betterServer(ctx); to != "" {
+			w.moveTo(ctx, to)
+			pause = w.Lease.TTL
+		}
+		bus.Sleep(ctx, pause)
+	}
+}
+
+// betterServer returns the URL of a server that reads quickly while the node's own server reads nothing, or "".
+func (w *Watch) betterServer(ctx context.Context) string {
+	var other *nats.Conn
+	for _, p := range voters.MoveProbes(w.Lease) {
+		if p.Other {
+			other = w.Conn.Alternate()
+		}
+		if w.answers(ctx, p) != p.Answers {
+			return ""
+		}
+	}
+	if other != w.Conn.Alternate() {
+		return ""
+	}
+	return other.ConnectedUrl()
+}
+
+// answers pings a server, or tries to read a record until the probe's time has passed.
+func (w *Watch) answers(ctx context.Context, p voters.Probe) bool {
+	ctx, cancel := context.WithTimeout(ctx, p.Within)
+	defer cancel()
+	if !p.Read {
+		return w.Conn.NATS().FlushWithContext(ctx) == nil
+	}
+	for {
+		if _, err := w.Records.ReadVia(ctx, policy.NodeKey(w.Roster.Self), p.Other); err == nil {
+			return true
+		}
+		if !bus.Sleep(ctx, w.Lease.Request/4) {
+			return false
+		}
+	}
+}
+
+// moveTo moves all connections of the node to another server.
+func (w *Watch) moveTo(ctx context.Context, to string) {
+	w.Log.Warn("the NATS server of this node can't reach the records: the node connects to another server", "server", w.Conn.NATS().ConnectedServerName())
+	limited, cancel := context.WithTimeout(ctx, w.Lease.TTL)
+	defer cancel()
+	for _, conn := range append([]*bus.Conn{w.Conn.Conn}, w.Conn.extra...) {
+		if d, ok := w.Conn.Access.InProcess.(*dialer); ok { // the connections of a former voter
+			d.wanted.Store(&to)
+		}
+		if err := conn.MoveTo(limited, to); err != nil && ctx.Err() == nil {
+			w.Log.Warn("could not connect to another server", "err", err)
+		}
+	}
+}
+
+const (
+	leaderEvery = 2 * time.Second // interval between checks of the leader
+	leaderPause = 8 * time.Second // extra pause after a change, so that two nodes don't pass the leadership back and forth
+)
+
+// Leader calls checkLeader regularly until ctx ends. It is not needed on an external NATS.
+func (w *Watch) Leader(ctx context.Context) {
+	for bus.SleepToBeat(ctx, leaderEvery) {
+		if w.checkLeader(ctx) {
+			agent.Sleep(ctx, leaderPause)
+		}
+	}
+}
+
+// checkLeader replaces a leader that owns apps or does
+// not answer. It returns true if it has changed something.
+func (w *Watch) checkLeader(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, AskStoreMax)
+	defer cancel()
+	q, err := w.Store.Quorum(ctx)
+	if err != nil || !q.OK {
+		return false
+	}
+	b := w.Store.Opened()
+	l := voters.Leadership{Leader: node.Name(q.Leader), Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
+	for _, p := range q.Peers {
+		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
+	}
+	change, to := w.Roster.Get().ChangeLeader(l, w.Lease, w.Clock.Now())
+	if change == voters.LeaderStuck {
+		w.Log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
+	} else if change == voters.KeepLeader || !w.Store.HasCompleteCopy(ctx, to) {
+		return false
+	}
+	err = b.StepDown(ctx, string(to))
+	w.Log.Debug("asked the leader of the records to step down", "from", q.Leader, "to", to, "err", err)
+	return err == nil
+}
+
+// ProbeVoters finds out why the node gets no session. It returns an error if the other voters refuse
+// this node's cookie, or if another node listens at a voter's address. Otherwise it returns nil when
+// the node has a session.
+func (w *Watch) ProbeVoters(ctx context.Context) error {
+	var refusedSince time.Time
+	for agent.Sleep(ctx, time.Second) && w.Agent.Status().Session == "" {
+		var accepted, refused atomic.Bool
+		var wrongName atomic.Pointer[error]
+		var probes sync.WaitGroup
+		round, cancel := context.WithTimeout(ctx, 3*time.Second)
+		for _, v := range w.Roster.Peers(w.Roster.Get()) {
+			if v.Name == string(w.Agent.Status().Node) {
+				continue
+			}
+			probes.Go(func() {
+				switch name, err := embedded.ProbePeer(round, w.Roster.Keys.Get(), v.ClusterAddr); {
+				case name == v.Name:
+					accepted.Store(true)
+				case errors.Is(err, embedded.ErrOtherCookie):
+					refused.Store(true)
+					w.Agent.Post(machine.RefusedBy{Node: node.Name(v.Name)})
+				case err == nil:
+					wrongName.Store(new(fmt.Errorf("the node at %s is %s, but %w to %s", v.ClusterAddr, name, ErrWrongPort, v.Name)))
+					cancel()
+				}
+			})
+		}
+		probes.Wait()
+		cancel()
+		switch {
+		case wrongName.Load() != nil:
+			return *wrongName.Load()
+		case accepted.Load() || !refused.Load():
+			refusedSince = time.Time{}
+		case refusedSince.IsZero():
+			refusedSince = time.Now()
+		case time.Since(refusedSince) >= refusedFor:
+			return ErrAllRefuse
+		}
+	}
+	return nil
+}

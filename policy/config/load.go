@@ -184,7 +184,7 @@ func (l *loader) sections(items []tree.Value, parents []string) {
 		case item.Kind == tree.String:
 			l.include(item, parents)
 		case item.IsPair() && isKernelKey(item.Items[0].Text):
-			l.misplaced(l.errorf, stray{item.Items[0].Text, "the outer list", item.Items[1]})
+			l.misplaced(l.errorf, stray{item.Items[0].Text, outerList, item.Items[1]})
 		case item.IsPair() && item.Items[0].Kind == tree.Atom:
 			app := item.Items[0]
 			if first, again := seen[app.Text]; again {
@@ -192,7 +192,7 @@ func (l *loader) sections(items []tree.Value, parents []string) {
 				continue
 			}
 			seen[app.Text] = app.At
-			l.noteStray(stray{app.Text, "the outer list", item.Items[1]})
+			l.noteStray(stray{app.Text, outerList, item.Items[1]})
 			l.section(app.Text, item.Items[1])
 		default:
 			l.expectedPair(item, `{Application, [{Key, Value}]} or "FILE"`)

@@ -41,7 +41,11 @@ func (d *decoder) misplaced(report func(Position, string, ...any) *Diagnostic, s
 // findStrays looks at a setting that regent only passes on to an app.
 func (d *decoder) findStrays(section string, p tree.Pair) {
 	if slices.Contains(inKernel, p.Key.Text) && resembles(section, "kernel") {
-		d.misplaced(d.errorf, stray{p.Key.Text, section, p.Value})
+		report := d.warnf // the app "kennel" may have a setting "sync"
+		if isKernelKey(p.Key.Text) || p.Key.Text == "permissions" {
+			report = d.errorf
+		}
+		d.misplaced(report, stray{p.Key.Text, section, p.Value})
 		return
 	}
 	tree.Value{Pairs: []tree.Pair{p}}.Walk(func(key string, v tree.Value) { d.noteStray(stray{key, section, v}) })
@@ -54,7 +58,9 @@ func (d *decoder) noteStray(s stray) {
 	}
 }
 
-// checkStrays judges by the values, because apps may have settings with these names.
+const outerList = "the outer list"
+
+// checkStrays judges by the values, because apps may have settings with these names. It only warns where that may be so.
 func (d *decoder) checkStrays(c *Config) {
 	for _, s := range d.strays {
 		var listsNodes, namesApp, namesLocalApp bool
@@ -69,12 +75,11 @@ func (d *decoder) checkStrays(c *Config) {
 			namesApp = namesApp || permitted && (v.Text == "true" || v.Text == "false")
 			namesLocalApp = namesLocalApp || named && a.Local
 		})
-		_, ofApp := c.App(policy.App(s.section))
-		ofApp = ofApp || s.section == "args" || s.section == "start_phases"
+		ofNoApp := s.section == outerList || resembles(s.section, "kernel")
 		hidesList := listsNodes && resembles(s.key, "distributed")
 		hidesOther := s.key == "permissions" && namesApp || isKernelKey(s.key) && s.key != "distributed"
 		switch {
-		case hidesList && (namesLocalApp || len(c.Specs) == 0), hidesOther && !ofApp:
+		case hidesList && (namesLocalApp || ofNoApp && len(c.Specs) == 0), hidesOther && ofNoApp:
 			d.misplaced(d.errorf, s)
 		case hidesList, hidesOther:
 			d.misplaced(d.warnf, s)

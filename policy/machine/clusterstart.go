@@ -330,7 +330,7 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 		return len(m.nodesWhere(a, a.run != nil, func(ab AppHeartbeat) bool { return ab.Running })) == 0
 	}
 	if a.rec == nil {
-		return !m.neverRecorded(a) && a.missing != 0 && m.passed(a.missing.Add(m.quarantine())) && !m.inUse(a)
+		return !m.neverRecorded(a) && a.missing != 0 && m.outlived(a.missing, a.rev) && !m.inUse(a)
 	}
 	owned := func(b *app) bool { return b.run != nil || b.rec != nil && m.live(b.rec.Owner) }
 	if copyOn := m.memberOf[m.localCopy(a)]; copyOn.isUp() { // the app has just become distributed

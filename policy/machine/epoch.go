@@ -66,7 +66,7 @@ func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high pol
 
 // contradicted reports whether a live node knows a higher epoch than the app's record, so that the record
 // may have lost a write. If that node runs the app with the higher epoch, the result stays true. If it
-// only remembers the epoch, the result is true until any such instance must have ended (see quarantine).
+// only remembers the epoch, the result is true until any such instance must have ended (see outlived).
 func (m *Machine) contradicted(a *app) bool {
 	heard := m.heardEpoch(a)
 	if heard <= a.rec.High {
@@ -74,7 +74,7 @@ func (m *Machine) contradicted(a *app) bool {
 	}
 	a.allotted = max(a.allotted, heard) // remember the epoch even if the node that reported it goes down
 	runs := m.highest(a, func(ab *AppHeartbeat) policy.Epoch { return ab.Run })
-	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
+	return runs > a.rec.High || !m.outlived(a.since, a.rev)
 }
 
 // runsElsewhere reports whether another node's last heartbeat said that it runs the app, and that node

@@ -30,6 +30,7 @@ type pastSessions struct {
 	writes   uint64         // counts the writes of the session record
 	fenced   bool           // this process has lost a session
 	deadline Instant        // when the apps of the latest session must be gone
+	stall    lastingStall
 
 	troubleAt Instant // when this node last came back from a late renewal or a lost mirror
 }

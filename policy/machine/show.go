@@ -148,6 +148,9 @@ func (m *Machine) downSince(mb *member) policy.Time {
 // stallStatus returns nil unless this node's renewals are overdue.
 func (m *Machine) stallStatus() *status.Stall {
 	s, l := &m.session, m.cfg.Lease
+	if past := m.past.stall; s.id == "" && past.since != 0 && past.seq == m.bucket.seq {
+		return &status.Stall{ForMS: m.now.Sub(past.since).Milliseconds()}
+	}
 	if s.stalledAt == 0 {
 		return nil
 	}

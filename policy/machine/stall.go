@@ -29,6 +29,19 @@ func (m *Machine) noteStall() {
 	}
 }
 
+// lastingStall is a stall that has outlasted a session. It is over when the mirror moves on.
+type lastingStall struct {
+	since Instant
+	seq   policy.Revision
+}
+
+// noteStallGoesOn is called when the lease runs out. A node that has lost its network knows nothing of the store.
+func (m *Machine) noteStallGoesOn() {
+	if s := &m.session; s.deadline > m.FenceByStore() && (m.silentWitness() == "" || m.anyMember((*member).isUp)) {
+		m.past.stall = lastingStall{s.stalledAt, m.bucket.seq}
+	}
+}
+
 // silentWitness returns a witness whose answers are missing, or "".
 func (m *Machine) silentWitness() string {
 	s, l := &m.session, m.cfg.Lease

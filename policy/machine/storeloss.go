@@ -43,6 +43,7 @@ func (m *Machine) fenceIfDue() {
 		return
 	}
 	m.past.deadline = min(m.past.deadline, m.now)
+	m.noteStallGoesOn()
 	m.fence("the lease ran out", m.causeOfLoss())
 }
 

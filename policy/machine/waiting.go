@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/regent/regent/policy"
@@ -40,6 +41,9 @@ func (m *Machine) waitingFor() []string {
 
 func (m *Machine) describeNewBucketWait() string {
 	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
+	if m.now > m.bucket.since.Add(m.quarantine()) && m.cfg.Lease.Grace > 0 {
+		text = fmt.Sprintf("more nodes, or at most %v, in case an old copy of an app still runs: these records are new to this node", m.cfg.Lease.Grace)
+	}
 	if doubts := m.firstBootDoubts(); len(doubts) > 0 {
 		text += " (" + strings.Join(doubts, ", ") + ")"
 	}

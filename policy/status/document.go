@@ -221,7 +221,7 @@ type Quorum struct {
 // Stall describes a store that takes no writes. Apps run on meanwhile, but nothing can start or move.
 type Stall struct {
 	ForMS  int64 `json:"for_ms"`
-	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node kills its apps
+	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node kills its apps; 0: it has done so
 }
 
 // NodeState is the state of a node as seen by the node that reports it.

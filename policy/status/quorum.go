@@ -37,8 +37,11 @@ func (q Quorum) Problem() string {
 		if q.Mode == External {
 			disks = "the NATS servers"
 		}
-		return fmt.Sprintf("no quorum: the store has not answered for %d s. Apps run on for another %d s, but nothing can start or move. Check the disks of %s",
-			q.Stall.ForMS/1000, q.Stall.LeftMS/1000, disks)
+		effect := "Nothing can start or move"
+		if q.Stall.LeftMS > 0 {
+			effect = fmt.Sprintf("Apps run on for another %d s, but nothing can start or move", q.Stall.LeftMS/1000)
+		}
+		return fmt.Sprintf("no quorum: the store has not answered for %d s. %s. Check the disks of %s", q.Stall.ForMS/1000, effect, disks)
 	case q.Mode == External:
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:

@@ -297,6 +297,10 @@ func (a *App) rule(d *Document) string {
 	switch {
 	case d.isDoomed(a):
 		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
+	case d.Quorum.Stall != nil && !a.Local() && a.ShouldRun() && a.Node == "":
+		q := d.Quorum
+		q.Stall = &Stall{ForMS: q.Stall.ForMS} // this app does not run on
+		return q.Problem()
 	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0, d.Quorum.Stall != nil && !a.Local() && a.ShouldRun():
 		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:

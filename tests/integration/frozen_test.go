@@ -42,8 +42,12 @@ func (m *host) newDisk(name string) (freeze func() (thaw func())) {
 func (m *host) oneApp(lease, script, keys string) []string {
 	m.Write("pids", "")
 	m.Write("app.sh", "echo $$ >>pids\n"+script)
-	m.Configure("one.yaml", lease+"distributed: [{app: myapp, nodes: [node1@lxw]}]\napps: {myapp: {command: [sh, app.sh]"+keys+"}}", "node1@lxw")
+	m.Configure("one.yaml", appOfOne(lease, keys), "node1@lxw")
 	return []string{"node", "--sname", "node1@lxw", "--config", "one.yaml", "--new-cluster", "--start", "myapp"}
+}
+
+func appOfOne(lease, keys string) string {
+	return lease + "distributed: [{app: myapp, nodes: [node1@lxw]}]\napps: {myapp: {command: [sh, app.sh]" + keys + "}}"
 }
 
 // awaitStart waits for the nth start of the app of oneApp, and returns its PID.
@@ -54,7 +58,7 @@ func (m *host) awaitStart(n int) (pid int) {
 	return pid
 }
 
-// A single voter has no witness, so it loses its lease. It must then confirm the end of its app without the disk.
+// The other voters are gone, so the node loses its lease. It must then confirm the end of its app without the disk.
 func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -69,6 +73,12 @@ func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 			m := newHost(t)
 			freeze := m.newDisk("disk")
 			args := m.oneApp(c.lease, "while sleep 0.1; do echo tick; done", c.keys)
+			m.Configure("one.yaml", "servers: [node1@lxw, node2@lxw, node3@lxw]\n"+appOfOne(c.lease, c.keys), three...)
+			var others []*rig.Process
+			for _, name := range three[1:] {
+				others = append(others, m.Begin("node", "--sname", name, "--config", "one.yaml", "--new-cluster"))
+			}
+			signalOthers := func(s syscall.Signal) { others[0].Signal(s); others[1].Signal(s) }
 			log, err := os.Create(m.File("disk/log"))
 			rig.Check(t, err)
 			cmd := m.Command(m.Program, append(args, "--data", "disk/data", "--log-level", "debug")...)
@@ -78,13 +88,15 @@ func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 			rig.Await(t, "the app runs", func() bool { return strings.Contains(m.Read("disk/log"), "app_started") })
 
 			thaw := freeze()
+			signalOthers(syscall.SIGSTOP)
 			rig.Await(t, "the node kills the app", func() bool { return !alive(app) })
 			time.Sleep(c.wait)
 			if _, err := os.Stat(m.File("cleaned")); name == "cleanup" && err != nil {
 				t.Errorf("the cleanup has not run: %v", err)
 			}
 			thaw()
-			rig.Await(t, "the app runs again", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") == 2 })
+			signalOthers(syscall.SIGCONT)
+			rig.Await(t, "the app runs again", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") >= 2 })
 			if node.Ended() || node.Terminate() != 0 {
 				t.Errorf("the node has not survived:\n%s", m.Read("disk/log"))
 			}

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -204,5 +205,41 @@ func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
 	c.node("n3").reboot()
 	if want := "disk-n1-0 disk-n2-0 disk-n3-0"; witnesses() != want {
 		t.Errorf("witnesses after the upgrade: %q, want %q", witnesses(), want)
+	}
+}
+
+// The store loses the claim of n1, which lives on pulses. The earlier owner returns, and hears only the witness.
+func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
+	for _, whole := range []bool{false, true} {
+		c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n3", "n1", "n2"))))
+		c.bootAll()
+		n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+		old, rev := maps.Clone(c.records), c.rev
+		n3.kill()
+		c.run(5 * time.Second)
+		n1.storeless, n2.storeless, n1.deafTo = true, true, n3
+		if c.records[appKey] = old[appKey]; whole {
+			c.records, c.rev = old, rev
+		}
+		n3.boot()
+		c.run(time.Minute)
+		c.wantOn("n1")
+		c.run(time.Minute)
+		c.wantOn("n3")
+	}
+}
+
+func TestWhyNamesAStallThatHasOutlastedTheLease(t *testing.T) {
+	c := runningOnN1(t, 3)
+	why := func() string {
+		d := new(c.node("n1").m.Status()).Document("c", status.Quorum{OK: true}, nil) // a stalled leader answers questions
+		return new(d.Explain(&d.Apps[0])).Text()
+	}
+	c.stall(80 * time.Second)
+	if text := why(); !strings.Contains(text, "s. Nothing can start or move. Check the disks") {
+		t.Errorf("during the stall: %s", text)
+	}
+	if c.thaw(5 * time.Second); strings.Contains(why(), "no quorum") {
+		t.Errorf("after the stall: %s", why())
 	}
 }

@@ -29,7 +29,10 @@ var witnessTeeth = []tooth{
 	{name: "pulse: a twin counts as the witness", by: `I[1489]`, edits: []edit{
 		{inMachine + "witness.go", "rec.HasWitness(m.cfg.Disk) && ", "(rec.HasWitness(m.cfg.Disk) || mb == m.self) && "},
 	}},
-	{name: "pulse: nobody waits for pulses in a lost bucket", by: `I1`, edits: []edit{
+	{name: "pulse: nobody waits for pulses in a lost bucket", pkg: "tests/machinetest", by: "TestLostDataWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "witness.go", "if 2*calm >= len(panel) ||", "if calm >= 0 ||"},
+	}},
+	{name: "pulse: nobody waits for pulses under a lost claim", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
+		{inMachine + "epoch.go", "!m.outlived(a.since, a.rev)", "!m.passed(a.since.Add(m.quarantine()))"},
 	}},
 }

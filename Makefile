@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -57,6 +57,24 @@ test-waiting:
 
 external: ## a part of "make test SLOW=1": external NATS, other voters, new cookies
 	go test ./tests/external -count=1 -parallel 6 -timeout 20m $(TESTFLAGS)
+
+# The oldest server that regent accepts, and the last patch of each minor version that go.mod's Go can build.
+NATS_OLDEST = 2.12.0
+NATS_NEWEST = 2.12.15 2.14.10 2.15.3
+STOCK_TESTS = $(shell cd tests/external && sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' \
+	access_test.go account_test.go failover_test.go login_test.go preflight_test.go roles_test.go tls_test.go | paste -sd '|')
+.PRECIOUS: bin/nats-%/nats-server
+bin/nats-%/nats-server:
+	GOBIN='$(CURDIR)/$(@D)' go install -ldflags '-s -w' github.com/nats-io/nats-server/v2@v$*
+
+external-%: bin/nats-%/nats-server
+	TEST_NATS_SERVER='$(CURDIR)/$<' $(GOTEST) -count=1 -parallel 8 ./tests/external -run '^($(STOCK_TESTS))$$'
+
+oldest-server-program: bin/nats-$(NATS_OLDEST)/nats-server
+
+oldest-server: external-$(NATS_OLDEST) ## the tests with stock NATS servers, on the oldest accepted version
+
+newest-servers: $(NATS_NEWEST:%=external-%) ## the same on the last patch of each minor version
 
 # Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
 SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m
@@ -185,7 +203,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak soak-calm vm fuzz bench-quick demo
+NIGHT = test oldest-server newest-servers screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak soak-calm vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite SLOW=1 || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -93,7 +93,7 @@ func serverOf(nc *nats.Conn) *serverInfo {
 }
 
 // Dial tries all servers until one accepts the login, or ctx ends, or Options tell it to give up.
-// The error wraps ErrRefused if a server refused in the last round, else ErrUnreachable.
+// The error wraps ErrRefused if a server refused in the last round, else ErrLimit or ErrUnreachable.
 func Dial(ctx context.Context, a cred.Access, o Options) (*Conn, error) {
 	a, err := a.Checked()
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *Conn) connect(ctx context.Context) error {
 		if err == nil || c.opts.Once || errors.Is(err, nats.ErrNkeysNotSupported) {
 			return err
 		}
-		if !errors.Is(err, ErrRefused) {
+		if !errors.Is(err, ErrRefused) && !errors.Is(err, ErrLimit) {
 			refusedSince = time.Time{}
 		} else if refusedSince = cmp.Or(refusedSince, time.Now()); time.Since(refusedSince) >= c.opts.RefusedFor {
 			return err
@@ -214,6 +214,8 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		return nil, fmt.Errorf("%w: %s has another cookie, or belongs to another cluster", ErrRefused, addr)
 	case NoGreeting(err) && !c.access.Embedded && !c.access.TLSFirst && c.opts.RefusedFor > 0: // a node logs this while it waits
 		return nil, fmt.Errorf("%w: %s: %w (%s)", ErrUnreachable, addr, err, TLSFirstHint)
+	case tooManyConnections(err):
+		return nil, errConnections
 	case Refuses(err):
 		return nil, fmt.Errorf("%w: %s: %w", ErrRefused, addr, err)
 	case err != nil:

@@ -32,7 +32,6 @@ func (s *Store) bucketConfig() jetstream.StreamConfig {
 		Retention:          jetstream.LimitsPolicy,
 		Discard:            jetstream.DiscardNew,
 		MaxMsgs:            -1,
-		MaxBytes:           -1,
 		MaxConsumers:       -1,
 		MaxMsgsPerSubject:  revisions,
 		MaxMsgSize:         MaxValue + headerRoom,
@@ -103,7 +102,7 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkSettings(info.Config); err != nil {
+	if err := cmp.Or(CheckServer(serverVersion(info)), s.checkSettings(info.Config)); err != nil {
 		return err
 	}
 	if err := s.checkReplicas(ctx, info.Config.Replicas); err != nil {
@@ -127,16 +126,20 @@ func (s *Store) ensureBucket(ctx context.Context, waitedEnough bool) error {
 		return err
 	}
 	want := s.bucketConfig()
-	err = s.records.create(ctx, want)
-	if s.wantedReplicas() == 0 && errors.Is(err, ErrTooFewServers) && (waitedEnough || hasCode(err, codeNotClustered)) {
+	err = s.create(ctx, s.records, want, bucketSizes)
+	alone := hasCode(err, codeNotClustered) || hasCode(err, codeNoStorage) && s.records.nc.ConnectedClusterName() == "" // a server checks the room first
+	if s.wantedReplicas() == 0 && (alone || hasCode(err, codeNoTier) || errors.Is(err, ErrTooFewServers) && waitedEnough) {
 		want.Replicas = 1
-		err = s.records.create(ctx, want)
+		err = s.create(ctx, s.records, want, bucketSizes)
 	}
 	if err != nil && !errors.Is(err, errInUse) {
 		return err
 	}
 	s.created.Store(err == nil)
-	return s.checkBucket(ctx) // another node may have created the bucket first
+	if err = s.checkBucket(ctx); errors.Is(err, ErrOldServer) { // another node may have created the bucket first
+		_ = s.Abandon(ctx) // an old server has dropped the settings that it does not know
+	}
+	return err
 }
 
 // Abandon removes the bucket if this store has created it and it holds nothing but the identity. A

@@ -434,3 +434,30 @@ func TestTwoServersKeepOneReplica(t *testing.T) {
 		t.Errorf("%+v, %v", q, err)
 	}
 }
+
+// The connection's server is new, as a leaf node may be. The answers of JetStream name an old version, or none.
+func TestVersionOfTheStoreCounts(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{`"_nats.ver":"2.11.17"`, `"other":""`} {
+		nc := connect(t, []*server.Server{startServer(t)})
+		_, err := nc.Subscribe("hub.>", func(m *nats.Msg) {
+			if reply, err := nc.Request("$JS.API."+strings.TrimPrefix(m.Subject, "hub."), m.Data, patience); err == nil {
+				_ = m.Respond([]byte(strings.ReplaceAll(string(reply.Data), `"_nats.ver":"`+server.VERSION+`"`, version)))
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		hub := kv.Options{Cluster: "test", APIPrefix: "hub", Attempt: patience}
+		if _, err := kv.Open(t.Context(), nc, hub); !errors.Is(err, kv.ErrOldServer) {
+			t.Errorf("%s: Open: %v", version, err)
+		}
+		if _, err := kv.Bind(t.Context(), nc, hub); !errors.Is(err, kv.ErrNoBucket) {
+			t.Errorf("%s: a bucket is left: %v", version, err)
+		}
+		open(t, nc)
+		if _, err := kv.Bind(t.Context(), nc, hub); !errors.Is(err, kv.ErrOldServer) {
+			t.Errorf("%s: Bind: %v", version, err)
+		}
+	}
+}

@@ -104,6 +104,8 @@ type hintedError struct {
 	hint string
 }
 
+func (e *hintedError) Unwrap() error { return e.error }
+
 func withHint(text, hint string) error { return &hintedError{errors.New(text), hint} }
 
 // Hint returns a line that says what to do about err, or "". If err has several causes, the hint is

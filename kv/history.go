@@ -59,7 +59,6 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 		Subjects:          []string{h.prefix + ">"},
 		Discard:           jetstream.DiscardOld,
 		MaxMsgs:           -1,
-		MaxBytes:          64 << 20,
 		MaxAge:            30 * 24 * time.Hour,
 		MaxConsumers:      -1,
 		MaxMsgsPerSubject: -1,
@@ -69,7 +68,7 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 		Duplicates:        dedupe,
 		AllowDirect:       true,
 	}
-	if err := s.retry(ctx, func(bool) error { return h.ensure(ctx, config) }); err != nil {
+	if err := s.retry(ctx, func(bool) error { return h.ensure(ctx, s, config) }); err != nil {
 		return nil, wrap(err, "open event stream %q", h.name)
 	}
 	return h, nil
@@ -77,10 +76,10 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 
 // ensure creates the stream or checks it. It accepts limits that differ from the defaults, because
 // operators may change them.
-func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error {
+func (h *History) ensure(ctx context.Context, s *Store, want jetstream.StreamConfig) error {
 	info, err := h.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
-		if err = h.create(ctx, want); err == nil || errors.Is(err, errInUse) {
+		if err = s.create(ctx, h.stream, want, historySizes); err == nil || errors.Is(err, errInUse) {
 			info, err = h.info(ctx, "")
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
 )
@@ -103,9 +104,6 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 // until the context ends or retrying can't help.
 func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	s := newStore(nc, opts)
-	if err := CheckServer(nc.ConnectedServerVersion()); err != nil {
-		return nil, wrap(err, "open bucket %q", s.Bucket())
-	}
 	if err := s.Ensure(ctx); err != nil {
 		return nil, err
 	}
@@ -147,6 +145,13 @@ func Assume(nc *nats.Conn, opts Options) *Store { return newStore(nc, opts) }
 // servers differ in compare-and-set, republishing or stream settings.
 const serverMinor = 12
 
+const serverLevel = 2 // the level of its JetStream API
+
+// serverVersion returns the version of the server that leads a stream. Behind a leaf node, that is not the server of the connection.
+func serverVersion(info *jetstream.StreamInfo) string {
+	return cmp.Or(info.Config.Metadata["_nats.ver"], "2.10 or older")
+}
+
 // CheckServer returns ErrOldServer if the server is too old. It accepts a version that it can't
 // read, because that is a custom build.
 func CheckServer(version string) error {
@@ -178,7 +183,7 @@ const (
 // retry calls try() until it succeeds, the context ends, or retrying can't help. The caller may name more
 // errors that end the retries. waitedEnough is true once Options.WaitFor has passed.
 func (s *Store) retry(ctx context.Context, try func(waitedEnough bool) error, final ...error) error {
-	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrRejected, nats.ErrConnectionClosed)
+	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrOldServer, ErrRejected, nats.ErrConnectionClosed)
 	begin, reported := time.Now(), ""
 	for {
 		waitedEnough := s.opts.WaitFor > 0 && time.Since(begin) >= s.opts.WaitFor

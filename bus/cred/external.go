@@ -27,6 +27,8 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	nodes, jsAPI := ExternalAccount(a.cluster, ""), cmp.Or(apiPrefix, defaultAPI)
 	line("# cluster %s, cookie fingerprint %s", a.cluster, a.fingerprint)
 	line("# Does the configuration have a block \"accounts\" already? Then copy these accounts into that block.")
+	line("# Also add this line to the block \"jetstream\", and restart the server. Without it, a power failure can lose records:")
+	line("#   sync_interval: always")
 	line("accounts {")
 	line("  # Whoever is in this account has all rights.")
 	line("  %s {", nodes)

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -39,7 +40,7 @@ const (
 	pendingMax        = 10_000 // unread requests of logins; further ones are lost
 )
 
-// Options configure a Service. All fields are required.
+// Options configure a Service. All fields except External are required.
 type Options struct {
 	Conn    *nats.Conn
 	Cluster bus.Cluster
@@ -53,6 +54,10 @@ type Options struct {
 
 	CanWrite func() bool // reports whether the node can write to the store now
 	OnBusy   func()      // called for each request above a limit
+
+	// External says that the NATS server may limit subscriptions. If there are too few, all verbs share one. A flood of
+	// one verb can then delay the others.
+	External bool
 }
 
 // Call is a request that a node has received.
@@ -69,6 +74,7 @@ type Service struct {
 	cancel  context.CancelFunc
 	work    sync.WaitGroup
 	subs    []*nats.Subscription
+	shared  bool     // all verbs share one subscription
 	callers sync.Map // *caller of each running request, by the ID of the request
 
 	instanceMu sync.Mutex
@@ -93,18 +99,39 @@ var errStopping = Errorf(CodeUnavailable, "the node is stopping")
 func Start(opts Options) (_ *Service, err error) {
 	s := &Service{opts: opts, running: map[quota]int{}, jobs: map[jobKey]*job{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.shared = opts.External && bus.CheckSubscriptions(opts.Conn, bus.NodeSubscriptions+3*len(verbs)) != nil
 	if s.instance, err = s.addInstance(""); err != nil {
 		return nil, err
 	}
 	err = s.subscribe(opts.Cluster.Ping(opts.Node), s.receiveKeepalive)
-	for _, verb := range access.Holder.Verbs() {
-		receive := func(m *nats.Msg) { s.receiveFromLogin(verb, m) }
-		err = cmp.Or(err, s.subscribe(opts.Cluster.APIAs(opts.Node, verb, "*"), receive))
+	ofLogins := access.Holder.Verbs()
+	for _, subject := range s.subjects(ofLogins) {
+		err = cmp.Or(err, s.subscribe(subject+".*", func(m *nats.Msg) {
+			if verb := s.verbOf(m.Subject); slices.Contains(ofLogins, verb) {
+				s.receiveFromLogin(verb, m)
+			}
+		}))
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
+}
+
+// subjects returns the subjects on which the node receives these verbs.
+func (s *Service) subjects(verbs []string) (all []string) {
+	if s.shared {
+		return []string{s.opts.Cluster.API(s.opts.Node, "") + "*"}
+	}
+	for _, verb := range verbs {
+		all = append(all, s.opts.Cluster.API(s.opts.Node, verb))
+	}
+	return all
+}
+
+func (s *Service) verbOf(subject string) string {
+	verb, _, _ := strings.Cut(strings.TrimPrefix(subject, s.opts.Cluster.API(s.opts.Node, "")), ".")
+	return verb
 }
 
 func (s *Service) subscribe(subject string, receive nats.MsgHandler) error {
@@ -134,9 +161,15 @@ func (s *Service) addInstance(session policy.Session) (micro.Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the NATS service: %w", err)
 	}
-	for _, verb := range Verbs() {
-		receive := micro.HandlerFunc(func(r micro.Request) { s.receive(verb, r) })
-		if err := instance.AddEndpoint(verb, receive, micro.WithEndpointSubject(o.Cluster.API(o.Node, verb))); err != nil {
+	known := Verbs()
+	receive := micro.HandlerFunc(func(r micro.Request) {
+		if verb := s.verbOf(r.Subject()); slices.Contains(known, verb) {
+			s.receive(verb, r)
+		}
+	})
+	for _, subject := range s.subjects(known) {
+		verb := strings.Replace(s.verbOf(subject), "*", "all", 1)
+		if err := instance.AddEndpoint(verb, receive, micro.WithEndpointSubject(subject)); err != nil {
 			return nil, errors.Join(fmt.Errorf("add endpoint %q: %w", verb, err), instance.Stop())
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/cmd/regent/support"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
@@ -289,6 +290,7 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 	}
 	if r.external && f.who.Role == "" {
 		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
+		r.checks = append(r.checks, doctor.Limits(ctx, c.conn, kv.Assume(c.nc, c.storeOptions()))...)
 		r.checks = append(r.checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
 	}
 	return r

@@ -20,7 +20,7 @@ type operator struct {
 	sysCreds []byte        // credentials of a user in the system account
 }
 
-func newOperator(t *testing.T) operator {
+func newOperator(t *testing.T, change ...func(*jwt.OperatorLimits)) operator {
 	t.Helper()
 	op := pair(t, nkeys.CreateOperator)
 	var preload strings.Builder
@@ -30,6 +30,9 @@ func newOperator(t *testing.T) operator {
 		claims.Name = name
 		if jetStream {
 			claims.Limits.JetStreamLimits = jwt.JetStreamLimits{DiskStorage: jwt.NoLimit, MemoryStorage: jwt.NoLimit, Streams: jwt.NoLimit, Consumer: jwt.NoLimit}
+			for _, c := range change {
+				c(&claims.Limits)
+			}
 		}
 		fmt.Fprintf(&preload, "  %s: %s\n", claims.Subject, encode(t, claims, op))
 		return kp

@@ -21,13 +21,10 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Server checks the version of a NATS server, and whether the connection uses TLS.
+// Server checks whether the connection uses TLS. Store checks the version, because the store may be on another server.
 func Server(nc *nats.Conn) Check {
 	const check = "NATS server"
 	name, version := nc.ConnectedServerName(), nc.ConnectedServerVersion()
-	if err := kv.CheckServer(version); err != nil {
-		return failed(check, kv.Hint(err), "%s: %v", name, err)
-	}
 	if bus.ClearText(nc) != "" {
 		return warning(check, bus.ClearTextHint, "%s has no TLS: %s", name, bus.ClearTextRisk)
 	}

@@ -70,6 +70,12 @@ func Connect(ctx context.Context, a cred.Access, r *roster.Roster, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
+	if !a.Embedded {
+		if err := c.AwaitLimits(ctx); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
 	if o.Keyless {
 		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
 			"hint", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server")
@@ -87,6 +93,9 @@ var vitalPermission = regexp.MustCompile(`Subscription|"(regent|\$KV|\$JS)\.`)
 // DialExtra makes a separate connection for heavy traffic, so that this traffic can't delay
 // heartbeats and renewals. Call it only while the node starts.
 func (c *Connections) DialExtra(ctx context.Context, purpose string) (*bus.Conn, error) {
+	if !c.Access.Embedded && len(c.extra) > 0 { // hosted accounts allow few connections
+		return c.extra[0], nil
+	}
 	o := c.Opts
 	o.Name += " (" + purpose + ")"
 	conn, err := bus.Dial(ctx, c.Access, o)

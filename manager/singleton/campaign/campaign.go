@@ -74,7 +74,7 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), machine: candidate.New(o.Config, now())}
 	stopped := ctx.Done()
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	c.store, c.history, c.hellos, c.notes = &store{campaign: c}, newQueue(), newQueue(), newQueue()
+	c.store, c.history, c.hellos, c.notes = &store{campaign: c, wasLimited: errors.Is(o.Conn.LastError(), nats.ErrMaxSubscriptionsExceeded)}, newQueue(), newQueue(), newQueue()
 	defer c.close()
 	unsubscribe, err := bus.SubscribeHellos(o.Conn, bus.Cluster(o.Store.Cluster), o.Name, func(h candidate.Hello) { c.post(h) })
 	if err != nil {

@@ -27,6 +27,8 @@ type store struct {
 	*campaign
 	bucket  atomic.Pointer[kv.Store] // nil before the first successful Look
 	changes *nats.Subscription
+
+	wasLimited bool // the server had refused a subscription of the connection before the candidate began
 }
 
 // open opens the bucket, and subscribes to the record.
@@ -41,7 +43,9 @@ func (s *store) open() error {
 		o.Fingerprint = "" // candidates need no cookie, so their bucket must not ask for one
 		b, err = kv.Open(ctx, s.Conn, o)
 		if err == nil {
-			_, err = kv.OpenHistory(ctx, b)
+			if _, err = kv.OpenHistory(ctx, b); errors.Is(err, kv.ErrRejected) || errors.Is(err, kv.ErrNoSpace) {
+				_ = b.Abandon(ctx) // otherwise the next candidate would run without a history
+			}
 		}
 	}
 	if err != nil {
@@ -61,6 +65,9 @@ func (s *store) close() {
 
 func (s *store) look(look candidate.Look, running bool) {
 	l, err := s.tryLook(look)
+	if last := s.Conn.LastError(); errors.Is(last, nats.ErrMaxSubscriptionsExceeded) && !s.wasLimited && !running {
+		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions. Raise max_subscriptions of this NATS account"}})
+	}
 	if err != nil {
 		l = candidate.Looked{Error: err.Error()}
 	}

@@ -82,9 +82,12 @@ func (s *Server) Reload(old, text string) {
 	Await(s.T, s.Name+" has read its configuration", func() bool { return reloads() > before })
 }
 
-// NATSServer returns the path of nats-server, in the version that regent embeds.
+// NATSServer returns the path of nats-server, in the version that regent embeds. $TEST_NATS_SERVER names another program.
 func NATSServer(t testing.TB) string {
 	t.Helper()
+	if other := os.Getenv("TEST_NATS_SERVER"); other != "" {
+		return other
+	}
 	return Build(t, "github.com/nats-io/nats-server/v2")
 }
 

@@ -50,6 +50,8 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 type Account struct {
 	ID   string `json:"account"` // empty: unknown
 	Name string `json:"account_name"`
+
+	Permissions struct{ Publish struct{ Allow []string } } // of the user; an empty list allows all
 }
 
 func (a Account) String() string { return cmp.Or(a.Name, a.ID) }

@@ -21,7 +21,13 @@ func Limits(ctx context.Context, conn *bus.Conn, s *kv.Store) []Check {
 func limits(ctx context.Context, conn *bus.Conn, s *kv.Store) Check {
 	const name, hint = "limits", "raise this limit. For all that a cluster needs of an account, see docs/nats.md"
 	full := conn.CheckLimits()
-	info, err := s.AccountLimits(ctx)
+	info, err := jetstream.AccountInfo{}, errors.New("this login may not publish to $JS.API.INFO")
+	mayAsk := func(subject string) bool {
+		return slices.Contains([]string{">", "$JS.>", "$JS.API.>", "$JS.API.INFO"}, subject)
+	}
+	if allowed := AccountOf(ctx, conn.NATS()).Permissions.Publish.Allow; len(allowed) == 0 || slices.ContainsFunc(allowed, mayAsk) { // the server logs each denied request
+		info, err = s.AccountLimits(ctx)
+	}
 	tiers := slices.Collect(maps.Values(info.Tiers))
 	if tiers == nil {
 		tiers = []jetstream.Tier{info.Tier}

@@ -61,8 +61,8 @@ external: ## a part of "make test SLOW=1": external NATS, other voters, new cook
 # The oldest server that regent accepts, and the last patch of each minor version that go.mod's Go can build.
 NATS_OLDEST = 2.12.0
 NATS_NEWEST = 2.12.15 2.14.10 2.15.3
-STOCK_TESTS = $(shell cd tests/external && sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' \
-	access_test.go account_test.go failover_test.go login_test.go preflight_test.go roles_test.go tls_test.go | paste -sd '|')
+STOCK_TESTS = $(shell cd tests/external && grep -ho '^func Test[A-Za-z0-9]*' \
+	access_test.go account_test.go failover_test.go login_test.go preflight_test.go roles_test.go tls_test.go | cut -c6- | paste -sd '|' -)
 .PRECIOUS: bin/nats-%/nats-server
 bin/nats-%/nats-server:
 	GOBIN='$(CURDIR)/$(@D)' go install -ldflags '-s -w' github.com/nats-io/nats-server/v2@v$*

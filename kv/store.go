@@ -104,6 +104,9 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 // until the context ends or retrying can't help.
 func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	s := newStore(nc, opts)
+	if err := CheckConnection(nc, opts.APIPrefix); err != nil {
+		return nil, wrap(err, "open bucket %q", s.Bucket())
+	}
 	if err := s.Ensure(ctx); err != nil {
 		return nil, err
 	}
@@ -150,6 +153,14 @@ const serverLevel = 2 // the level of its JetStream API
 // serverVersion returns the version of the server that leads a stream. Behind a leaf node, that is not the server of the connection.
 func serverVersion(info *jetstream.StreamInfo) string {
 	return cmp.Or(info.Config.Metadata["_nats.ver"], "2.10 or older")
+}
+
+// CheckConnection is CheckServer for the server of a connection, unless that only forwards to the store.
+func CheckConnection(nc *nats.Conn, apiPrefix string) error {
+	if own, _ := nc.ConnectedServerJetStream(); !own || apiPrefix != "" {
+		return nil
+	}
+	return CheckServer(nc.ConnectedServerVersion())
 }
 
 // CheckServer returns ErrOldServer if the server is too old. It accepts a version that it can't

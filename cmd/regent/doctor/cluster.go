@@ -21,10 +21,13 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Server checks whether the connection uses TLS. Store checks the version, because the store may be on another server.
-func Server(nc *nats.Conn) Check {
+// Server checks the version of a NATS server, and whether the connection uses TLS.
+func Server(nc *nats.Conn, apiPrefix string) Check {
 	const check = "NATS server"
 	name, version := nc.ConnectedServerName(), nc.ConnectedServerVersion()
+	if err := kv.CheckConnection(nc, apiPrefix); err != nil {
+		return failed(check, kv.Hint(err), "%s: %v", name, err)
+	}
 	if bus.ClearText(nc) != "" {
 		return warning(check, bus.ClearTextHint, "%s has no TLS: %s", name, bus.ClearTextRisk)
 	}

@@ -377,6 +377,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	n.guard, err = guard.Start(guard.Settings{
 		Self: n.Name(), ID: n.id, Lease: n.plan.lease, Cluster: n.opts.Cluster, Dir: n.dir.Path, Login: n.conn.WardenLogin(), Log: n.log,
 		Watchdog: n.opts.Config.Watchdog, Shared: n.opts.Shared, NoWarden: n.opts.Warden == WardenOff, NeedsWarden: n.opts.Warden == WardenRequire,
+		WardenFails: func(fails bool) { n.agent.Post(machine.WardenChecked{Fails: fails}) },
 	})
 	if errors.As(err, new(guard.WardenError)) {
 		return fmt.Errorf("%w: %w", ErrOptions, err)

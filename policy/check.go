@@ -14,6 +14,9 @@ type Check struct {
 	Exec   []string // a program and its arguments
 	Notify bool     // the app sends messages to NOTIFY_SOCKET
 
+	CAFile     string // an https check trusts the certificates in this file, and not those of the system
+	SkipVerify bool   // an https check accepts every certificate
+
 	Interval time.Duration // from the end of one attempt to the next
 	Timeout  time.Duration // limit for one attempt
 	Retries  int           // after this many failures in a row the app is unhealthy

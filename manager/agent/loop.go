@@ -375,6 +375,8 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})
 			conditions, pause = nil, time.After(conditionEvery)
+		case <-i.Extended():
+			l.Post(machine.Extended{Run: id, Limit: i.StartExtension()})
 		case <-pause:
 			conditions = i.Conditions()
 		case <-i.Done():

@@ -93,6 +93,28 @@ func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe
 	}
 }
 
+// MarkUnhealthy stops the instance as if its health checks had failed.
+func (i *Instance) MarkUnhealthy(why string) { i.end(unhealthy{errors.New(why), time.Now()}) }
+
+// Extend lets the start or the stop that is under way go on for at least d. Only one goroutine may call it.
+func (i *Instance) Extend(d time.Duration) {
+	until := &i.startUntil
+	if i.ending.Err() != nil {
+		until = &i.stopUntil
+	}
+	until.Store(max(until.Load(), int64(time.Since(i.launched)+d)))
+	select {
+	case i.extended <- struct{}{}:
+	default:
+	}
+}
+
+// Extended tells of calls of Extend. StartExtension then says how long the start may take in all.
+func (i *Instance) Extended() <-chan struct{} { return i.extended }
+
+// StartExtension returns 0 if the app has not asked for more time.
+func (i *Instance) StartExtension() time.Duration { return time.Duration(i.startUntil.Load()) }
+
 // attempts yields the result of one attempt after the other, until ctx ends.
 func attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] {
 	return func(yield func(error) bool) {
@@ -170,13 +192,20 @@ func shortLine(text string) string {
 
 // NetworkProbe returns the probe of an http or tcp check.
 func NetworkProbe(c policy.Check) Probe {
+	trust := trustOf(c)
 	return func(ctx context.Context) error {
 		if c.HTTP == "" {
 			return connect(ctx, c.TCP)
 		}
-		err := get(ctx, c.HTTP)
+		config, err := trust(ctx)
+		if err != nil {
+			return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
+		}
+		err = get(ctx, c.HTTP, config)
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			return withURL.Err
+		} else if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+			return fmt.Errorf("%w. See the keys ca_file and skip_verify", untrusted.Err)
 		}
 		return err
 	}
@@ -193,7 +222,7 @@ func connect(ctx context.Context, address string) error {
 // get makes the request of an HTTP check, without a proxy. It follows no redirect, because the app could
 // otherwise make the node request any URL. It avoids http.Client: if a server answers before it has read
 // the request, that client fails, and prints the answer into the node's log.
-func get(ctx context.Context, address string) error {
+func get(ctx context.Context, address string, config *tls.Config) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return err
@@ -206,7 +235,7 @@ func get(ctx context.Context, address string) error {
 	}
 	dial, port := new(net.Dialer).DialContext, "80"
 	if u.Scheme == "https" {
-		dial, port = new(tls.Dialer).DialContext, "443"
+		dial, port = (&tls.Dialer{Config: config}).DialContext, "443"
 	}
 	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 	if err != nil {

@@ -145,3 +145,22 @@ func TestFailedHealthCheckEndsAGoApp(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 }
+
+func TestAppExtendsItsStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := Launch(10*time.Second, func(i *Instance) (Result, error) {
+			killed := make(chan error, 1)
+			i.OnKill(func(cause error) { killed <- cause })
+			return Result{}, <-killed
+		})
+		began := time.Now()
+		i.Stop()
+		for _, d := range []time.Duration{time.Second, 20 * time.Second, time.Second} { // at 0 s, 5 s and 10 s
+			i.Extend(d)
+			time.Sleep(5 * time.Second)
+		}
+		if e := i.Result(); !errors.Is(e.Err, ErrStopTimeout) || time.Since(began) != 25*time.Second {
+			t.Errorf("after %v: %+v", time.Since(began), e)
+		}
+	})
+}

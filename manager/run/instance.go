@@ -102,6 +102,10 @@ type Instance struct {
 	conditions  chan policy.Condition
 	condition   policy.Condition // guarded by mu
 
+	launched              time.Time
+	extended              chan struct{}
+	startUntil, stopUntil atomic.Int64 // what the app has asked for, as durations since launched
+
 	mu     sync.Mutex
 	killed error // the cause of the first kill
 	onKill func(cause error)
@@ -170,13 +174,17 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), detached: make(chan struct{}), done: make(chan struct{})}
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
+	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
-		select {
-		case <-i.gone:
-		case <-time.After(stopTimeout):
-			i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
+		for left := max(stopTimeout, 1); left > 0; left = time.Duration(i.stopUntil.Load()) - time.Since(i.launched) {
+			select {
+			case <-i.gone:
+				return
+			case <-time.After(left):
+			}
 		}
+		i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
 	})
 	go func() {
 		defer i.finish()

@@ -1,9 +1,13 @@
 package run
 
 import (
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -44,5 +48,35 @@ func TestHTTPSCheckVerifiesTheCertificate(t *testing.T) {
 	defer server.Close()
 	if err := NetworkProbe(policy.Check{HTTP: server.URL})(t.Context()); !strings.Contains(fmt.Sprint(err), "certificate") {
 		t.Error(err)
+	}
+}
+
+func TestHTTPSCheckWithACAOrWithoutVerification(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	if err := NetworkProbe(policy.Check{HTTP: server.URL, SkipVerify: true})(t.Context()); err != nil {
+		t.Errorf("skip_verify: %v", err)
+	}
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	probe := NetworkProbe(policy.Check{HTTP: server.URL, CAFile: file})
+	for _, step := range []struct {
+		problem string
+		next    []byte
+	}{{"no such file", []byte("text")}, {"no certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})}} {
+		// A broken file is the node's problem, and must not end a healthy app.
+		if err := probe(t.Context()); !errors.Is(err, policy.ErrNotChecked) || !strings.Contains(err.Error(), step.problem) {
+			t.Errorf("%v, want %s", err, step.problem)
+		}
+		if err := os.WriteFile(file, step.next, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := probe(t.Context()); err != nil {
+		t.Errorf("ca_file: %v", err)
+	}
+	otherName := policy.Check{HTTP: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), CAFile: file}
+	if err := NetworkProbe(otherName)(t.Context()); !strings.Contains(fmt.Sprint(err), "not localhost") {
+		t.Errorf("a certificate for another name: %v", err)
 	}
 }

@@ -35,7 +35,11 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		{"exec", command(&c.Exec), "The command must exit with 0."},
 		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send " + code(message) + "."},
 	}
-	f := block(slices.Concat(kinds, []key{
+	trust := []key{
+		{"ca_file", text(&c.CAFile, "a file").before(warnAboutExpansion), "An https check trusts only the certificates in this PEM file. A relative path begins at `dir`."},
+		{"skip_verify", boolean(&c.SkipVerify).printIfUnset(func() bool { return !c.SkipVerify }, ""), "An https check accepts every certificate."},
+	}
+	f := block(slices.Concat(kinds, trust, []key{
 		{"interval", duration(&c.Interval, 10*time.Millisecond), "The pause between two checks."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "A check fails if it takes longer."},
 	}, more))
@@ -44,13 +48,18 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 	f.read = func(d *decoder, v tree.Value, what string) {
 		if v.IsText() && v.Text == "notify" {
 			forgetKind()
-			c.Notify = true
+			c.Notify, c.CAFile, c.SkipVerify = true, "", false
 			return
 		}
 		before, given := len(d.errors), 0
 		keys := slices.Clone(f.keys)
 		for i := range kinds {
 			keys[i].field = keys[i].before(func(*decoder, *tree.Value) { forgetKind(); given++ })
+		}
+		earlier, trustGiven := *c, false // a later file replaces both keys
+		c.CAFile, c.SkipVerify = "", false
+		for i := range trust {
+			keys[len(kinds)+i].field = trust[i].before(func(*decoder, *tree.Value) { trustGiven = true })
 		}
 		if findKey(keys, "retries") == nil { // users often copy "retries" from "health" to "ready"
 			keys = append(keys, key{name: "retries", field: field{read: func(d *decoder, v tree.Value, what string) {
@@ -65,6 +74,14 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		if len(d.errors) == before && (given > 1 || !c.IsSet()) {
 			example := words(`[{tcp, "localhost:80"}]`, `{tcp: "localhost:80"}`)(v.Erlang)
 			d.errorf(v.At, "%s needs exactly one of http, tcp, exec and notify", what).Hint = "for example, write " + example
+		}
+		switch https := strings.HasPrefix(strings.ToLower(c.HTTP), "https:"); {
+		case https && !trustGiven:
+			c.CAFile, c.SkipVerify = earlier.CAFile, earlier.SkipVerify
+		case c.CAFile != "" && c.SkipVerify:
+			d.errorf(v.At, "%s has both ca_file and skip_verify", what).Hint = "remove one of them"
+		case !https && (c.CAFile != "" || c.SkipVerify):
+			d.errorf(v.At, "%s has ca_file or skip_verify, but no https URL", what).Hint = "remove the key, or write a URL that begins with https://"
 		}
 	}
 	return f.printIfUnset(func() bool { return !c.IsSet() }, "")

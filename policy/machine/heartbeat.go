@@ -60,6 +60,8 @@ type Heartbeat struct {
 	Held     []HeldMove      `json:"held,omitempty"`     // only for display
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
+
+	WardenFails bool `json:"warden_fails,omitempty"` // only for display
 }
 
 // Brief returns the heartbeat without its details.
@@ -240,7 +242,7 @@ func (m *Machine) details() Heartbeat {
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.recently(m.overdueAt), Answers: m.recently(m.answeredAt),
-		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(),
+		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 	}
 	if m.spec.files != m.spec.current.Digest {
 		b.Files = m.spec.files

@@ -166,3 +166,13 @@ const (
 	VerbForget   Verb = "forget"
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )
+
+// WardenChecked says whether this node's wardens keep ending. The machine only shows it.
+type WardenChecked struct{ Fails bool }
+
+func (in WardenChecked) apply(m *Machine) {
+	if m.wardenFails != in.Fails {
+		m.wardenFails = in.Fails
+		m.markChanged()
+	}
+}

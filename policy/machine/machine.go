@@ -133,6 +133,7 @@ type Machine struct {
 	shown     shown
 
 	firstListed []node.Name // see findFirstListed
+	wardenFails bool        // only for display
 	overdueAt   Instant     // when this node last sent a pulse
 	answeredAt  Instant     // when this node last answered a pulse
 

@@ -30,11 +30,27 @@ func (m *Machine) startOverdue(a *app) bool {
 	if a.run == nil || a.run.up || a.run.goneAt != 0 || a.run.stopping() || a.Spec == nil && a.StartLimit == 0 {
 		return false
 	}
-	return m.passed(a.run.began.Add(cmp.Or(a.StartLimit, startMax)))
+	return m.passed(a.run.began.Add(a.startLimitOf(a.run)))
+}
+
+func (a *app) startLimitOf(r *run) time.Duration {
+	return max(cmp.Or(a.StartLimit, startMax), r.extendedTo)
+}
+
+// Extended says that an instance has asked for more time: its start may take this long in all.
+type Extended struct {
+	Run   InstanceID
+	Limit time.Duration
+}
+
+func (in Extended) apply(m *Machine) {
+	if a := m.touchRun(in.Run); a != nil && a.run.state == runActive {
+		a.run.extendedTo = in.Limit
+	}
 }
 
 func (a *app) startTooLong(r *run) string {
-	text := fmt.Sprintf("its start was not complete after %v (start_timeout)", cmp.Or(a.StartLimit, startMax))
+	text := fmt.Sprintf("its start was not complete after %v (start_timeout)", a.startLimitOf(r).Round(time.Millisecond))
 	if r.condition.Check != "" {
 		text += ": " + r.condition.Check
 	}

@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -29,6 +30,8 @@ type run struct {
 	condition policy.Condition
 	beganWall policy.Time // began by the wall clock, for display
 	pid       int         // the command's process once the start is complete, for display
+
+	extendedTo time.Duration // see Extended
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.

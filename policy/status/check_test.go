@@ -41,6 +41,7 @@ func TestCheck(t *testing.T) {
 		{"a voter is down", func(d *Document, _ *App) { d.Quorum.Up, d.Nodes = d.Quorum.Up[:2], d.Nodes[:2] }, Degraded, "2 of 3 voters are up. Start n3@h. If one more"},
 		{"a node is suspect", func(d *Document, _ *App) { d.Nodes[1].State = NodeSuspect }, Degraded, "n2@h does not answer"},
 		{"a standby has a full disk", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDisk }, Degraded, "n2@h is not ready to take over"},
+		{"a warden fails", func(d *Document, _ *App) { d.Nodes[2].WardenFails = true }, Degraded, "the warden of n3@h keeps failing"},
 		{"a voter in no list has a full disk", func(d *Document, _ *App) { d.Nodes[2].BadDisk = true }, Degraded, "n3@h can't write to its data directory"},
 		{"a health check fails", func(_ *Document, a *App) { a.Check = "health check failed" }, Degraded, "web: health check failed"},
 		{"paused", func(d *Document, _ *App) { d.Pauses = []Pause{{Order: &policy.Order{Verb: policy.OrderPause}}} }, Degraded, "regent resume"},

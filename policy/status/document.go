@@ -255,6 +255,8 @@ type Node struct {
 	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
 	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
 	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
+
+	WardenFails bool `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
 }
 
 // AppState is the state of an app in the cluster.

@@ -157,6 +157,9 @@ const EmptyItFirst = "Empty its data directory before you start it: with its old
 // WaitsForStore begins each text of Document.Waiting that is about a store that does not answer.
 const WaitsForStore = "the store"
 
+// WithoutWarden says what is not protected if a node's warden fails.
+const WithoutWarden = "If the node dies or hangs, processes of its apps may live on, and failover waits for the end of its lease"
+
 // Notices returns what is wrong with the quorum, and what the reporting node waits for.
 func (d *Document) Notices() (lines []string) {
 	q := d.Quorum
@@ -174,6 +177,11 @@ func (d *Document) Notices() (lines []string) {
 			text += ". Until it can write, it doesn't count for the quorum"
 		}
 		lines = append(lines, text)
+	}
+	for _, n := range d.Nodes {
+		if n.WardenFails {
+			lines = append(lines, fmt.Sprintf("the warden of %s keeps failing. %s. See the log of the node", n.Name, WithoutWarden))
+		}
 	}
 	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
 	for _, what := range d.Waiting {

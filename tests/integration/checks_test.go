@@ -3,10 +3,16 @@
 package integration
 
 import (
+	"encoding/pem"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
@@ -77,4 +83,45 @@ apps:
 		m.Run("start", "myapp") // on a busy machine, the timeout may come before the first line
 		return strings.Contains(m.Run("status").Out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
 	})
+}
+
+func TestAppAsksForMoreTimeToStart(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.Write("socket", "")
+	m.Configure("one.yaml", oneNode+`
+apps:
+  myapp: {command: [sh, -c, "echo $NOTIFY_SOCKET >socket; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
+	m.beginNode1()
+	go func() {
+		for last := ""; t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
+			socket, _ := os.ReadFile(m.File("socket"))
+			if conn, err := net.Dial("unixgram", strings.TrimSpace(string(socket))); err == nil {
+				if last != string(socket) {
+					_, _ = conn.Write([]byte("EXTEND_TIMEOUT_USEC=1000000"))
+				}
+				last, _ = string(socket), conn.Close()
+			}
+		}
+	}()
+	rig.Await(t, "a start fails only after a second", func() bool {
+		m.Run("start", "myapp") // on a busy machine, the timeout may come before the message
+		return regexp.MustCompile(`not complete after [\d.]+s `).MatchString(m.Run("status").Out)
+	})
+}
+
+func TestHTTPSCheckFindsItsCAInTheDirectoryOfTheApp(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(server.Close)
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	client := m.Configure("one.yaml", oneNode+fmt.Sprintf(`
+apps:
+  myapp: {command: [sleep, "1000"], dir: %q, ready: {http: %q, ca_file: ca.pem}}`, dir, server.URL), "node1@lxw")["node1@lxw"]
+	m.beginNode1("--start", "myapp")
+	m.Until("the app is ready", client, func(d manager.ClusterStatus) bool { return d.Apps[0].State == "running" })
 }

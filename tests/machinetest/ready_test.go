@@ -41,6 +41,42 @@ func TestStartTimeoutMovesTheApp(t *testing.T) {
 	c.wantShownEverywhere(status.AppRunning, policy.Condition{})
 }
 
+func TestAppExtendsItsStart(t *testing.T) {
+	for _, a := range []machine.AppConfig{distributedApp(myappSpec), localApp} {
+		c := withStartLimit(t, a, 20*time.Second)
+		for _, n := range c.nodes {
+			n.slowStart = time.Hour
+		}
+		c.bootAll()
+		n1 := c.node("n1")
+		for _, limit := range []time.Duration{time.Second, time.Minute} { // the first one must not shorten the start
+			n1.step(machine.Extended{Run: 1, Limit: limit})
+			c.run(7 * time.Second)
+		}
+		if n1.runOf(a.App) != 1 {
+			t.Errorf("%s: the first instance has ended", a.App)
+		}
+		c.run(40 * time.Second)
+		c.wantInTrace("not complete after 1m0s (start_timeout)")
+	}
+}
+
+func TestAllNodesShowAFailingWarden(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	for _, fails := range []bool{true, false} {
+		c.node("n2").step(machine.WardenChecked{Fails: fails})
+		c.run(time.Second)
+		for _, n := range c.nodes {
+			for i, shown := range n.m.Status().Nodes {
+				if shown.WardenFails != (fails && i == 1) {
+					t.Errorf("fails=%v, but %s shows %+v", fails, n.name, shown)
+				}
+			}
+		}
+	}
+}
+
 func TestStartTimeoutAppliesToALocalApp(t *testing.T) {
 	c := withStartLimit(t, localApp, 20*time.Second)
 	for _, n := range c.nodes {

@@ -21,7 +21,7 @@ const (
 
 // Machine checks the machine of one node. The status says which apps the node may have to run.
 func Machine(d *status.Document, m *checkup.Machine) []Check {
-	return slices.Concat(machine(d, m), []Check{wardens(m)}, protection(m))
+	return slices.Concat(machine(d, m), []Check{wardens(d, m)}, protection(m))
 }
 
 func machine(d *status.Document, m *checkup.Machine) []Check {
@@ -51,21 +51,26 @@ func Machines(d *status.Document, answers []Answer) (checks []Check) {
 		checks = append(checks, ok("machines", "the programs and the disk are fine on %s", names(fine)))
 	}
 	if len(examined) > 0 {
-		checks = append(append(checks, wardens(examined...)), protection(examined...)...)
+		checks = append(append(checks, wardens(d, examined...)), protection(examined...)...)
 	}
 	return checks
 }
 
-func wardens(machines ...*checkup.Machine) Check {
-	var none, weak []node.Name
+func wardens(d *status.Document, machines ...*checkup.Machine) Check {
+	var failing, none, weak []node.Name
 	for _, m := range machines {
-		if !m.Warden {
+		if d.FindNode(m.Node).WardenFails {
+			failing = append(failing, m.Node)
+		} else if !m.Warden {
 			none = append(none, m.Node)
 		} else if !m.Cgroups {
 			weak = append(weak, m.Node)
 		}
 	}
 	switch {
+	case len(failing) > 0:
+		return failed("warden", "the node's log has the cause. With systemd, run there: journalctl -u regent -g warden",
+			"keeps failing on %s. %s", names(failing), status.WithoutWarden)
 	case len(weak) > 0:
 		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
 	case len(none) > 0:

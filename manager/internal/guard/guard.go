@@ -32,6 +32,7 @@ type Settings struct {
 
 	Shared                bool // neither a warden nor a kernel timer
 	NoWarden, NeedsWarden bool
+	WardenFails           func(bool) // is told whether the wardens keep ending
 }
 
 // WardenError says that the node can't have the warden that its settings demand.
@@ -75,7 +76,7 @@ func Start(s Settings) (*Guard, error) {
 	g.Warden, err = warden.Start(warden.Options{
 		Node:   warden.Node{NodeRun: proof.NodeRun{Node: s.Self, Process: s.ID, TTL: s.Lease.TTL}, Cluster: s.Cluster, Credentials: s.Login, CleanupsOf: cleanupsOf, Watchdog: s.Watchdog},
 		Groups: groups, Renew: s.Lease.Renew, Late: s.Lease.Late, Log: s.Log,
-		Required: s.NeedsWarden || s.Watchdog != "",
+		Required: s.NeedsWarden || s.Watchdog != "", Fails: s.WardenFails,
 	})
 	if err != nil {
 		g.Close()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,7 +21,7 @@ import (
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
 	checks, socket := r.Command.Checks, newNotifySocket(&r.closingSockets)
 	if checks.Ready.Notify || checks.Health.Notify {
-		if err := socket.awaitOpen(i.Ending(), func() error { return socket.open(r.Files, id, i.ShowStatus) }); err != nil {
+		if err := socket.awaitOpen(i.Ending(), func() error { return socket.open(r.Files, id, i) }); err != nil {
 			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)
 		}
 		call.setenv("NOTIFY_SOCKET", socket.conn.LocalAddr().String())
@@ -35,6 +36,8 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 			return socket.expect(message)
 		case len(c.Exec) > 0:
 			return func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
+		case c.CAFile != "" && !filepath.IsAbs(c.CAFile):
+			c.CAFile = filepath.Join(r.Command.Dir, c.CAFile)
 		}
 		return run.NetworkProbe(c)
 	}

@@ -116,7 +116,7 @@ func TestAppCanNotHangTheNotifySocket(t *testing.T) {
 	defer close(resume)
 	for range unclosedSocketsMax {
 		n := newNotifySocket(&open)
-		if err := n.open(t.TempDir(), identity{}, func(string) {}); err != nil {
+		if err := n.open(t.TempDir(), identity{}, nil); err != nil {
 			t.Fatal(err)
 		}
 		raw, _ := n.conn.SyscallConn()

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ func newNotifySocket(closing *atomic.Int32) *notifySocket {
 	return &notifySocket{received: received, closing: closing}
 }
 
-func (n *notifySocket) open(parent string, id identity, showStatus func(string)) (err error) {
+func (n *notifySocket) open(parent string, id identity, i *run.Instance) (err error) {
 	if n.closing.Load() >= unclosedSocketsMax {
 		return errSocketsHang
 	}
@@ -59,7 +60,7 @@ func (n *notifySocket) open(parent string, id identity, showStatus func(string))
 	if err = cmp.Or(err, os.Chmod(path, 0o600), id.own(n.dir)); err != nil {
 		return err
 	}
-	go n.read(showStatus)
+	go n.read(i)
 	return nil
 }
 
@@ -97,7 +98,7 @@ func (n *notifySocket) close() {
 
 // read ignores unknown messages. The kernel truncates long messages, and closes file descriptors sent
 // with a message.
-func (n *notifySocket) read(showStatus func(string)) {
+func (n *notifySocket) read(i *run.Instance) {
 	buffer := make([]byte, 4096)
 	for lines := 0; ; {
 		size, err := n.conn.Read(buffer)
@@ -106,7 +107,14 @@ func (n *notifySocket) read(showStatus func(string)) {
 		}
 		for line := range strings.SplitSeq(string(buffer[:size]), "\n") {
 			if text, ok := strings.CutPrefix(line, "STATUS="); ok {
-				showStatus(text)
+				i.ShowStatus(text)
+			} else if text, ok := strings.CutPrefix(line, "EXTEND_TIMEOUT_USEC="); ok {
+				const year = 365 * 24 * 3600 * 1e6
+				usec, _ := strconv.ParseUint(text, 10, 64)
+				i.Extend(time.Duration(min(usec, year)) * time.Microsecond)
+				time.Sleep(floodPause) // each one is an input for the state machine
+			} else if line == "WATCHDOG=trigger" {
+				i.MarkUnhealthy("the app has sent " + line)
 			}
 			select {
 			case n.received[line] <- struct{}{}:

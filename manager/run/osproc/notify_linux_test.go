@@ -2,12 +2,17 @@ package osproc
 
 import (
 	"errors"
+	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 )
 
 func TestNotifySocketOnAHangingDiskFailsTheStart(t *testing.T) {
@@ -30,5 +35,34 @@ func TestNoNotifySocketWithoutANotifyCheck(t *testing.T) {
 	t.Parallel()
 	if e := shell(`test -z "$NOTIFY_SOCKET"`).run(t).Result(); !e.Normal {
 		t.Errorf("it ended with %+v", e)
+	}
+}
+
+// notified starts an app with a notify socket, and returns a function that sends a message in its name.
+func notified(t *testing.T, stopTimeout time.Duration) (*run.Instance, func(string)) {
+	r := shell("trap '' TERM; echo $NOTIFY_SOCKET; exec sleep 1000")
+	r.Files, r.Command.StopTimeout = t.TempDir(), stopTimeout
+	r.Command.Checks.Ready = policy.Check{Notify: true, Interval: 10 * time.Millisecond, Timeout: time.Hour}
+	i := r.run(t)
+	eventually(t, "the app prints its socket", func() bool { return strings.HasSuffix(r.text(), "\n") })
+	conn, err := net.Dial("unixgram", strings.TrimSpace(r.text()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return i, func(message string) { _, _ = conn.Write([]byte(message)) }
+}
+
+func TestAppExtendsItsStartAndTriggersTheWatchdog(t *testing.T) {
+	t.Parallel()
+	i, send := notified(t, time.Millisecond)
+	send("EXTEND_TIMEOUT_USEC=3600000000\nEXTEND_TIMEOUT_USEC=1\nEXTEND_TIMEOUT_USEC=-1\nEXTEND_TIMEOUT_USEC=x\nREADY=1")
+	<-i.Started()
+	if <-i.Extended(); i.StartExtension() < time.Hour || i.StartExtension() > 2*time.Hour {
+		t.Errorf("the start may take %v", i.StartExtension())
+	}
+	send("WATCHDOG=trigger") // the extension of the start does not hold up the stop
+	if e := i.Result(); e.Normal || e.Unhealthy == 0 || !strings.Contains(e.Reason, "has sent WATCHDOG=trigger") {
+		t.Errorf("%+v", e)
 	}
 }

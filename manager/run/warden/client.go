@@ -32,6 +32,7 @@ type Options struct {
 	Late     time.Duration // how late a timer may fire
 	Required bool          // no app starts without a warden
 	Log      *slog.Logger
+	Fails    func(bool) // learns that the wardens keep ending, and that one runs steadily again; may be nil
 }
 
 // Client runs in the node. It keeps a warden running, and tells the warden the process groups and the
@@ -201,9 +202,17 @@ func (c *Client) nextUpdate() update {
 func (c *Client) keepRunning() {
 	const pauseMin, pauseMax = 50 * time.Millisecond, 2 * time.Second
 	defer close(c.ended)
+	var failures atomic.Int32 // in a row
+	const failuresMax = 3
 	for pause := pauseMin; ; pause = min(max(2*pause, pauseMin), pauseMax) {
 		begin := time.Now()
+		steady := time.AfterFunc(2*startMax, func() {
+			if failures.Swap(0) >= failuresMax && c.opts.Fails != nil {
+				c.opts.Fails(false)
+			}
+		})
 		err := c.runWarden()
+		steady.Stop()
 		select {
 		case <-c.closing:
 			return
@@ -211,6 +220,9 @@ func (c *Client) keepRunning() {
 		}
 		c.change(func() { c.downSince = cmp.Or(c.downSince, time.Now()) })
 		c.opts.Log.Error("the warden has ended: the node starts another one", "cause", err)
+		if failures.Add(1) >= failuresMax && c.opts.Fails != nil {
+			c.opts.Fails(true)
+		}
 		if time.Since(begin) > pauseMax {
 			pause = 0
 		}

@@ -28,6 +28,7 @@ type notifyFlags struct {
 	target
 	notify.Options
 	webhook string
+	format  notice.Format
 	events  []string
 	test    bool
 }
@@ -50,12 +51,13 @@ By default, these events are sent:
   ` + status.Join(notice.DefaultTypes[:5], ", ") + `,
   ` + status.Join(notice.DefaultTypes[5:], ", "),
 		Example: `  regent notify --webhook https://chat.example/hooks/oncall
-  regent notify --webhook https://chat.example/hooks/oncall --test
+  regent notify --webhook https://chat.example/hooks/oncall --format mattermost --test
   regent notify --events failover,node_down -- ./page-me.sh`,
 		RunE: f.execute,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.webhook, "webhook", "", "post each event to `URL` (default $REGENT_WEBHOOK, which other users can't see)")
+	fs.StringVar((*string)(&f.format), "format", string(notice.JSON), "the `FORMAT` that the webhook expects: json, slack or mattermost")
 	fs.StringSliceVar(&f.events, "events", nil, "send these `TYPES` of events, or all; separate them by commas")
 	fs.StringVar((*string)(&f.Filter.App), "app", "", "send only events of `APP`")
 	fs.StringVar(&f.Name, "name", "", "processes with the same `NAME` share the work (default: a hash of the receiver and the filters)")
@@ -109,6 +111,10 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 	switch u, err := url.Parse(f.webhook); {
 	case (f.webhook == "") == (len(command) == 0), len(command) > 0 && f.command.ArgsLenAtDash() != 0:
 		return withHelp(f.command, usage("notify", "expected either --webhook URL, or -- and then a command"))
+	case !slices.Contains([]notice.Format{notice.JSON, notice.Slack, notice.Mattermost}, f.format):
+		return usage("--format", "expected json, slack or mattermost, found %q", f.format)
+	case len(command) > 0 && f.format != notice.JSON:
+		return usage("--format", "a command always gets json. Remove the flag, or use --webhook")
 	case len(command) > 0:
 		if _, err := findProgram(command[0]); err != nil {
 			return usage("notify", "%w", err)
@@ -117,7 +123,7 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return usage("--webhook", "expected a URL that begins with http:// or https://")
 	default:
-		f.Receiver = notify.Webhook(f.webhook)
+		f.Receiver = notify.WebhookWithFormat(f.webhook, f.format)
 	}
 	return nil
 }

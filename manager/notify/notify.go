@@ -62,6 +62,7 @@ type sender struct {
 	sentEarly   audit.Seen    // events from the nodes' own files
 
 	retryAt      time.Time
+	quietUntil   time.Time // the receiver wants nothing before this time
 	pause        time.Duration
 	refusedSince map[string]time.Time // by the ID of the notice
 }
@@ -116,7 +117,7 @@ func (s *sender) sendHistory(ctx context.Context) error {
 		return err
 	}
 	s.noteRecovery()
-	for time.Now().After(s.retryAt) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {
+	for time.Now().After(s.retryAt) && time.Now().After(s.quietUntil) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {
 		part, err := history.After(ctx, s.read, s.Filter)
 		if err != nil {
 			return err
@@ -179,7 +180,9 @@ func (s *sender) learn(c notice.Cursor, rev policy.Revision) {
 		s.read = c.Done
 	}
 	if rev != s.rev || s.seenAt.IsZero() {
-		s.seenAt = time.Now()
+		if s.seenAt = time.Now(); c.PauseMS > 0 {
+			s.quietUntil = s.seenAt.Add(min(time.Duration(c.PauseMS)*time.Millisecond, notice.PauseMax))
+		}
 	}
 	s.cursor, s.rev = c, rev
 }
@@ -207,7 +210,9 @@ func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Po
 	if err == nil {
 		return true, nil
 	}
-	_, err = s.write(context.WithoutCancel(ctx), claim.Release(duplicate || errors.Is(err, errMayHaveArrived)))
+	released := claim.Release(duplicate || errors.Is(err, errMayHaveArrived))
+	released.PauseMS = max(time.Until(s.quietUntil), 0).Milliseconds()
+	_, err = s.write(context.WithoutCancel(ctx), released)
 	return false, err
 }
 
@@ -256,8 +261,14 @@ func (s *sender) send(ctx context.Context, e audit.Event, duplicate bool) (err e
 }
 
 func (s *sender) attempt(ctx context.Context, e audit.Event, duplicate bool) error {
+	if left := time.Until(s.quietUntil); left > 0 {
+		return retryAfter(left)
+	}
 	n := notice.New(s.Cluster, s.Host, e, time.Now(), duplicate)
 	err := s.Receiver(ctx, n)
+	if pause, ok := errors.AsType[retryAfter](err); ok {
+		s.quietUntil = time.Now().Add(time.Duration(pause))
+	}
 	if err != nil {
 		s.Logger.Warn("the receiver has not taken the event", "type", n.Type, "id", n.ID, "err", err)
 	} else {
@@ -280,7 +291,7 @@ func (s *sender) sendWaiting(ctx context.Context, before time.Time) bool {
 
 // sendDuringOutage sends the present loss of the quorum before all older events.
 func (s *sender) sendDuringOutage(ctx context.Context) {
-	if time.Now().Before(s.retryAt) {
+	if time.Now().Before(s.retryAt) || time.Now().Before(s.quietUntil) {
 		return
 	}
 	if i := s.presentLoss(); i > 0 {

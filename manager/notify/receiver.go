@@ -2,8 +2,8 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,15 +29,33 @@ var (
 	errBadEvent       = errors.New("the webhook does not accept this event")
 )
 
+// retryAfter is the pause that a webhook has asked for.
+type retryAfter time.Duration
+
+func (r retryAfter) Error() string { return fmt.Sprint("it asks for a pause of ", time.Duration(r)) }
+
+// pauseOf reads the header Retry-After. It compares a date with the receiver's own clock, if the answer shows that.
+func pauseOf(h http.Header) retryAfter {
+	seconds, _ := strconv.ParseInt(h.Get("Retry-After"), 10, 32) // a larger number gives the largest one
+	pause := time.Duration(seconds) * time.Second
+	if until, err := http.ParseTime(h.Get("Retry-After")); err == nil {
+		now, _ := http.ParseTime(h.Get("Date"))
+		pause = until.Sub(cmp.Or(now, time.Now()))
+	}
+	return retryAfter(min(pause, notice.PauseMax))
+}
+
 // Webhook posts each notice as JSON. Its errors leave the URL out, because that may contain a secret.
-func Webhook(address string) Receiver {
+func Webhook(address string) Receiver { return WebhookWithFormat(address, notice.JSON) }
+
+// WebhookWithFormat is like Webhook, for any format.
+func WebhookWithFormat(address string, format notice.Format) Receiver {
 	// A redirect would turn the POST into a GET, which succeeds without the event.
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return func(ctx context.Context, n notice.Notice) error {
 		var written atomic.Bool
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }})
-		body, _ := json.Marshal(n) // can't fail
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(format.Body(n)))
 		var answer *http.Response
 		if err == nil {
 			request.Header.Set("Content-Type", "application/json")
@@ -52,9 +71,13 @@ func Webhook(address string) Receiver {
 			return err
 		}
 		defer func() { _ = answer.Body.Close() }()
-		switch code := answer.StatusCode; {
+		switch code, pause := answer.StatusCode, pauseOf(answer.Header); {
 		case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
-			return fmt.Errorf("%w: %d %s", errBadEvent, code, http.StatusText(code))
+			return fmt.Errorf("%w: %d %s. For Slack or Mattermost, check --format", errBadEvent, code, http.StatusText(code))
+		case pause > 0 && (code == http.StatusBadGateway || code == http.StatusGatewayTimeout):
+			return fmt.Errorf("%w: a proxy has answered %d %s: %w", errMayHaveArrived, code, http.StatusText(code), pause)
+		case pause > 0 && code/100 != 2:
+			return fmt.Errorf("the webhook has answered %d %s: %w", code, http.StatusText(code), pause)
 		case code == http.StatusBadGateway, code == http.StatusGatewayTimeout:
 			return fmt.Errorf("%w: a proxy has answered %d %s", errMayHaveArrived, code, http.StatusText(code))
 		case code/100 != 2:
@@ -67,11 +90,10 @@ func Webhook(address string) Receiver {
 // Command runs a command for each notice, with the JSON on its standard input. Exit code 0 means that the notice has arrived.
 func Command(args []string, output io.Writer) Receiver {
 	return func(ctx context.Context, n notice.Notice) error {
-		body, _ := json.Marshal(n) // can't fail
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(body, '\n')), output, output, time.Second
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(notice.JSON.Body(n), '\n')), output, output, time.Second
 		cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE=") }),
-			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.Text)
+			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.InertText())
 		killGroupOnCancel(cmd)
 		switch err := cmd.Run(); {
 		case err == nil, errors.Is(err, exec.ErrWaitDelay):

@@ -128,12 +128,15 @@ type Cursor struct {
 	By    policy.Nonce        `json:"by,omitempty"`    // the process that sends the next event now
 	Tried uint64              `json:"tried,omitempty"` // the receiver may have the event with this sequence already
 	V     policy.VersionField `json:"v"`
+
+	PauseMS int64 `json:"pause_ms,omitempty"` // the receiver has asked all processes to wait this long
 }
 
 // SendMax limits one attempt to send a notice. After claimMax, another process takes over from a silent one.
 const (
 	SendMax  = 10 * time.Second
 	claimMax = SendMax + 3*time.Second
+	PauseMax = time.Hour // limits the pause that a receiver can ask for
 )
 
 // Free reports whether a process may claim the next event. unchanged is how long it has seen this revision of the cursor.

@@ -1,0 +1,55 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/regent/regent/policy/notice"
+)
+
+func TestRetryAfterInSecondsOrAsADate(t *testing.T) {
+	for value, want := range map[string]time.Duration{
+		"120": 2 * time.Minute, "Mon, 01 Jan 2001 00:00:45 GMT": 45 * time.Second, "99999999999999999999": time.Hour,
+		"Sun, 31 Dec 2000 00:00:00 GMT": 0, "": 0, "-5": 0, "soon": 0,
+	} {
+		hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Date", "Mon, 01 Jan 2001 00:00:00 GMT") // the receiver's clock is wrong
+			w.Header().Set("Retry-After", value)
+			w.WriteHeader(http.StatusTooManyRequests)
+		}))
+		err := Webhook(hook.URL)(t.Context(), notice.Notice{})
+		if got, _ := errors.AsType[retryAfter](err); err == nil || time.Duration(got) != want {
+			t.Errorf("%q: %v, want a pause of %v", value, err, want)
+		}
+		hook.Close()
+	}
+}
+
+// Neither a stand-in nor a lost quorum cuts the pause short.
+func TestNothingIsSentDuringRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var posts []time.Time
+		s := &sender{refusedSince: map[string]time.Time{}, Options: Options{Logger: slog.New(slog.DiscardHandler)}}
+		s.Receiver = func(context.Context, notice.Notice) error {
+			posts = append(posts, time.Now())
+			return retryAfter(time.Minute)
+		}
+		s.keep(notice.EventsLost, "lost")
+		for i := range 150 {
+			if i == 10 {
+				s.report("no quorum")
+			}
+			s.sendDuringOutage(t.Context())
+			time.Sleep(time.Second)
+		}
+		if len(posts) != 3 || posts[1].Sub(posts[0]) < time.Minute || posts[2].Sub(posts[1]) < time.Minute {
+			t.Errorf("posts at %v", posts)
+		}
+	})
+}

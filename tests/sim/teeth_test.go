@@ -563,7 +563,7 @@ var packageTeeth = []tooth{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
 	{name: "package warden: the node process is left alive", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
-		{fileProve, "\t\t\t\t_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)\n", ""},
+		{fileProve, "\t\t\t\tsignalNode(pidfd, unix.SIGKILL)\n", ""},
 	}},
 	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -171,7 +170,7 @@ func (c *Cleanup) Retry() error {
 // cleanupMain is the main function of the process regent-cleanup.
 func cleanupMain() {
 	signal.Notify(make(chan os.Signal, 1)) // not signal.Ignore, because the command would inherit ignored signals
-	_ = unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
+	closeFilesOnExec()
 	file := samehost.CleanupFile(os.Getenv(samehost.CleanupVariable))
 	var job cleanupJob
 	err := file.Read(&job)

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,12 +110,23 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 			return
 		}
 	}
-	// Apps must not inherit files that the node got from its own parent. Kernels before 5.11 can't
-	// set this flag.
-	_ = unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
+	closeFilesOnExec()
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
 	err := syscall.Exec(call.path, call.args, call.env)
 	_, _ = fmt.Fprintf(socket, "%d", err)
+}
+
+// closeFilesOnExec keeps commands from inheriting files, also those that the node got from its own parent.
+func closeFilesOnExec() {
+	if unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) == nil { // Linux 5.11
+		return
+	}
+	open, _ := os.ReadDir("/proc/self/fd")
+	for _, file := range open {
+		if fd, _ := strconv.Atoi(file.Name()); fd >= samehost.SocketFD {
+			unix.CloseOnExec(fd)
+		}
+	}
 }
 
 // changeUser changes the user of this process. It also gives the user the output pipes, because
@@ -157,6 +169,16 @@ func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
 	return startChild(func(c *child, stdio []*os.File) (err error) {
 		attr := os.ProcAttr{Env: []string{groupsVariable + "=" + groupsFile}, Files: stdio, Sys: sys}
 		c.process, c.group, c.socket, err = samehost.Reexec(helperName, attr)
+		if err != nil && sys.UseCgroupFD { // Linux before 5.7 can't, and a seccomp filter may forbid clone3
+			sys.UseCgroupFD = false
+			if c.process, c.group, c.socket, err = samehost.Reexec(helperName, attr); err == nil {
+				if err = cgroup.Add(c.process.Pid); err != nil {
+					_ = c.process.Kill()
+					_, _ = c.process.Wait()
+					closeAll(c.socket)
+				}
+			}
+		}
 		c.group.Cgroup = cgroup
 		return err
 	})

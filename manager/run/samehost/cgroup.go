@@ -21,16 +21,15 @@ type Cgroup string
 
 const cgroupPrefix = "regent-"
 
-// CreateCgroup creates the cgroup for a run of a node, and checks that it can be killed.
+// CreateCgroup creates the cgroup for a run of a node.
 func CreateCgroup(id policy.Nonce) (Cgroup, error) {
 	c, err := nodeCgroup(id)
 	if err == nil {
 		err = os.Mkdir(string(c), 0o700)
 	}
-	if err == nil {
-		if err = c.writeKillFile(""); err != nil {
-			c.Remove()
-		}
+	if err == nil && !isOwnCgroup(string(c)) {
+		c.Remove()
+		err = fmt.Errorf("%s is not a cgroup of this user", c)
 	}
 	if err != nil {
 		return "", fmt.Errorf("no cgroups to put apps in: %w", err)
@@ -80,21 +79,41 @@ func (c Cgroup) belongsTo(id policy.Nonce) bool {
 // Kill sends SIGKILL to everything in the cgroup and in its children.
 func (c Cgroup) Kill() {
 	if c != "" {
-		_ = c.writeKillFile("1")
+		// In another mount namespace the path may be an ordinary directory.
+		if err := writeValue(c.file("cgroup.kill"), 1); err != nil && isOwnCgroup(string(c)) {
+			c.killEach()
+		}
 		liftCPULimit(c.name())
 	}
 }
 
-// writeKillFile writes to the kernel's file cgroup.kill. It never creates the file, because in another
-// mount namespace the path may be an ordinary directory.
-func (c Cgroup) writeKillFile(text string) error {
-	f, err := os.OpenFile(filepath.Join(string(c), "cgroup.kill"), os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	_, _ = f.WriteString(text) // callers check the effect with Empty()
-	return f.Close()
+// killEach stands in for cgroup.kill, which came with Linux 5.14. The freezer (Linux 5.2) keeps the processes from forking
+// meanwhile. A process may still escape one call, so callers repeat the kill until Empty().
+func (c Cgroup) killEach() {
+	_ = writeValue(c.file("cgroup.freeze"), 1)
+	_ = filepath.WalkDir(string(c), func(path string, _ fs.DirEntry, _ error) error {
+		if filepath.Base(path) == "cgroup.procs" {
+			for word := range strings.FieldsSeq(readText(path)) {
+				if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
+					killProcess(pid)
+				}
+			}
+		}
+		return nil
+	})
+	_ = writeValue(c.file("cgroup.freeze"), 0)
 }
+
+func killProcess(pid int) {
+	if p, err := os.FindProcess(pid); err == nil {
+		_, _ = p.Kill(), p.Release()
+	}
+}
+
+// Add moves a process into the cgroup.
+func (c Cgroup) Add(pid int) error { return writeValue(c.file("cgroup.procs"), pid) }
+
+func (c Cgroup) file(name string) string { return filepath.Join(string(c), name) }
 
 // Empty reports whether the cgroup has no living process. Zombies don't count. A missing cgroup is
 // empty.
@@ -102,7 +121,7 @@ func (c Cgroup) Empty() bool {
 	if c == "" {
 		return true
 	}
-	text, err := os.ReadFile(filepath.Join(string(c), "cgroup.events"))
+	text, err := os.ReadFile(c.file("cgroup.events"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true
 	}

@@ -83,6 +83,18 @@ func MakeRoomForLimits(l policy.Limits) {
 	}
 }
 
+// MakeRoomForRestart undoes MakeRoomForLimits when a dead node's apps are gone, but its warden still runs. systemd can start no
+// process in a cgroup that limits its children (219/CGROUP). The kernel refuses this while another node has limits there.
+func MakeRoomForRestart(id policy.Nonce) {
+	if strings.HasSuffix(readText("/proc/self/cgroup"), "/"+nodeLeaf) && version2.home() != "" {
+		RemoveCgroups(id)
+		file := filepath.Join(version2.home(), "cgroup.subtree_control")
+		for c := range strings.FieldsSeq(readText(file)) {
+			_ = writeValue(file, "-"+c)
+		}
+	}
+}
+
 // occupied reports whether a cgroup contains processes, which in version 2 keeps it from limiting its
 // children. The root cgroup is exempt from that rule, and is recognized by having no file cgroup.type.
 func occupied(dir string) bool {

@@ -49,18 +49,18 @@ func DieWithParent(parent int) bool {
 
 // KillNodeAndApps runs in the warden, when the node's socket has closed or its deadline has passed. It
 // kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
-// refers to the node, and the cgroup holds all apps of the node.
+// comes from OpenParent, and the cgroup holds all apps of the node.
 func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
 	// One write kills all cgroups. Do it before any other kill: a thousand dying processes would take
 	// the CPU from the warden for longer than the lease allows.
 	if apps != "" {
-		_ = unix.PidfdSendSignal(pidfd, unix.SIGSTOP, nil, 0) // otherwise the node mistakes the kills for crashes
+		signalNode(pidfd, unix.SIGSTOP) // otherwise the node mistakes the kills for crashes
 		apps.Kill()
 	}
 	kill := func(targets []proof.Target[Group]) {
 		for _, t := range targets {
 			if t.IsNode {
-				_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)
+				signalNode(pidfd, unix.SIGKILL)
 			} else {
 				t.Group.kill()
 			}
@@ -83,9 +83,32 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	}
 }
 
+// OpenParent returns a pidfd of this process's parent. Linux before 5.3 has none, and a seccomp filter may forbid it. The
+// result is then the negated pid. That pid means the same process for as long as getppid returns it.
+func OpenParent(pid int) (pidfd int) {
+	if fd, err := unix.PidfdOpen(pid, 0); err == nil && unix.PidfdSendSignal(fd, 0, nil, 0) == nil {
+		return fd
+	}
+	return -pid
+}
+
+func signalNode(pidfd int, s unix.Signal) {
+	if pidfd >= 0 {
+		_ = unix.PidfdSendSignal(pidfd, s, nil, 0)
+	} else if os.Getppid() == -pidfd {
+		_ = unix.Kill(-pidfd, s)
+	}
+}
+
 // endsWithin waits until a process is gone or the limit has passed. It reports whether the process is gone.
 func endsWithin(pidfd int, limit time.Duration) bool {
-	for until := time.Now().Add(limit); ; {
+	until := time.Now().Add(limit)
+	for ; pidfd < 0; time.Sleep(time.Millisecond) { // a child gets another parent when the last thread of its parent ends
+		if gone := os.Getppid() != -pidfd; gone || !time.Now().Before(until) {
+			return gone
+		}
+	}
+	for {
 		fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
 		n, err := unix.Poll(fds, int(max(time.Until(until), 0).Milliseconds()))
 		if !errors.Is(err, unix.EINTR) {

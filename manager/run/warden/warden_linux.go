@@ -85,7 +85,7 @@ func Main(connect Connect) {
 
 type warden struct {
 	log       *slog.Logger
-	pidfd     int // refers to the node; unlike a pid, it is never reused for another process
+	pidfd     int // refers to the node: see samehost.OpenParent
 	alarmFD   int // a timerfd; unlike Go's timers, it keeps running while the machine is suspended
 	socket    *os.File
 	killTimer *samehost.KillTimer
@@ -99,9 +99,7 @@ type warden struct {
 }
 
 func (w *warden) open(parent int) (err error) {
-	if w.pidfd, err = unix.PidfdOpen(parent, 0); err != nil {
-		return fmt.Errorf("open the node's process: %w", err)
-	}
+	w.pidfd = samehost.OpenParent(parent)
 	if os.Getppid() != parent { // another process may have the pid by now
 		return errors.New("the node has ended before its warden was ready")
 	}
@@ -255,6 +253,7 @@ func (w *warden) killAndCertify() error {
 		return errors.New("a cleanup is still pending: other nodes wait for the end of the lease")
 	}
 	killTime := time.Since(begin)
+	time.AfterFunc(policy.FailoverHeadStart, func() { samehost.MakeRoomForRestart(w.watched.Process) })
 	w.log.Warn("node and apps are gone", "cause", cause, "groups", groups, "took", killTime)
 	if w.certifier == nil {
 		return nil

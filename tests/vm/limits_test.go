@@ -34,6 +34,12 @@ await 'other processes share'
 kill $other
 su nobody -c 'HOME=/tmp/home regent start web --on n@localhost' || true
 await 'out of memory'
+
+# The node is killed, and its warden waits in vain for the store. systemd must be able to start a process in the service's cgroup.
+grep memory $service/cgroup.subtree_control
+kill -9 $(head -n 1 $service/regent-node/cgroup.procs)
+timeout 60 sh -c "until echo 0 > $service/cgroup.procs; do sleep 0.2; done"
+grep . $service/regent-node/cgroup.procs
 `, "integration")
 	if !strings.Contains(console, succeeded) || strings.Contains(console, "SKIPPED") {
 		t.Error("the script has failed")

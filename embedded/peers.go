@@ -23,6 +23,8 @@ const (
 	handOverMax = time.Second
 	// hastenMax limits the calls of hastenFirstElection. With slow disks, each would interrupt the election before it.
 	hastenMax = 3
+	// metaEntryAgeMax is how long an entry stays in the log of the meta group.
+	metaEntryAgeMax = 4 * time.Second
 )
 
 // Peers returns the sorted names of the other voters that this server has a route to. A killed voter
@@ -44,7 +46,7 @@ func (s *Server) Missing() []string {
 func (s *Server) watchPeers(ctx context.Context, t natsd.Timing) {
 	var counted, hastened int
 	var named, campaigned time.Time
-	var log metaLog
+	log := metaLog{checkedAt: time.Now()}
 	for pause := peersEvery; ; {
 		select {
 		case <-ctx.Done():
@@ -96,11 +98,13 @@ func (s *Server) hastenFirstElection() bool {
 type metaLog struct {
 	members    int
 	removedAt  time.Time // when the group has last lost a member
+	checkedAt  time.Time // when the log was last compacted for its age
 	withoutTwo bool      // the log was compacted since leadsWithoutTwo is true
 }
 
 // A former voter that joins again must not find its own removal in the log: it would turn JetStream off.
-// nats-server compacts the log after a removal, but skips that while it is busy.
+// nats-server compacts the log after a removal, but skips that while it is busy. Two running voters can lose their files
+// too, as in leadsWithoutTwo. They restart JetStream after 10 s, so no entry may stay that long.
 func (l *metaLog) compactIfDue(s *Server) {
 	before := l.members
 	if l.members = len(s.Members()); l.members < before {
@@ -108,6 +112,9 @@ func (l *metaLog) compactIfDue(s *Server) {
 	}
 	if !l.removedAt.IsZero() && time.Since(l.removedAt) > namesEvery/2 && natsd.CompactMeta(s.nats) == nil { // by then the removal is applied
 		l.removedAt = time.Time{}
+	}
+	if time.Since(l.checkedAt) > metaEntryAgeMax && natsd.CompactMeta(s.nats) == nil {
+		l.checkedAt = time.Now()
 	}
 	l.withoutTwo = s.leadsWithoutTwo() && (l.withoutTwo || natsd.CompactMeta(s.nats) == nil)
 }

@@ -5,6 +5,7 @@ package integration
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -419,6 +420,20 @@ func removeCopies(t *testing.T, pattern string) {
 		return !slices.ContainsFunc(names, func(name string) bool { return behind(name) != "" })
 	}
 	c.Ready()
+	c.eventually("complete copies", complete)
+	reader := c.Dial("node3").NATS()
+	identity := func() (id string) {
+		c.eventually("the bucket's identity is read", func() bool {
+			var reply struct{ Message struct{ Data string } }
+			msg, err := reader.Request("$JS.API.STREAM.MSG.GET.KV_regent_default", []byte(`{"last_by_subj":"$KV.regent_default.identity"}`), time.Second)
+			if err == nil && json.Unmarshal(msg.Data, &reply) == nil {
+				id = reply.Message.Data
+			}
+			return id != ""
+		})
+		return id
+	}
+	before := identity()
 	files := filepath.Join(c.Dir, "node2", "nats")
 	dirs, _ := filepath.Glob(filepath.Join(c.Dir, pattern))
 	for _, dir := range dirs {
@@ -426,6 +441,9 @@ func removeCopies(t *testing.T, pattern string) {
 	}
 	c.eventually("node2 says it", func() bool { return strings.Contains(behind("node2"), "removed its files") })
 	c.eventually("complete copies again", complete)
+	if identity() != before {
+		t.Fatal("an empty copy has replaced the records")
+	}
 	if stored, _ := filepath.Glob(filepath.Join(files, "jetstream", "*", "streams", "KV_regent_default", "msgs", "*")); len(stored) == 0 {
 		t.Error("node2 has no records on disk")
 	}

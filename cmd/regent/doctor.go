@@ -280,7 +280,7 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 		return r
 	}
 	defer c.close()
-	r.checks = []doctor.Check{doctor.Server(c.nc, c.apiPrefix)}
+	r.checks = []doctor.Check{doctor.ServerOf(c.nc, c.apiPrefix)}
 	if doc, err := c.status(ctx); err == nil {
 		f.checkNodes(ctx, c, doc, &r)
 	} else {

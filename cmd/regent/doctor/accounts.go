@@ -50,22 +50,28 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 type Account struct {
 	ID   string `json:"account"` // empty: unknown
 	Name string `json:"account_name"`
+}
 
-	Permissions struct{ Publish struct{ Allow []string } } // of the user; an empty list allows all
+// user is what a server tells a connection about its login.
+type user struct {
+	Account
+	Permissions struct{ Publish struct{ Allow []string } } // an empty list allows all
 }
 
 func (a Account) String() string { return cmp.Or(a.Name, a.ID) }
 
 // AccountOf returns the account of a connection.
-func AccountOf(ctx context.Context, nc *nats.Conn) Account {
+func AccountOf(ctx context.Context, nc *nats.Conn) Account { return userOf(ctx, nc).Account }
+
+func userOf(ctx context.Context, nc *nats.Conn) user {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var info struct {
-		Data Account `json:"data"`
+		Data user `json:"data"`
 	}
 	msg, err := nc.RequestWithContext(ctx, "$SYS.REQ.USER.INFO", nil)
 	if err != nil || json.Unmarshal(msg.Data, &info) != nil {
-		return Account{}
+		return user{}
 	}
 	return info.Data
 }

@@ -21,8 +21,11 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Server checks the version of a NATS server, and whether the connection uses TLS.
-func Server(nc *nats.Conn, apiPrefix string) Check {
+// Server is ServerOf for the default prefix.
+func Server(nc *nats.Conn) Check { return ServerOf(nc, "") }
+
+// ServerOf checks whether the connection uses TLS, and the server's version if it holds the store behind apiPrefix.
+func ServerOf(nc *nats.Conn, apiPrefix string) Check {
 	const check = "NATS server"
 	name, version := nc.ConnectedServerName(), nc.ConnectedServerVersion()
 	if err := kv.CheckConnection(nc, apiPrefix); err != nil {

@@ -25,7 +25,7 @@ func limits(ctx context.Context, conn *bus.Conn, s *kv.Store) Check {
 	mayAsk := func(subject string) bool {
 		return slices.Contains([]string{">", "$JS.>", "$JS.API.>", "$JS.API.INFO"}, subject)
 	}
-	if allowed := AccountOf(ctx, conn.NATS()).Permissions.Publish.Allow; len(allowed) == 0 || slices.ContainsFunc(allowed, mayAsk) { // the server logs each denied request
+	if allowed := userOf(ctx, conn.NATS()).Permissions.Publish.Allow; len(allowed) == 0 || slices.ContainsFunc(allowed, mayAsk) { // the server logs each denied request
 		info, err = s.AccountLimits(ctx)
 	}
 	tiers := slices.Collect(maps.Values(info.Tiers))

@@ -12,10 +12,9 @@ import (
 //     newTakeover (control.go) sends a request to a node, newApps (status.go) prints a part of the
 //     status, and newBackup (backup.go) reads the store. They all connect with target.run and
 //     print with printResult. Return errors: exit.go adds the command's name and the exit code.
+//     Its Annotations are reads(ROLE) or changes(ROLE); without them it needs the cookie, and changes something.
 //  2. Add the function to a section below.
-//  3. If people without the cookie may use the command, add it to leastRole below.
-//  4. Put it into the reference: go test ./cmd/regent -run TestReferenceIsCurrent -rewrite
-//  5. If the command changes nothing, add it to harmless (guess.go).
+//  3. Generate the reference: go test ./cmd/regent -run TestReferenceIsCurrent -rewrite
 //
 // If the nodes must do something new, also add a verb. One service.Request then travels from the
 // flags to the node:
@@ -62,40 +61,21 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	return root
 }
 
-// leastRole is the lowest role that may use a command. Commands that are not in this list need the
-// cookie, or don't need a running cluster. The servers enforce the roles. This list only gives
-// better errors.
-var leastRole = map[string]access.Role{
-	"status": access.Viewer,
-	"ui":     access.Viewer, // actions and logs need access.Operator
-	"top":    access.Viewer, // the same
-	"nodes":  access.Viewer,
-	"apps":   access.Viewer,
-	"voters": access.Viewer, // a change needs access.Admin
-	"why":    access.Viewer,
-	"plan":   access.Viewer,
-	"events": access.Viewer,
-	"doctor": access.Viewer, // skips the checks that need the cookie
-	"report": access.Viewer, // leaves out what the role may not read
+// The annotations of a command.
+const (
+	leastRole  = "role"     // the lowest role that may use it. The servers enforce the roles; this only gives better errors
+	isHarmless = "harmless" // it changes nothing
+)
 
-	"logs":     access.Operator,
-	"start":    access.Operator,
-	"stop":     access.Operator,
-	"takeover": access.Operator,
-	"permit":   access.Operator,
-	"reset":    access.Operator,
-	"restart":  access.Operator,
-	"drain":    access.Operator,
-	"undrain":  access.Operator,
-	"pause":    access.Operator,
-	"resume":   access.Operator,
+// onlyCookie is the least role of a command that needs the cookie, or no running cluster.
+const onlyCookie access.Role = ""
 
-	"forget":         access.Admin,
-	"verify":         access.Admin,
-	"config show":    access.Admin,
-	"reload":         access.Admin,
-	"config apply":   access.Admin,
-	"net allow":      access.Admin,
-	"net connect":    access.Admin,
-	"net disconnect": access.Admin,
+func changes(least access.Role) map[string]string { return map[string]string{leastRole: string(least)} }
+
+func reads(least access.Role) map[string]string {
+	return map[string]string{leastRole: string(least), isHarmless: "yes"}
+}
+
+func harmless(cmd *cobra.Command) bool {
+	return cmd.Annotations[isHarmless] != "" || cmd.Annotations[isGroup] != "" || cmd.Name() == "help"
 }

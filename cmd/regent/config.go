@@ -29,8 +29,9 @@ func newConfig() *cobra.Command {
 func newConfigCheck() *cobra.Command {
 	var merge, external bool
 	cmd := &cobra.Command{
-		Use:   "check FILE…",
-		Short: "Find errors in configuration files, and differences between them",
+		Use:         "check FILE…",
+		Annotations: reads(onlyCookie),
+		Short:       "Find errors in configuration files, and differences between them",
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
 the files with one another: all nodes of a cluster must have the same distributed apps,
 rules, servers and ports. If a file has no "distributed", only its "rules" are compared.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -18,8 +19,9 @@ import (
 func newConfigApply() *cobra.Command {
 	var f requestFlags
 	cmd := &cobra.Command{
-		Use:   "apply FILE…",
-		Short: "Change node lists, failover timeouts and rules in the whole cluster",
+		Use:         "apply FILE…",
+		Annotations: changes(access.Admin),
+		Short:       "Change node lists, failover timeouts and rules in the whole cluster",
 		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
   - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases" and "start_type"

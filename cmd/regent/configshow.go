@@ -10,14 +10,16 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 )
 
 func newConfigShow() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use:   "show [FILE…]",
-		Short: "Merge configuration files and print the result, with all defaults",
+		Use:         "show [FILE…]",
+		Annotations: reads(access.Admin),
+		Short:       "Merge configuration files and print the result, with all defaults",
 		Long: `Merges the files and prints the result as YAML, with all defaults. The output is a valid
 configuration, and can replace the files.
 

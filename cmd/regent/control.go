@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -32,8 +33,9 @@ func newTakeover() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbTakeover}
 	cmd := &cobra.Command{
-		Use:   "takeover APP [--to NODE]",
-		Short: "Move a running app to another node",
+		Use:         "takeover APP [--to NODE]",
+		Annotations: changes(access.Operator),
+		Short:       "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
 the app moves to the best of the other nodes that can run it.
 
@@ -94,8 +96,9 @@ func newPermit() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbPermit}
 	cmd := &cobra.Command{
-		Use:   "permit APP true|false [--on NODE] [--persist]",
-		Short: "Permit or forbid a node to run an app",
+		Use:         "permit APP true|false [--on NODE] [--persist]",
+		Annotations: changes(access.Operator),
+		Short:       "Permit or forbid a node to run an app",
 		Long: `Permits or forbids a node to run an app, like application:permit in Erlang.
 
 false: if the node runs the app, the app moves to a standby. Without a standby, the app stops.

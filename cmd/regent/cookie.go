@@ -61,8 +61,9 @@ func newCookieShow() *cobra.Command {
 	var s cookieSource
 	var cluster string
 	cmd := &cobra.Command{
-		Use:   "show",
-		Short: "Print the cookie's fingerprint, which is safe to share",
+		Use:         "show",
+		Annotations: reads(onlyCookie),
+		Short:       "Print the cookie's fingerprint, which is safe to share",
 		Long: `Prints the fingerprint of the cookie. Two machines that print the same fingerprint have the
 same cookie. The fingerprint also depends on --cluster.`,
 		Example: `  regent cookie show

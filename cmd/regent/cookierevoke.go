@@ -76,11 +76,12 @@ func (c *client) revoke(ctx context.Context, name string) error {
 func newCookieLogins() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use:     "logins",
-		Short:   "List who has a login, and with which role",
-		Example: `  regent cookie logins`,
-		Args:    arguments(),
-		RunE:    func(*cobra.Command, []string) error { return t.run(forRequests, listLogins) },
+		Use:         "logins",
+		Annotations: reads(onlyCookie),
+		Short:       "List who has a login, and with which role",
+		Example:     `  regent cookie logins`,
+		Args:        arguments(),
+		RunE:        func(*cobra.Command, []string) error { return t.run(forRequests, listLogins) },
 	}
 	addJSONFlag(cmd)
 	t.bind(cmd)

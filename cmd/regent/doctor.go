@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/cmd/regent/support"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -43,8 +44,9 @@ const measureDefault = time.Second
 func newDoctor() *cobra.Command {
 	f := doctorFlags{target: target{quiet: true}} // no connection warnings, because the checks report those problems
 	cmd := &cobra.Command{
-		Use:   "doctor [--on NODE | --config FILE --sname NAME]",
-		Short: "Check the cluster and its machines, and say what to do",
+		Use:         "doctor [--on NODE | --config FILE --sname NAME]",
+		Annotations: reads(access.Viewer), // skips the checks that need the cookie
+		Short:       "Check the cluster and its machines, and say what to do",
 		Long: `Checks the cluster and its machines. For each problem it says what to do.
 
   if a cluster runs    the quorum, the nodes, the apps, the versions and the store

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -19,8 +20,9 @@ func newDrain() *cobra.Command {
 	var dryRun bool
 	r := service.Request{Verb: service.VerbDrain}
 	cmd := &cobra.Command{
-		Use:   "drain NODE",
-		Short: "Move all apps off a node, and keep them off",
+		Use:         "drain NODE",
+		Annotations: changes(access.Operator),
+		Short:       "Move all apps off a node, and keep them off",
 		Long: `Moves all apps off a node, and waits until they run on other nodes. The node's local
 apps stop. You can then stop the node without a failover.
 
@@ -125,8 +127,9 @@ func newUndrain() *cobra.Command {
 	var t target
 	r := service.Request{Verb: service.VerbUndrain}
 	cmd := &cobra.Command{
-		Use:   "undrain NODE",
-		Short: "Let a drained node run apps again",
+		Use:         "undrain NODE",
+		Annotations: changes(access.Operator),
+		Short:       "Let a drained node run apps again",
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
 earlier in the app's list, as it does when a node returns.`,
 		Example: `  regent undrain node1@lxw`,
@@ -154,8 +157,9 @@ func newForget() *cobra.Command {
 	var t target
 	r := service.Request{Verb: service.VerbForget}
 	cmd := &cobra.Command{
-		Use:   "forget NODE",
-		Short: "Remove a node that is gone for good from the status",
+		Use:         "forget NODE",
+		Annotations: changes(access.Admin),
+		Short:       "Remove a node that is gone for good from the status",
 		Long: `Removes a node that is down from the status. First make sure that the node is really off, and
 not only cut off from the network. The other nodes no longer wait for its local apps to end.
 If the node boots again, the status lists it again.

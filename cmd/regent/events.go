@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -23,8 +24,9 @@ func newEvents() *cobra.Command {
 	var since days
 	var follow bool
 	cmd := &cobra.Command{
-		Use:   "events",
-		Short: "Print the history: starts, stops, failovers and commands, oldest first",
+		Use:         "events",
+		Annotations: reads(access.Viewer),
+		Short:       "Print the history: starts, stops, failovers and commands, oldest first",
 		Long: `Prints the history of the cluster, oldest first. Each death of a node is one node_down event, which
 says how the death was proved.
 

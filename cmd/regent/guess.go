@@ -18,12 +18,6 @@ import (
 
 // This file answers a wrong command, flag or node name with the right one.
 
-// harmless lists the commands that change nothing. Only these are suggested for a vague typo.
-var harmless = []string{
-	"status", "nodes", "apps", "why", "plan", "events", "logs", "verify", "ping", "doctor", "report", "version", "help",
-	"config", "config check", "config show", "cookie", "cookie show", "cookie logins", "net",
-}
-
 // otherWords maps the commands of other tools to ours.
 var otherWords = []struct{ words, purpose, command string }{
 	{"move mv migrate relocate switchover switch failover promote", "move an app to another node", "takeover APP --to NODE"},
@@ -88,7 +82,8 @@ func similarCommands(cmd *cobra.Command, typed string) (similar []string) {
 		cmd.SuggestionsMinimumDistance = 2
 	}
 	return slices.DeleteFunc(cmd.SuggestionsFor(typed), func(name string) bool {
-		return !slices.Contains(harmless, strings.TrimSpace(title(cmd)+" "+name))
+		sub, _, err := cmd.Find([]string{name})
+		return err != nil || !harmless(sub)
 	})
 }
 

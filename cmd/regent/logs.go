@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -25,8 +26,9 @@ func newLogs() *cobra.Command {
 	var tail int
 	r := logReader{nodes: map[node.Name]*nodeLog{}}
 	cmd := &cobra.Command{
-		Use:   "logs APP",
-		Short: "Print the output of an app from all nodes, oldest first",
+		Use:         "logs APP",
+		Annotations: reads(access.Operator),
+		Short:       "Print the output of an app from all nodes, oldest first",
 		Long: `Prints the output of an app, with the time, node, epoch and stream of each line. Each node keeps
 the output of its own instances. The lines of a node that is down are missing until it is up again.`,
 		Example: `  regent logs myapp --tail 20 --follow

@@ -21,8 +21,9 @@ import (
 
 func newPing() *cobra.Command {
 	return messageCommand((*partner).ping, &cobra.Command{
-		Use:   "ping NODE",
-		Short: "Ask a node whether it is up (Erlang: net_adm:ping)",
+		Use:         "ping NODE",
+		Annotations: reads(onlyCookie),
+		Short:       "Ask a node whether it is up (Erlang: net_adm:ping)",
 		Long: `Sends a message to a node and waits for the answer. Prints pong and the response time.
 The exit code is 1 if the node is down or does not answer.`,
 		Example: `  regent ping node2@lxw`,

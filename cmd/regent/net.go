@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -36,11 +37,12 @@ reason "noconnection". The next message connects the nodes again.`),
 func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 	var f requestFlags
 	cmd := &cobra.Command{
-		Use:     verb + " NODE",
-		Short:   short,
-		Long:    long,
-		Example: "  regent net " + verb + " node2@lxw --on node1@lxw",
-		Args:    arguments("NODE"),
+		Use:         verb + " NODE",
+		Annotations: changes(access.Admin),
+		Short:       short,
+		Long:        long,
+		Example:     "  regent net " + verb + " node2@lxw --on node1@lxw",
+		Args:        arguments("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := node.Parse(args[0])
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -19,8 +20,9 @@ func newPause() *cobra.Command {
 	duration := days(service.DefaultPause)
 	r := service.Request{Verb: service.VerbPause}
 	cmd := &cobra.Command{
-		Use:   "pause [APP]",
-		Short: "Hold automatic moves for a while",
+		Use:         "pause [APP]",
+		Annotations: changes(access.Operator),
+		Short:       "Hold automatic moves for a while",
 		Long: `Holds the automatic moves of one app, or of all apps. A paused app does not fail over, and does not
 move back to a better node. If its node dies, the app stays down until that node is back or the
 pause ends.
@@ -59,8 +61,9 @@ func newResume() *cobra.Command {
 	var t target
 	r := service.Request{Verb: service.VerbResume}
 	cmd := &cobra.Command{
-		Use:   "resume [APP]",
-		Short: "End a pause",
+		Use:         "resume [APP]",
+		Annotations: changes(access.Operator),
+		Short:       "End a pause",
 		Long: `Ends the pause of one app, or the pause of the whole cluster. The command lists the moves that
 had to wait. If a move is still needed, it happens now.`,
 		Example: `  regent resume

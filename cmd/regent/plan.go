@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -18,8 +19,9 @@ func newPlan() *cobra.Command {
 	var t target
 	var names []string
 	cmd := &cobra.Command{
-		Use:   "plan --down NODE[,NODE...]",
-		Short: "Show what would happen if nodes went down now",
+		Use:         "plan --down NODE[,NODE...]",
+		Annotations: reads(access.Viewer),
+		Short:       "Show what would happen if nodes went down now",
 		Long: `Shows where each app would run if the given nodes went down now, and how long the app would be
 down. It also shows which apps no node could run, and whether the quorum would be lost.
 The command changes nothing.`,

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -30,8 +31,9 @@ type reloadFlags struct {
 func newReload() *cobra.Command {
 	var f reloadFlags
 	cmd := &cobra.Command{
-		Use:   "reload [--on NODE | --all]",
-		Short: "Make nodes read their configuration files again",
+		Use:         "reload [--on NODE | --all]",
+		Annotations: changes(access.Admin),
+		Short:       "Make nodes read their configuration files again",
 		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
   - The node adds new apps. It drops removed apps, unless they are started.
   - An app restarts on its node if its command, environment, user, checks, limits or cleanup

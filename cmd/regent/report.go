@@ -30,8 +30,9 @@ import (
 func newReport() *cobra.Command {
 	f := doctorFlags{target: target{quiet: true}, measure: measureDefault, noSecrets: true}
 	cmd := &cobra.Command{
-		Use:   "report [FILE]",
-		Short: "Pack what a support person needs into one file, without secrets",
+		Use:         "report [FILE]",
+		Annotations: reads(access.Viewer), // leaves out what the role may not read
+		Short:       "Pack what a support person needs into one file, without secrets",
 		Long: `Writes a .tar.gz file with the versions, each node's status and machine, the results of doctor,
 why and verify, the events, the cluster's specification and the configuration of this machine.
 The default name is regent-report-CLUSTER-TIME.tar.gz. Only you can read the file.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -16,8 +17,9 @@ func newReset() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbReset}
 	cmd := &cobra.Command{
-		Use:   "reset APP [--on NODE]",
-		Short: "Forget the crashes and failures of an app",
+		Use:         "reset APP [--on NODE]",
+		Annotations: changes(access.Operator),
+		Short:       "Forget the crashes and failures of an app",
 		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
 
 An app that waits for its next attempt starts at once. If the app has left a better node because

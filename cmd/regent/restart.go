@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -13,8 +14,9 @@ func newRestart() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbRestart}
 	cmd := &cobra.Command{
-		Use:   "restart APP",
-		Short: "Stop an app and start it again on the same node",
+		Use:         "restart APP",
+		Annotations: changes(access.Operator),
+		Short:       "Stop an app and start it again on the same node",
 		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
 The epoch stays.
 

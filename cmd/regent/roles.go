@@ -19,7 +19,7 @@ import (
 func (t *target) checkRole() error {
 	who := t.who
 	e := &ExitError{Code: exitRefused, What: title(t.command)}
-	switch least := cmp.Or(t.needs, leastRole[title(t.command)]); {
+	switch least := cmp.Or(t.needs, access.Role(t.command.Annotations[leastRole])); {
 	case who.Cluster != "" && who.Cluster != t.cluster:
 		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
 		e.Hint = "leave out --cluster, or " + t.newLoginHint(who.Role)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -17,8 +18,9 @@ func newStart() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbStart}
 	cmd := &cobra.Command{
-		Use:   "start APP [--on NODE]",
-		Short: "Start an app",
+		Use:         "start APP [--on NODE]",
+		Annotations: changes(access.Operator),
+		Short:       "Start an app",
 		Long: `Starts an app in the cluster, and waits until it runs. The first node in the app's list runs the
 app, and the other nodes become standbys. The app stays started when nodes restart, until you
 run "regent stop".
@@ -52,8 +54,9 @@ func newStop() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbStop}
 	cmd := &cobra.Command{
-		Use:   "stop APP [--on NODE]",
-		Short: "Stop an app",
+		Use:         "stop APP [--on NODE]",
+		Annotations: changes(access.Operator),
+		Short:       "Stop an app",
 		Long: `Stops an app in the cluster, and waits until its processes are gone. The app stays stopped until
 you run "regent start". A node that boots with --start does not start it.
 

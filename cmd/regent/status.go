@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -29,8 +30,9 @@ func newStatus() *cobra.Command {
 	var watch, check bool
 	var interval time.Duration
 	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show nodes and apps on one screen",
+		Use:         "status",
+		Annotations: reads(access.Viewer),
+		Short:       "Show nodes and apps on one screen",
 		Long: `Shows which nodes are up, and which node runs each app. SINCE is how long a node or an app has
 been in its state.
 
@@ -70,9 +72,10 @@ With --check, the command prints only what is wrong. Its exit code is then:
 func newApps() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use:   "apps",
-		Short: "List the apps of the cluster",
-		Long:  "Lists the apps, and the node that runs each one.\n\n" + nodesColumnHelp,
+		Use:         "apps",
+		Annotations: reads(access.Viewer),
+		Short:       "List the apps of the cluster",
+		Long:        "Lists the apps, and the node that runs each one.\n\n" + nodesColumnHelp,
 		Example: `  regent apps
   regent apps --json`,
 		Args: arguments(),
@@ -91,9 +94,10 @@ func newNodes() *cobra.Command {
 	var t target
 	var hidden, all, known bool
 	cmd := &cobra.Command{
-		Use:   "nodes",
-		Short: "List the nodes of the cluster",
-		Long:  `Lists the nodes of the cluster. A node that is down stays in the list for a day.`,
+		Use:         "nodes",
+		Annotations: reads(access.Viewer),
+		Short:       "List the nodes of the cluster",
+		Long:        `Lists the nodes of the cluster. A node that is down stays in the list for a day.`,
 		Example: `  regent nodes
   regent nodes --all --json
   regent nodes --known`,

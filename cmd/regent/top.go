@@ -12,13 +12,15 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/top"
 	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy/access"
 )
 
 func newTop() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use:   "top",
-		Short: "Show the cluster live in the terminal",
+		Use:         "top",
+		Annotations: changes(access.Viewer), // actions and logs need access.Operator
+		Short:       "Show the cluster live in the terminal",
 		Long: `Shows all apps and nodes, problems first, and keeps the screen up to date.
 
 Keys:

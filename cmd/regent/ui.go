@@ -41,8 +41,9 @@ type uiFlags struct {
 func newUI() *cobra.Command {
 	var f uiFlags
 	cmd := &cobra.Command{
-		Use:   "ui",
-		Short: "Show the cluster in a browser",
+		Use:         "ui",
+		Annotations: changes(access.Viewer), // actions and logs need access.Operator
+		Short:       "Show the cluster in a browser",
 		Long: `Serves a page on this machine until Ctrl-C, and opens it in your browser. The page shows where
 each app runs, what would happen next, and what has happened. It uses your login, so it can do
 what you can do on the command line.

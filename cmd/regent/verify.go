@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/status"
 )
@@ -23,8 +24,9 @@ func newVerify() *cobra.Command {
 	var skew time.Duration
 	var since days
 	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Check in the history that no app ever ran twice at once",
+		Use:         "verify",
+		Annotations: reads(access.Admin),
+		Short:       "Check in the history that no app ever ran twice at once",
 		Long: `Checks in the cluster's history that no app ever ran twice at once. If the command finds a
 violation, it prints the events as evidence, and exits with code 1. The summary also says
 which parts of the history are incomplete. Without a quorum, the command checks the files of the

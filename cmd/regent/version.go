@@ -38,8 +38,9 @@ func thisVersion() version {
 
 func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "version",
-		Short: "Print the versions of regent and of its built-in NATS server",
+		Use:         "version",
+		Annotations: reads(onlyCookie),
+		Short:       "Print the versions of regent and of its built-in NATS server",
 		Example: `  regent version
   regent version --json`,
 		Args: arguments(),

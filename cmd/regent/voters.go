@@ -25,8 +25,9 @@ func newVoters() *cobra.Command {
 	var t target
 	r := service.Request{Verb: service.VerbSetVoters}
 	cmd := &cobra.Command{
-		Use:   "voters [NODE…]",
-		Short: "Show the voters, or change them while everything runs",
+		Use:         "voters [NODE…]",
+		Annotations: changes(access.Viewer), // a change needs access.Admin
+		Short:       "Show the voters, or change them while everything runs",
 		Long: `The voters keep the records of the cluster. Without arguments, this command shows them.
 
 To change the voters, name all nodes that should be voters afterwards: 1, 3 or 5. These nodes

@@ -144,7 +144,7 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endle
 			continue
 		}
 		lastReason = same
-		if hint := howToEnd(command, wasConnected, w.target.timeout); hint == lastHint {
+		if hint := howToEnd(w.target.command, wasConnected, w.target.timeout); hint == lastHint {
 			printError(out, "waiting for "+reason, "")
 		} else {
 			printError(out, "waiting for "+reason, hint)
@@ -154,10 +154,11 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endle
 }
 
 // howToEnd says how to end the wait, and what that leaves behind.
-func howToEnd(command string, connected bool, timeout time.Duration) string {
+func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string {
+	command := title(cmd)
 	after := "The cluster may keep working on the command. To check, run: regent status"
 	switch {
-	case !connected, slices.Contains(harmless, command), command == "backup":
+	case !connected, harmless(cmd), command == "backup":
 		after = "That changes nothing in the cluster"
 	case command == "rpc", command == "spawn":
 		after = "The function may still run on the node"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -16,8 +17,9 @@ func newWhy() *cobra.Command {
 	var t target
 	var names []string
 	cmd := &cobra.Command{
-		Use:   "why APP",
-		Short: "Explain why an app runs where it runs, or does not run",
+		Use:         "why APP",
+		Annotations: reads(access.Viewer),
+		Short:       "Explain why an app runs where it runs, or does not run",
 		Long: `Explains why an app runs on its node, or why it runs nowhere. For each other node in the app's
 list, the command says why that node was not chosen. It also shows how long each step of the
 last move took.

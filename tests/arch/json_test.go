@@ -95,7 +95,7 @@ var messages = map[string]string{
 	"warden of a candidate, output": "manager/run/foreground report",
 	"warden of a node, input":       "manager/run/warden update",
 
-	"from NATS, account":  "cmd/regent/doctor AccountOf()",
+	"from NATS, account":  "cmd/regent/doctor userOf()",
 	"from NATS, greeting": "embedded readName()",
 	"from NATS, sender":   "bus/service identifySender()",
 }

@@ -3,6 +3,7 @@
 #
 # One cause fires one alert. For example, a lost quorum stops all apps, but only RegentNoQuorum fires.
 # Several rules ask only the nodes with a quorum, because a node that is cut off sees too little.
+# If a target has its own label app or node, Prometheus renames that of regent to exported_app or exported_node. The rules undo that.
 groups:
   - name: regent
     rules:
@@ -30,7 +31,7 @@ groups:
           description: "Start the voters that are down. To see which, run: regent status"
 
       - alert: RegentAppDown
-        expr: min by (job, app) (regent_app_down_seconds and on (job, instance) regent_quorum == 1) > 0
+        expr: min by (job, app) (label_replace(regent_app_down_seconds, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -38,7 +39,7 @@ groups:
           description: "Run: regent why {{ $labels.app }}"
 
       - alert: RegentTwoOwners
-        expr: max by (job, app) (increase(regent_double_owner_total[1h])) > 0
+        expr: max by (job, app) (label_replace(increase(regent_double_owner_total[1h]), "app", "$1", "exported_app", "(.+)")) > 0
         labels: {severity: critical}
         annotations:
           summary: A node has seen two owners of {{ $labels.app }}
@@ -46,9 +47,9 @@ groups:
 
       - alert: RegentAppCrashes
         expr: |
-          max by (job, app) (regent_app_restarts) >= 2
-          and on (job, app) regent_app_wanted == 1
-          unless on (job, app) (min_over_time(regent_app_down_seconds[1m]) > 0 or regent_local_app_down)
+          max by (job, app) (label_replace(regent_app_restarts, "app", "$1", "exported_app", "(.+)")) >= 2
+          and on (job, app) label_replace(regent_app_wanted, "app", "$1", "exported_app", "(.+)") == 1
+          unless on (job, app) label_replace(min_over_time(regent_app_down_seconds[1m]) > 0 or regent_local_app_down, "app", "$1", "exported_app", "(.+)")
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -56,7 +57,9 @@ groups:
           description: "Run: regent logs {{ $labels.app }} --tail 50"
 
       - alert: RegentAppEnded
-        expr: min by (job, app) (regent_app_ended and on (job, instance) regent_quorum == 1) == 1 unless on (job, app) regent_app_wanted == 1
+        expr: |
+          min by (job, app) (label_replace(regent_app_ended, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+          unless on (job, app) label_replace(regent_app_wanted, "app", "$1", "exported_app", "(.+)") == 1
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -64,7 +67,7 @@ groups:
           description: "Run: regent start {{ $labels.app }}. If its work is done, run: regent stop {{ $labels.app }}"
 
       - alert: RegentLocalAppDown
-        expr: max by (job, app, node) (regent_local_app_down)
+        expr: max by (job, app, node) (label_replace(label_replace(regent_local_app_down, "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)"))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -72,7 +75,7 @@ groups:
           description: "Run: regent why {{ $labels.app }}"
 
       - alert: RegentNodeDown
-        expr: max by (job, node) (regent_node_down and on (job, instance) regent_quorum == 1)
+        expr: max by (job, node) (label_replace(regent_node_down, "node", "$1", "exported_node", "(.+)") and on (job, instance) regent_quorum == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -83,7 +86,8 @@ groups:
       - alert: RegentStandbyUnable
         expr: |
           max by (job, app, node, reason) (
-            regent_standby_unable{reason!~"absent|syncing|drained|not_permitted|hidden"} and on (job, instance) regent_quorum == 1
+            label_replace(label_replace(regent_standby_unable{reason!~"absent|syncing|drained|not_permitted|hidden"}, "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)")
+            and on (job, instance) regent_quorum == 1
           )
         for: 5m
         labels: {severity: warning}
@@ -92,7 +96,7 @@ groups:
           description: "Run: regent why {{ $labels.app }}"
 
       - alert: RegentOldFile
-        expr: max by (job, node, kind) (regent_old_file)
+        expr: max by (job, node, kind) (label_replace(regent_old_file, "node", "$1", "exported_node", "(.+)"))
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -48,6 +48,15 @@ func (s *shop) scrape() scrape {
 	return all
 }
 
+// inKubernetes gives each target the labels app and node. Prometheus then renames those of the metrics.
+func (all scrape) inKubernetes() scrape {
+	renamed, names := scrape{}, strings.NewReplacer("{", `{app="pod",node="host",`, ",app=", ",exported_app=", ",node=", ",exported_node=")
+	for series, value := range all {
+		renamed[names.Replace(series)] = value
+	}
+	return renamed
+}
+
 // promtool evaluates expressions after half an hour: five minutes of the first scrape, and then the second. It returns
 // "" if each expression has exactly the samples with the given labels and the value 1.
 func (s *shop) promtool(before, after scrape, want map[string][]string) string {
@@ -113,6 +122,12 @@ func TestAlertRules(t *testing.T) {
 			problem = s.promtool(before, last, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: want})
 			return problem == ""
 		})
+		problem = s.promtool(before.inKubernetes(), last.inKubernetes(), map[string][]string{
+			`group by (alertname) (ALERTS{alertstate="firing",app!="pod",node!="host"})`: want,
+		})
+		if problem != "" {
+			t.Errorf("%s, if the targets have the labels app and node: %s", alert, problem)
+		}
 	}
 	fires("")
 	s.checkDashboard(last)

@@ -38,6 +38,8 @@ type Settings struct {
 // WardenError says that the node can't have the warden that its settings demand.
 type WardenError struct{ error }
 
+func (e WardenError) Unwrap() error { return e.error }
+
 // Guard has the warden and the kernel timer of a node.
 type Guard struct {
 	samehost.Prover

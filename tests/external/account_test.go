@@ -83,6 +83,7 @@ func TestTooLowLimitIsNamed(t *testing.T) {
 				t.Error("the app has started")
 			}
 			if c.run != "" {
+				url := rig.StartServer(t, c.conf).URL("") // a slow node may have left its bucket
 				_, said, _ := w.run("run", "once", "--lease", "4s", "--server", url, "--", "true")
 				says("run", said, c.run)
 			}

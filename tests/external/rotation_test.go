@@ -280,8 +280,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	}
 	shown := func(key string) func() bool {
 		return func() bool {
-			all := conns(t, servers...) // three connections of each node and one of its warden
-			return len(all) == 8 && !slices.ContainsFunc(all, func(c string) bool { return !strings.HasSuffix(c, " as "+key) })
+			all := conns(t, servers...) // two connections of each node and one of its warden
+			return len(all) == 6 && !slices.ContainsFunc(all, func(c string) bool { return !strings.HasSuffix(c, " as "+key) })
 		}
 	}
 	refused := func(by ...*rig.Server) {
@@ -456,7 +456,7 @@ func besideCredentials(w *world, s *rig.Server, login ...string) {
 	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
 	w.waitStart(1, []string{"node1"}, "normal")
-	rig.Await(t, "all connections are there", func() bool { return len(conns(t, s)) == 8 })
+	rig.Await(t, "all connections are there", func() bool { return len(conns(t, s)) == 6 })
 	starts, sessions, before := w.starts(), w.waitSessions(w.names, login...), conns(t, s)
 
 	w.Write("cookie.next", newCookie)

@@ -430,7 +430,7 @@ var packageTeeth = []tooth{
 		{fileServerOptions, "SyncAlways:             true", "SyncAlways:             false"},
 	}},
 	{name: "package machine: start_timeout is ignored", pkg: "tests/machinetest", by: "TestStartTimeoutMovesTheApp", edits: []edit{
-		{"policy/machine/ready.go", "began.Add(cmp.Or(a.StartLimit, startMax))", "began.Add(startMax)"},
+		{"policy/machine/ready.go", "max(cmp.Or(a.StartLimit, startMax),", "max(startMax,"},
 	}},
 	{name: "package kv: a history that changed is not noticed", pkg: "kv", by: "TestAWatchNoticesAHistoryThatChanged", edits: []edit{
 		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},

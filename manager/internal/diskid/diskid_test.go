@@ -23,7 +23,8 @@ func TestIDStaysWithItsDirectory(t *testing.T) {
 	if Of(dir, "n2@b") == id {
 		t.Error("another node has the same ID")
 	}
-	if missing := filepath.Join(dir, "missing"); Of(missing, "n1@a") == Of(missing, "n1@a") {
+	missing := filepath.Join(dir, "missing")
+	if first := Of(missing, "n1@a"); Of(missing, "n1@a") == first {
 		t.Error("two processes share an ID that no file keeps")
 	}
 }

@@ -16,9 +16,15 @@ func TestChaos(t *testing.T) {
 		t.Skip("SKIPPED: breaks clusters for minutes, as root: make chaos, make chaos-short")
 	}
 	need(t)
+	found := runRows(t, "rows", slices.Concat(hostRows(), processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows()))
+	if !runRows(t, "stalls", slices.Concat(stallRows(), failedStallRows())) && !found {
+		t.Fatalf("no row matches -row=%s", *only)
+	}
+}
+
+// runRows runs the chosen rows of one table of the manual. With -write, it replaces that table if all its rows have run.
+func runRows(t *testing.T, name string, rows []row) (found bool) {
 	var results []result
-	found := false
-	rows := slices.Concat(hostRows(), processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows(), stallRows(), failedStallRows())
 	for i := range rows {
 		rw := &rows[i]
 		if !chosen(rw.name) || *suite == "short" && !rw.short {
@@ -35,12 +41,10 @@ func TestChaos(t *testing.T) {
 			r.close()
 		})
 	}
-	if !found {
-		t.Fatalf("no row matches -row=%s", *only)
+	if *write && !t.Failed() && len(results) == len(rows) {
+		replace(t, name, table(results))
 	}
-	if *write && !t.Failed() {
-		replace(t, "rows", table(results))
-	}
+	return found
 }
 
 // chosen reports whether the flag -row selects a row.

@@ -9,6 +9,9 @@ type epochs struct {
 	reserved policy.Epoch // highest that goes to disk before its claim; see reserveEpoch
 	durable  policy.Epoch // highest that is on disk
 	reported policy.Epoch // highest in any heartbeat so far
+
+	doubtedRev policy.Revision // a heartbeat has contradicted this revision of the record
+	doubtedAt  Instant         // when it first did
 }
 
 func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
@@ -66,15 +69,19 @@ func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high pol
 
 // contradicted reports whether a live node knows a higher epoch than the app's record, so that the record
 // may have lost a write. If that node runs the app with the higher epoch, the result stays true. If it
-// only remembers the epoch, the result is true until any such instance must have ended (see outlived).
+// only remembers the epoch, the result is true until any such instance must have ended (see outlived),
+// also if that node falls silent.
 func (m *Machine) contradicted(a *app) bool {
 	heard := m.heardEpoch(a)
-	if heard <= a.rec.High {
-		return false
+	if doubted := a.doubtedAt >= a.since && a.doubtedRev == a.rev; !doubted {
+		if heard <= a.rec.High {
+			return false
+		}
+		a.doubtedRev, a.doubtedAt = a.rev, m.now
 	}
 	a.allotted = max(a.allotted, heard) // remember the epoch even if the node that reported it goes down
 	runs := m.highest(a, func(ab *AppHeartbeat) policy.Epoch { return ab.Run })
-	return runs > a.rec.High || !m.outlived(a.since, a.rev)
+	return runs > a.rec.High || !m.outlived(a.doubtedAt, a.rev)
 }
 
 // runsElsewhere reports whether another node's last heartbeat said that it runs the app, and that node

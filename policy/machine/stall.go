@@ -80,7 +80,7 @@ func (m *Machine) causeOfLoss() string {
 	case !heard:
 		return fmt.Sprintf("network: neither the store nor another node answers. The last renewal was %v ago", waited)
 	case silent != "" && s.deadline > s.acked.at.Add(l.Fence()):
-		return fmt.Sprintf("disk and network: the store has not answered for %v, and then %s fell silent too", waited, silent)
+		return fmt.Sprintf("disk and network: the store has not answered for %v, and then %s was stopped or fell silent", waited, silent)
 	case silent != "":
 		return fmt.Sprintf("network: neither the store nor %s has answered for %v", silent, waited)
 	}

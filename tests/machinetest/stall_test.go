@@ -86,7 +86,7 @@ func TestFaultsDuringAStall(t *testing.T) {
 		"it outlasts the limit": {func(c *cluster) { c.run(time.Minute) }, "the lease ran out: disk: the store has not answered for 1m12.", "n1"},
 		"a voter dies":          {func(c *cluster) { c.node("n3").kill() }, "disk and network: the store has not answered for 22.", "n1"},
 		"the owner is cut off":  {func(c *cluster) { c.node("n1").cut = true }, "n1 fenced at n1 (the lease ran out: network:", "n2"},
-		"the owner dies":        {func(c *cluster) { c.node("n1").kill() }, "n1@h fell silent", "n2"},
+		"the owner dies":        {func(c *cluster) { c.node("n1").kill() }, "n1@h was stopped or fell silent", "n2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := runningOnN1(t, 3)
@@ -210,22 +210,38 @@ func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
 
 // The store loses the claim of n1, which lives on pulses. The earlier owner returns, and hears only the witness.
 func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
-	for _, whole := range []bool{false, true} {
-		c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n3", "n1", "n2"))))
-		c.bootAll()
-		n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
-		old, rev := maps.Clone(c.records), c.rev
-		n3.kill()
-		c.run(5 * time.Second)
-		n1.storeless, n2.storeless, n1.deafTo = true, true, n3
-		if c.records[appKey] = old[appKey]; whole {
-			c.records, c.rev = old, rev
+	for _, how := range []string{"boots", "boots, and the witness falls silent", "was without its store"} {
+		for _, whole := range []bool{false, true} {
+			t.Run(fmt.Sprint(how, whole), func(t *testing.T) {
+				c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n3", "n1", "n2"))))
+				c.bootAll()
+				n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+				c.run(2 * time.Minute)
+				old, rev, boots := maps.Clone(c.records), c.rev, strings.HasPrefix(how, "boots")
+				if boots {
+					n3.kill()
+				} else {
+					n3.storeless, n1.deafTo = true, n3
+				}
+				c.run(8 * time.Second)
+				n1.storeless, n2.storeless, n1.deafTo = true, true, n3
+				if c.records[appKey] = old[appKey]; whole {
+					c.records, c.rev = old, rev
+				}
+				if n3.storeless = false; boots {
+					n3.boot()
+				} else {
+					n3.snapshot()
+				}
+				if c.run(10 * time.Second); strings.HasSuffix(how, "silent") {
+					n2.deafTo = n3
+				}
+				c.run(50 * time.Second)
+				c.wantOn("n1")
+				c.run(time.Minute)
+				c.wantOn("n3")
+			})
 		}
-		n3.boot()
-		c.run(time.Minute)
-		c.wantOn("n1")
-		c.run(time.Minute)
-		c.wantOn("n3")
 	}
 }
 

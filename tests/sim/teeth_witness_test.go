@@ -33,6 +33,9 @@ var witnessTeeth = []tooth{
 		{inMachine + "witness.go", "if 2*calm >= len(panel) ||", "if calm >= 0 ||"},
 	}},
 	{name: "pulse: nobody waits for pulses under a lost claim", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
-		{inMachine + "epoch.go", "!m.outlived(a.since, a.rev)", "!m.passed(a.since.Add(m.quarantine()))"},
+		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.passed(a.doubtedAt.Add(m.quarantine()))"},
+	}},
+	{name: "pulse: nobody waits from the first doubt on", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
+		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.outlived(a.since, a.rev)"},
 	}},
 }

@@ -93,7 +93,7 @@ func Assignments(ns *server.Server) (streams []Assignment, _ error) {
 	return streams, err
 }
 
-// CompactMeta replaces the log of the meta group with a snapshot.
+// CompactMeta replaces the log of the meta group with a snapshot. Never call it during a catch-up: the snapshot would lack streams.
 func CompactMeta(ns *server.Server) error {
 	js, meta := jetStreamOf(ns), Meta(ns)
 	if js == nil || meta == nil || !meta.HadPreviousLeader() {

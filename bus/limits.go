@@ -17,7 +17,9 @@ const (
 	NodeSubscriptions = 30 // on one connection
 )
 
-// ErrLimit means that the NATS server allows too few connections or subscriptions.
+const payloadMin = 4000 // bytes of a small status
+
+// ErrLimit means that the NATS server allows too few connections or subscriptions, or too small messages.
 var ErrLimit = errors.New("a limit of the NATS account or server is too low")
 
 func tooManyConnections(err error) bool {
@@ -56,6 +58,9 @@ func (c *Conn) AwaitLimits(ctx context.Context) error {
 
 // CheckLimits returns ErrLimit unless the server allows the other connections of a node, and its subscriptions.
 func (c *Conn) CheckLimits() error {
+	if most := c.NATS().MaxPayload(); most > 0 && most < payloadMin {
+		return fmt.Errorf("%w: max_payload must be at least %d, and is %d", ErrLimit, payloadMin, most)
+	}
 	for range NodeConnections - 1 {
 		nc, err := c.connectTo(cmp.Or(c.current.Load().url, c.Servers()[0]), func(o *nats.Options) { o.AllowReconnect = false })
 		if err == nil {

@@ -105,7 +105,14 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 			w := appWrite(app, 1, 0, fmt.Sprint(app, i))
 			w.Alt = true
 			rev, outcome, err := s.CAS(t.Context(), w)
-			stored, _ := kv.Assume(first, kv.Options{Cluster: "test"}).Read(t.Context(), policy.AppKey(app))
+			reader := kv.Assume(first, kv.Options{Cluster: "test"})
+			stored, unread := reader.Read(t.Context(), policy.AppKey(app))
+			await(t, "an answer to the read", func() bool {
+				if unread != nil {
+					stored, unread = reader.Read(t.Context(), policy.AppKey(app))
+				}
+				return unread == nil
+			})
 			if outcome != want || outcome == policy.OutcomeOK && rev != stored.Rev {
 				t.Errorf("%s, write %d: %v at %d, %v; stored at %d", app, i, outcome, rev, err, stored.Rev)
 			}

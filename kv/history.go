@@ -79,7 +79,11 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 func (h *History) ensure(ctx context.Context, s *Store, want jetstream.StreamConfig) error {
 	info, err := h.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
-		if err = s.create(ctx, h.stream, want, historySizes); err == nil || errors.Is(err, errInUse) {
+		sizes := historySizes
+		if s.opts.OwnAccount {
+			sizes = []int64{64 << 20}
+		}
+		if err = s.create(ctx, h.stream, want, sizes); err == nil || errors.Is(err, errInUse) {
 			info, err = h.info(ctx, "")
 		}
 	}
@@ -193,7 +197,7 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	var previous node.Name
 	err := h.readAfter(ctx, new(policy.Revision), string(f.App), f, func(e audit.Event) error {
-		if e.Type == audit.Claimed && e.From != e.Node {
+		if e.Type == audit.Claimed && (e.From != e.Node || e.Detail == "") { // a claim that is only asserted again has a detail
 			previous = e.From
 		}
 		return each(e)

@@ -101,7 +101,7 @@ func TestEventSubjectsAndJSONFormat(t *testing.T) {
 		t.Errorf("stored\n     %s\nwant %s", msg.Data, want)
 	}
 	c := stream.CachedInfo().Config
-	if c.MaxAge != 30*24*time.Hour || c.MaxBytes != 64<<20 || c.Description == "" {
+	if c.MaxAge != 30*24*time.Hour || c.MaxBytes != 52<<20 || c.Description == "" {
 		t.Errorf("settings: %+v", c)
 	}
 	out, err := json.Marshal(read(t, l, kv.EventFilter{App: "my@app"})[0])
@@ -121,6 +121,16 @@ func TestEventsOfANewerVersionAreRead(t *testing.T) {
 	}
 	got := read(t, l, kv.EventFilter{App: "a"})
 	if len(got) != 1 || got[0].Type != "dreamt" || !got[0].Newer() {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestReadAddsTheLostLeaseOfANodeThatKeepsItsApp(t *testing.T) {
+	t.Parallel()
+	l := openLedger(t, open(t, connect(t, []*server.Server{startServer(t)})))
+	add(t, l, audit.Event{Type: audit.Fenced, Node: "n1@h"})
+	add(t, l, audit.Event{Type: audit.Claimed, App: "a", Node: "n1@h", From: "n1@h", Epoch: 2})
+	if got := read(t, l, kv.EventFilter{App: "a", WithNodes: true}); len(got) != 2 || got[1].Type != audit.Fenced {
 		t.Errorf("%+v", got)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A stream gets the first of its sizes that the account allows. The sizes of the bucket are below the round numbers
-// that limits usually have, so that room is left for the history.
+// A stream gets the first of its sizes that the account allows. These are below the round numbers that limits usually
+// have, so that room is left for the other stream: a history that fills the account would stop all renewals.
 var (
-	bucketSizes  = []int64{-1, 56 << 20, 14 << 20, 6 << 20}
-	historySizes = []int64{64 << 20, 4 << 20, 1 << 20}
+	bucketSizes  = []int64{-1, 53 << 20, 13 << 20, 6 << 20}
+	historySizes = []int64{52 << 20, 4 << 20, 1 << 20}
 )
 
 // StorageMin is the least room that one replica of the bucket and of the history needs, in bytes.

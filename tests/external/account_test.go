@@ -33,6 +33,7 @@ func TestClusterFitsIntoASmallAccount(t *testing.T) {
 	for name, conf := range map[string]string{
 		"streams need a size": account("max_file: 100MB, max_bytes_required: true", ""),
 		"the least of all":    account("max_file: 8MB, max_bytes_required: true, disk_max_stream_bytes: 8MB, max_streams: 2", "max_subscriptions: 30, max_connections: 8"),
+		"a round limit":       account("max_file: 14MB, max_bytes_required: true", ""),
 		"no room for history": account("max_file: 20MB", "max_subscriptions: 58"),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,6 +66,7 @@ func TestTooLowLimitIsNamed(t *testing.T) {
 		"stream size":   {account("max_bytes_required: true, disk_max_stream_bytes: 1MB", ""), "8 MiB .* disk_max_stream_bytes", "8 MiB .* disk_max_stream_bytes", "failed +limits: disk_max_stream_bytes"},
 		"duplicates":    {strings.Replace(rig.JetStream, "{", "{ limits { duplicate_window: 30s },", 1), `2m\. Raise jetstream.limits.duplicate_window`, "duplicate_window", ""},
 		"subscriptions": {account("max_file: 100MB", "max_subscriptions: 2"), "max_subscriptions must be at least 30", "3 subscriptions. Raise max_subscriptions", "max_subscriptions must be at least 30"},
+		"payload":       {rig.JetStream + "max_payload: 1024\n", "max_payload must be at least 4000", "", "max_payload must be at least 4000"},
 		"connections":   {account("max_file: 100MB", "max_connections: 2"), "max_connections must allow 3 for each node", "", "max_connections must allow 3"},
 		"of the server": {rig.JetStream + "max_connections: 2\n", "max_connections must allow 3 for each node", "", "max_connections must allow 3"},
 	} {

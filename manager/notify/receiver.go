@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -91,9 +92,10 @@ func WebhookWithFormat(address string, format notice.Format) Receiver {
 func Command(args []string, output io.Writer) Receiver {
 	return func(ctx context.Context, n notice.Notice) error {
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(notice.JSON.Body(n), '\n')), output, output, time.Second
+		body, _ := json.Marshal(n) // a command is no chat, and gets the text as it is
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(body, '\n')), output, output, time.Second
 		cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE=") }),
-			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.InertText())
+			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.Text)
 		killGroupOnCancel(cmd)
 		switch err := cmd.Run(); {
 		case err == nil, errors.Is(err, exec.ErrWaitDelay):

@@ -127,7 +127,7 @@ func newCluster(t testing.TB, p plan) *cluster {
 		c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
 	}
 	if p.external > 0 || p.volumes != nil {
-		c.grace = stallMax
+		c.grace = graceMax
 	}
 	if p.example != "" {
 		c.example, err = filepath.Abs(filepath.Join("../../examples", p.example, "regent.yaml"))

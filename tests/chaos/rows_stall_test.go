@@ -16,6 +16,9 @@ import (
 // stallMax is the longest stall of the store that apps survive with default settings.
 const stallMax = 60 * time.Second
 
+// graceMax is how long the manual lets an app outlive its lease during a stall.
+const graceMax = 70 * time.Second
+
 // sharedDisk has three voters with their data and their logs on one volume.
 var sharedDisk = plan{volumes: [][]int{{1, 2, 3}}}
 

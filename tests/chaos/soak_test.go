@@ -99,7 +99,7 @@ func newSoak(t *testing.T, seed uint64) *soak {
 		counts: map[string]int{}, broken: map[string]bool{}, keeper: make(chan struct{}), ends: map[int]int{},
 		bereft: map[string]bool{},
 	}
-	s.grace = stallMax // some faults stall the store while a node still hears the others
+	s.grace = graceMax // some faults stall the store while a node still hears the others
 	s.kept.Add(1)
 	go s.supervise(rand.New(rand.NewPCG(seed, 2)))
 	t.Cleanup(s.dismiss)

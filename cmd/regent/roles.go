@@ -80,7 +80,7 @@ func (t *target) refusedError(err error) error {
 	case t.context != "" && t.login.HasLogin():
 		e.Hint = "check the credentials of nats context " + t.context
 	default:
-		e.Hint = "use this cluster's cookie (--cookie-file, REGENT_COOKIE_FILE) or credentials (--creds, --nkey, --context); compare with: regent cookie show"
+		e.Hint = "use this cluster's cookie (--cookie-file, REGENT_COOKIE_FILE) or credentials (--creds, --nkey, --context); compare with: regent cookie show. If the node has a login of its own, commands need it too"
 	}
 	return e
 }

@@ -39,7 +39,7 @@ func (q Quorum) Problem() string {
 		}
 		effect := "Nothing can start or move"
 		if q.Stall.LeftMS > 0 {
-			effect = fmt.Sprintf("Apps run on for another %d s, but nothing can start or move", q.Stall.LeftMS/1000)
+			effect = fmt.Sprintf("Apps run on for another %d s, but nothing can start or move. Stop no node", q.Stall.LeftMS/1000)
 		}
 		return fmt.Sprintf("no quorum: the store has not answered for %d s. %s. Check the disks of %s", q.Stall.ForMS/1000, effect, disks)
 	case q.Mode == External:

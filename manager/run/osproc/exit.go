@@ -30,7 +30,7 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause
 	case e.Normal && left:
 		e.Cause.Kind = status.ExitBackground
-		e.Reason += ": it went to the background, so the node killed the rest of it. Make the program stay in the foreground"
+		e.Reason += ": it went to the background or left a child, so the node killed the rest of it. Make the program stay in the foreground, and wait for its children"
 	case e.Normal && c.group.Cgroup == "" && ran < time.Second: // only a cgroup shows a daemon that has left its group
 		e.Reason += ". If it went to the background, it may still run: end it, and make the program stay in the foreground"
 	}

@@ -73,7 +73,10 @@ func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high pol
 // also if that node falls silent.
 func (m *Machine) contradicted(a *app) bool {
 	heard := m.heardEpoch(a)
-	if doubted := a.doubtedAt >= a.since && a.doubtedRev == a.rev; !doubted {
+	if !a.reported.Impossible(max(a.allotted, 1)) { // its node may have fallen silent before this node could write
+		heard = max(heard, a.reported)
+	}
+	if doubted := a.doubtedAt >= max(a.since, m.session.began) && a.doubtedRev == a.rev; !doubted {
 		if heard <= a.rec.High {
 			return false
 		}

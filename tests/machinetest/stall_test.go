@@ -210,7 +210,7 @@ func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
 
 // The store loses the claim of n1, which lives on pulses. The earlier owner returns, and hears only the witness.
 func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
-	for _, how := range []string{"boots", "boots, and the witness falls silent", "was without its store"} {
+	for _, how := range []string{"boots", "boots, and the witness falls silent", "boots without its store, and the witness falls silent", "was without its store"} {
 		for _, whole := range []bool{false, true} {
 			t.Run(fmt.Sprint(how, whole), func(t *testing.T) {
 				c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n3", "n1", "n2"))))
@@ -228,7 +228,8 @@ func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
 				if c.records[appKey] = old[appKey]; whole {
 					c.records, c.rev = old, rev
 				}
-				if n3.storeless = false; boots {
+				early := strings.HasPrefix(how, "boots without")
+				if n3.storeless = early; boots {
 					n3.boot()
 				} else {
 					n3.snapshot()
@@ -236,7 +237,11 @@ func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
 				if c.run(10 * time.Second); strings.HasSuffix(how, "silent") {
 					n2.deafTo = n3
 				}
-				c.run(50 * time.Second)
+				if c.run(2 * time.Second); early {
+					n3.storeless = false
+					n3.snapshot()
+				}
+				c.run(48 * time.Second)
 				c.wantOn("n1")
 				c.run(time.Minute)
 				c.wantOn("n3")

@@ -97,8 +97,6 @@ func (s *Server) hastenFirstElection() bool {
 // metaLog says when the log of the meta group must become a snapshot.
 type metaLog struct {
 	members     int
-	applied     uint64
-	movedAt     time.Time // when an entry was last applied, or the log was not current
 	removedAt   time.Time // when the group has last lost a member
 	compactedAt time.Time
 	withoutTwo  bool // the log was compacted since leadsWithoutTwo is true
@@ -113,23 +111,10 @@ func (l *metaLog) compactIfDue(s *Server) {
 		l.removedAt = time.Now()
 	}
 	removed := !l.removedAt.IsZero() && time.Since(l.removedAt) > namesEvery/2 // by then the removal is applied
-	if l.isSettled(s) && (removed || l.removedAt.IsZero() && time.Since(l.compactedAt) > metaEntryAgeMax) && natsd.CompactMeta(s.nats) == nil {
+	if (removed || l.removedAt.IsZero() && time.Since(l.compactedAt) > metaEntryAgeMax) && natsd.CompactMeta(s.nats) == nil {
 		l.removedAt, l.compactedAt = time.Time{}, time.Now()
 	}
 	l.withoutTwo = s.leadsWithoutTwo() && (l.withoutTwo || natsd.CompactMeta(s.nats) == nil)
-}
-
-// isSettled reports whether a snapshot would have all streams. While a follower catches up, nats-server counts
-// entries as applied, but keeps their streams aside.
-func (l *metaLog) isSettled(s *Server) bool {
-	meta := natsd.Meta(s.nats)
-	if meta == nil {
-		return false
-	}
-	if _, _, applied := meta.Progress(); applied != l.applied || !meta.Current() {
-		l.applied, l.movedAt = applied, time.Now()
-	}
-	return s.nats.JetStreamIsLeader() || time.Since(l.movedAt) > namesEvery/2
 }
 
 // leadsWithoutTwo reports whether this server leads the meta group while two members are down. Both may return

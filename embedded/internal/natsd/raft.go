@@ -93,7 +93,7 @@ func Assignments(ns *server.Server) (streams []Assignment, _ error) {
 	return streams, err
 }
 
-// CompactMeta replaces the log of the meta group with a snapshot. Never call it during a catch-up: the snapshot would lack streams.
+// CompactMeta replaces the log of the meta group with a snapshot.
 func CompactMeta(ns *server.Server) error {
 	js, meta := jetStreamOf(ns), Meta(ns)
 	if js == nil || meta == nil || !meta.HadPreviousLeader() {
@@ -106,6 +106,11 @@ func CompactMeta(ns *server.Server) error {
 	if err != nil {
 		return err
 	}
+	// During and just after a catch-up, entries count as applied before their streams exist.
+	if !meta.Current() || hasMetaEntriesQueued(ns) {
+		checkpoint.Abort()
+		return errMetaBusy
+	}
 	data, _, _, err := metaSnapshot(js)
 	if err != nil {
 		checkpoint.Abort()
@@ -113,6 +118,17 @@ func CompactMeta(ns *server.Server) error {
 	}
 	_, err = checkpoint.InstallSnapshot(data)
 	return err
+}
+
+var errMetaBusy = errors.New("the meta group is still applying entries")
+
+// hasMetaEntriesQueued is also true if the queue can't be found.
+func hasMetaEntriesQueued(ns *server.Server) bool {
+	queues := ns.Ipqueuesz(&server.IpqueueszOptions{All: true, Filter: "RAFT '" + MetaGroup + "' committedEntry"})
+	for _, q := range *queues {
+		return q.Pending > 0 || q.InProgress > 0
+	}
+	return true
 }
 
 // Refill makes the leader of the meta group forget which servers it has evacuated, and assign missing copies again.

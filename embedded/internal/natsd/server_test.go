@@ -168,6 +168,24 @@ func TestAssumptionsHoldOnRealServers(t *testing.T) {
 			t.Error("the catch-up goes on")
 		}
 	})
+	t.Run("a follower that is behind makes no snapshot", func(t *testing.T) {
+		change := func(text string) {
+			_, _ = js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "s", Replicas: 2, Description: text}) // a paused server does not answer
+		}
+		eventually(t, "the follower has applied an entry after its last snapshot", func() bool {
+			change(time.Now().String())
+			entries, _ := Meta(follower).Size()
+			return entries > 1 && Meta(follower).Current()
+		})
+		if err := Meta(follower).PauseApply(); err != nil {
+			t.Fatal(err)
+		}
+		defer Meta(follower).ResumeApply()
+		eventually(t, "the follower is behind", func() bool { change(time.Now().String()); return !Meta(follower).Current() })
+		if err := CompactMeta(follower); !errors.Is(err, errMetaBusy) {
+			t.Errorf("got %v", err)
+		}
+	})
 	t.Run("a follower makes a snapshot", func(t *testing.T) {
 		eventually(t, "the log is empty", func() bool {
 			entries, _ := Meta(follower).Size()

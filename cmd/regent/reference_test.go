@@ -49,13 +49,14 @@ func TestReferenceIsCurrent(t *testing.T) {
 func commandTables(root *cobra.Command) string {
 	var tables []string
 	for _, g := range root.Groups() {
-		table := fmt.Sprintf("| %s | meaning |\n|---|---|\n", strings.TrimSuffix(g.Title, ":"))
+		var table strings.Builder
+		table.WriteString(fmt.Sprintf("| %s | meaning |\n|---|---|\n", strings.TrimSuffix(g.Title, ":")))
 		for _, c := range root.Commands() {
 			if c.GroupID == g.ID {
-				table += commandRows(c)
+				table.WriteString(commandRows(c))
 			}
 		}
-		tables = append(tables, table)
+		tables = append(tables, table.String())
 	}
 	return strings.Join(tables, "\n")
 }

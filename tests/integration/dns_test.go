@@ -191,14 +191,15 @@ func TestOwnNameMeansLoopback(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	n.dns.Store(&dnsState{names: lan})
-	config := dnsConfig + "addresses:\n" // the machines share one network stack, so each needs its own ports
+	var config strings.Builder
+	config.WriteString(dnsConfig + "addresses:\n") // the machines share one network stack, so each needs its own ports
 	for i, host := range []string{"a", "b", "c"} {
-		config += fmt.Sprintf("  n@%s: {client: '%[1]s.lan:%d', cluster: '%[1]s.lan:%[3]d'}\n", host, 4222+i, 6222+i)
+		config.WriteString(fmt.Sprintf("  n@%s: {client: '%[1]s.lan:%d', cluster: '%[1]s.lan:%[3]d'}\n", host, 4222+i, 6222+i))
 	}
 	var h *rig.Host
 	for _, host := range []string{"a", "b", "c"} {
 		h = n.machine("127.0.1.1 " + host + ".lan\n")
-		h.Write("c.yaml", config)
+		h.Write("c.yaml", config.String())
 		bootOn(h, host, "--new-cluster")
 	}
 	awaitVoters(h, "a.lan:4222", 3)

@@ -45,12 +45,13 @@ func init() {
 
 // beginWithout starts regent with system calls that fail.
 func (g *guarded) beginWithout(errno syscall.Errno, calls []int, args ...string) *rig.Process {
-	list := fmt.Sprint(int(errno))
+	var list strings.Builder
+	list.WriteString(fmt.Sprint(int(errno)))
 	for _, call := range calls {
-		list += fmt.Sprint(",", call)
+		list.WriteString(fmt.Sprint(",", call))
 	}
 	self, _ := os.Executable()
-	return rig.Start(g.T, g.Command(self, append([]string{lacking, list, g.nodes["node2@lxw"].Cmd.Path}, args...)...))
+	return rig.Start(g.T, g.Command(self, append([]string{lacking, list.String(), g.nodes["node2@lxw"].Cmd.Path}, args...)...))
 }
 
 // newGuardedWithout is like newGuarded, but node1 lacks system calls.

@@ -161,7 +161,8 @@ func (c *cli) events() {
 		c.T.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
 		return
 	}
-	out = c.output(script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25", "/dev/null")
+	// A busy machine has more events about nodes than fit on a page, and the CLI would then wait for a key.
+	out = c.output(script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25 --subject 'regent.default.event.*.myapp'", "/dev/null")
 	c.matches("stream view", out, started)
 }
 

@@ -274,4 +274,5 @@ func TestLeftoversOfFirstReleaseAreKilled(t *testing.T) {
 	s.boot()
 	s.nodes["node1@lxw"].Says("killed processes that were left")
 	s.continues("node1@lxw", epoch)
+	s.nodes["node1@lxw"].Terminate() // without a warden, a kill would leave the app's child behind
 }

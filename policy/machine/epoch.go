@@ -67,7 +67,7 @@ func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high pol
 	return high
 }
 
-// contradicted reports whether a live node knows a higher epoch than the app's record, so that the record
+// contradicted reports whether a node has named a higher epoch than the app's record, so that the record
 // may have lost a write. If that node runs the app with the higher epoch, the result stays true. If it
 // only remembers the epoch, the result is true until any such instance must have ended (see outlived),
 // also if that node falls silent.

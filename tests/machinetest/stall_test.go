@@ -250,6 +250,27 @@ func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
 	}
 }
 
+// n3 has no store, and hears of an ordinary takeover. Much later the store loses that claim, and n3 returns.
+func TestOldDoubtDoesNotShortenTheWaitForALostClaim(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n3", "n1", "n2"))))
+	c.bootAll()
+	n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+	c.run(2 * time.Minute)
+	n2.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(5 * time.Second)
+	old := c.records[appKey]
+	n3.storeless, n1.deafTo = true, n3
+	n1.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(5 * time.Second)
+	n2.reboot()
+	c.run(2 * time.Minute)
+	c.wantOn("n1")
+	n1.storeless, n2.storeless, n3.storeless, c.records[appKey] = true, true, false, old
+	n3.snapshot()
+	c.run(50 * time.Second)
+	c.wantOn("n1")
+}
+
 func TestWhyNamesAStallThatHasOutlastedTheLease(t *testing.T) {
 	c := runningOnN1(t, 3)
 	why := func() string {

@@ -35,6 +35,9 @@ var witnessTeeth = []tooth{
 	{name: "pulse: nobody waits for pulses under a lost claim", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.passed(a.doubtedAt.Add(m.quarantine()))"},
 	}},
+	{name: "pulse: nobody waits again in a new session", pkg: "tests/machinetest", by: "TestOldDoubtDoesNotShortenTheWaitForALostClaim", edits: []edit{
+		{inMachine + "epoch.go", "a.doubtedAt >= max(a.since, m.session.began)", "a.doubtedAt >= a.since"},
+	}},
 	{name: "pulse: nobody waits from the first doubt on", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.outlived(a.since, a.rev)"},
 	}},

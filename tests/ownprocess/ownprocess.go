@@ -43,7 +43,7 @@ func Done(t *testing.T, env ...string) bool {
 		return err == nil && strings.Contains(string(out), "--- "+how+": "+t.Name()+" (")
 	}
 	if ended("SKIP") {
-		t.SkipNow()
+		t.Skip("SKIPPED: the test has skipped itself in its own process, for the reason above")
 	} else if !ended("PASS") {
 		t.Errorf("the test has not passed in its own process: %v", err)
 	}

@@ -70,9 +70,10 @@ func (d *decoder) finishApps(c *Config) {
 	if len(d.errors) > 0 {
 		return // included apps may be undefined or form a cycle
 	}
+	d.checkUnitsAndAddresses(c)
 	var withoutCommand []string
 	for _, s := range c.Specs {
-		if len(apps[s.App].Command) == 0 && len(withoutCommand) < maxReports {
+		if !apps[s.App].Defined() && len(withoutCommand) < maxReports {
 			withoutCommand = append(withoutCommand, string(s.App))
 		}
 	}
@@ -84,7 +85,7 @@ func (d *decoder) finishApps(c *Config) {
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 			s.Together = groups[s.App]
-		} else if len(c.Specs) > 0 && len(a.Command) > 0 && includedBy[a.Name] == "" {
+		} else if len(c.Specs) > 0 && a.Defined() && includedBy[a.Name] == "" {
 			d.warnAboutLocalApp(c, a.Name, withoutCommand)
 		}
 	}

@@ -149,7 +149,9 @@ func (f *Foreign) keys() []key {
 type App struct {
 	Name        policy.App
 	Local       bool     // the app is not distributed: every node that starts it runs its own copy
-	Command     []string // empty: a Go program must register the app
+	Command     []string // see Defined
+	Unit        string   // a systemd unit that runs instead of a command
+	FloatingIPs []FloatingIP
 	Env         map[string]string
 	Dir         string
 	User, Group string
@@ -199,6 +201,8 @@ func newApp(name policy.App, rules policy.Rules) App {
 func (a *App) keys() []key {
 	return append([]key{
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
+		{"unit", text(&a.Unit, "a systemd unit such as nginx.service"), "A systemd unit that runs instead of a command."},
+		{"floating_ip", floatingIPs(&a.FloatingIPs), "Addresses that move with the app. An app may have nothing else."},
 		{"env", variables(&a.Env), "Environment variables."},
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory, if not the node's."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
@@ -234,6 +238,13 @@ func (a *App) specKeys() []key {
 			"`full`: the app is told that a failover started it. `otp`: only an app with start phases is told."},
 		{"start_phases", startPhases(&a.StartPhases), "The start phases, in order."},
 		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
+	}
+}
+
+func (ip *FloatingIP) keys() []key {
+	return []key{
+		{"address", ipAddress(&ip.Address), "Short form: `floating_ip: 10.0.0.9/24`."},
+		{"interface", text(&ip.Interface, "a network interface"), "By default, the interface whose subnet contains the address."},
 	}
 }
 

@@ -140,9 +140,9 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 			continue
 		}
 		a := *wanted
-		if old != nil && len(old.Command) > 0 {
+		if old != nil && old.Defined() {
 			a.Logs = old.Logs
-		} else if permitted, said := files.Permissions[name]; said && len(a.Command) > 0 {
+		} else if permitted, said := files.Permissions[name]; said && a.Defined() {
 			next.Permissions = put(next.Permissions, name, permitted)
 		}
 		next.Apps = append(next.Apps, a)
@@ -170,7 +170,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		if strings.HasSuffix(key, ".env") {
 			c.Detail = join(Settings(a.Env).Differing(b.Env), func(name string) string { return name + " " + fromTo(a.Env[name], b.Env[name]) })
 		}
-		if Advice(key) != "" && len(old.Command) > 0 {
+		if Advice(key) != "" && old.Defined() {
 			c.Effect, c.Advice = NotApplied, Advice(key)
 		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) {
 			c.Effect = Restarts
@@ -193,7 +193,7 @@ func needsRestart(key string) bool {
 
 // hold returns why an app keeps its old definition. The Effect is empty if the app may change.
 func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
-	losesCommand := old != nil && (wanted == nil || len(wanted.Command) == 0 && len(old.Command) > 0)
+	losesCommand := old != nil && (wanted == nil || !wanted.Defined() && old.Defined())
 	switch {
 	case losesCommand && (slices.Contains(node.Started, old.Name) || slices.Contains(node.Runs, old.Name)):
 		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. Run: regent stop %[1]s. Then reload again", old.Name)}

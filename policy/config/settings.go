@@ -92,7 +92,7 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 			}
 		}
 	}
-	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return len(a.Command) == 0 })
+	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string { return printMap(a.settings(), plain) })
 	if len(apps) > comparedAppsMax {
 		s["apps"] = strings.Join(texts, "")
@@ -105,13 +105,13 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 }
 
 // CompareOwn returns the keys that may differ between two nodes, but usually should not. It compares only the apps
-// that have a command in both configurations.
+// that both configurations define.
 func CompareOwn(a, b *Config) (keys []string) {
 	if len(a.Specs) > 0 && len(b.Specs) > 0 { // otherwise one file may only add to the other
 		keys = slices.DeleteFunc(a.nodeSettings().Differing(b.nodeSettings()), func(key string) bool { return key != "lease" && key != "kv_outage" })
 	}
 	for _, x := range a.Apps {
-		if y, ok := b.App(x.Name); ok && len(x.Command) > 0 && len(y.Command) > 0 && x.Local == y.Local && a.Rules == b.Rules {
+		if y, ok := b.App(x.Name); ok && x.Defined() && y.Defined() && x.Local == y.Local && a.Rules == b.Rules {
 			keys = append(keys, x.settings().Differing(y.settings())...)
 		}
 	}

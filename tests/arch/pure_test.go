@@ -38,7 +38,7 @@ func purePackages(t *testing.T) (found []string) {
 var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"io/fs", // only for its error values, not for reading files
-	"maps", "math", "math/big", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
+	"maps", "math", "math/big", "net/netip", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
 	"unicode/utf16", "go.yaml.in/yaml/v4",
 }
 

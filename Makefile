@@ -118,8 +118,7 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	go vet ./...
 	GOOS=windows go vet ./...
 	GOOS=darwin go vet ./manager/run/... # the rest is that of Linux or of Windows
-	go tool staticcheck ./...
-	staticcheck="$$(go tool -n staticcheck)" && cd tests/api && go vet . && "$$staticcheck" .
+	staticcheck="$$(go -C tests/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
 model: ## checks every state of the protocol's models; takes minutes

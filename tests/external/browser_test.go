@@ -3,8 +3,8 @@
 package external
 
 import (
-	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,82 +16,79 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
-
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// browser is one headless Chromium with one tab. Its methods fail the test.
+// browser is one headless Chromium with one tab, driven by tests/tools/browser. Its methods fail the test.
 type browser struct {
-	t   *testing.T
-	ctx context.Context
+	t       *testing.T
+	steps   *json.Encoder
+	answers *json.Decoder
 }
 
 // failureShots keeps a screenshot of each failed test.
 const failureShots = "../../bin/screenshots"
 
-func newBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) *browser {
+func newBrowser(t *testing.T) *browser {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.WindowSize(1280, 900), chromedp.DisableGPU,
-		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
-	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
-	t.Cleanup(stop)
-	ctx, closeTab := chromedp.NewContext(ctx)
-	t.Cleanup(closeTab)
-	if err := chromedp.Do(ctx); err != nil {
-		t.Fatalf("can't start Chromium (Debian's package chromium): %v", err)
-	}
-	b := &browser{t, ctx}
+	var console strings.Builder
+	driver := exec.Command(rig.Tool(t, "browser"), "-patience", rig.Patience.String())
+	driver.Stderr = &console
+	in, errIn := driver.StdinPipe()
+	out, errOut := driver.StdoutPipe()
+	rig.Check(t, errIn, errOut, driver.Start())
+	b := &browser{t, json.NewEncoder(in), json.NewDecoder(out)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			path := filepath.Join(failureShots, t.Name()+".png")
 			b.screenshot(path)
 			t.Logf("a screenshot is in %s", path)
 		}
-	})
-	go func() {
-		for message, err := range chromedp.Console(ctx) {
-			if text := fmt.Sprintf("%+v", message); err == nil && scriptError.MatchString(text) {
-				t.Errorf("the browser's console says: %s", text)
-			}
+		_ = in.Close()
+		if err := driver.Wait(); err != nil || scriptError.MatchString(console.String()) {
+			t.Errorf("the browser (%v) says:\n%s", driver.ProcessState, &console)
 		}
-	}()
+	})
 	return b
 }
 
 var scriptError = regexp.MustCompile(`Content Security Policy|Uncaught|TypeError|ReferenceError`)
 
-func try[T any](b *browser, a chromedp.Action[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, rig.Patience)
-	defer cancel()
-	return chromedp.Run(ctx, a)
+// try carries out one step of the driver.
+func try[T any](b *browser, step ...string) (T, error) {
+	var answer struct {
+		Result T
+		Error  string
+	}
+	err := errors.Join(b.steps.Encode(step), b.answers.Decode(&answer))
+	if answer.Error != "" {
+		err = errors.New(answer.Error)
+	}
+	return answer.Result, err
 }
 
-func get[T any](b *browser, a chromedp.Action[T]) T {
+// eval returns the value of a script.
+func eval[T any](b *browser, script string) T {
 	b.t.Helper()
-	result, err := try(b, a)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	result, err := try[T](b, "eval", script)
+	rig.Check(b.t, err)
 	return result
 }
 
-func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
+func (b *browser) do(step ...string) {
 	b.t.Helper()
-	get(b, chromedp.Steps(steps...))
+	_, err := try[any](b, step...)
+	rig.Check(b.t, err)
 }
 
-func (b *browser) open(url string) { b.t.Helper(); b.do(chromedp.Navigate(url)) }
+func (b *browser) open(url string) { b.t.Helper(); b.do("open", url) }
+
+func (b *browser) location() string { b.t.Helper(); return eval[string](b, `location.href`) }
 
 // text returns the visible text of the elements that a selector finds, as one line.
 func (b *browser) text(selector string) string {
 	script := fmt.Sprintf(`[...document.querySelectorAll(%q)].map(e => e.innerText).join(" ")`, selector)
-	text, _ := try(b, chromedp.Evaluate[string](script)) // fails while the next page loads
+	text, _ := try[string](b, "eval", script) // fails while the next page loads
 	return strings.Join(strings.Fields(text), " ")
 }
 
@@ -118,17 +115,17 @@ func (b *browser) click(id, text string) {
 		const box = e.getBoundingClientRect();
 		return [box.x + box.width / 2, box.y + box.height / 2];
 	})(document.evaluate(%q, document).iterateNext())`
-	at := get(b, chromedp.Evaluate[[]float64](fmt.Sprintf(middle, path))) // in one step, because a live update may replace the element
-	b.leaves(chromedp.MouseClickXY(at[0], at[1]))
+	at := eval[[]float64](b, fmt.Sprintf(middle, path)) // in one step, because a live update may replace the element
+	b.leaves("click", fmt.Sprint(at[0]), fmt.Sprint(at[1]))
 }
 
 // leaves does something that loads another page.
-func (b *browser) leaves(step chromedp.Action[chromedp.Void]) {
+func (b *browser) leaves(step ...string) {
 	b.t.Helper()
-	get(b, chromedp.Evaluate[bool](`window.old = true`))
-	b.do(step)
+	eval[bool](b, `window.old = true`)
+	b.do(step...)
 	rig.Await(b.t, "the next page loads", func() bool {
-		loaded, _ := try(b, chromedp.Evaluate[bool](`!window.old && document.readyState === "complete"`))
+		loaded, _ := try[bool](b, "eval", `!window.old && document.readyState === "complete"`)
 		return loaded
 	})
 }
@@ -137,25 +134,17 @@ func (b *browser) leaves(step chromedp.Action[chromedp.Void]) {
 func (b *browser) tabTo(text string) {
 	b.t.Helper()
 	for range 60 {
-		b.do(chromedp.KeyEvent(kb.Tab))
-		if get(b, chromedp.Evaluate[string](`document.activeElement.ariaLabel ?? document.activeElement.innerText`)) == text {
-			b.leaves(chromedp.KeyEvent(kb.Enter))
+		b.do("type", "\t")
+		if eval[string](b, `document.activeElement.ariaLabel ?? document.activeElement.innerText`) == text {
+			b.leaves("type", "\n")
 			return
 		}
 	}
 	b.t.Fatalf("the Tab key does not reach %q", text)
 }
 
-func (b *browser) setScheme(scheme string) {
-	b.t.Helper()
-	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}
-	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features}); err != nil {
-		b.t.Fatal(err)
-	}
-}
-
 func (b *browser) screenshot(path string) {
-	png, err := try(b, chromedp.FullScreenshot(100))
+	png, err := try[[]byte](b, "screenshot")
 	if err == nil {
 		_ = os.MkdirAll(filepath.Dir(path), 0o755)
 		err = os.WriteFile(path, png, 0o644)
@@ -170,8 +159,8 @@ func (b *browser) picture(name string, height int64) {
 	b.t.Helper()
 	path := "../../docs/pictures/" + name + ".png"
 	if *rewrite {
-		width := get(b, chromedp.Evaluate[int64](`innerWidth`))
-		b.do(chromedp.EmulateViewport(width, height))
+		width := eval[int64](b, `innerWidth`)
+		b.do("resize", fmt.Sprint(width), fmt.Sprint(height))
 		b.screenshot(path)
 	} else if _, err := os.Stat(path); err != nil {
 		b.t.Errorf("%v. Run: make pictures", err)
@@ -194,16 +183,16 @@ func (b *browser) isAccessible() {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	get(b, chromedp.Evaluate[bool](string(source)+";true"))
+	eval[bool](b, string(source)+";true")
 	for _, scheme := range []string{"dark", "light"} {
-		b.setScheme(scheme)
+		b.do("scheme", scheme)
 		const check = `axe.run({preload: false}).then(r => r.violations.map(v => v.id + ": " + v.nodes.map(n => n.html + n.failureSummary).slice(0, 2)))`
-		if found := get(b, chromedp.Evaluate[[]string](check, chromedp.EvalAwaitPromise)); len(found) > 0 {
+		if found := eval[[]string](b, check); len(found) > 0 {
 			text, _ := json.MarshalIndent(found, "", " ")
-			b.t.Errorf("%s, %s: %s", get(b, chromedp.Location()), scheme, text)
+			b.t.Errorf("%s, %s: %s", b.location(), scheme, text)
 		}
 	}
-	if get(b, chromedp.Evaluate[bool](`document.documentElement.scrollWidth > innerWidth`)) {
-		b.t.Errorf("%s is wider than the window", get(b, chromedp.Location()))
+	if eval[bool](b, `document.documentElement.scrollWidth > innerWidth`) {
+		b.t.Errorf("%s is wider than the window", b.location())
 	}
 }

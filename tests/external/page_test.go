@@ -15,9 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
-
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -28,23 +25,24 @@ func TestPageFollowsAFailover(t *testing.T) {
 	s := newShop(t).open()
 	ui, link := s.ui()
 	b := newBrowser(t)
-	b.do(chromedp.EmulateViewport(1180, 800))
+	b.do("resize", "1180", "800")
 	b.open(link)
 	b.sees("#strip", "^All is well quorum ok: 3 of 3 voters are up 4 of 4 apps running$")
 	b.sees("#a-web", "running .* next: node2@lxw after 2 s")
-	if url := get(b, chromedp.Location()); url != siteOf(link)+"/" || get(b, chromedp.Evaluate[string](`document.cookie`)) != "" {
+	if url := b.location(); url != siteOf(link)+"/" || eval[string](b, `document.cookie`) != "" {
 		t.Errorf("the URL %s or a script can show a secret", url)
 	}
 	b.isAccessible()
 
 	// What the person is typing survives the updates.
-	b.do(chromedp.Focus("#filter input"), chromedp.KeyEvent("sched"))
+	b.do("focus", "#filter input")
+	b.do("type", "sched")
 	s.nodes["node1"].Kill()
 	b.sees("#a-web b", "^node2@lxw$")
 	b.sees("#strip", "needs attention.*4 of 4 apps running.*If one more voter goes down")
 	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
-	b.do(chromedp.KeyEvent("uler"))
-	b.leaves(chromedp.KeyEvent(kb.Enter))
+	b.do("type", "uler")
+	b.leaves("type", "\n")
 	b.sees("tbody tr[id]", "^scheduler running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
 
 	s.start("node1")
@@ -79,7 +77,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 		fmt.Fprintf(w, `<!doctype html><p id=chat><a href=%q>look</a>`, r.FormValue("link"))
 	}))
 	defer chat.Close()
-	b.open(strings.Replace(chat.URL, "127.0.0.1", "localhost", 1) + "?link=" + strings.Replace(get(b, chromedp.Location()), "#", "%23", 1))
+	b.open(strings.Replace(chat.URL, "127.0.0.1", "localhost", 1) + "?link=" + strings.Replace(b.location(), "#", "%23", 1))
 	b.click("chat", "look")
 	b.sees("tr[aria-current]", "node_down node1@lxw")
 	b.open(siteOf(link) + "/events?app=web&kind=failover&since=1h")
@@ -110,10 +108,10 @@ func TestPageCarriesOutActions(t *testing.T) {
 	s.must("cookie", "creds", "--role", "operator", "--name", "alice", "--dir", "alice")
 	_, link := s.ui("--creds", "alice")
 	site, b := siteOf(link), newBrowser(t)
-	b.do(chromedp.EmulateViewport(1180, 800))
+	b.do("resize", "1180", "800")
 	b.open(link)
 
-	b.leaves(chromedp.DragAndDrop("#a-web b", `#a-web a[href$="node3@lxw"]`))
+	b.leaves("drag", "#a-web b", `#a-web a[href$="node3@lxw"]`)
 	b.sees("#confirm", `Move web to node3@lxw\? .*web stops on node1@lxw`)
 	b.isAccessible()
 	b.click("confirm", "Move web to node3@lxw")
@@ -121,7 +119,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 	b.sees("#a-web b", "node3@lxw")
 	b.isAccessible()
 	b.open(site)
-	b.leaves(chromedp.DragAndDrop("#a-billing b", `#nodes [data-node="node1@lxw"]`))
+	b.leaves("drag", "#a-billing b", `#nodes [data-node="node1@lxw"]`)
 	b.sees("#confirm", "not possible: node1@lxw is not in the list of billing")
 
 	// From here on, only the keyboard.
@@ -132,7 +130,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 	b.tabTo("Drain node3@lxw")
 	b.sees("#confirm", "mailer would move to node1@lxw or node2@lxw web would move to node1@lxw")
 	b.picture("drain", 400)
-	b.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 7) + "new disk"))
+	b.do("type", strings.Repeat("\t", 7)+"new disk")
 	b.tabTo("Drain node3@lxw")
 	b.sees("#result", "Done")
 	b.sees("#strip", "drained: node3@lxw.*new disk")
@@ -147,12 +145,12 @@ func TestPageCarriesOutActions(t *testing.T) {
 		b.tabTo("scheduler")
 	}
 
-	b.do(chromedp.EmulateViewport(390, 800))
+	b.do("resize", "390", "800")
 	for _, path := range []string{"/nodes", "/events", "/apps/web", "/"} {
 		b.open(site + path)
 		b.isAccessible()
 	}
-	b.setScheme("dark")
+	b.do("scheme", "dark")
 	b.picture("phone", 600)
 	b.tabTo("Log out")
 	b.sees("main", "Log in .* press Enter")
@@ -182,7 +180,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	b.open(link)
 	const entries = `["navigation", "resource"].flatMap(kind => performance.getEntriesByType(kind))`
 	weigh := func(size string) int {
-		return get(b, chromedp.Evaluate[int](entries+`.reduce((sum, e) => sum + e.`+size+`, 0)`))
+		return eval[int](b, entries+`.reduce((sum, e) => sum + e.`+size+`, 0)`)
 	}
 	sent, unpacked := weigh("encodedBodySize"), weigh("decodedBodySize")
 	var paints []int
@@ -190,7 +188,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 		b.open(siteOf(link) + "/do") // a small page; leaving a large one takes time too
 		b.open(siteOf(link))
 		rig.Await(t, "the page is painted", func() bool {
-			at, err := try(b, chromedp.Evaluate[int](`Math.round(performance.getEntriesByName("first-contentful-paint")[0].startTime)`))
+			at, err := try[int](b, "eval", `Math.round(performance.getEntriesByName("first-contentful-paint")[0].startTime)`)
 			if err == nil {
 				paints = append(paints, at)
 			}
@@ -199,7 +197,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	}
 	slices.Sort(paints)
 	t.Logf("200 apps: %d bytes sent, %d unpacked; first paint after %v ms", sent, unpacked, paints)
-	if rows := get(b, chromedp.Evaluate[int](`document.querySelectorAll("tr[id]").length`)); rows != 200 || unpacked > 100_000 {
+	if rows := eval[int](b, `document.querySelectorAll("tr[id]").length`); rows != 200 || unpacked > 100_000 {
 		t.Errorf("the page has %d rows, or is too heavy", rows)
 	}
 	if !*long {

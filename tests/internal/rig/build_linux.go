@@ -49,9 +49,20 @@ var builds sync.Map
 // stays in bin/test, so that the tests of all packages share one run of the linker.
 func Build(t testing.TB, pkg string) string {
 	t.Helper()
+	return buildOnce(t, root, pkg)
+}
+
+// Tool is like [Build], for a program of the module tests/tools.
+func Tool(t testing.TB, name string) string {
+	t.Helper()
+	return buildOnce(t, Path("tests/tools"), "./"+name)
+}
+
+func buildOnce(t testing.TB, dir, pkg string) string {
+	t.Helper()
 	program := Path(filepath.Join("bin/test", strings.TrimSuffix(pkg, "/v2")))
 	once, _ := builds.LoadOrStore(pkg, sync.OnceValue(func() error {
-		return errors.Join(dependOn(root, pkg), compile(root, pkg, program))
+		return errors.Join(dependOn(dir, pkg), compile(dir, pkg, program))
 	}))
 	Check(t, once.(func() error)())
 	return program

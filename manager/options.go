@@ -79,7 +79,7 @@ type Options struct {
 	ClusterListen string // address for routes between voters; default: the node's cluster address in the port map
 	NewCluster    bool   // promises that no other node runs, so the node need not wait for old instances
 
-	// HTTP is the address, HOST:PORT, for the page in the browser, /metrics, /healthz and /readyz. Empty: no HTTP.
+	// HTTP is the address, HOST:PORT, for the page in the browser, /metrics, /active/APP, /healthz and /readyz. Empty: no HTTP.
 	HTTP string
 	// HTTPExposure adds TLS and further host names. Without them, only this machine can use the page.
 	HTTPExposure web.Exposure

@@ -42,11 +42,12 @@ func TestUnconnectedNodeIsHealthyButNotReady(t *testing.T) {
 		code int
 		text string
 	}{
-		"/healthz": {200, "ok\n"},
-		"/readyz":  {503, "not connected yet\n"},
-		"/metrics": {200, `regent_build_info{cluster="default",node="node1@lxw",version="1.2.3"} 1`},
-		"/":        {401, "/metrics"},
-		"/other":   {404, ""},
+		"/healthz":      {200, "ok\n"},
+		"/readyz":       {503, "not connected yet\n"},
+		"/metrics":      {200, `regent_build_info{cluster="default",node="node1@lxw",version="1.2.3"} 1`},
+		"/active/myapp": {503, "does not run on this node"},
+		"/":             {401, "/metrics"},
+		"/other":        {404, ""},
 	} {
 		resp, err := client.Get("http://" + logged.Address + path)
 		if err != nil {

@@ -96,7 +96,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.login.context, "context", "", "use the external NATS from the nats CLI context `NAME`")
 	f.login.bind(fs, "(default: the cookie's key)")
 	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
-	fs.StringVar(&f.HTTP, "http", "", "serve the page in the browser, /metrics, /healthz and /readyz at `HOST:PORT`")
+	fs.StringVar(&f.HTTP, "http", "", "serve the page in the browser, /metrics, /active/APP, /healthz and /readyz at `HOST:PORT`")
 	exposureFlags(fs, &f.HTTPExposure)
 	fs.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log: text or json")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log this `LEVEL` and above: debug, info, warn or error")

@@ -26,6 +26,7 @@ import (
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/config"
 )
 
 // Exit codes of "regent run". All others belong to the command.
@@ -153,6 +154,9 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	path, err := findProgram(args[1])
 	if err != nil {
 		return err
+	}
+	if e := config.FindEscape(args[1:]); e != "" {
+		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), e.Hint())
 	}
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
 	defer stop(nil)

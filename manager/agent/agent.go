@@ -94,6 +94,9 @@ type Agent struct {
 	calls    sync.Map // machine.CallID → caller
 	lastCall atomic.Uint64
 
+	live      sync.Map     // policy.App → liveInstance
+	wallFence atomic.Int64 // the deadline by the wall clock
+
 	status   atomic.Pointer[machine.Status]
 	changed  atomic.Pointer[chan struct{}] // closed when status is replaced
 	idle     chan struct{}                 // signals that makeStatuses is ready for the next snapshot

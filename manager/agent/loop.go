@@ -158,6 +158,7 @@ func (l *loop) step(ctx context.Context) {
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.KillDeadline()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
+	l.wallFence.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
 	for _, a := range actions {
 		l.perform(ctx, a)
@@ -309,6 +310,7 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	i := runner.Start(s)
 	l.instances[a.Run] = i
+	l.live.Store(a.App, liveInstance{i, a.Session == ""})
 	if a.HoldCleanup {
 		i.HoldCleanup()
 	}
@@ -323,6 +325,7 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
+		l.live.Delete(a.App)
 		if err := i.Result().CleanupErr; err != nil {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}

@@ -65,6 +65,20 @@ func (i *Instance) EndChecks() {
 	}
 }
 
+// Ready reports whether the start is complete, and the instance has not begun to end.
+func (i *Instance) Ready() bool {
+	return isClosed(i.started) && !isClosed(i.gone) && i.ending.Err() == nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) bool {
 	i.showCheck("not ready: no answer yet")
 	if c.Notify {
@@ -143,16 +157,12 @@ func (i *Instance) withChecks(e Result) Result {
 		e.Normal, e.Unhealthy, e.Reason = false, time.Since(why.since), why.Error()+"; "+e.Reason
 		e.Cause.Kind = status.ExitUnhealthy
 	}
-	select {
-	case <-i.started:
-	default:
-		if e.Started {
-			if !e.Normal {
-				e.Status = cmp.Or(e.Status, -1)
-			}
-			e.NeverReady, e.Reason = true, "never ready: "+e.Reason
-			e.Started, e.Normal, e.Err = false, false, errors.New(e.Reason)
+	if e.Started && !isClosed(i.started) {
+		if !e.Normal {
+			e.Status = cmp.Or(e.Status, -1)
 		}
+		e.NeverReady, e.Reason = true, "never ready: "+e.Reason
+		e.Started, e.Normal, e.Err = false, false, errors.New(e.Reason)
 	}
 	return e
 }

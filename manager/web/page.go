@@ -76,7 +76,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
 	if err := p.listener.refusal(r); err != nil {
-		http.Error(w, sentence(err.Error())+"\nA node also serves /metrics, /healthz and /readyz, to everybody.", http.StatusForbidden)
+		http.Error(w, sentence(err.Error())+"\nA node also serves /metrics, /active/APP, /healthz and /readyz, to everybody.", http.StatusForbidden)
 		return
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageMax))

@@ -1,5 +1,5 @@
-// Package web serves HTTP: the page in the browser, /metrics for Prometheus, and /healthz and /readyz for the system
-// that supervises a node. Only the page needs a login.
+// Package web serves HTTP: the page in the browser, /metrics for Prometheus, /active/APP for load balancers, and /healthz
+// and /readyz for the system that supervises a node. Only the page needs a login.
 //
 // This package is not meant for users.
 package web
@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 )
 
@@ -41,12 +42,17 @@ type Node interface {
 }
 
 // NodeHandler adds the paths without a login to the page.
-func NodeHandler(page *Page, m *Metrics, n Node) http.Handler {
+func NodeHandler(page *Page, m *Metrics, n Node, inactive func(policy.App) string) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", page)
 	mux.Handle("GET /metrics", m.handler(n.Values))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })
+	for _, route := range []string{"GET /active/{app...}", "OPTIONS /active/{app...}", "GET /active", "OPTIONS /active"} { // a redirect would pass some checks
+		mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+			answer(w, slices.Collect(strings.Lines(inactive(policy.App(r.PathValue("app"))))))
+		})
+	}
 	return mux
 }
 

@@ -25,6 +25,8 @@ type Machine struct {
 	Disk     Disk      `json:"disk"`
 	Programs []Program `json:"programs"` // only the programs that can't start
 
+	Escapes []Program `json:"escapes,omitempty"` // the programs whose work regent can't kill; they have no Fault
+
 	ProgramsHang bool `json:"programs_hang,omitempty"` // the search for the programs did not end in time
 
 	Protection *Protection `json:"protection,omitempty"` // nil: the node has not tried to protect itself

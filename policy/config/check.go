@@ -53,6 +53,7 @@ func (d *decoder) finish() {
 	d.warnAboutLongerLease(c)
 	d.warnAboutManyCommands(c)
 	d.warnAboutEndingNodes(c)
+	d.warnAboutEscapes(c)
 }
 
 func (d *decoder) finishApps(c *Config) {

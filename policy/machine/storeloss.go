@@ -32,6 +32,9 @@ func (m *Machine) leaseEnds() Instant {
 // Fence returns the deadline of the session, or 0 if it has none.
 func (m *Machine) Fence() Instant { return m.session.deadline }
 
+// FenceByWall returns that deadline in Unix milliseconds. It comes first if a virtual machine was paused.
+func (m *Machine) FenceByWall() int64 { return m.session.wallEnd }
+
 // FenceByStore returns the deadline that the session would have without pulses, or 0 if it has none.
 func (m *Machine) FenceByStore() Instant {
 	return min(m.session.deadline, m.session.acked.at.Add(m.cfg.Lease.Fence()))

@@ -23,7 +23,7 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			before, language, text := m[1], m[2], m[3]
 			switch language {
-			case "", "mermaid", "ini": // ini is for systemd
+			case "", "mermaid", "ini", "haproxy": // ini is for systemd; tests/integration runs the block for HAProxy
 			case "erlang", "yaml":
 				if before == notConfiguration {
 					continue

@@ -32,6 +32,9 @@ func programs(d *status.Document, m *checkup.Machine) (checks []Check) {
 		}
 		checks = append(checks, c)
 	}
+	for _, p := range m.Escapes {
+		checks = append(checks, warning(name, config.Escape(p.Name).Hint(), "app %s: %s", p.App, config.Escape(p.Name).Warning()))
+	}
 	if len(checks) == 0 {
 		return []Check{ok(name, programsWork)}
 	}

@@ -43,7 +43,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 		spec, _ := d.Config.Spec(a.Name)
 		permitted, listed := d.Config.Permissions[a.Name]
 		c := machine.AppConfig{
-			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || d.InGo[string(a.Name)] != nil,
+			App: a.Name, Spec: spec, Type: a.Type, Defined: a.Defined() || d.InGo[string(a.Name)] != nil,
 			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 			After: a.After,

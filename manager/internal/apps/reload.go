@@ -92,7 +92,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		if err := r.Defs.refuseApp(app); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
-		return samehost.AwaitDisk(time.Second, func() error { return r.checkStart(app) })
+		return samehost.AwaitDisk(time.Second, func() error { return cmp.Or(r.checkStart(app), checkAddresses(app)) })
 	}
 	return config.PlanReload(running, c), nil
 }
@@ -277,11 +277,15 @@ func (r *Reloader) WatchPrograms(ctx context.Context) {
 	for pause, brokenBefore := programsEvery, false; bus.SleepToBeat(ctx, pause); {
 		begun, used, broken := time.Now(), r.Agent.Config(), map[policy.App]string{}
 		for _, a := range r.Agent.Status().Apps {
-			if a.Node == "" || a.Node == self || !slices.Contains(a.StartedOn, self) || r.Defs.InGo[string(a.Name)] != nil {
+			if a.Node == "" || a.Node == self || !slices.Contains(a.StartedOn, self) {
 				continue
 			}
-			if app, ok := used.App(a.Name); ok && len(app.Command) > 0 {
-				if err := commandOf(*app).Check(); err != nil {
+			if app, ok := used.App(a.Name); ok {
+				err := checkAddresses(*app)
+				if (len(app.Command) > 0 || app.Unit != "") && r.Defs.InGo[string(a.Name)] == nil {
+					err = cmp.Or(commandOf(*app).Check(), err)
+				}
+				if err != nil {
 					broken[a.Name] = err.Error()
 				}
 			}

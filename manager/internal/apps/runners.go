@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/floatingip"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/internal/keys"
@@ -93,6 +94,7 @@ type Settings struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers *handover.Carrier
+	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Log       *slog.Logger
 }
@@ -112,6 +114,9 @@ type Runners struct {
 func (a *Runners) commands() map[policy.App]osproc.Command {
 	commands := map[policy.App]osproc.Command{}
 	for _, app := range a.defs.Config.Apps {
+		if a.defs.isAddress(app) && (app.Checks.Ready.NeedsCommand() || app.Checks.Health.NeedsCommand()) {
+			app.Command = []string{"sleep", "2147483647"} // only the runner of commands has such checks
+		}
 		if len(app.Command) == 0 || a.defs.InGo[string(app.Name)] != nil {
 			continue
 		}
@@ -159,6 +164,7 @@ const poolSize = 2
 func New(s Settings, defs Definitions) *Runners {
 	a := &Runners{Settings: s, defs: defs, pool: osproc.NewPool(0, s.Guard.Groups.Path(), s.Guard.Warden.NewCgroup)}
 	a.runners, a.cleanups = map[policy.App]run.Runner{}, map[policy.App]run.Cleanup{}
+	floatingip.RemoveLeftovers()
 	a.makeRunners()
 	return a
 }
@@ -195,9 +201,12 @@ func (a *Runners) makeRunners() {
 		addCleanup := func(output func(line string)) run.Cleanup {
 			inGo := a.defs.InGo[string(app.Name)] != nil
 			a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.defs.Config, app, a.cleanups[app.Name], g.Groups.Path(), inGo, output)
-			return a.cleanups[app.Name]
+			return a.withAddresses(app, a.cleanups[app.Name])
 		}
-		withLogin := logins != nil && !app.NoLogin
+		withLogin, newApp := logins != nil && !app.NoLogin, a.defs.InGo[string(app.Name)]
+		if a.defs.isAddress(app) {
+			withLogin, newApp = false, idle
+		}
 		if c, ok := commands[app.Name]; ok {
 			r := &osproc.Runner{Command: c, Groups: g.Recorder(), Pool: a.pool, Files: a.Dirs.files}
 			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.ID}
@@ -213,9 +222,11 @@ func (a *Runners) makeRunners() {
 				}
 			}
 			a.runners[app.Name] = r
-		} else if newApp := a.defs.InGo[string(app.Name)]; newApp != nil {
+		} else if newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.defs.Config.KillGrace(app.Name, g.Lease), Checks: app.Checks}
-			r.Handovers, r.Overlap = a.Handovers, a.overlapReporter(app)
+			if !a.defs.isAddress(app) {
+				r.Handovers, r.Overlap = a.Handovers, a.overlapReporter(app)
+			}
 			r.Abort = func(reason error) { a.Abort(app.Name, reason) }
 			r.Cleanup = addCleanup(func(line string) { a.Log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
@@ -236,11 +247,16 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 	commands := a.commands()
 	timeout := time.After(time.Second) // a program may be on a mount that hangs
 	for i, app := range apps {
+		def, configured := a.defs.Config.App(app.App)
+		if configured {
+			if err := checkAddresses(*def); err != nil {
+				apps[i].Broken = err.Error()
+			}
+		}
 		c, ok := commands[app.App]
 		if !ok {
 			continue
 		}
-		def, _ := a.defs.Config.App(app.App)
 		result := make(chan error, 1)
 		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), checkCleanup(*def), checkDisk()) }()
 		select {

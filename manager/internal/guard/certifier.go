@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/internal/floatingip"
 	"github.com/regent/regent/manager/internal/wardenconn"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
@@ -107,6 +108,7 @@ func (c *Certifier) Prepare() {
 
 // Certify implements warden.Certifier.
 func (c *Certifier) Certify(ctx context.Context) error {
+	floatingip.RemoveLeftovers()
 	select {
 	case <-c.Conn.Connected:
 	case <-ctx.Done():

@@ -1,0 +1,182 @@
+package floatingip
+
+// How does the kernel silence an address without any help? Two nftables tables see each packet from or to the address:
+//
+//   - The key marks the packet, until the node's deadline. The table belongs to a socket of the node. So the kernel
+//     removes it while the node's process ends, before anybody can prove that death.
+//   - The lock drops the packet unless it has the mark. The table outlives the node, and acts until the address has expired.
+//
+// "nft flush ruleset" skips tables that belong to a socket. Since Linux 6.9 the lock can belong to one too.
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	markBit      = uint32(1 << 23)  // of the packet's mark; the lock clears it again
+	lockOutlasts = 10 * time.Second // how much longer than the key the lock acts
+	tableOwner   = 2                // NFT_TABLE_F_OWNER
+)
+
+// lockFlags are NFT_TABLE_F_OWNER and NFT_TABLE_F_PERSIST. A test changes them, to imitate an older kernel.
+var lockFlags byte = tableOwner | 4
+
+// hook is a place where the kernel shows packets to the gate. At offset, they have the address to compare.
+type hook struct {
+	number   nftables.ChainHook
+	priority nftables.ChainPriority
+	offset   uint32
+}
+
+// hooks come before and after NAT, so that the ports of containers are silent too. NDP answers from the address itself.
+var hooks = map[nftables.TableFamily][]hook{
+	nftables.TableFamilyIPv4: {{unix.NF_INET_PRE_ROUTING, -500, 16}, {unix.NF_INET_POST_ROUTING, 500, 12}},
+	nftables.TableFamilyIPv6: {{unix.NF_INET_PRE_ROUTING, -500, 24}, {unix.NF_INET_POST_ROUTING, 500, 8}},
+	nftables.TableFamilyARP:  {{1, 500, 14}}, // the sender of an outgoing packet
+}
+
+// gate is the keys and the locks of one address. Each of their sets has the address as long as its table acts.
+type gate struct {
+	ip          netip.Addr
+	conn        *nftables.Conn
+	socket      *netlink.Conn // that of conn
+	keys, locks []*nftables.Set
+}
+
+func lockName(ip netip.Addr) string { return "regent-" + strings.ReplaceAll(ip.String(), ":", "_") }
+
+// tables returns the names of all tables. It fails without nftables, or without the right to use it.
+func tables() (names []string, _ error) {
+	all, err := new(nftables.Conn).ListTables()
+	for _, t := range all {
+		names = append(names, t.Name)
+	}
+	return names, explainKernel(err)
+}
+
+func hasLock(ip netip.Addr) bool {
+	names, _ := tables()
+	return slices.Contains(names, lockName(ip))
+}
+
+// newGate makes a closed gate. It replaces the locks of a dead node, and fails if a living node has the keys.
+func newGate(ip netip.Addr) (_ *gate, err error) {
+	g, name := &gate{ip: ip}, lockName(ip)
+	if names, _ := tables(); slices.Contains(names, name+"-key") {
+		return nil, errors.New("the address is in use by another node on this machine")
+	}
+	if g.conn, err = nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error { g.socket = c; return nil })); err != nil {
+		return nil, explainKernel(err)
+	}
+	load, store := &expr.Meta{Key: expr.MetaKeyMARK, Register: 1}, &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}
+	for family := range hooks {
+		if ip.Is6() != (family == nftables.TableFamilyIPv6) {
+			continue
+		}
+		key, lock := &nftables.Table{Name: name + "-key", Family: family}, &nftables.Table{Name: name, Family: family}
+		if err = cmp.Or(err, g.addOwnedTable(key, tableOwner)); g.addOwnedTable(lock, lockFlags) != nil {
+			g.conn.AddTable(lock)
+		}
+		g.conn.FlushTable(lock)
+		g.keys = append(g.keys, g.addRules(key, 0, load, bitwise(^markBit, markBit), store))
+		g.locks = append(g.locks, g.addRules(lock, 1, load, bitwise(^uint32(0), markBit), store, // flips the bit
+			bitwise(markBit, 0), &expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: make([]byte, 4)}, &expr.Verdict{Kind: expr.VerdictDrop}))
+	}
+	if g.fill(g.locks, lockOutlasts); err == nil {
+		err = g.conn.Flush()
+	}
+	if err != nil {
+		_ = g.conn.CloseLasting()
+		return nil, explainKernel(err)
+	}
+	return g, nil
+}
+
+func bitwise(mask, xor uint32) expr.Any {
+	return &expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: binary.NativeEndian.AppendUint32(nil, mask), Xor: binary.NativeEndian.AppendUint32(nil, xor)}
+}
+
+// addRules makes the table act on the packets of the address in its set.
+func (g *gate) addRules(t *nftables.Table, order nftables.ChainPriority, action ...expr.Any) *nftables.Set {
+	set := &nftables.Set{Table: t, Name: "address", KeyType: nftables.TypeIP6Addr, HasTimeout: true}
+	if g.ip.Is4() {
+		set.KeyType = nftables.TypeIPAddr
+	}
+	_ = g.conn.AddSet(set, nil) // only elements can be invalid
+	for _, h := range hooks[t.Family] {
+		chain := g.conn.AddChain(&nftables.Chain{Table: t, Name: fmt.Sprint("hook", h.number), Type: nftables.ChainTypeFilter, Hooknum: &h.number, Priority: new(h.priority + order)})
+		g.conn.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: append([]expr.Any{
+			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: h.offset, Len: set.KeyType.Bytes},
+			&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID},
+		}, action...)})
+	}
+	return set
+}
+
+// addOwnedTable adds a table with flags, which package nftables can't do.
+func (g *gate) addOwnedTable(t *nftables.Table, flags byte) error {
+	attributes, _ := netlink.MarshalAttributes([]netlink.Attribute{{Type: unix.NFTA_TABLE_NAME, Data: []byte(t.Name + "\x00")}, {Type: unix.NFTA_TABLE_FLAGS, Data: []byte{0, 0, 0, flags}}})
+	batch := []byte{0, 0, 0, unix.NFNL_SUBSYS_NFTABLES}
+	_, err := g.socket.SendMessages([]netlink.Message{
+		{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_BEGIN, Flags: netlink.Request}, Data: batch},
+		{Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE, Flags: netlink.Request | netlink.Acknowledge}, Data: append([]byte{byte(t.Family), 0, 0, 0}, attributes...)},
+		{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_END, Flags: netlink.Request}, Data: batch},
+	})
+	if err == nil {
+		_, err = g.socket.Receive()
+	}
+	return err
+}
+
+func (g *gate) fill(sets []*nftables.Set, timeout time.Duration) {
+	for _, set := range sets {
+		g.conn.FlushSet(set)               // older kernels don't renew an element that exists
+		if timeout > 20*time.Millisecond { // less than a tick of the kernel would mean for ever
+			_ = g.conn.SetAddElements(set, []nftables.SetElement{{Key: g.ip.AsSlice(), Timeout: timeout}})
+		}
+	}
+}
+
+// openFor lets packets pass for the time that is left. The kernel counts from the write, so a slow write is repeated.
+func (g *gate) openFor(left func() time.Duration) error {
+	for {
+		begun, timeout := time.Now(), max(left(), 0)
+		g.fill(g.keys, timeout)
+		g.fill(g.locks, timeout+lockOutlasts)
+		if err := g.conn.Flush(); err != nil || timeout == 0 || time.Since(begun) < 50*time.Millisecond {
+			return explainKernel(err)
+		}
+	}
+}
+
+// remove removes the tables of a gate, which may be nil. The end of the socket removes the keys too, but takes milliseconds.
+func (g *gate) remove() {
+	if g == nil {
+		return
+	}
+	for _, set := range slices.Concat(g.keys, g.locks) {
+		g.conn.DelTable(set.Table)
+		_ = g.conn.Flush() // one by one, because a lock may be gone
+	}
+	go func() { _ = g.conn.CloseLasting() }()
+}
+
+func explainKernel(err error) error {
+	if err == nil || errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	return fmt.Errorf("the kernel can't silence the address. It needs Linux 5.13 or later, with nftables for IP and ARP: %w", err)
+}

@@ -18,18 +18,18 @@ import (
 // fields come first, because tools truncate long values. These fields hide the embedded AppRecord's
 // fields of the same name.
 type storedApp struct {
-	Owner   node.Name           `json:"owner"`
-	Epoch   policy.Epoch        `json:"epoch"`
-	Session policy.Session      `json:"session"`
-	Phase   policy.AppPhase     `json:"phase"`
-	Want    policy.Want         `json:"want"`
-	Next    *policy.Slot        `json:"next"`
-	Since   policy.Time         `json:"since"`
-	App     policy.App          `json:"app"`
-	V       policy.VersionField `json:"v"`
-	Nonce   policy.Nonce        `json:"nonce"`
-	SRev    policy.Revision     `json:"srev"`
-	Command bool                `json:"command,omitempty"`
+	Owner   node.Name       `json:"owner"`
+	Epoch   policy.Epoch    `json:"epoch"`
+	Session policy.Session  `json:"session"`
+	Phase   policy.AppPhase `json:"phase"`
+	Want    policy.Want     `json:"want"`
+	Next    *policy.Slot    `json:"next"`
+	Since   policy.Time     `json:"since"`
+	App     policy.App      `json:"app"`
+	V       int             `json:"v"`
+	Nonce   policy.Nonce    `json:"nonce"`
+	SRev    policy.Revision `json:"srev"`
+	Command bool            `json:"command,omitempty"`
 	policy.AppRecord
 }
 
@@ -38,7 +38,10 @@ func flatten(r policy.AppRecord) storedApp {
 	o := r.Owner
 	s := storedApp{
 		Owner: o.Node, Epoch: o.Epoch, Session: o.Session, Nonce: o.Nonce, SRev: o.SRev, Command: o.Command,
-		Phase: r.Phase, Want: r.Want, Since: r.Since, App: r.App, AppRecord: r,
+		Phase: r.Phase, Want: r.Want, Since: r.Since, App: r.App, AppRecord: r, V: policy.RecordVersion,
+	}
+	if r.IsBlocked() {
+		s.V = blockVersion
 	}
 	if r.Next != (policy.Slot{}) {
 		s.Next = &r.Next
@@ -84,8 +87,13 @@ func encode(rec policy.Record) ([]byte, error) {
 }
 
 // groupVersion is the v of a specification that keeps apps together. It stops older nodes, which would
-// split the group.
-const groupVersion = 2
+// split the group. blockVersion keeps them from claiming an app that a failed cleanup blocks.
+const groupVersion, blockVersion = 2, 2
+
+func isBlockedApp(value []byte) bool {
+	var s storedApp
+	return json.Unmarshal(value, &s) == nil && s.V == blockVersion && unflatten(s).IsBlocked()
+}
 
 // groupSpec is a SpecRecord whose field v can be set.
 type groupSpec struct {
@@ -106,7 +114,7 @@ func isGroupSpec(value []byte) bool {
 func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 	rec := policy.Record{Key: key, Rev: rev}
 	err := checkVersion(value)
-	if errors.Is(err, ErrNewer) && key == policy.ConfigKey() && isGroupSpec(value) {
+	if errors.Is(err, ErrNewer) && (key == policy.ConfigKey() && isGroupSpec(value) || key.Kind == policy.KeyApp && isBlockedApp(value)) {
 		err = nil
 	}
 	switch {

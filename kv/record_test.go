@@ -327,3 +327,22 @@ func TestOnlyASpecWithAGroupStopsOlderNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyABlockedAppStopsOlderNodes(t *testing.T) {
+	t.Parallel()
+	for note, want := range map[policy.Unclean]bool{
+		{}:                                     false,
+		{Node: "a@h", Epoch: 3, Error: "busy"}: false,
+		{Node: "a@h", Epoch: 2, Error: "busy", Blocks: true}: false,
+		{Node: "a@h", Epoch: 3, Error: "busy", Blocks: true}: true,
+	} {
+		rec := policy.Record{Key: policy.AppKey("a"), Rev: 1, App: &policy.AppRecord{App: "a", Want: policy.WantRun, High: 3, Owner: policy.Slot{Epoch: 3}, Unclean: note}}
+		value, err := encode(rec)
+		if stops := checkVersion(value) != nil; err != nil || stops != want {
+			t.Errorf("%s: stops older nodes = %v, error = %v", value, stops, err)
+		}
+		if got := decode(rec.Key, 1, value); !reflect.DeepEqual(got, rec) {
+			t.Errorf("%s is read as %+v", value, got)
+		}
+	}
+}

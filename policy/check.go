@@ -28,9 +28,10 @@ func (c Check) IsSet() bool { return c.HTTP != "" || c.TCP != "" || c.NeedsComma
 // NeedsCommand reports whether the check works only for a command, and not for an app in Go.
 func (c Check) NeedsCommand() bool { return c.Notify || len(c.Exec) > 0 }
 
-// Checks say when the start of an app is complete, and when the app hangs.
+// Checks say when the start of an app is complete, when the app hangs, and which nodes may run it.
 type Checks struct {
 	Ready, Health Check
+	Eligible      Check         // runs on each node of the list, also without an instance
 	StartTimeout  time.Duration // 0: not set
 }
 
@@ -85,5 +86,6 @@ func (c Checks) CountHealth(h Health, result error, now time.Duration) (_ Health
 // Condition describes the health of an instance in short, readable texts.
 type Condition struct {
 	StatusText string `json:"status_text,omitempty"` // the app's last STATUS= message
+	Ineligible string `json:"ineligible,omitempty"`  // why the instance's node fails the check "eligible"
 	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
 }

@@ -64,7 +64,7 @@ func EncodeJSON(v any) ([]byte, error) {
 
 // RecordVersion is the version of the records that this code writes, and the highest that it may
 // act on. A new field needs a new version only if older nodes must not act without it.
-// One exception: package kv stores a specification with a group of apps as version 2.
+// Package kv stores two things as version 2: a specification with a group of apps, and the record of a blocked app.
 const RecordVersion = 1
 
 // VersionField is the field v of a record. It holds nothing, and is written as RecordVersion.

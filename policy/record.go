@@ -225,12 +225,29 @@ type AppRecord struct {
 	Finished  Epoch  `json:"finished,omitempty"`   // the last instance whose own end has stopped the app; for display only
 	Failbacks []Time `json:"failbacks,omitempty"`  // when the app moved back to a better node; only with Failback.MaxPerHour
 
+	Unclean   Unclean     `json:"unclean,omitzero"` // set or cleared by each release
 	Ended     []EndedNode `json:"ended,omitempty"`
 	StartType StartType   `json:"start_type"` // the start type that was passed to the owner's instance
 	StartFrom node.Name   `json:"start_from"`
 	Error     string      `json:"error"` // why the last start failed; for display only
 	Extra     Extra       `json:"-"`
 }
+
+// Unclean says that a cleanup has failed on the node that released the app.
+type Unclean struct {
+	Node   node.Name `json:"node"`
+	Epoch  Epoch     `json:"epoch"` // of the released claim
+	Error  string    `json:"error"`
+	Blocks bool      `json:"blocks,omitempty"` // see AppRecord.IsBlocked
+}
+
+// LeftUnclean reports whether Unclean is about the last claim. An older node keeps the field when it claims the app.
+func (r *AppRecord) LeftUnclean() bool {
+	return r != nil && r.Unclean.Node != "" && r.Unclean.Epoch == r.Owner.Epoch
+}
+
+// IsBlocked reports whether a failed cleanup keeps all nodes from claiming the app. r may be nil.
+func (r *AppRecord) IsBlocked() bool { return r.LeftUnclean() && r.Unclean.Blocks }
 
 // EndedNode is a node that exited because this app ended on it (see RestartType). If the app does
 // the same to a second node soon after, the app stays stopped.

@@ -156,7 +156,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 	if e := config.FindEscape(args[1:]); e != "" {
-		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), e.Hint())
+		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), config.EscapeHint)
 	}
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
 	defer stop(nil)

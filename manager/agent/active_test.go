@@ -17,12 +17,10 @@ func TestAppIsInactiveAtItsDeadlineWithoutTheLoop(t *testing.T) {
 			n := r.boot("n1@h")
 			n.startApp(r.t)
 			synctest.Wait()
-			if why := n.Inactive(myapp); why != "" {
-				r.t.Errorf("%s: before: %s", name, why)
-			}
+			before := n.Active(myapp)
 			jumping(r.clock).Add(int64(time.Minute))
-			if why := n.Inactive(myapp); why != "this node has no lease" {
-				r.t.Errorf("%s: afterwards: %q", name, why)
+			if after := n.Active(myapp); !before || after {
+				r.t.Errorf("%s: active before: %v, afterwards: %v", name, before, after)
 			}
 		})
 	}

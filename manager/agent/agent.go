@@ -94,15 +94,14 @@ type Agent struct {
 	calls    sync.Map // machine.CallID → caller
 	lastCall atomic.Uint64
 
-	live      sync.Map     // policy.App → liveInstance
-	wallFence atomic.Int64 // the deadline by the wall clock
-
 	status   atomic.Pointer[machine.Status]
 	changed  atomic.Pointer[chan struct{}] // closed when status is replaced
 	idle     chan struct{}                 // signals that makeStatuses is ready for the next snapshot
 	lastStep atomic.Int64
 	fence    atomic.Int64
 	byStore  atomic.Int64
+	byWall   atomic.Int64
+	active   sync.Map      // policy.App → func() bool
 	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
@@ -225,6 +224,12 @@ func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load())
 
 // FenceByStore is like Fence, without the time that pulses have added. It shows whether renewals succeed.
 func (a *Agent) FenceByStore() machine.Instant { return machine.Instant(a.byStore.Load()) }
+
+// Active reports whether a ready instance runs here within its deadline. It needs neither the loop, which may hang, nor the Status.
+func (a *Agent) Active(app policy.App) bool {
+	active, runs := a.active.Load(app)
+	return runs && active.(func() bool)()
+}
 
 // LastStep returns when the loop last handled its inputs, or 0 before Run. If that is much longer
 // ago than one heartbeat, the loop hangs.

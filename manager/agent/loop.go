@@ -158,7 +158,7 @@ func (l *loop) step(ctx context.Context) {
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.KillDeadline()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
-	l.wallFence.Store(l.machine.FenceByWall())
+	l.byWall.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
 	for _, a := range actions {
 		l.perform(ctx, a)
@@ -310,7 +310,9 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	i := runner.Start(s)
 	l.instances[a.Run] = i
-	l.live.Store(a.App, liveInstance{i, a.Session == ""})
+	l.active.Store(a.App, func() bool {
+		return i.Ready() && (a.Session == "" || l.opts.Clock.Now() < l.Fence() && l.opts.Clock.Wall() < l.byWall.Load())
+	})
 	if a.HoldCleanup {
 		i.HoldCleanup()
 	}
@@ -325,7 +327,7 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
-		l.live.Delete(a.App)
+		l.active.Delete(a.App)
 		if err := i.Result().CleanupErr; err != nil {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}

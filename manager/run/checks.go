@@ -84,7 +84,7 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 	if c.Notify {
 		i.showCheck("not ready: the app has not sent READY=1")
 	}
-	for err := range attempts(ctx, c, probe) {
+	for err := range Attempts(ctx, c, probe) {
 		if err == nil {
 			i.showCheck("")
 			close(i.started)
@@ -97,7 +97,7 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 
 func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe) {
 	health, began := policy.Health{}, time.Now()
-	for err := range attempts(ctx, c.Health, probe) {
+	for err := range Attempts(ctx, c.Health, probe) {
 		var hangs bool
 		health, hangs = c.CountHealth(health, err, time.Since(began))
 		i.showCheck(health.Problem)
@@ -129,8 +129,8 @@ func (i *Instance) Extended() <-chan struct{} { return i.extended }
 // StartExtension returns 0 if the app has not asked for more time.
 func (i *Instance) StartExtension() time.Duration { return time.Duration(i.startUntil.Load()) }
 
-// attempts yields the result of one attempt after the other, until ctx ends.
-func attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] {
+// Attempts yields the result of one attempt after the other, until ctx ends.
+func Attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] {
 	return func(yield func(error) bool) {
 		for ctx.Err() == nil {
 			limited, cancel := context.WithTimeout(ctx, c.Timeout)

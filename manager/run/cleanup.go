@@ -1,5 +1,10 @@
 package run
 
+import (
+	"context"
+	"time"
+)
+
 // Cleanup removes what the instances of an app leave behind.
 type Cleanup interface {
 	// Arrange makes sure that the cleanup runs after this instance, even if the node dies first. The
@@ -33,14 +38,22 @@ func (i *Instance) HoldCleanup() { i.held.Store(true) }
 // AllowCleanup lets a cleanup run that HoldCleanup has delayed. It may be called at any time.
 func (i *Instance) AllowCleanup() { i.allow.Do(func() { close(i.allowed) }) }
 
-// finish runs the cleanup, and closes Done.
+// finish runs the cleanup, and closes Done. In a planned stop, it repeats a failed cleanup until the stop timeout.
 func (i *Instance) finish() {
+	planned := context.Cause(i.ending) == ErrStopped
 	close(i.gone)
 	if i.cleanUp != nil {
 		if i.held.Load() {
 			<-i.allowed
 		}
 		i.exit.CleanupErr = i.cleanUp()
+		for pause := 100 * time.Millisecond; planned && i.exit.CleanupErr != nil && i.stopping.Err() == nil; pause = min(2*pause, time.Second) {
+			select {
+			case <-i.stopping.Done():
+			case <-time.After(pause):
+				i.exit.CleanupErr = i.cleanUp()
+			}
+		}
 	}
 	i.MarkDetached()
 	close(i.done)

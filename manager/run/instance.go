@@ -93,8 +93,10 @@ type Instance struct {
 	detached chan struct{}
 	detach   sync.Once
 
-	ending context.Context // ends with the first Stop or Kill
-	end    context.CancelCauseFunc
+	ending   context.Context // ends with the first Stop or Kill
+	end      context.CancelCauseFunc
+	stopping context.Context // ends with the first Kill, or with the stop timeout
+	endStop  context.CancelFunc
 
 	executed    chan struct{}
 	awaitsReady bool   // the channel "started" is closed only when the ready check passes
@@ -150,6 +152,7 @@ func (i *Instance) kill(cause error) {
 		return
 	}
 	i.killed = cause
+	i.endStop() // the lease has time for only one cleanup
 	if i.onKill != nil {
 		i.onKill(cause)
 	}
@@ -173,18 +176,21 @@ func fenced(cause error) error {
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *Instance {
 	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), detached: make(chan struct{}), done: make(chan struct{})}
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
+	i.stopping, i.endStop = context.WithCancel(context.Background())
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
 		for left := max(stopTimeout, 1); left > 0; left = time.Duration(i.stopUntil.Load()) - time.Since(i.launched) {
 			select {
-			case <-i.gone:
+			case <-i.done:
 				return
 			case <-time.After(left):
 			}
 		}
-		i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
+		if i.endStop(); !isClosed(i.gone) {
+			i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
+		}
 	})
 	go func() {
 		defer i.finish()

@@ -234,6 +234,9 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 			send("regent_app_last_exit_info", labels{"app": string(a.Name), "reason": e.PublicReason()}, 1, "Always 1. The reason says how the app last ended. For its last lines, run: regent why APP")
 			send("regent_app_last_run_seconds", app, float64(e.RanMS)/1000, "How long the app had run when it last ended by itself.")
 		}
+		if running && a.Ineligible != "" {
+			send("regent_owner_not_eligible", labels{"app": string(a.Name), "node": string(a.Node)}, 1, "1 while the node that runs the app fails its check eligible.")
+		}
 		for _, n := range a.DownOn {
 			if a.ShouldRun() {
 				send("regent_local_app_down", labels{"app": string(a.Name), "node": string(n)}, 1, "1 for each node where a local app should run too, but does not.")

@@ -27,7 +27,7 @@ func threeNodes() *machine.Status {
 		Files: []status.FileProblem{{Kind: "broken", Nodes: []node.Name{"n2@h"}}, {Kind: "broken", Nodes: []node.Name{"n2@h"}}},
 		Nodes: []status.Node{{Name: "n1@h", State: status.NodeUp}, {Name: "n2@h", State: status.NodeUp}, {Name: "n3@h", State: status.NodeDown}},
 		Apps: []status.App{
-			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}},
+			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}, Condition: policy.Condition{Ineligible: "no mount"}},
 			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n3@h", Standing: status.StandingAbsent}}},
 			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}, DownOn: []node.Name{"n2@h"}},
 		},

@@ -42,7 +42,7 @@ type Node interface {
 }
 
 // NodeHandler adds the paths without a login to the page.
-func NodeHandler(page *Page, m *Metrics, n Node, inactive func(policy.App) string) http.Handler {
+func NodeHandler(page *Page, m *Metrics, n Node, active func(policy.App) bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", page)
 	mux.Handle("GET /metrics", m.handler(n.Values))
@@ -50,7 +50,7 @@ func NodeHandler(page *Page, m *Metrics, n Node, inactive func(policy.App) strin
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })
 	for _, route := range []string{"GET /active/{app...}", "OPTIONS /active/{app...}", "GET /active", "OPTIONS /active"} { // a redirect would pass some checks
 		mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
-			answer(w, slices.Collect(strings.Lines(inactive(policy.App(r.PathValue("app"))))))
+			answer(w, map[bool][]string{false: {"the app does not run on this node, or is not ready"}}[active(policy.App(r.PathValue("app")))])
 		})
 	}
 	return mux

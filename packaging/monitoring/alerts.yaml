@@ -114,3 +114,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit: {{ $labels.limit }}"
           description: "lease: use faster disks or a longer lease. specification: split the cluster. open_files: raise LimitNOFILE."
+
+      # RegentStandbyUnable fires for a standby that fails the check.
+      - alert: RegentOwnerNotEligible
+        expr: max by (job, app, node) (label_replace(label_replace(regent_owner_not_eligible, "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)"))
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} fails the check eligible of {{ $labels.app }}, and can't hand the app over"
+          description: "Run: regent why {{ $labels.app }}"

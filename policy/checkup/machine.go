@@ -25,8 +25,6 @@ type Machine struct {
 	Disk     Disk      `json:"disk"`
 	Programs []Program `json:"programs"` // only the programs that can't start
 
-	Escapes []Program `json:"escapes,omitempty"` // the programs whose work regent can't kill; they have no Fault
-
 	ProgramsHang bool `json:"programs_hang,omitempty"` // the search for the programs did not end in time
 
 	Protection *Protection `json:"protection,omitempty"` // nil: the node has not tried to protect itself
@@ -65,6 +63,7 @@ const (
 	NoInterpreter Fault = "no_interpreter"
 	NoDirectory   Fault = "no_directory"
 	NoUser        Fault = "no_user"
+	Escapes       Fault = "escapes" // the program can start, but regent can't stop its work
 )
 
 // ProgramName returns the part of a command that may leave its machine. People sometimes write a whole

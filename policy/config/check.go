@@ -53,7 +53,6 @@ func (d *decoder) finish() {
 	d.warnAboutLongerLease(c)
 	d.warnAboutManyCommands(c)
 	d.warnAboutEndingNodes(c)
-	d.warnAboutEscapes(c)
 }
 
 func (d *decoder) finishApps(c *Config) {
@@ -83,6 +82,11 @@ func (d *decoder) finishApps(c *Config) {
 		a.FullStart = a.FullStart || a.StartPhases != nil // as in OTP, even if the list is empty
 		s, isDistributed := c.Spec(a.Name)
 		a.Local = !isDistributed
+		if e := FindEscape(a.Command); e != "" {
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = EscapeHint
+		} else if a.Local && a.Checks.Eligible.IsSet() {
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s is not in distributed", a.Name)
+		}
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 			s.Together = groups[s.App]

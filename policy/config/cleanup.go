@@ -14,6 +14,7 @@ import (
 type Cleanup struct {
 	Command []string // empty: the app has no cleanup
 	Timeout time.Duration
+	Blocks  bool // "on_failure: block"
 }
 
 // cleanup returns the field for the key "cleanup". Its value is a mapping, or just a command.

@@ -1,6 +1,6 @@
 package config
 
-// This file reads the keys "ready" and "health" of an app.
+// This file reads the keys "ready", "health" and "eligible" of an app.
 
 import (
 	"regexp"
@@ -14,8 +14,9 @@ import (
 
 func defaultChecks() policy.Checks {
 	return policy.Checks{
-		Ready:  policy.Check{Interval: 200 * time.Millisecond, Timeout: 3 * time.Second},
-		Health: policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
+		Ready:    policy.Check{Interval: 200 * time.Millisecond, Timeout: 3 * time.Second},
+		Health:   policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
+		Eligible: policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
 	}
 }
 
@@ -26,7 +27,11 @@ func healthCheck(c *policy.Check) field {
 		key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the node restarts the app."})
 }
 
-// appCheck returns the field for a readiness or health check. A later file may change its times, or
+func eligibleCheck(c *policy.Check) field {
+	return appCheck(c, "", key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the owner hands the app over."})
+}
+
+// appCheck returns the field for a check. Without a message, there is no kind "notify". A later file may change its times, or
 // replace its kind.
 func appCheck(c *policy.Check, message string, more ...key) field {
 	kinds := []key{
@@ -34,6 +39,10 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		{"tcp", hostPort(&c.TCP).before(defaultToLocalhost), "The address must accept a connection."},
 		{"exec", command(&c.Exec), "The command must exit with 0."},
 		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send " + code(message) + "."},
+	}
+	names, allowed := "http, tcp, exec and notify", "`notify`, or the keys below"
+	if message == "" {
+		kinds, names, allowed = kinds[:len(kinds)-1], "http, tcp and exec", "the keys below"
 	}
 	trust := []key{
 		{"ca_file", text(&c.CAFile, "a file").before(warnAboutExpansion), "An https check trusts only the certificates in this PEM file. A relative path begins at `dir`."},
@@ -43,10 +52,10 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		{"interval", duration(&c.Interval, 10*time.Millisecond), "The pause between two checks."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "A check fails if it takes longer."},
 	}, more))
-	f.allowed = "`notify`, or the keys below"
+	f.allowed = allowed
 	forgetKind := func() { c.HTTP, c.TCP, c.Exec, c.Notify = "", "", nil, false }
 	f.read = func(d *decoder, v tree.Value, what string) {
-		if v.IsText() && v.Text == "notify" {
+		if v.IsText() && v.Text == "notify" && message != "" {
 			forgetKind()
 			c.Notify, c.CAFile, c.SkipVerify = true, "", false
 			return
@@ -73,7 +82,7 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		}
 		if len(d.errors) == before && (given > 1 || !c.IsSet()) {
 			example := words(`[{tcp, "localhost:80"}]`, `{tcp: "localhost:80"}`)(v.Erlang)
-			d.errorf(v.At, "%s needs exactly one of http, tcp, exec and notify", what).Hint = "for example, write " + example
+			d.errorf(v.At, "%s needs exactly one of %s", what, names).Hint = "for example, write " + example
 		}
 		switch https := strings.HasPrefix(strings.ToLower(c.HTTP), "https:"); {
 		case https && !trustGiven:

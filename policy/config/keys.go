@@ -215,6 +215,7 @@ func (a *App) keys() []key {
 		{"ready", readyCheck(&a.Checks.Ready), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
 		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes."},
 		{"health", healthCheck(&a.Checks.Health), "This check finds an app that hangs."},
+		{"eligible", eligibleCheck(&a.Checks.Eligible), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) takes no app."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(restartKeys(&a.Restart)), ""},
@@ -278,6 +279,7 @@ func (c *Cleanup) keys() []key {
 	return []key{
 		{"command", command(&c.Command), "[Runs after each instance](apps.md#how-do-i-remove-what-an-app-leaves-behind). Short form: `cleanup: [...]`."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "After this time the cleanup is killed and has failed. This time is a part of the `lease`."},
+		{"on_failure", either(&c.Blocks, "block", "continue"), "`block`: after a failed cleanup, no node starts the app until `regent reset`."},
 	}
 }
 

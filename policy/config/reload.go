@@ -39,7 +39,7 @@ type Change struct {
 	Detail string `json:"detail,omitempty"` // the values; may contain secrets, and must not leave the machine
 }
 
-var secretKeys = regexp.MustCompile(`^cookies$|env$|\.(args|command|cleanup|ready|health)\b`)
+var secretKeys = regexp.MustCompile(`^cookies$|env$|\.(args|command|cleanup|ready|health|eligible)\b`)
 
 // ForLog returns Detail, unless it may have a secret. Logs are often sent to other machines.
 func (c Change) ForLog() string {
@@ -68,7 +68,7 @@ type Reload struct {
 }
 
 // keysWithoutRestart are the keys of an app that don't affect an instance that runs.
-var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover"}
+var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover", "eligible"}
 
 // PlanReload compares a running node with its files. An app gets all its changes or none: a new command
 // may rely on its new cleanup.

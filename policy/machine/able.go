@@ -39,6 +39,8 @@ func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (sta
 		return status.StandingDrained, ""
 	case r.Unable != "" && counts(r.Unable) && !(r.Unable == status.StandingFailed && m.mayTryAgain(a, n)):
 		return r.Unable, r.Error
+	case a.rec.IsBlocked():
+		return status.StandingBlocked, ""
 	case !r.hasSession && counts(status.StandingNoSession):
 		return status.StandingNoSession, ""
 	}
@@ -57,6 +59,9 @@ type report struct {
 func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 	if n == m.cfg.Self {
 		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.session.valid(m.now)}
+		if a.run != nil {
+			r.Began, r.PID = a.run.beganWall, a.run.pid
+		}
 	} else if mb := m.memberOf[n]; mb.isUp() {
 		r = report{a.reportBy(n), mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
 	}
@@ -81,6 +86,8 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
+	case m.whyIneligible(a) != "":
+		return m.whyIneligible(a), a.eligibility.problem
 	case a.failed != "": // checked last: this reason is ignored on a retry, and must not hide others
 		return status.StandingFailed, a.failed
 	}
@@ -93,8 +100,12 @@ func (m *Machine) candidate(a *app, n node.Name) bool {
 	return why == "" && a.listed(n)
 }
 
-func (m *Machine) anyCandidate(a *app) bool {
-	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) })
+// anyCandidate reports whether some node of the app's list could run it, if the given reasons were ignored.
+func (m *Machine) anyCandidate(a *app, ignore ...status.Standing) bool {
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
+		why, _ := m.whyUnable(a, n, ignore...)
+		return why == ""
+	})
 }
 
 // runnable reports whether this node may run the app, with or without a session.

@@ -129,6 +129,7 @@ const (
 	OpStartWant Op = "start"
 	OpMarkEnded Op = "mark ended"
 	OpMarkHang  Op = "mark hang"
+	OpMarkClean Op = "mark clean"
 	OpReassert  Op = "rule 6 re-assert" // "regent why" of older versions looks for this text
 	OpRecreate  Op = "recreate"
 	OpPermit    Op = "persist permission"

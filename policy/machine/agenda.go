@@ -186,7 +186,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 		return a.run == nil && !a.started || a.run.works()
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)
-	case !held && m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()):
+	case !held && m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()), a.lacksPass() && a.claim != nil:
 		return false
 	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, runsToo):
 		return false

@@ -29,6 +29,7 @@ type app struct {
 	run          *run   // the processes; nil: none
 	crashes      crashes
 	cleanup      cleanupState
+	eligibility  eligibility
 	failure
 	local
 
@@ -171,6 +172,8 @@ func (m *Machine) decideWrite(a *app) {
 		m.requestStart(a)
 	case m.outdated(a):
 		m.reassert(a)
+	case m.mayRemoveNote(a):
+		m.write(a, OpMarkClean, func(rec *policy.AppRecord) { rec.Unclean = policy.Unclean{} })
 	case m.mine(rec.Owner):
 		m.decideOwned(a)
 	case m.mine(rec.Next):
@@ -220,7 +223,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	a, old := m.appOf[policy.App(value.Key.Name)], r.old
 	switch r.op {
 	case OpClaim:
-		a.claim, a.failover.confirmed = r.claim, m.now
+		a.claim, a.failover.confirmed, a.eligibility.hasClaimed = r.claim, m.now, true
 		a.take, a.asked = takeNone, false
 		m.clearFailure(a)
 		if old.First != policy.FirstNone {

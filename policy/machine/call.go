@@ -24,6 +24,7 @@ type call struct {
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
 	failedOn   []node.Name     // start: the nodes where the app was seen to fail
 	wasOwner   bool            // permit: this node owned the app
+	epoch      policy.Epoch    // of the app, when the command was given
 	lastRun    InstanceID      // restart: the newest instance on this node before the command
 	deferred   bool            // takeover: this node reads the record before it begins
 	moved      []*app          // drain: the apps that were on the node
@@ -44,6 +45,9 @@ func (cmd Command) apply(m *Machine) {
 	}
 	m.callSeq++
 	c := &call{Command: cmd, n: m.callSeq, at: m.now}
+	if a := m.appOf[c.App]; a != nil && m.head(a).rec != nil {
+		c.epoch = m.head(a).rec.Owner.Epoch
+	}
 	if refusal := m.begin(c); refusal != nil {
 		m.reply(c.ID, refusal)
 		return
@@ -159,7 +163,7 @@ func (m *Machine) answer() {
 func (m *Machine) decideCalls() {
 	for _, c := range m.calls() {
 		if done, err := m.result(c); done {
-			m.finish(c, err)
+			m.finish(c, m.withCleanupResult(c, err))
 		} else if m.missesResult(c) {
 			m.finish(c, &Refusal{RefuseGivenUp, "the records could not be read in time, so the result is unknown"})
 		} else if !c.tookEffect && m.hasTakenEffect(c) {

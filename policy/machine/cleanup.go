@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,8 +11,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// This file handles failed cleanups. A run ends only after its cleanup. If the cleanup fails, other nodes
-// may still run the app. This node may not, until a reset has repeated the cleanup successfully.
+// This file handles failed cleanups. A run ends only after its cleanup. If the cleanup fails, this node
+// may not run the app, until a reset has repeated the cleanup successfully. Its release notes the failure in the app's
+// record, for the results of commands. With "on_failure: block", no node claims the app until a reset has removed that note.
 
 type (
 	// CleanupBegun says that the processes of a run are gone, and that its cleanup follows. See also
@@ -112,11 +114,11 @@ func (m *Machine) retryCleanup(a *app) {
 	}
 }
 
-// resetResult reports whether a reset command is done, which is when no cleanup is being retried. It
-// returns a refusal if a cleanup has failed again.
+// resetResult reports whether a reset command is done, which is when no cleanup is being retried, and no
+// note is left to remove. It returns a refusal if a cleanup has failed again.
 func (m *Machine) resetResult(a *app) (bool, *Refusal) {
 	b := m.unclean(a)
-	return b == nil || b.cleanup != cleanupRetrying, m.refuseUnclean(a)
+	return (b == nil || b.cleanup != cleanupRetrying) && !m.mayRemoveNote(m.head(a)), m.refuseUnclean(a)
 }
 
 // refuseUnclean returns nil unless the app's cleanup has failed here.
@@ -130,11 +132,8 @@ func (m *Machine) refuseUnclean(a *app) *Refusal {
 // awaitsReset reports whether the app's cleanup has failed here and no other node can run the app
 // instead. The app then needs "regent reset".
 func (m *Machine) awaitsReset(a *app) bool {
-	mayRun := func(n node.Name) bool {
-		why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession)
-		return why == ""
-	}
-	return m.unclean(a) != nil && (a.Spec == nil || a.order == orderNone && m.liveOwner(a) == "" && !slices.ContainsFunc(a.Spec.Nodes(), mayRun))
+	return m.unclean(a) != nil && (a.Spec == nil ||
+		a.order == orderNone && m.liveOwner(a) == "" && !m.anyCandidate(a, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession))
 }
 
 func describeUnclean(app policy.App, n node.Name, why string) string {
@@ -149,4 +148,55 @@ func (m *Machine) unclean(a *app) *app {
 		}
 	}
 	return nil
+}
+
+// uncleanNote returns the note for a release of the app. Only a group's head gets one.
+func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
+	for _, b := range m.groupOrSelf(a) {
+		if b.CleanupError != "" && !note.Blocks && !m.follows(a) && a.rec != nil {
+			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.CleanupError, Blocks: b.CleanupBlocks}
+		}
+	}
+	return note
+}
+
+// owesBlock reports whether this node must release the app before it closes its session.
+func (m *Machine) owesBlock(a *app) bool {
+	return m.ownsByClaim(a) && m.uncleanNote(m.head(a)).Blocks && m.session.valid(m.now)
+}
+
+// mayRemoveNote reports whether the cleanup has now succeeded here, or an operator resets the app although its node is dead.
+func (m *Machine) mayRemoveNote(a *app) bool {
+	if !a.rec.LeftUnclean() || a.rec.Unclean.Node == m.cfg.Self {
+		return a.rec.LeftUnclean() && m.unclean(a) == nil
+	}
+	mb, resets := m.memberOf[a.rec.Unclean.Node], func(b *app) bool { return b.caller(VerbReset) != nil }
+	return slices.ContainsFunc(m.groupOrSelf(a), resets) && (mb == nil || !mb.isUp() && mb.liveSession() == nil)
+}
+
+func (a *app) refuseByNote() *Refusal {
+	effect := " may have left something behind: "
+	if a.rec.IsBlocked() {
+		effect = status.StartsNowhere
+	}
+	return &Refusal{RefuseBlocked, string(a.App) + effect + describeUnclean(a.App, a.rec.Unclean.Node, a.rec.Unclean.Error)}
+}
+
+// withCleanupResult makes a finished command fail if it has stopped an app whose cleanup has then failed.
+func (m *Machine) withCleanupResult(c *call, result *Refusal) *Refusal {
+	everywhere, stops := c.Verb == VerbTakeover || c.All || c.Cluster, slices.Contains([]Verb{VerbTakeover, VerbStop, VerbRestart, VerbPermit}, c.Verb)
+	for _, a := range append(slices.Clip(c.moved), c.app) {
+		switch {
+		case a == nil, result != nil && result.Kind != RefuseNowhere && result.Kind != RefuseOvertaken: // it has another cause
+		case a.Spec == nil && c.Verb == VerbStop: // a local app has no record
+			if on := m.nodesWhere(a, a.CleanupError != "", func(ab AppHeartbeat) bool { return everywhere && ab.Unable == status.StandingCleanup }); len(on) > 0 {
+				return &Refusal{RefuseBlocked, describeUnclean(a.App, on[0], cmp.Or(m.reportOf(a, on[0]).Error, a.CleanupError))}
+			}
+		case a.rec == nil || a.rec.Unclean.Node == "":
+		case c.Verb == VerbStart && !c.AtBoot && a.rec.IsBlocked(), c.Verb == VerbDrain && a.rec.Unclean.Node == c.Node,
+			stops && !c.Permitted && a.rec.Unclean.Epoch >= c.epoch && (everywhere || a.rec.Unclean.Node == m.cfg.Self):
+			return a.refuseByNote()
+		}
+	}
+	return result
 }

@@ -33,6 +33,7 @@ func TestFailedCleanupBlocksUntilReset(t *testing.T) {
 
 	r.call(VerbReset)
 	r.step(CleanupRetried{App: theApp})
+	r.ok(r.write(OpMarkClean))
 	if err := r.answer(); err != nil {
 		t.Error(err)
 	}

@@ -292,10 +292,7 @@ func (m *Machine) awaitsTakeover(a *app, c *call) bool {
 
 // anyMayRun reports whether some node can run the app now, or as soon as it has joined the cluster.
 func (m *Machine) anyMayRun(a *app) bool {
-	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
-		why, _ := m.whyUnable(a, n, status.StandingNoSession)
-		return why == ""
-	})
+	return m.anyCandidate(a, status.StandingNoSession, status.StandingUnchecked)
 }
 
 // localStartResult waits until each copy of a local app is up or has failed.

@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"slices"
 )
 
 // Exit codes with which the state machine ends a node.
@@ -43,7 +44,7 @@ func (m *Machine) decideClose() {
 	if m.phase != PhaseClosing {
 		return
 	}
-	if m.anyRun() {
+	if m.anyRun() || slices.ContainsFunc(m.apps, m.owesBlock) {
 		m.passOnEnded()
 		m.markHangs()
 		return
@@ -68,7 +69,7 @@ func (m *Machine) passOnEnded() {
 		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) {
 			continue
 		}
-		if m.session.valid(m.now) && m.passOnDue(a) && m.passed(a.notBefore) {
+		if m.session.valid(m.now) && (m.owesBlock(a) || m.passOnDue(a)) && m.passed(a.notBefore) {
 			m.release(a)
 		}
 	}

@@ -207,7 +207,13 @@ func (m *Machine) failbackIsHeld(a *app) bool {
 }
 
 func (m *Machine) failbackWait(a *app) (time.Duration, string) {
-	return a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.session.began), m.now.Sub(m.past.troubleAt), a.rec.Failbacks)
+	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.session.began), m.now.Sub(m.past.troubleAt), a.rec.Failbacks)
+	for _, b := range m.groupOrSelf(a) {
+		if longer := b.eligibility.returnAt.Sub(m.now); longer > max(wait, 0) {
+			wait, setting = longer, status.WaitsForEligible
+		}
+	}
+	return wait, setting
 }
 
 // announceFailback tells the other nodes when this node will ask for the app, or that it may never do so. Their files

@@ -96,10 +96,12 @@ type AppConfig struct {
 	Start   bool         // started as soon as the node is up
 	Broken  string       // why the command could not have started when the node last checked it; empty: no reason is known
 
-	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
-	CrashLoopGiven bool             // this node's files set on_crash_loop
-	StartLimit     time.Duration    // a start fails if it takes longer; 0: see startMax
-	CleanupError   string           // why the last cleanup on this node has failed; empty: it has not
+	OnCrashLoop     policy.CrashLoop // for a local app; empty: stop
+	CrashLoopGiven  bool             // this node's files set on_crash_loop
+	StartLimit      time.Duration    // a start fails if it takes longer; 0: see startMax
+	CleanupError    string           // why the last cleanup on this node has failed; empty: it has not
+	CleanupBlocks   bool             // after a failed cleanup, no node starts the app until a reset
+	EligibleRetries int              // after this many failures of the check "eligible" in a row, the owner hands over; 0: there is no check
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is

@@ -87,7 +87,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c.state = claimReleased
 	end := *cmp.Or(c.end, &runEnd{kind: endStopped})
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
-	rec.From, rec.Since = m.cfg.Self, m.cfg.Wall()
+	rec.From, rec.Since, rec.Unclean = m.cfg.Self, m.cfg.Wall(), m.uncleanNote(a)
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	switch {
 	case !end.stopped() && (end.duringStart() || end.followUp == tryNextNode):

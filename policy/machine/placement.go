@@ -142,10 +142,11 @@ func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 	return !undone && !m.failedOn(a, n) || !m.passed(a.since.Add(failurePause))
 }
 
-// comingUp reports whether node n has no session yet, as when all nodes boot at once. This node
+// comingUp reports whether node n has no session or no result of its check yet, as when all nodes boot at once. This node
 // waits for n at most one lease.
 func (m *Machine) comingUp(a *app, n node.Name) bool {
-	return m.awaitable(a, n, m.cfg.Self) && !m.reportOf(a, n).hasSession && !m.passed(a.since.Add(m.cfg.Lease.TTL))
+	r := m.reportOf(a, n)
+	return m.awaitable(a, n, m.cfg.Self) && (!r.hasSession || r.Unable == status.StandingUnchecked) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
 // awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for it. A
@@ -155,10 +156,10 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 		return false // this node has given up on n; other nodes keep their own lists
 	}
 	r := m.reportOf(a, n)
-	if (r.phase == PhaseSyncing || r.Unable == status.StandingNoRecords) && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
+	if (r.phase == PhaseSyncing || r.Unable == status.StandingNoRecords || r.Unable == status.StandingUnchecked) && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
 		return false // n may wait for its barrier or for the store forever
 	}
-	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords)
+	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords, status.StandingUnchecked)
 	return why == ""
 }
 
@@ -169,7 +170,7 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 		if a.Spec.Better(m.cfg.Self, n) || m.candidate(a, n) {
 			return false
 		}
-		lacks := []status.Standing{status.StandingNoSession, status.StandingNoRecords}
+		lacks := []status.Standing{status.StandingNoSession, status.StandingNoRecords, status.StandingUnchecked}
 		if !m.reportOf(a, n).hasSession { // a node that has just booted has not read the start commands yet
 			lacks = append(lacks, status.StandingUnstarted)
 		}

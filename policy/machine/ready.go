@@ -90,7 +90,10 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 	if a.run == nil {
 		return false, c
 	}
-	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), a.run.condition
+	if c = a.run.condition; a.lacksPass() {
+		c.Ineligible = a.eligibility.problem
+	}
+	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), c
 }
 
 func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condition) {

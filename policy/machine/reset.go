@@ -6,7 +6,7 @@ func (m *Machine) commandReset(a *app) *Refusal {
 		a.allowReturn()
 	}
 	a.crashes, a.failure, a.Broken = crashes{}, failure{recalled: true}, ""
-	a.restartAt = 0
+	a.restartAt, a.eligibility.damping, a.eligibility.leaveAt, a.eligibility.returnAt = 0, 0, 0, 0
 	if a.claim != nil {
 		a.claim.restart = 0
 	}

@@ -41,7 +41,7 @@ func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
 		return m.passed(a.run.began.Add(provenAfter)), nil
 	case !a.started || a.isStopped():
 		return true, &Refusal{RefuseStopped, string(a.App)}
-	case a.Spec != nil && a.claim == nil, a.run == nil && !m.runnable(a):
+	case a.Spec != nil && a.claim == nil, a.run == nil && !m.runnable(a) && (m.unclean(a) == nil || !m.owns(a)): // the release notes a failed cleanup
 		return true, refuse(RefuseOvertaken, "%s has left %s during the restart. See: regent why %[1]s", a.App, m.cfg.Self)
 	}
 	return false, nil

@@ -207,6 +207,8 @@ func (m *Machine) stopReason(a *app) string {
 		return "not started here"
 	case rec == nil:
 		return ""
+	case m.whyIneligible(a) != "":
+		return "this node fails the check eligible: " + a.eligibility.problem
 	case a.startedAgain():
 		return "the app was stopped and then started again"
 	case m.live(rec.Next) && !m.mine(rec.Next):

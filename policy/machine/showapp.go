@@ -31,7 +31,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	m.addAfter(a, &st)
 	m.showUnclean(a, &st)
 	m.addSince(a, &st)
-	st.PID = m.pidOn(a, st.Node)
+	st.PID = m.reportOf(a, st.Node).PID
 	a.showAwaitsApply(&st)
 	m.addOrders(a, &st)
 	st.Wanted, st.Ended, st.BlocksDrain = m.isWanted(a, &st), m.hasEndedByItself(a, &st), m.drainObstacles(a)
@@ -143,15 +143,9 @@ func (m *Machine) newerStatus(a *app, s *status.App) {
 // failures lists every node on which the app failed, with the reason.
 func (m *Machine) failures(a *app) string {
 	var out []string
-	if a.failed != "" {
-		out = append(out, fmt.Sprintf("%s: %s", m.cfg.Self, a.failed))
+	for _, n := range m.nodesWhere(a, a.failed != "", func(ab AppHeartbeat) bool { return ab.Unable == status.StandingFailed }) {
+		out = append(out, fmt.Sprintf("%s: %s", n, cmp.Or(m.reportOf(a, n).Error, a.failed)))
 	}
-	for mb, ab := range m.reporters(a) {
-		if mb.isUp() && ab.Unable == status.StandingFailed {
-			out = append(out, fmt.Sprintf("%s: %s", mb.name, ab.Error))
-		}
-	}
-	slices.Sort(out)
 	return strings.Join(out, "; ")
 }
 
@@ -162,14 +156,6 @@ func (m *Machine) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
 	return slices.DeleteFunc(m.nodesWhere(a, here, wanted), func(n node.Name) bool {
 		return slices.Contains(runningOn, n) || !m.permittedOn(a, n) || m.isDrained(n)
 	})
-}
-
-// pidOn returns the process of the app's instance on node n; 0: unknown.
-func (m *Machine) pidOn(a *app, n node.Name) int {
-	if n == m.cfg.Self && a.run != nil {
-		return a.run.pid
-	}
-	return m.reportOf(a, n).PID
 }
 
 // givenEpoch returns the epoch that the instance on node n got at its start, or 0 if that is unknown. The

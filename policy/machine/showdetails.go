@@ -138,6 +138,9 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 			add(mb.name, ab.Unable, ab.Error)
 		}
 	}
+	if a.rec.IsBlocked() {
+		failures, awaited = []string{a.refuseByNote().Reason}, true
+	}
 	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
 	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
 	if awaited || needed && nowhere && !othersTry {
@@ -152,12 +155,12 @@ func (m *Machine) addSince(a *app, s *status.App) {
 	switch {
 	case s.State == status.AppRunning && s.Local():
 		for _, n := range s.RunningOn {
-			if began := m.beganOn(a, n); s.Since == 0 || began != 0 && began < s.Since {
+			if began := m.reportOf(a, n).Began; s.Since == 0 || began != 0 && began < s.Since {
 				s.Since = began
 			}
 		}
 	case s.State == status.AppRunning, s.State == status.AppStarting:
-		s.Since = max(s.Since, m.beganOn(a, s.Node))
+		s.Since = max(s.Since, m.reportOf(a, s.Node).Began)
 	case a.rec == nil || a.silence.session == "" || a.isStopped():
 	default:
 		lost := m.wallAt(a.silence.since)
@@ -166,14 +169,6 @@ func (m *Machine) addSince(a *app, s *status.App) {
 		}
 		s.Since = max(s.Since, lost)
 	}
-}
-
-// beganOn returns when the app's instance on node n began to start; 0: unknown.
-func (m *Machine) beganOn(a *app, n node.Name) policy.Time {
-	if n == m.cfg.Self && a.run != nil {
-		return a.run.beganWall
-	}
-	return m.reportOf(a, n).Began
 }
 
 func (a *app) showAwaitsApply(s *status.App) {
@@ -187,7 +182,7 @@ func (m *Machine) addOrders(a *app, s *status.App) {
 	if o := m.runOrder(a); !o.Is(policy.OrderUnstop) {
 		s.Order = o
 	}
-	if s.Order.Is(policy.OrderStop) && s.State != status.AppStopping && s.Cause != status.CauseStuck && s.Node == "" && len(s.RunningOn) == 0 {
+	if s.Order.Is(policy.OrderStop) && s.State != status.AppStopping && s.Cause != status.CauseStuck && !a.rec.IsBlocked() && s.Node == "" && len(s.RunningOn) == 0 {
 		s.State, s.Cause, s.FailoverAt, s.NextAttempt = status.AppStopped, status.CauseStopped, 0, 0
 		s.Since = s.Order.At
 	}

@@ -57,6 +57,8 @@ func runsSomewhere(a *app) bool {
 
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	switch {
+	case !m.owns(a) && m.refuseUnfit(a) != nil:
+		return m.refuseUnfit(a)
 	case !runsSomewhere(a) && m.heldOn(a) == "":
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s", a.App)
 	case m.owns(a):
@@ -102,6 +104,9 @@ func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		a.take = takeNone // a later start must not continue this takeover
 		return true, &Refusal{RefuseStopped, string(a.App)}
+	case !m.owns(a) && m.refuseUnfit(a) != nil:
+		a.take = takeNone
+		return true, m.refuseUnfit(a)
 	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self)): // that has changed since the command
 		a.take = takeNone
 		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -125,8 +126,8 @@ func (d *Document) weaknesses() []string {
 	}
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		if a.State == AppRunning && a.Check != "" {
-			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, OneLine(a.Check)))
+		if a.State == AppRunning && a.Check+a.Ineligible != "" {
+			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, a.ConditionLines()[0]))
 		}
 		if len(a.DownOn) > 0 && a.ShouldRun() {
 			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
@@ -165,10 +166,5 @@ func (d *Document) Suspects(name node.Name) bool { return d.nodeState(name) == N
 
 // nodeState returns the state of a node. A node that the document does not list is down.
 func (d *Document) nodeState(name node.Name) NodeState {
-	for _, n := range d.Nodes {
-		if n.Name == name {
-			return n.State
-		}
-	}
-	return NodeDown
+	return cmp.Or(d.FindNode(name).State, NodeDown)
 }

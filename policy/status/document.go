@@ -97,15 +97,13 @@ func (d *Document) ShowSingletons() {
 
 // FindApp returns an app, or nil. The document may be nil.
 func (d *Document) FindApp(name policy.App) *App {
-	if d != nil {
-		if i := slices.IndexFunc(d.Apps, func(a App) bool { return a.Name == name }); i >= 0 {
-			return &d.Apps[i]
-		}
+	if d == nil || d.index(name) < 0 {
+		return nil
 	}
-	return nil
+	return &d.Apps[d.index(name)]
 }
 
-// findNode returns a node of the  The result is empty if the status lacks the node.
+// FindNode returns a node. The result is empty if the status lacks the node.
 func (d *Document) FindNode(name node.Name) Node {
 	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		return d.Nodes[i]
@@ -137,7 +135,7 @@ func (d *Document) shortenTexts() {
 	var texts []*string
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		texts = append(texts, &a.Error, &a.StoppedBy, &a.StatusText, &a.Check)
+		texts = append(texts, &a.Error, &a.StoppedBy, &a.StatusText, &a.Check, &a.Ineligible)
 		if a.LastExit != nil {
 			texts = append(texts, &a.LastExit.Reason)
 		}

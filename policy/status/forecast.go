@@ -238,10 +238,8 @@ func (d *Document) load() map[node.Name]int {
 
 // lease returns the lease of a node. An older node does not report leases, so the default counts.
 func (d *Document) lease(of node.Name) time.Duration {
-	for _, n := range d.Nodes {
-		if n.Name == of && n.LeaseMS > 0 {
-			return time.Duration(n.LeaseMS) * time.Millisecond
-		}
+	if ms := d.FindNode(of).LeaseMS; ms > 0 {
+		return time.Duration(ms) * time.Millisecond
 	}
 	if d.Quorum.Mode == External {
 		return policy.ExternalTTL

@@ -41,8 +41,11 @@ func (p Pause) Sentence(zone *time.Location) string {
 type Failback struct {
 	Node    node.Name   `json:"node"`
 	At      policy.Time `json:"at"`
-	Setting string      `json:"setting"` // the key of "failback" that makes the app wait longest
+	Setting string      `json:"setting"` // the key of "failback" that makes the app wait longest, or WaitsForEligible
 }
+
+// WaitsForEligible is the Setting of a node whose check "eligible" has only just begun to pass again.
+const WaitsForEligible = "eligible"
 
 // orderRule explains a state that an operator's order or the setting "failback" has caused. Otherwise it
 // returns "".
@@ -55,6 +58,8 @@ func (a *App) orderRule(d *Document) string {
 	case a.Cause == CausePaused:
 		return fmt.Sprintf("%s would move, but a pause holds it (%s). To end the pause, run: %s. To move only this app, run: regent takeover %[1]s",
 			a.Name, d.pauseOf(a).Details(d.Zone), ResumeCommand(d.pauseOf(a)))
+	case a.Cause == CauseFailback && f != nil && f.Setting == WaitsForEligible:
+		return fmt.Sprintf("%s moves back to %s at %s, if the check eligible keeps passing there. To move it now, run: regent takeover %[1]s --to %[2]s", a.Name, f.Node, d.TimeText(f.At))
 	case a.Cause == CauseFailback && f != nil:
 		alsoPaused := ""
 		if a.Paused {

@@ -137,6 +137,9 @@ func (a *App) ConditionLines() (lines []string) {
 	if a.Check != "" {
 		lines = append(lines, OneLine(a.Check))
 	}
+	if a.Ineligible != "" {
+		lines = append(lines, fmt.Sprintf("%s fails the check eligible, and keeps the app only until another node can take it: %s", a.Node, OneLine(a.Ineligible)))
+	}
 	if a.StatusText != "" {
 		lines = append(lines, "the app says: "+OneLine(a.StatusText))
 	}
@@ -283,6 +286,9 @@ var causeCommands = map[Cause]string{
 	CauseClaiming:  toWatch,
 }
 
+// StartsNowhere follows the name of an app in its error, if a failed cleanup blocks it on all nodes.
+const StartsNowhere = " starts nowhere (on_failure: block): "
+
 const localCopyWords = "waits until its local copy on "
 
 // WaitsForLocalCopy is the error of an app that has become distributed while it ran on a node. A local app needs no
@@ -315,6 +321,8 @@ func (a *App) rule(d *Document) string {
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords):
 		return OneLine(string(a.Name) + " " + a.Error)
+	case a.Cause == CauseCleanup && strings.Contains(a.Error, StartsNowhere):
+		return OneLine(a.Error)
 	case a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
@@ -340,53 +348,59 @@ type Standing string
 
 // The possible standings. The last six are those of nodes that could run the app.
 const (
-	StandingRuns      Standing = "runs"
-	StandingChosen    Standing = "chosen"
-	StandingAbsent    Standing = "absent"
-	StandingSyncing   Standing = "syncing"
-	StandingClosing   Standing = "closing"
-	StandingHidden    Standing = "hidden"
-	StandingNoSession Standing = "no_session"
-	StandingUnstarted Standing = "not_started"
-	StandingDenied    Standing = "not_permitted"
-	StandingDrained   Standing = "drained"
-	StandingFailed    Standing = "failed"
-	StandingUndefined Standing = "no_command"
-	StandingCleanup   Standing = "cleanup_failed"
-	StandingDisk      Standing = "no_disk"
-	StandingNoRecords Standing = "no_records"
-	StandingNewer     Standing = "newer"
-	StandingPriority  Standing = "priority"
-	StandingOwner     Standing = "owner_stays"
-	StandingWeight    Standing = "weight"
-	StandingName      Standing = "name"
-	StandingBetter    Standing = "better"
-	StandingWaits     Standing = "stands_by" // a candidate of a singleton
+	StandingRuns       Standing = "runs"
+	StandingChosen     Standing = "chosen"
+	StandingAbsent     Standing = "absent"
+	StandingSyncing    Standing = "syncing"
+	StandingClosing    Standing = "closing"
+	StandingHidden     Standing = "hidden"
+	StandingNoSession  Standing = "no_session"
+	StandingUnstarted  Standing = "not_started"
+	StandingDenied     Standing = "not_permitted"
+	StandingDrained    Standing = "drained"
+	StandingFailed     Standing = "failed"
+	StandingUndefined  Standing = "no_command"
+	StandingCleanup    Standing = "cleanup_failed"
+	StandingDisk       Standing = "no_disk"
+	StandingNoRecords  Standing = "no_records"
+	StandingIneligible Standing = "not_eligible"
+	StandingUnchecked  Standing = "not_checked"
+	StandingBlocked    Standing = "blocked"
+	StandingNewer      Standing = "newer"
+	StandingPriority   Standing = "priority"
+	StandingOwner      Standing = "owner_stays"
+	StandingWeight     Standing = "weight"
+	StandingName       Standing = "name"
+	StandingBetter     Standing = "better"
+	StandingWaits      Standing = "stands_by" // a candidate of a singleton
 )
 
 var standingWords = map[Standing]string{
-	StandingRuns:      "runs it",
-	StandingChosen:    "the best node that can run it now",
-	StandingAbsent:    "down",
-	StandingSyncing:   "starting: it waits for other nodes",
-	StandingClosing:   "stopping",
-	StandingHidden:    "a hidden node: it runs no distributed app",
-	StandingNoSession: "up, but it has no lease",
-	StandingUnstarted: "up, but the app was stopped or not started there",
-	StandingDenied:    "not permitted to run the app",
-	StandingDrained:   "drained",
-	StandingUndefined: "its configuration has no command for the app",
-	StandingNoRecords: "it can't read the records",
-	StandingCleanup:   "the cleanup failed there: {error}",
-	StandingDisk:      "it can't write to its data directory: the disk is full or read-only",
-	StandingNewer:     "a newer regent has written the record. Upgrade this node",
-	StandingFailed:    "the app failed there: {error}",
-	StandingPriority:  "could run it, but comes later in the list",
-	StandingOwner:     "could run it too, but apps don't move between nodes of the same priority",
-	StandingWeight:    "could run it, but runs more apps ({weight}) than another node of the same priority",
-	StandingName:      "could run it, but another node of the same priority comes first by name",
-	StandingBetter:    "could run it, and comes earlier in the list",
-	StandingWaits:     "stands by",
+	StandingRuns:       "runs it",
+	StandingChosen:     "the best node that can run it now",
+	StandingAbsent:     "down",
+	StandingSyncing:    "starting: it waits for other nodes",
+	StandingClosing:    "stopping",
+	StandingHidden:     "a hidden node: it runs no distributed app",
+	StandingNoSession:  "up, but it has no lease",
+	StandingUnstarted:  "up, but the app was stopped or not started there",
+	StandingDenied:     "not permitted to run the app",
+	StandingDrained:    "drained",
+	StandingUndefined:  "its configuration has no command for the app",
+	StandingNoRecords:  "it can't read the records",
+	StandingCleanup:    "the cleanup failed there: {error}",
+	StandingDisk:       "it can't write to its data directory: the disk is full or read-only",
+	StandingNewer:      "a newer regent has written the record. Upgrade this node",
+	StandingIneligible: "it fails the check eligible: {error}",
+	StandingUnchecked:  "its check eligible has no result yet",
+	StandingBlocked:    "could run it, but a failed cleanup on another node blocks the app",
+	StandingFailed:     "the app failed there: {error}",
+	StandingPriority:   "could run it, but comes later in the list",
+	StandingOwner:      "could run it too, but apps don't move between nodes of the same priority",
+	StandingWeight:     "could run it, but runs more apps ({weight}) than another node of the same priority",
+	StandingName:       "could run it, but another node of the same priority comes first by name",
+	StandingBetter:     "could run it, and comes earlier in the list",
+	StandingWaits:      "stands by",
 }
 
 // standingCommands has the command that lets a node run the app again.

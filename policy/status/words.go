@@ -66,7 +66,7 @@ func (d *Document) AppTone(a *App) Tone {
 	switch {
 	case d.Lacks(a) && (a.State == AppFailed || a.State == AppBlocked || a.State == AppBackoff || a.Cause == CauseEnded || a.Cause == CauseNobody):
 		return Alarm
-	case a.State == AppStopped, a.State == AppRunning && a.Check == "":
+	case a.State == AppStopped, a.State == AppRunning && a.Check+a.Ineligible == "":
 		return Normal
 	}
 	return Warning

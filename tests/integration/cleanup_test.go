@@ -162,13 +162,14 @@ func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
 
 func TestGroupCleansUpInReverseOrder(t *testing.T) {
 	t.Parallel()
+	const app = cleanedApp + ", stop: {timeout: 200ms}"
 	ready := `, ready: {exec: [sh, -c, "tail -1 did | grep start"]}`
-	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+ready+"}, web: "+cleanedApp+", with: [myapp]}}", "node1@lxw")
+	c := newCleaned(t, onNode1+"apps: {myapp: "+app+ready+"}, web: "+app+", with: [myapp]}}", "node1@lxw")
 	c.did("start myapp node1", "start web node1")
 	c.crash()
 	c.did("clean web node1", "clean myapp node1", "start myapp node1", "start web node1")
 	c.Write("fail", "yes")
-	c.Fails(0, nil, "stop", "myapp", "--all")
+	c.Fails(1, []string{"device is busy"}, "stop", "myapp", "--all")
 	c.Write("fail", "")
 	c.Fails(0, nil, "reset", "web")
 	c.did("clean web node1", "clean myapp node1")

@@ -76,6 +76,7 @@ type testNode struct {
 	late           time.Duration // delay of the answer to the node's next write
 	failStart      int           // the next n starts fail
 	failing        []policy.App  // apps whose starts fail
+	unclean        policy.App    // the cleanup of this app fails
 	earlyExit      *int          // if set, a start fails because the program ends with this status
 	diskFull       bool          // the state file can't be written
 	frozen         bool          // the node process is suspended
@@ -300,6 +301,12 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)
+	case machine.RetryCleanup:
+		result := machine.CleanupRetried{App: a.App}
+		if a.App == n.unclean {
+			result.Error = "busy"
+		}
+		n.later(result)
 	case machine.SendHeartbeat:
 		n.send(a.To, machine.Heard{Heartbeat: a.Heartbeat})
 	case machine.SendPulse:
@@ -493,10 +500,17 @@ func (n *testNode) stopRun(id machine.InstanceID, d time.Duration, normal bool) 
 			n.c.tell("%s GONE %s epoch=%d", n.name.Base(), r.start.App, r.start.Epoch)
 			r.gone = true
 			n.sawApp(SeenGone, r.start)
+			n.cleanUp(id)
 			n.step(machine.Exited{Run: id, Normal: normal, Reason: "stopped"})
 		}
 	}
 	n.c.queue = append(n.c.queue, wait)
+}
+
+func (n *testNode) cleanUp(id machine.InstanceID) {
+	if r := n.runs[id]; r != nil && r.start.App == n.unclean {
+		n.step(machine.CleanupFailed{Run: id, Error: "busy"})
+	}
 }
 
 // crash simulates the exit of an app's process. An empty name means all apps.
@@ -507,6 +521,7 @@ func (n *testNode) crash(app policy.App, normal bool) {
 		}
 		n.runs[id].gone = true
 		n.sawApp(SeenGone, n.runs[id].start)
+		n.cleanUp(id)
 		n.step(machine.Exited{Run: id, Normal: normal, Reason: "crashed"})
 	}
 }

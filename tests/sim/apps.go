@@ -53,6 +53,7 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 		w.check.Fail("cleanup", "%s starts %s, although its cleanup has failed there", a.name, act.App)
 	}
 	w.checkStop(a, act.App)
+	w.checkEligibleStart(a, act.App)
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
@@ -186,6 +187,7 @@ func (w *World) runGone(r *run) {
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
 	if !r.local() && w.cleanupFails(a, r.app) {
 		w.tell(a, 0, machine.CleanupFailed{Run: r.run, Error: a.unclean[r.app]})
+		w.noteBlock(r)
 	}
 	w.tell(a, w.apps.upTo(5*time.Millisecond), w.exitInput(r))
 }

@@ -70,3 +70,53 @@ func (w *World) retryCleanup(a *simNode, app policy.App) {
 	}
 	w.tell(a, w.apps.upTo(a.lease.Cleanup), machine.CleanupRetried{App: app, Error: a.unclean[app]})
 }
+
+// block is a failed cleanup with Knobs.Blocks.
+type block struct {
+	node  *simNode
+	epoch policy.Epoch
+	round int
+}
+
+// noteBlock remembers a failed cleanup. If its node is down in a calm, an operator resets the app on the others.
+func (w *World) noteBlock(r *run) {
+	if !w.Knobs.Blocks {
+		return
+	}
+	w.blocks[r.app] = block{r.node, r.epoch, w.round.number}
+	var reset func()
+	reset = func() {
+		rec := w.store.register(policy.AppKey(w.Knobs.headOf(r.app))).asOf(w.now).App
+		for _, a := range w.nodes {
+			if !w.round.faults && r.node.pid == 0 && a.pid != 0 && rec != nil && rec.Unclean.Node == r.node.name && rec.IsBlocked() {
+				w.command(a, machine.Command{Verb: machine.VerbReset, App: r.app})
+			}
+		}
+		if r.node.unclean[r.app] != "" || rec != nil && rec.IsBlocked() {
+			w.after(time.Second, reset)
+		}
+	}
+	reset()
+}
+
+// noteReset notes that a reset on another node may lift a block: the node with the failure may count as dead.
+func (w *World) noteReset(a *simNode, c machine.Command) {
+	if head := w.Knobs.headOf(c.App); c.Verb == machine.VerbReset && w.blocks[head].node != a {
+		delete(w.blocks, head)
+	}
+}
+
+// checkBlock fails if a node claims an app that its owner has released after a failed cleanup.
+func (w *World) checkBlock(a *simNode, write policy.Write) {
+	k, claim := w.Knobs, write.Record.App
+	if claim == nil || claim.Owner.Empty() || k.BucketLoss || k.Rollback || k.Corruption || k.headOf(claim.App) != claim.App {
+		return
+	}
+	b, old := w.blocks[claim.App], w.store.register(write.Record.Key).asOf(w.now)
+	if b.node == nil || b.round != w.round.number || b.node.unclean[claim.App] == "" || old.App == nil || old.Rev != write.Expect {
+		return
+	}
+	if old.App.Owner.Empty() && old.App.Owner.Epoch == b.epoch && old.App.From == b.node.name {
+		w.check.Fail("block", "%s claims %s, although its cleanup has failed on %s", a.name, claim.App, b.node.name)
+	}
+}

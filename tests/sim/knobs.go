@@ -43,6 +43,8 @@ type Knobs struct {
 	ByFiles    bool    // if Local is set: only new config files change the specification, never config apply
 	Together   int     // the first n apps form a group; see together.go
 	Orders     bool    // operators give commands that last; see operator.go
+	Eligible   bool    // the apps have the check "eligible"; see eligible.go
+	Blocks     bool    // cleanups have "on_failure: block"
 	After      bool    // the last app starts after the one before it
 	Voters     int     // the first n nodes are the panel of witnesses; 0: as on an external NATS
 	Twin       bool    // sometimes a second process has the name of the first node, and another disk
@@ -103,6 +105,9 @@ const (
 	streamCleanups
 	streamOrders
 	streamPulses
+	streamEligible
+	streamBlocks
+	streamChecks
 )
 
 func newChance(seed uint64, stream uint64) chance {
@@ -150,6 +155,7 @@ func NewKnobs(seed uint64) *Knobs {
 	k.drawHosts(c)
 	k.drawLeases(c)
 	k.drawCleanups(newChance(seed, streamCleanups))
+	k.Eligible, k.Blocks = newChance(seed, streamEligible).happens(0.15), newChance(seed, streamBlocks).happens(0.5)
 	k.Orders = newChance(seed, streamOrders).happens(0.3)
 	apps := pick(c, 1, 1, 2, 3)
 	if k.Big {

@@ -30,7 +30,8 @@ type simNode struct {
 	adopted   *policy.SpecRecord // the latest specification that this node process is known to use
 	forgotten bool               // the store may have lost the record that says that this node runs a local app
 
-	unclean map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
+	eligible map[policy.App]eligibility
+	unclean  map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
 
 	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64
@@ -95,6 +96,7 @@ func (w *World) boot(a *simNode) {
 	w.arm(a)
 	w.snapshotSoon(a)
 	w.auditLater(a)
+	w.checkEligibility(a)
 	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }
 
@@ -173,7 +175,10 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		})
 	}
 	for i := range cs {
-		cs[i].CleanupError = a.unclean[cs[i].App]
+		cs[i].CleanupError, cs[i].CleanupBlocks = a.unclean[cs[i].App], w.Knobs.Blocks
+		if w.Knobs.Eligible && cs[i].App != switcher {
+			cs[i].EligibleRetries = 3
+		}
 	}
 	return cs
 }

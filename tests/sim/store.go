@@ -180,6 +180,7 @@ func (w *World) request(a *simNode, req machine.RequestID) *request {
 func (w *World) send(a *simNode, act machine.Write) {
 	w.Stats.Writes++
 	act.Write = w.written(a, act.Write)
+	w.checkBlock(a, act.Write)
 	w.check.Sent(a.pid, act.Op, act.Req, &act.Write)
 	r := w.request(a, act.Req)
 	r.op, r.write = act.Op, act.Write

@@ -238,6 +238,12 @@ var teeth = []tooth{
 	{name: "a node runs an app after a failed cleanup", by: `cleanup`, edits: []edit{
 		{inMachine + "able.go", `a.CleanupError != "" && a.run == nil`, "false"},
 	}},
+	{name: "cleanups: a block keeps nobody from claiming", by: `block`, edits: []edit{
+		{inMachine + "able.go", "case a.rec.IsBlocked():", "case false:"},
+	}},
+	{name: "eligible: a node that has just booted keeps its app", by: `eligible`, edits: []edit{
+		{inMachine + "eligible.go", "head.eligibility.hasClaimed && ranHere", "ranHere"},
+	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
 		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
 	}},
@@ -283,7 +289,7 @@ var teeth = []tooth{
 		{inMachine + "session.go", "|| m.anyDistributedRuns() ", ""},
 	}},
 	{name: "closed before the processes are gone", by: `I4`, edits: []edit{
-		{inMachine + "exit.go", "\tif m.anyRun() {\n\t\tm.passOnEnded()", "\tif false {\n\t\tm.passOnEnded()"},
+		{inMachine + "exit.go", "if m.anyRun() || slices", "if slices"},
 	}},
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
 		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
@@ -422,6 +428,12 @@ var packageTeeth = []tooth{
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
 		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},
+	}},
+	{name: "eligible: the owner leaves although nobody else passes", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
+		{inMachine + "eligible.go", "!m.canLeave(head, self)", "false"},
+	}},
+	{name: "cleanups: a node that shuts down writes no block", pkg: "tests/machinetest", by: "TestFailedCleanupBlocksEveryMove", edits: []edit{
+		{inMachine + "exit.go", " || slices.ContainsFunc(m.apps, m.owesBlock)", " || slices.ContainsFunc(m.apps[:0], m.owesBlock)"},
 	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},
@@ -702,7 +714,7 @@ var packageTeeth = []tooth{
 		{inMachine + "after.go", "if m.runsOnUnheardNode(m.head(b)) {", "if false {"},
 	}},
 	{name: "stuck: a node that stops ignores commands for its other apps", pkg: "tests/machinetest", by: "TestCommandsFreeAnAppFromANodeThatCannotStop", edits: []edit{
-		{inMachine + "exit.go", "m.passOnDue(a) &&", "a.Spec.Timeout != policy.Infinite && m.passOnDue(a) &&"},
+		{inMachine + "exit.go", "|| m.passOnDue(a)", "|| a.Spec.Timeout != policy.Infinite && m.passOnDue(a)"},
 	}},
 	{name: "crash loop: a healthy head resets the pause of its group", pkg: "tests/machinetest", by: "TestPausesGrowIfAMemberFailsSlowly", edits: []edit{
 		{inMachine + "crash.go", ", m.hasFollowerDown(a):", ":"},

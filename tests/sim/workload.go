@@ -28,6 +28,7 @@ type call struct {
 func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
 
 func (w *World) command(a *simNode, c machine.Command) {
+	w.noteReset(a, c)
 	if a.pid == 0 || a.frozen {
 		return
 	}

@@ -24,7 +24,7 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions, pulses chance
+	net, stores, faulty, work, apps, clocks, versions, pulses, checks chance
 
 	hosts     []*host
 	nodes     []*simNode
@@ -42,7 +42,8 @@ type World struct {
 
 	calls       map[machine.CallID]call
 	everStopped map[policy.App]bool // an operator has ordered a stop in the whole cluster
-	confirmed   map[string]bool     // see noteConfirmed
+	blocks      map[policy.App]block
+	confirmed   map[string]bool // see noteConfirmed
 	runs        map[uint64]*run
 	runID       uint64
 	moved       []bool // by app: whether a takeover command has moved the app
@@ -147,10 +148,10 @@ func New(seed uint64, k *Knobs) *World {
 		net: newChance(seed, streamNet), stores: newChance(seed, streamStore),
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
-		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses),
+		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks),
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
-		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{},
+		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
 		moved: make([]bool, len(k.Specs)),
 	}
 	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.PID) machine.Instant { return w.processes[l].host.counted(w.now) })

@@ -43,7 +43,6 @@ var inNewer = map[string][][2]string{
 		{"head.V > policy.RecordVersion", "head.V > 2"},
 		{"return policy.EncodeObject(rec.Node, rec.Node.Extra)", "r := *rec.Node\nif r.State == \"live\" { r.State = \"lively\" }\nreturn policy.EncodeObject(r, `{\"mood\":\"good\"}`)"},
 		{"\tcase r.State == \"\":\n", "case r.State == \"lively\":\nr.State = \"live\"\ncase r.State == \"\":\n"},
-		{"policy.VersionField `json:\"v\"`", "int `json:\"v\"`"},
 		{"r := flatten(*rec.App)\n", "r := flatten(*rec.App)\nif r.V = 1; rec.App.App == \"fresh\" { r.V = 2 }\n"},
 		{"r.Specs = append([]policy.Spec{}, r.Specs...)\n", "r.Specs = append([]policy.Spec{}, r.Specs...)\nfor i := range r.Specs { r.Specs[i].Extra = `{\"memory\":\"1G\"}` }\n"},
 	},

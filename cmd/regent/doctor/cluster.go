@@ -222,8 +222,8 @@ func apps(d *status.Document) (checks []Check) {
 		a := &d.Apps[i]
 		name, hint := "app "+string(a.Name), "for the next step, run: regent why "+string(a.Name)
 		switch {
-		case a.State == status.AppRunning && a.Check != "":
-			checks = append(checks, warning(name, "to see its output, run: regent logs "+string(a.Name), "%s", a.Check))
+		case a.State == status.AppRunning && a.Check+a.Ineligible != "":
+			checks = append(checks, warning(name, "to see its output, run: regent logs "+string(a.Name), "%s", a.ConditionLines()[0]))
 		case !d.Lacks(a):
 		case a.State == status.AppStarting, a.State == status.AppStopping, a.State == status.AppFailingOver: // no operator is needed yet
 			checks = append(checks, warning(name, hint, "%s", runsNowhere(d, a)))

@@ -32,9 +32,6 @@ func programs(d *status.Document, m *checkup.Machine) (checks []Check) {
 		}
 		checks = append(checks, c)
 	}
-	for _, p := range m.Escapes {
-		checks = append(checks, warning(name, config.Escape(p.Name).Hint(), "app %s: %s", p.App, config.Escape(p.Name).Warning()))
-	}
 	if len(checks) == 0 {
 		return []Check{ok(name, programsWork)}
 	}
@@ -84,6 +81,8 @@ func brokenProgram(name, host string, p checkup.Program) Check {
 		return failed(name, "install the interpreter. To see its name, run on "+host+": head -1 "+file, "%s is a script, and its interpreter is missing", what)
 	case checkup.NoDirectory:
 		return failed(name, fmt.Sprintf("on %s, create the directory of apps.%s.dir. Run: mkdir -p DIR", host, p.App), "app %s: its working directory is missing", p.App)
+	case checkup.Escapes:
+		return warning(name, config.EscapeHint, "app %s: %s", p.App, config.Escape(p.Name).Warning())
 	case checkup.NoUser:
 		return failed(name, fmt.Sprintf("on %s, create the user and group of apps.%s. Run: useradd --system USER", host, p.App), "app %s: its user or group does not exist", p.App)
 	}

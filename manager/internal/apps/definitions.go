@@ -49,6 +49,9 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 			After: a.After,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
+		if c.CleanupBlocks = a.Cleanup.Blocks; a.Checks.Eligible.IsSet() {
+			c.EligibleRetries = a.Checks.Eligible.Retries
+		}
 		if d.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
 			c.Restart.Jitter, c.Restart.KeepGrowing = 0.2, true
 		}

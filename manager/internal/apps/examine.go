@@ -49,17 +49,7 @@ func (e *Examiner) Examine() checkup.Machine {
 	broken, ok := e.programs.do(e.brokenPrograms)
 	both.Wait()
 	m.Programs, m.ProgramsHang, m.Clock = append([]checkup.Program{}, broken...), !ok, e.ReadClock()
-	m.Escapes = escapes(e.Config())
 	return m
-}
-
-func escapes(c *config.Config) (found []checkup.Program) {
-	for _, app := range c.Apps {
-		if e := config.FindEscape(app.Command); e != "" {
-			found = append(found, checkup.Program{App: app.Name, Key: "command", Name: string(e)})
-		}
-	}
-	return found
 }
 
 func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
@@ -68,6 +58,9 @@ func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
 			app.Command = nil // the node ignores the command of an app in Go
 		}
 		broken = append(broken, osproc.BrokenPrograms(app)...)
+		if name := config.FindEscape(app.Command); name != "" {
+			broken = append(broken, checkup.Program{App: app.Name, Key: "command", Name: string(name), Fault: checkup.Escapes})
+		}
 	}
 	return broken
 }

@@ -151,8 +151,8 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	r.Runners.makeRunners()
 	configs, defs := r.Runners.describe()
 	r.record(plan.Changes)
-	for _, p := range escapes(plan.Config) {
-		r.Runners.Log.Warn(config.Escape(p.Name).Warning(), "app", string(p.App), "hint", config.Escape(p.Name).Hint())
+	for _, w := range c.Warnings {
+		r.Runners.Log.Warn("reload: "+w.Message, "at", w.Position.String(), "hint", w.Hint)
 	}
 	await = r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
 	r.tell(r.describe(c, nil))

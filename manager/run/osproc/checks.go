@@ -29,17 +29,15 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 	if checks.Health.Notify {
 		call.setenv("WATCHDOG_USEC", fmt.Sprint(checks.Health.Interval.Microseconds()))
 	}
-	commands := &execChecks{runner: r, instance: i.Ending(), start: s, login: login, id: id, busy: make(chan struct{}, 1)}
+	commands := &execChecks{runner: r, instance: i.Ending(), start: s, recordAs: s.App, login: login, id: id, busy: make(chan struct{}, 1)}
 	probe := func(c policy.Check, message string) run.Probe {
 		switch {
 		case c.Notify:
 			return socket.expect(message)
 		case len(c.Exec) > 0:
 			return func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
-		case c.CAFile != "" && !filepath.IsAbs(c.CAFile):
-			c.CAFile = filepath.Join(r.Command.Dir, c.CAFile)
 		}
-		return run.NetworkProbe(c)
+		return r.networkProbe(c)
 	}
 	i.Watch(checks, probe(checks.Ready, messageReady), probe(checks.Health, messageAlive))
 	return func() {
@@ -47,6 +45,27 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 		commands.awaitLast(i)
 		socket.close()
 	}, nil
+}
+
+// Watch repeats a check that belongs to no instance, until ctx ends. The check's processes are recorded under
+// no app's name, so that a check on a hung mount holds up no cleanup.
+func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report func(error)) {
+	id, noUser := unlessEnded(ctx, r.Command.User.lookup)
+	probe, commands := r.networkProbe(c), &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: make(chan struct{}, 1)}
+	if len(c.Exec) > 0 && noUser != nil {
+		probe = func(context.Context) error { return noUser }
+	} else if len(c.Exec) > 0 {
+		probe = func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
+	}
+	run.Attempts(ctx, c, probe)(func(err error) bool { report(err); return true })
+	_ = samehost.AwaitDisk(time.Second, func() error { commands.busy <- struct{}{}; return nil }) // the last attempt is being killed
+}
+
+func (r *Runner) networkProbe(c policy.Check) run.Probe {
+	if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
+		c.CAFile = filepath.Join(r.Command.Dir, c.CAFile)
+	}
+	return run.NetworkProbe(c)
 }
 
 func (c *execCall) setenv(name, value string) {
@@ -61,6 +80,7 @@ type execChecks struct {
 	runner   *Runner
 	instance context.Context // ends when the instance is stopped or killed
 	start    run.Start
+	recordAs policy.App
 	login    NATS
 	id       identity
 
@@ -114,7 +134,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
-	c.group.App, c.group.Local = e.start.App, e.start.Session == ""
+	c.group.App, c.group.Local = e.recordAs, e.start.Session == ""
 	e.last.Store(c)
 	// Kill the cgroup too: a process outside the group could use ptrace to keep the check and the app from ending.
 	defer context.AfterFunc(ctx, func() { c.kill(); c.group.Cgroup.Kill() })()

@@ -15,7 +15,7 @@ func BrokenPrograms(app config.App) (broken []checkup.Program) {
 		key  string
 		args []string
 	}{
-		{"command", app.Command}, {"ready", app.Checks.Ready.Exec}, {"health", app.Checks.Health.Exec}, {"cleanup", app.Cleanup.Command},
+		{"command", app.Command}, {"ready", app.Checks.Ready.Exec}, {"health", app.Checks.Health.Exec}, {"eligible", app.Checks.Eligible.Exec}, {"cleanup", app.Cleanup.Command},
 	} {
 		if len(p.args) == 0 {
 			continue

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // alternatesMax is 2, because two of five voters may fail together. One of them may have the main connection, and the
@@ -97,26 +99,22 @@ func (c *Conn) dialAlternates() {
 	defer a.dialing.Unlock()
 	a.close(slices.DeleteFunc(slices.Clone(a.list()), c.atOtherServer)...)
 	kept := a.list()
-	var attempts sync.WaitGroup
-	for _, addr := range c.Servers() {
+	async.Each(c.Servers(), func(_ int, addr string) {
 		uses := func(nc *nats.Conn) bool { return nc.ConnectedUrl() == addr }
 		if len(kept) >= alternatesMax || addr == c.current.Load().url || slices.ContainsFunc(kept, uses) || c.ctx.Err() != nil {
-			continue
+			return
 		}
-		attempts.Go(func() {
-			nc, err := c.connectTo(addr, func(o *nats.Options) {
-				o.AllowReconnect = false // Alternate makes a new connection instead
-				o.InProcessServer = nil
-				o.Name += " (alternate)"
-			})
-			if err != nil {
-				c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
-			} else if !c.atOtherServer(nc) || !a.add(nc, len(kept)) {
-				nc.Close()
-			}
+		nc, err := c.connectTo(addr, func(o *nats.Options) {
+			o.AllowReconnect = false // Alternate makes a new connection instead
+			o.InProcessServer = nil
+			o.Name += " (alternate)"
 		})
-	}
-	attempts.Wait()
+		if err != nil {
+			c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
+		} else if !c.atOtherServer(nc) || !a.add(nc, len(kept)) {
+			nc.Close()
+		}
+	})
 }
 
 // add puts a new connection before the old ones, which may have failed. old is their number. add returns false if

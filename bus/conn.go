@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
 )
 
 // The defaults of nats.go are too slow for us: it notices a frozen server after four to six minutes,
@@ -141,14 +142,7 @@ func (c *Conn) connect(ctx context.Context) error {
 }
 
 // Sleep waits for the duration d. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func Sleep(ctx context.Context, d time.Duration) bool { return async.Sleep(ctx, d) }
 
 var born = time.Now()
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -45,14 +46,14 @@ func (b *Bus) startFeed(heard nats.MsgHandler) (stop func(), _ error) {
 		}
 	}
 	f.reconnected = nc.StatusChanged(nats.CONNECTED)
-	return inBackground(func(ctx context.Context) {
+	return async.Start(context.Background(), func(ctx context.Context) {
 		defer nc.RemoveStatusListener(f.reconnected)
 		for ctx.Err() == nil {
 			if err := f.follow(ctx); errors.Is(err, nats.ErrNoResponders) {
 				_ = f.subscribeDirectly() // fails only if the connection is closed
-				f.pause(ctx, askAgain)
+				async.ReceiveWithin(ctx, f.reconnected, askAgain)
 			} else {
-				f.pause(ctx, reconnectDelay()/10)
+				async.ReceiveWithin(ctx, f.reconnected, reconnectDelay()/10)
 			}
 		}
 		f.unsubscribe()
@@ -65,14 +66,6 @@ func (f *feed) voter() node.Name {
 		return n
 	}
 	return ""
-}
-
-func (f *feed) pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-f.reconnected:
-	case <-time.After(d):
-	}
 }
 
 func (f *feed) subscribeDirectly() error {
@@ -99,7 +92,7 @@ func (f *feed) unsubscribe() {
 func (f *feed) follow(ctx context.Context) error {
 	nc, voter, digests := f.conn.NATS(), f.voter(), make(chan *nats.Msg, queueMax)
 	if !nc.IsConnected() {
-		f.pause(ctx, askAgain)
+		async.ReceiveWithin(ctx, f.reconnected, askAgain)
 		return nats.ErrDisconnected
 	} else if voter == "" {
 		return nats.ErrNoResponders
@@ -157,15 +150,11 @@ func (f *feed) askVoter(ctx context.Context, voter node.Name) (*nats.Msg, error)
 	ctx, cancel := context.WithTimeout(ctx, helloMax)
 	defer cancel()
 	var answer *nats.Msg
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		answer, err = f.conn.NATS().RequestWithContext(ctx, f.cluster.hello(voter), nil)
-		done <- err
-	}()
+	var err error
+	done := async.Go(func() { answer, err = f.conn.NATS().RequestWithContext(ctx, f.cluster.hello(voter), nil) })
 	for slow := time.After(helloSlow); ; {
 		select {
-		case err := <-done:
+		case <-done:
 			return answer, err
 		case <-f.reconnected:
 			return nil, nats.ErrDisconnected
@@ -192,10 +181,7 @@ func (f *feed) unpack(items []item) (ok bool) {
 			f.heard(msg)
 			continue
 		}
-		select {
-		case f.changes <- msg:
-		default: // the reader notices the gap
-		}
+		async.Offer(f.changes, msg) // the reader notices a gap
 	}
 	return true
 }

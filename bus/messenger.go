@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -82,14 +83,11 @@ func (m *Messenger) Listen(receive func(frame []byte)) (stop func(), err error) 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var publisher sync.WaitGroup
-	publisher.Go(func() { m.publish(ctx) })
+	stopPublishing := async.Start(context.Background(), m.publish)
 	_ = m.nc.FlushTimeout(answerMax) // even a slow server sees the subscription before any later frame
 	return func() {
 		unsubscribe()
-		cancel()
-		publisher.Wait()
+		stopPublishing()
 	}, nil
 }
 
@@ -107,10 +105,7 @@ func (m *Messenger) Send(n node.Name, frame []byte) error {
 	}
 	m.unsent.frames = append(m.unsent.frames, queuedFrame{n, len(frame)})
 	m.unsent.data.Write(frame)
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	async.Offer(m.wake, struct{}{})
 	return nil
 }
 

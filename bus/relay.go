@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/internal/async"
 )
 
 const (
@@ -37,23 +39,12 @@ func (b *Bus) Relay(period time.Duration) (stop func(), err error) {
 		return nil, err
 	}
 	r := &relay{Bus: b, slotOf: map[string]int{}, next: digest{V: wireVersion, N: 1}}
-	return inBackground(func(ctx context.Context) {
+	return async.Start(context.Background(), func(ctx context.Context) {
 		r.run(ctx, hellos, period)
 		_ = sub.Unsubscribe() // fails only if the connection is closed
 		r.next.N++            // the gap tells the clients to ask again
 		r.send()
 	}), nil
-}
-
-// inBackground calls work() in a goroutine. stop() ends its context, and waits for it.
-func inBackground(work func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		work(ctx)
-	}()
-	return func() { cancel(); <-done }
 }
 
 func (r *relay) run(ctx context.Context, hellos <-chan *nats.Msg, period time.Duration) {

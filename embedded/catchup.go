@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/embedded/internal/natsd"
+	"github.com/regent/regent/internal/async"
 )
 
 // A leader that is cut off keeps writes that no majority has confirmed. When it returns, it must remove them from its
@@ -51,10 +52,8 @@ func hastenTruncation(ctx context.Context, group server.RaftNode) {
 	}
 	length, committed, _ := group.Progress()
 	for shrunk, end := true, time.Now().Add(truncationEnds); time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, truncationEvery) { // by then the server has read the rest of the failed catch-up
 			return
-		case <-time.After(truncationEvery): // by then the server has read the rest of the failed catch-up
 		}
 		before := length
 		var commit uint64

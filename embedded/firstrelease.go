@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd/migrate"
+	"github.com/regent/regent/internal/async"
 )
 
 // This file opens a data directory of the first release. Only its marker has an identity.
@@ -93,9 +94,6 @@ func (o *Options) awaitOldVoters(ctx context.Context) error {
 			o.Logger.Warn("this node waits: "+name+" still runs the first release, or has another cookie",
 				"hint", "the first release can't work together with this one. Stop all its nodes, and start them with this version. This node has not changed its data yet")
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(500 * time.Millisecond):
-		}
+		async.Sleep(ctx, 500*time.Millisecond)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/embedded/internal/natsd"
+	"github.com/regent/regent/internal/async"
 )
 
 // RefusalCause says why the server refused a connection or a request.
@@ -92,16 +93,10 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	text := fmt.Sprintf(format, v...)
 	line := natsd.ParseLine(text)
 	if line.Route {
-		select {
-		case l.routeNews <- struct{}{}:
-		default:
-		}
+		async.Offer(l.routeNews, struct{}{})
 	}
 	if line.Truncating != "" {
-		select {
-		case l.truncating <- line.Truncating:
-		default:
-		}
+		async.Offer(l.truncating, line.Truncating)
 	}
 	switch {
 	case line.NotAccepting: // takeClusterPort causes this line every second

@@ -20,6 +20,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 )
 
@@ -263,9 +264,7 @@ func (s *Server) acceptRoutes(ctx context.Context, l net.Listener) {
 	for ctx.Err() == nil {
 		conn, release, err := port.accept()
 		if err != nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(50 * time.Millisecond):
+			if async.Sleep(ctx, 50*time.Millisecond) {
 				s.log.Warnf("the cluster port accepts no connection: %v", err)
 			}
 			continue

@@ -29,6 +29,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
+	"github.com/regent/regent/internal/async"
 )
 
 // Server is one running voter.
@@ -174,17 +175,10 @@ func (s *Server) InProcessConn() (net.Conn, error) { return s.nats.InProcessConn
 // background.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.transferLeadership(ctx)
-	closed := make(chan struct{})
-	go func() {
-		s.Close()
-		close(closed)
-	}()
-	select {
-	case <-closed:
-		return nil
-	case <-ctx.Done():
+	if !async.Receive(ctx, async.Go(s.Close)) {
 		return fmt.Errorf("stop server %s: %w", s.options.Name, context.Cause(ctx))
 	}
+	return nil
 }
 
 // Close is like Shutdown, but does not wait for other voters to take over. The server still resigns

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/synadia-io/orbit.go/jetstreamext"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -79,14 +80,7 @@ func (s *Store) writeBatched(ctx context.Context, key string, value []byte, expe
 }
 
 // awaitTurn waits until a write may go out without a batch. It returns false if ctx ends first.
-func (b *batcher) awaitTurn(ctx context.Context) bool {
-	select {
-	case b.alone <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func (b *batcher) awaitTurn(ctx context.Context) bool { return async.Send(ctx, b.alone, struct{}{}) }
 
 func (b *batcher) endTurn() { <-b.alone }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/internal/async"
 )
 
 const (
@@ -164,8 +166,8 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	if s.opts.Current != nil && !s.opts.Current() {
 		return fmt.Errorf("%w: this node's server has not caught up yet", ErrNoQuorum)
 	}
-	if err := pause(ctx, repairDelay); err != nil {
-		return err
+	if !async.Sleep(ctx, repairDelay) {
+		return context.Cause(ctx)
 	}
 	info, err := s.records.info(ctx, ">")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -65,7 +66,7 @@ func (s *Store) writeBothWays(ctx context.Context, other stream, key string, val
 		go func() {
 			for {
 				rev, outcome, err := s.write(ctx, via, key, value, &expect, id)
-				if outcome != policy.OutcomeUnknown || isAny(err, ErrNoSpace, ErrTooLarge, ErrRejected) || pause(ctx, retryPause) != nil {
+				if outcome != policy.OutcomeUnknown || isAny(err, ErrNoSpace, ErrTooLarge, ErrRejected) || !async.Sleep(ctx, retryPause) {
 					results <- result{rev, outcome, err}
 					return
 				}
@@ -147,7 +148,7 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 				return 0, policy.OutcomeRefused, nil
 			}
 		}
-		if !isAny(err, errBusy, errStale) || pause(ctx, wait) != nil {
+		if !isAny(err, errBusy, errStale) || !async.Sleep(ctx, wait) {
 			return 0, policy.OutcomeUnknown, wrap(err, "write %s", key)
 		}
 	}

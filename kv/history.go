@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -245,11 +246,8 @@ func (h *History) Follow(ctx context.Context, last *policy.Revision, f EventFilt
 		if err != nil && ctx.Err() == nil && !isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum) {
 			return wrap(err, "follow events")
 		}
-		select {
-		case <-news:
-			_ = pause(ctx, retryPause) // the message arrives before the stream has stored it
-		case <-time.After(eventPoll):
-		case <-ctx.Done():
+		if async.ReceiveWithin(ctx, news, eventPoll) {
+			async.Sleep(ctx, retryPause) // the message arrives before the stream has stored it
 		}
 	}
 	return wrap(context.Cause(ctx), "follow events")

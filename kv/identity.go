@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -88,8 +89,8 @@ const repairDelay = time.Second
 func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	found, err := s.readIdentity(ctx)
 	if err == nil && found.ID == "" && found.rev > 0 {
-		if err := pause(ctx, repairDelay); err != nil {
-			return err
+		if !async.Sleep(ctx, repairDelay) {
+			return context.Cause(ctx)
 		}
 		found, err = s.readIdentity(ctx)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // Quorum is the state of the bucket's replicas according to their leader. It is for display and for
@@ -65,7 +67,7 @@ func (s *Store) AwaitCopies(ctx context.Context) {
 			if err == nil && (info.Cluster == nil || info.TimeStamp.Sub(info.Created) > firstCopyMax || !slices.ContainsFunc(info.Cluster.Replicas, lacksCopy)) {
 				break
 			}
-			if pause(ctx, stalePause) != nil {
+			if !async.Sleep(ctx, stalePause) {
 				return
 			}
 		}

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -11,8 +12,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/node"
@@ -51,11 +52,7 @@ func (s *Store) Look(ctx context.Context, name policy.App, look candidate.Look) 
 	var record, config, identity message
 	var info *jetstream.StreamInfo
 	atOnce := func(all ...func() error) error {
-		var requests errgroup.Group
-		for _, request := range all {
-			requests.Go(request)
-		}
-		return requests.Wait()
+		return cmp.Or(async.Map(all, func(request func() error) error { return request() })...)
 	}
 	read := func(key string, into *message) func() error {
 		return func() (err error) { *into, err = via.last(ctx, s.prefix+key); return err }

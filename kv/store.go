@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -208,17 +209,8 @@ func (s *Store) retry(ctx context.Context, try func(waitedEnough bool) error, fi
 			reported = why
 			s.opts.Waiting(err)
 		}
-		if pause(ctx, retryPause) != nil {
+		if !async.Sleep(ctx, retryPause) {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

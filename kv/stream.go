@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -103,7 +103,7 @@ func (s stream) limitAttempt(ctx context.Context) (context.Context, func()) {
 		defer expire(context.DeadlineExceeded)
 		const delivery = 10 * time.Millisecond // the client hands over a pong sooner than an answer
 		if s.nc.FlushWithContext(ctx) == nil {
-			_ = pause(ctx, delivery)
+			async.Sleep(ctx, delivery)
 		}
 	})
 	return ctx, func() { late.Stop(); cancel() }
@@ -230,11 +230,7 @@ func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, m
 		n := min(max(4*news, 1), maxParallel) // where the messages are far apart, all requests find the same one
 		found, errs := make([]message, n), make([]error, n)
 		news = 0
-		var wg sync.WaitGroup
-		for i := range found {
-			wg.Go(func() { found[i], errs[i] = s.after(ctx, subject, seq+policy.Revision(i)) })
-		}
-		wg.Wait()
+		async.Each(found, func(i int, _ message) { found[i], errs[i] = s.after(ctx, subject, seq+policy.Revision(i)) })
 		for i, m := range found {
 			if m.Seq == 0 {
 				return errs[i] // nil at the end of the stream

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -91,11 +92,8 @@ func (w *watch) run(ctx context.Context) error {
 			reported = why
 			w.deliver(policy.View{Lost: why, Identity: w.identity, Seq: w.seq})
 		}
-		select {
-		case <-w.status:
+		if async.ReceiveWithin(ctx, w.status, wait) {
 			wait = 0
-		case <-time.After(wait):
-		case <-ctx.Done():
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 const (
@@ -95,12 +97,10 @@ func Recall(answers map[string][]string) {
 func All(ctx context.Context, within time.Duration, hosts ...string) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	answers := make([][]string, len(hosts))
-	var asking sync.WaitGroup
-	for i, host := range hosts {
-		asking.Go(func() { answers[i], _ = Host(ctx, host) })
-	}
-	asking.Wait()
+	answers := async.Map(hosts, func(host string) []string {
+		addrs, _ := Host(ctx, host)
+		return addrs
+	})
 	all := map[string][]string{}
 	for i, addrs := range answers {
 		if addrs != nil {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -34,7 +34,6 @@ type ownFile struct {
 // HistoryFromNodes reads the given sources of all nodes that are up. The events may contain repeats.
 func (c Client) HistoryFromNodes(ctx context.Context, doc *status.Document, f kv.EventFilter, sources ...audit.Source) ([]audit.Event, *audit.Missing) {
 	var files []*ownFile
-	var readers sync.WaitGroup
 	silent := doc.Quorum.Down()
 	for _, n := range doc.Nodes {
 		if !n.State.Alive() && n.Name != doc.Node {
@@ -42,12 +41,10 @@ func (c Client) HistoryFromNodes(ctx context.Context, doc *status.Document, f kv
 			continue
 		}
 		for _, source := range sources {
-			file := &ownFile{node: n.Name, source: source}
-			files = append(files, file)
-			readers.Go(func() { c.readOwnFile(ctx, file, f.Since) })
+			files = append(files, &ownFile{node: n.Name, source: source})
 		}
 	}
-	readers.Wait()
+	async.Each(files, func(_ int, file *ownFile) { c.readOwnFile(ctx, file, f.Since) })
 	var events []audit.Event
 	for _, file := range files {
 		events = append(events, file.events...)

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -76,11 +77,7 @@ func (w *Watcher) Look(ctx context.Context, maxAge time.Duration) Picture {
 	asking, patience := w.asking, lookMax-time.Since(w.asked)
 	w.mu.Unlock()
 	if asking != nil {
-		select {
-		case <-asking:
-		case <-time.After(patience):
-		case <-ctx.Done():
-		}
+		async.ReceiveWithin(ctx, asking, patience)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -160,26 +157,18 @@ func (c Client) NewBell() *Bell {
 
 // listen ignores errors: without a subscription, the reader only learns of events later.
 func (b *Bell) listen() {
-	b.sub, _ = b.conn.Subscribe(b.subjects, func(*nats.Msg) {
-		select {
-		case b.rung <- struct{}{}:
-		default:
-		}
-	})
+	b.sub, _ = b.conn.Subscribe(b.subjects, func(*nats.Msg) { async.Offer(b.rung, struct{}{}) })
 	_ = b.sub.AutoUnsubscribe(1)
 }
 
 // Wait reports whether an event has come since the last call, or comes within the limit.
 func (b *Bell) Wait(ctx context.Context, limit time.Duration) bool {
-	select {
-	case <-b.rung:
-		b.listen()
-		const stored = 30 * time.Millisecond // the event is still on its way into the store
-		return bus.Sleep(ctx, stored)
-	case <-time.After(max(limit, time.Millisecond)):
-	case <-ctx.Done():
+	if !async.ReceiveWithin(ctx, b.rung, max(limit, time.Millisecond)) {
+		return false
 	}
-	return false
+	b.listen()
+	const stored = 30 * time.Millisecond // the event is still on its way into the store
+	return bus.Sleep(ctx, stored)
 }
 
 // Stop ends the subscription.

@@ -20,6 +20,7 @@ type folder struct {
 // longer pattern wins.
 var folders = []folder{
 	{"policy/...", "decides: everything in it is pure", nil},
+	{"internal/async", "has patterns of goroutines and channels", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
@@ -48,6 +49,9 @@ var folders = []folder{
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve"}},
 	{"packaging", "makes the packages", nil},
 }
+
+// basics are like the standard library: every folder except policy may import them.
+var basics = []string{"internal/async"}
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{
@@ -118,7 +122,7 @@ func refusal(pkg, imported string) string {
 	}
 	if ours, ok := local(imported); ok {
 		f := folderOf(pkg)
-		if matches(f.path, ours) || matchesAny(f.may, ours) {
+		if matches(f.path, ours) || matchesAny(f.may, ours) || matchesAny(basics, ours) && !matches("policy/...", pkg) {
 			return ""
 		}
 		return fmt.Sprintf("%s %s; of our folders it may import %q (see folders in tests/arch/imports_test.go)", f.path, f.does, f.may)
@@ -193,6 +197,8 @@ func TestFoldersMayImportOnlyLowerLayers(t *testing.T) {
 func TestForbiddenImportsAreDetected(t *testing.T) {
 	for _, c := range []struct{ pkg, imported string }{
 		{"policy", module + "/bus"},
+		{"policy/machine", module + "/internal/async"},
+		{"internal/async", module + "/policy"},
 		{"policy/machine", module + "/kv"},
 		{"bus", module + "/kv"},
 		{"kv", module + "/bus"},

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -38,12 +39,10 @@ func App(ctx context.Context, log string) error {
 	}
 	err = e.append(log, "start")
 	for err == nil {
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 50*time.Millisecond) {
 			return e.append(log, "stop")
-		case <-time.After(50 * time.Millisecond):
-			err = e.append(log, "tick")
 		}
+		err = e.append(log, "tick")
 	}
 	return err
 }

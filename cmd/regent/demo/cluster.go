@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/examples/classic"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -125,8 +126,8 @@ func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 // process is the OS process of one node.
 type process struct {
 	*exec.Cmd
-	done     chan struct{} // closed when the process has ended
-	signaled bool          // the demo has sent a signal to stop the process
+	done     <-chan struct{} // closed when the process has ended
+	signaled bool            // the demo has sent a signal to stop the process
 }
 
 // start starts a node and appends its output to its log.
@@ -140,12 +141,7 @@ func (c *cluster) start(n node.Name, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", n, err)
 	}
-	p := &process{Cmd: cmd, done: make(chan struct{})}
-	c.nodes[n] = p
-	go func() {
-		_ = cmd.Wait() // the result is in ProcessState
-		close(p.done)
-	}()
+	c.nodes[n] = &process{Cmd: cmd, done: async.Go(func() { _ = cmd.Wait() })} // the result is in ProcessState
 	return nil
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -52,13 +53,10 @@ func Run(ctx context.Context, out io.Writer, fast bool) error {
 	}
 	defer c.close()
 	d := &demo{cluster: c, ctx: ctx, out: out, begun: time.Now()}
-	done := make(chan struct{})
-	go func() { // a failed check ends this goroutine
-		defer close(done)
+	<-async.Go(func() { // a failed check ends this goroutine
 		runtime.LockOSThread() // Linux kills the nodes when the thread that started them ends
 		d.play()
-	}()
-	<-done
+	})
 	d.nc.Close()
 	if d.err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")

@@ -17,10 +17,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -78,16 +78,14 @@ func Publish(f File) (withdraw func(), _ error) {
 	} else if err != nil {
 		return stop, err
 	}
-	var writing sync.WaitGroup
-	ctx, cancel := context.WithCancel(context.Background())
-	writing.Go(func() {
+	stopWriting := async.Start(context.Background(), func(ctx context.Context) {
 		for bus.SleepToBeat(ctx, 2*time.Second) {
 			if _, err := os.Stat(f.path()); err != nil { // a cleaner has removed the file
 				_, _ = Write(f)
 			}
 		}
 	})
-	return func() { cancel(); writing.Wait(); stop(); remove() }, nil
+	return func() { stopWriting(); stop(); remove() }, nil
 }
 
 // Twin returns the PID of a node on this machine with the name, the cluster and the cookie file of f, or 0.

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 )
 
@@ -88,13 +89,11 @@ func (c *Carrier) fetch(ctx context.Context, app policy.App, epoch policy.Epoch,
 func (c *Carrier) read(ctx context.Context, store Store, app policy.App) (policy.Handover, policy.Revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-		return store.ReadHandover(ctx, app)
-	case <-ctx.Done():
+	if !async.Send(ctx, c.slots, struct{}{}) {
 		return policy.Handover{}, 0, ctx.Err()
 	}
+	defer func() { <-c.slots }()
+	return store.ReadHandover(ctx, app)
 }
 
 // Leave takes the state of an instance that had started and has now ended. The state may be nil.
@@ -123,15 +122,11 @@ func (c *Carrier) BeforeWrite(ctx context.Context, rec policy.Record) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	for _, h := range due {
-		writers.Go(func() {
-			if err := c.publish(ctx, h); err != nil {
-				c.log.Warn("the store has not confirmed the state that the app hands over: its successor may start without it", "app", string(h.App), "err", err)
-			}
-		})
-	}
+	async.Each(due, func(_ int, h policy.Handover) {
+		if err := c.publish(ctx, h); err != nil {
+			c.log.Warn("the store has not confirmed the state that the app hands over: its successor may start without it", "app", string(h.App), "err", err)
+		}
+	})
 }
 
 func (c *Carrier) takeDue(rec policy.Record) (due []policy.Handover) {
@@ -155,11 +150,9 @@ func (c *Carrier) publish(ctx context.Context, h policy.Handover) error {
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-		return store.WriteHandover(ctx, h)
-	case <-ctx.Done():
+	if !async.Send(ctx, c.slots, struct{}{}) {
 		return ctx.Err()
 	}
+	defer func() { <-c.slots }()
+	return store.WriteHandover(ctx, h)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/manager/internal/link"
@@ -294,13 +295,7 @@ func (c *Cookies) stepExternal(ctx context.Context, want access.Cookies, u Users
 func (u Users) tryKey(ctx context.Context, a *cred.Authority, ours policy.Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, cookieStepMax)
 	defer cancel()
-	servers := u.Conn.NATS().Servers()
-	errs := make([]error, len(servers))
-	var trying sync.WaitGroup
-	for i, addr := range servers {
-		trying.Go(func() { errs[i] = u.tryKeyAt(ctx, a, ours, addr) })
-	}
-	trying.Wait()
+	errs := async.Map(u.Conn.NATS().Servers(), func(addr string) error { return u.tryKeyAt(ctx, a, ours, addr) })
 	// Ignore unreachable servers, unless all are unreachable. A server may be down, or may announce an
 	// address that works only from another network.
 	answers := slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return errors.Is(err, bus.ErrUnreachable) })

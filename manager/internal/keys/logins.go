@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/policy"
@@ -201,12 +202,7 @@ func (l *Logins) ForgetServer() {
 // loginsEvery is how often the node reads the list if it hears of no change.
 const loginsEvery = time.Minute
 
-func (l *Logins) Wake() {
-	select {
-	case l.news <- struct{}{}:
-	default:
-	}
-}
+func (l *Logins) Wake() { async.Offer(l.news, struct{}{}) }
 
 // Follow reads the list after every change, until ctx ends.
 func (l *Logins) Follow(ctx context.Context, nc *nats.Conn, cluster string) {
@@ -214,18 +210,13 @@ func (l *Logins) Follow(ctx context.Context, nc *nats.Conn, cluster string) {
 	if err == nil {
 		defer func() { _ = sub.Unsubscribe() }() // fails only if the connection is gone
 	}
-	for {
+	for ctx.Err() == nil {
 		wait := loginsEvery
 		if _, err := l.refresh(ctx); err != nil && ctx.Err() == nil {
 			wait = time.Second
 			l.log.Debug("can't refresh the list of logins", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-l.news:
-		case <-time.After(wait):
-		}
+		async.ReceiveWithin(ctx, l.news, wait)
 	}
 }
 

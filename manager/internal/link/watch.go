@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
@@ -146,26 +146,22 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 	for agent.Sleep(ctx, time.Second) && w.Agent.Status().Session == "" {
 		var accepted, refused atomic.Bool
 		var wrongName atomic.Pointer[error]
-		var probes sync.WaitGroup
 		round, cancel := context.WithTimeout(ctx, 3*time.Second)
-		for _, v := range w.Roster.Peers(w.Roster.Get()) {
+		async.Each(w.Roster.Peers(w.Roster.Get()), func(_ int, v embedded.Peer) {
 			if v.Name == string(w.Agent.Status().Node) {
-				continue
+				return
 			}
-			probes.Go(func() {
-				switch name, err := embedded.ProbePeer(round, w.Roster.Keys.Get(), v.ClusterAddr); {
-				case name == v.Name:
-					accepted.Store(true)
-				case errors.Is(err, embedded.ErrOtherCookie):
-					refused.Store(true)
-					w.Agent.Post(machine.RefusedBy{Node: node.Name(v.Name)})
-				case err == nil:
-					wrongName.Store(new(fmt.Errorf("the node at %s is %s, but %w to %s", v.ClusterAddr, name, ErrWrongPort, v.Name)))
-					cancel()
-				}
-			})
-		}
-		probes.Wait()
+			switch name, err := embedded.ProbePeer(round, w.Roster.Keys.Get(), v.ClusterAddr); {
+			case name == v.Name:
+				accepted.Store(true)
+			case errors.Is(err, embedded.ErrOtherCookie):
+				refused.Store(true)
+				w.Agent.Post(machine.RefusedBy{Node: node.Name(v.Name)})
+			case err == nil:
+				wrongName.Store(new(fmt.Errorf("the node at %s is %s, but %w to %s", v.ClusterAddr, name, ErrWrongPort, v.Name)))
+				cancel()
+			}
+		})
 		cancel()
 		switch {
 		case wrongName.Load() != nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -73,12 +74,7 @@ func (r *Roster) Quorum() bool {
 }
 
 // Wake puts a value into News.
-func (r *Roster) Wake() {
-	select {
-	case r.News <- struct{}{}:
-	default:
-	}
-}
+func (r *Roster) Wake() { async.Offer(r.News, struct{}{}) }
 
 // Learn takes a roster if it is newer. If trusted is set, it also takes the roster of another cluster
 // with the same name and cookie.

@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/policy"
@@ -204,12 +205,10 @@ func (r *Roster) TellFormerVoters(ctx context.Context, a *agent.Agent) {
 				up = append(up, n.Name)
 			}
 		}
-		var telling sync.WaitGroup
 		ctx, cancel := context.WithTimeout(ctx, AskPeerMax)
-		for _, former := range r.Get().Unaware(up) {
-			telling.Go(func() { _, _, _ = r.askAt(ctx, "tls://"+r.Config.Override(config.Address(former)).Client) })
-		}
-		telling.Wait()
+		async.Each(r.Get().Unaware(up), func(_ int, former voters.Seat) {
+			_, _, _ = r.askAt(ctx, "tls://"+r.Config.Override(config.Address(former)).Client)
+		})
 		cancel()
 	}
 }
@@ -302,18 +301,14 @@ func (r *Roster) Ask(ctx context.Context, nc *nats.Conn, n node.Name, q Question
 // AskAll returns the answers of the nodes that answer.
 func (r *Roster) AskAll(ctx context.Context, nc *nats.Conn, nodes []node.Name, q Question) map[node.Name]Answer {
 	var mu sync.Mutex
-	var asking sync.WaitGroup
 	answers := map[node.Name]Answer{}
-	for _, n := range nodes {
-		asking.Go(func() {
-			if a, err := r.Ask(ctx, nc, n, q); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[n] = a
-			}
-		})
-	}
-	asking.Wait()
+	async.Each(nodes, func(_ int, n node.Name) {
+		if a, err := r.Ask(ctx, nc, n, q); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			answers[n] = a
+		}
+	})
 	return answers
 }
 

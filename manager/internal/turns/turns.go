@@ -6,6 +6,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // Turns is the queue. Each login has at most one read in the common queue.
@@ -21,12 +23,10 @@ func New() *Turns { return &Turns{common: make(chan struct{}, 1)} }
 func (t *Turns) Enter(ctx context.Context, name string) (leave func(), _ error) {
 	entry, _ := t.byLogin.LoadOrStore(name, make(chan struct{}, 1))
 	own := entry.(chan struct{})
-	select {
-	case own <- struct{}{}:
-		return func() { <-own }, nil
-	case <-ctx.Done():
+	if !async.Send(ctx, own, struct{}{}) {
 		return nil, context.Cause(ctx)
 	}
+	return func() { <-own }, nil
 }
 
 // Take waits for a turn. Call done() after the read.
@@ -36,9 +36,7 @@ func (t *Turns) Take(ctx context.Context, login string) (done func(), _ error) {
 		return nil, err
 	}
 	defer leave()
-	select {
-	case t.common <- struct{}{}:
-	case <-ctx.Done():
+	if !async.Send(ctx, t.common, struct{}{}) {
 		return nil, context.Cause(ctx)
 	}
 	begun := time.Now()

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/link"
@@ -115,11 +116,7 @@ func (v *Changes) Run(ctx context.Context) {
 		if r := v.Roster.Get(); r.Changing() || !r.Fixed() {
 			wait = stepEvery
 		}
-		select {
-		case <-ctx.Done():
-		case <-v.Roster.News:
-		case <-time.After(wait):
-		}
+		async.ReceiveWithin(ctx, v.Roster.News, wait)
 	}
 }
 

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/link"
@@ -70,14 +70,8 @@ func (v *Changes) WatchCopy(ctx context.Context) {
 		return
 	}
 	r := newReplica(s.Roster, server, v.Store, s.Clock)
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	s.endReplica = func() { cancel(); <-ended }
 	s.replica.Store(r)
-	go func() {
-		defer close(ended)
-		r.run(ctx, func() { v.Agent.Post(machine.DiskDoubted{}) })
-	}()
+	s.endReplica = async.Start(ctx, func(ctx context.Context) { r.run(ctx, func() { v.Agent.Post(machine.DiskDoubted{}) }) })
 }
 
 func (r *replica) others() []node.Name {
@@ -100,16 +94,13 @@ func (r *replica) behind(now machine.Instant) string {
 // run checks and repairs the copy until ctx ends. It then returns within a second, even if the disk
 // hangs.
 func (r *replica) run(ctx context.Context, onDiskError func()) {
-	ended, end := context.WithCancel(context.Background())
-	go func() {
-		defer end()
-		var checking sync.WaitGroup
-		checking.Go(func() { r.check(ctx, onDiskError) })
+	ended := async.Go(func() {
+		checked := async.Go(func() { r.check(ctx, onDiskError) })
 		r.repair(ctx)
-		checking.Wait()
-	}()
+		<-checked
+	})
 	<-ctx.Done()
-	agent.Sleep(ended, time.Second)
+	async.ReceiveWithin(context.Background(), ended, time.Second)
 }
 
 func (r *replica) pause(ctx context.Context) {

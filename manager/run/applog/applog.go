@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -150,21 +151,15 @@ func (all *Logs) Read(ctx context.Context, app policy.App, q policy.LogQuery) (p
 	ctx, cancel := context.WithTimeoutCause(ctx, diskMax, errDiskHangs)
 	defer cancel()
 	var page policy.LogPage
-	done := make(chan error, 1)
-	select {
-	case l.reading <- struct{}{}:
-		go func() {
-			text, err := l.files.read(q, &page)
-			page.Lines, page.Warning = all.parse(app, text, q.Since), cmp.Or(l.toFiles.warning(), page.Warning)
-			<-l.reading
-			done <- err
-		}()
-	case <-ctx.Done():
+	var err error
+	read := func() {
+		var text []byte
+		text, err = l.files.read(q, &page)
+		page.Lines, page.Warning = all.parse(app, text, q.Since), cmp.Or(l.toFiles.warning(), page.Warning)
+		<-l.reading
 	}
-	select {
-	case err := <-done:
-		return page, err
-	case <-ctx.Done():
+	if !async.Send(ctx, l.reading, struct{}{}) || !async.Receive(ctx, async.Go(read)) {
 		return policy.LogPage{}, context.Cause(ctx)
 	}
+	return page, err
 }

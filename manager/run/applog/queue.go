@@ -2,6 +2,7 @@ package applog
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 const (
@@ -141,10 +144,7 @@ func (q *queue) close(deadline time.Time) {
 	defer q.mu.Unlock()
 	if writing := q.writing; writing != nil {
 		q.mu.Unlock()
-		select {
-		case <-writing:
-		case <-time.After(time.Until(deadline)):
-		}
+		async.ReceiveWithin(context.Background(), writing, time.Until(deadline))
 		q.mu.Lock()
 	}
 	q.chunks = nil

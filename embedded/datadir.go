@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/disk"
 )
 
 // ErrDataDirInUse means that another server or node uses the data directory.
@@ -101,8 +102,8 @@ func (o *Options) marker() marker {
 // WasStandalone reports whether a standalone server has written the data directory. It must stay standalone.
 func WasStandalone(dir string) bool {
 	var found marker
-	data, err := os.ReadFile(filepath.Join(dir, markerFile))
-	return err == nil && json.Unmarshal(data, &found) == nil && found.Mode == "standalone"
+	_, err := disk.ReadJSON(filepath.Join(dir, markerFile), &found)
+	return err == nil && found.Mode == "standalone"
 }
 
 func (m marker) String() string { return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster) }
@@ -112,7 +113,7 @@ func (m marker) ensure(dir string) error {
 	path := filepath.Join(dir, markerFile)
 	data, err := os.ReadFile(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && isMissing(filepath.Join(dir, streamsDir)):
+	case errors.Is(err, fs.ErrNotExist) && disk.Missing(filepath.Join(dir, streamsDir)):
 		return m.write(dir)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: %s holds JetStream data, but no %s that names its server", ErrModeChanged, dir, markerFile)
@@ -146,7 +147,7 @@ func (m marker) write(dir string) error {
 func readDiskSeed(dir string) []byte {
 	path := filepath.Join(dir, diskIDFile)
 	seed, err := os.ReadFile(path)
-	if err != nil || isMissing(filepath.Join(dir, streamsDir)) {
+	if err != nil || disk.Missing(filepath.Join(dir, streamsDir)) {
 		if seed = []byte(rand.Text()); cred.WriteSecret(path, seed) != nil {
 			return nil
 		}
@@ -172,7 +173,7 @@ func (s *Server) RestoreMarker() (removed bool, err error) {
 	if _, err = os.Stat(filepath.Join(dir, markerFile)); errors.Is(err, fs.ErrNotExist) {
 		removed, err = true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
 	}
-	if path := filepath.Join(dir, diskIDFile); err == nil && s.diskSeed != nil && isMissing(path) {
+	if path := filepath.Join(dir, diskIDFile); err == nil && s.diskSeed != nil && disk.Missing(path) {
 		err = cred.WriteSecret(path, s.diskSeed)
 	}
 	return removed, err
@@ -204,9 +205,4 @@ func SlowSync(dir string, limit time.Duration) time.Duration {
 		times = append(times, time.Since(begin))
 	}
 	return slices.Min(times)
-}
-
-func isMissing(path string) bool {
-	_, err := os.Stat(path)
-	return errors.Is(err, fs.ErrNotExist)
 }

@@ -3,10 +3,8 @@ package embedded
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +13,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd/migrate"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 )
 
 // This file opens a data directory of the first release. Only its marker has an identity.
@@ -29,8 +28,7 @@ var firstIdentity = regexp.MustCompile(`^(A[A-Z2-7]{55})\.(A[A-Z2-7]{55})$`)
 // convertFirstRelease does nothing unless the data directory is this server's, and is from the first release.
 func (o *Options) convertFirstRelease(ctx context.Context) error {
 	var found marker
-	data, err := os.ReadFile(filepath.Join(o.DataDir, markerFile))
-	if err != nil || json.Unmarshal(data, &found) != nil {
+	if _, err := disk.ReadJSON(filepath.Join(o.DataDir, markerFile), &found); err != nil {
 		return nil // marker.ensure reports this
 	}
 	converting := o.marker()
@@ -62,7 +60,7 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		if err := o.awaitOldVoters(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(converting.write(o.DataDir), migrate.SyncDir(o.DataDir)); err != nil {
+		if err := cmp.Or(converting.write(o.DataDir), disk.SyncDir(o.DataDir)); err != nil {
 			return err
 		}
 	}
@@ -75,7 +73,7 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		o.Logger.Warn("streams that belong to no app are now in the account of the app "+migrate.Imported, "streams", imported,
 			"hint", "to use them, run: regent cookie creds --context NAME --app "+migrate.Imported)
 	}
-	return cmp.Or(o.marker().write(o.DataDir), migrate.SyncDir(o.DataDir))
+	return cmp.Or(o.marker().write(o.DataDir), disk.SyncDir(o.DataDir))
 }
 
 // awaitOldVoters waits while a voter of the first release runs. It derives other keys from the cookie, so this

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/embedded/internal/natsd"
+	"github.com/regent/regent/internal/disk"
 )
 
 // Refetch removes this voter's copy of a stream and restarts JetStream, which fetches the stream
@@ -110,7 +111,7 @@ func (s *Server) RestartJetStream() error {
 // result is also true for a moment while a stream is being deleted.
 func (s *Server) LacksFiles(stream string) bool {
 	group := s.detail(stream).RaftGroup
-	return natsd.Group(s.nats, group) != nil && (isMissing(s.files().LogDir(group)) || isMissing(s.files().MessagesDir(stream)))
+	return natsd.Group(s.nats, group) != nil && (disk.Missing(s.files().LogDir(group)) || disk.Missing(s.files().MessagesDir(stream)))
 }
 
 // checkLogs finds the raft logs with a damaged snapshot. nats-server neither starts nor repairs

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/regent/regent/internal/disk"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -161,7 +163,9 @@ func readSecret(path string) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, errors.New("not a regular file")
-	case ownedByOtherUser(info):
+	case disk.HasOwners && disk.Owner(info) != 0 && disk.Owner(info) != os.Geteuid():
+		// During a cookie change, a node automatically accepts a second cookie file. Without this check,
+		// another user could create that file and join the cluster.
 		return nil, fmt.Errorf("%w: it belongs to another user. If it is yours, run: chown %d %s", ErrCookieReadable, os.Geteuid(), path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
 		if err := checkGroup(f, info); err != nil {

@@ -21,6 +21,7 @@ type folder struct {
 var folders = []folder{
 	{"policy/...", "decides: everything in it is pure", nil},
 	{"internal/async", "has patterns of goroutines and channels", nil},
+	{"internal/disk", "writes files so that they survive a crash", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
@@ -51,7 +52,7 @@ var folders = []folder{
 }
 
 // basics are like the standard library: every folder except policy may import them.
-var basics = []string{"internal/async"}
+var basics = []string{"internal/async", "internal/disk"}
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{

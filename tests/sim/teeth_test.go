@@ -218,7 +218,7 @@ const (
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
 	fileKVView        = "kv/watch.go"
-	fileState         = "manager/internal/datadir/datadir.go"
+	fileDisk          = "internal/disk/disk.go"
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
 	fileWarden        = "tests/sim/warden.go"
@@ -423,8 +423,8 @@ var teeth = []tooth{
 // packageTeeth are bugs that package tests must catch. The simulation does not run that code, or
 // notices the bug too rarely.
 var packageTeeth = []tooth{
-	{name: "package manager: the state file is not synced", pkg: "manager/internal/datadir", by: "TestStateIsSynced", edits: []edit{
-		{fileState, "err = file.Sync()", "err = nil"},
+	{name: "package manager: the state file is not synced", pkg: "internal/disk", by: "TestFileIsSynced", edits: []edit{
+		{fileDisk, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
 		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},

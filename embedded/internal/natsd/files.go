@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/disk"
 )
 
 // Files are the files of JetStream. Change them only while JetStream is off.
@@ -53,7 +54,7 @@ func encodePeers(size int, ids []string) []byte {
 
 // SeedMeta writes the raft ids of the meta group's members, unless the server has such a list.
 func (f Files) SeedMeta(ids []string) error {
-	if _, err := os.Stat(f.metaPeers()); !errors.Is(err, fs.ErrNotExist) {
+	if !disk.Missing(f.metaPeers()) {
 		return nil
 	}
 	if err := os.MkdirAll(f.LogDir(MetaGroup), 0o700); err != nil {

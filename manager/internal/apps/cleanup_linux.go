@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/regent/regent/manager/internal/datadir"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
@@ -18,7 +18,7 @@ func canCleanUp(app config.App) error {
 // newCleanup returns the app's cleanup, or nil. If the previous cleanup failed, it also returns why.
 // After a reload, earlier is the cleanup that the app had before.
 func newCleanup(cfg *config.Config, app config.App, earlier run.Cleanup, groupsFile string, inGo bool, output func(line string)) (_ run.Cleanup, failure string) {
-	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: datadir.ReplaceFile}
+	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: disk.Replace}
 	c.Output, c.Order.InNode = output, inGo
 	group := cfg.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]

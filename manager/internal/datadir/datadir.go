@@ -1,4 +1,4 @@
-// Package datadir keeps a node's data directory: its lock, the state file, and writes that survive a crash.
+// Package datadir keeps a node's data directory: its lock, the state file and the journal.
 package datadir
 
 import (
@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
@@ -96,7 +96,7 @@ func openState(dir, node string) stateFile { return stateFile{filepath.Join(dir,
 // Load reads what an earlier run of the node has saved. If there is no file, the result is empty.
 func (f stateFile) Load() (machine.Memory, error) {
 	var doc stateDoc
-	found, err := ReadJSON(f.path, &doc)
+	found, err := disk.ReadJSON(f.path, &doc)
 	if !found {
 		return machine.Memory{}, nil
 	}
@@ -129,7 +129,7 @@ func (d stateDoc) check(node string) error {
 }
 
 // Save replaces the state file, and returns when the new file is safely on the disk.
-func (f stateFile) Save(mem machine.Memory) error { return ReplaceFile(f.path, f.encode(mem)) }
+func (f stateFile) Save(mem machine.Memory) error { return disk.Replace(f.path, f.encode(mem)) }
 
 func (f stateFile) encode(mem machine.Memory) []byte {
 	doc := stateDoc{
@@ -139,48 +139,4 @@ func (f stateFile) encode(mem machine.Memory) []byte {
 	}
 	raw, _ := json.MarshalIndent(doc, "", " ") // numbers and strings always encode
 	return append(raw, '\n')
-}
-
-// ReadJSON decodes a file into v. It returns false, and no error, only if the file does not exist.
-func ReadJSON(path string, v any) (found bool, err error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return true, cmp.Or(err, json.Unmarshal(text, v))
-}
-
-// ReplaceFile replaces a file. After a crash, either the old or the new file is there.
-func ReplaceFile(path string, data []byte) error {
-	next := path + ".next"
-	if err := writeSynced(next, data); err != nil {
-		return err
-	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
-}
-
-func writeSynced(path string, data []byte) error {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(data)
-	if err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
-}
-
-// SyncDir makes a rename survive a power failure. Some systems can't sync directories, so SyncDir
-// ignores that error.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	_ = d.Sync()
-	return d.Close()
 }

@@ -179,16 +179,6 @@ func TestStateFileIsReadableJSON(t *testing.T) {
 	}
 }
 
-func TestDirectoryIsSynced(t *testing.T) {
-	dir := t.TempDir()
-	if err := SyncDir(dir); err != nil {
-		t.Error(err)
-	}
-	if err := SyncDir(filepath.Join(dir, "missing")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("no directory: %v", err)
-	}
-}
-
 // FuzzState checks that a state file is either refused, or is read, written and read again without a
 // change.
 func FuzzState(f *testing.F) {

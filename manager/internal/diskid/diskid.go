@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/policy"
 )
 
@@ -20,16 +21,8 @@ func Of(dir, node string) policy.DiskID {
 	seed, err := os.ReadFile(path)
 	if err != nil || len(seed) == 0 {
 		seed = []byte(rand.Text() + "\n")
-		keep(path, seed)
+		_ = disk.WriteSynced(path, seed) // on the usual file systems, the sync also stores the name of a new file
 	}
-	sum := sha256.Sum256(fmt.Append(seed, inode(path), node))
+	sum := sha256.Sum256(fmt.Append(seed, disk.Inode(path), node))
 	return policy.DiskID(fmt.Sprintf("%x", sum[:6]))
-}
-
-// keep writes a small file. Its sync also stores the name of a new file, on the usual file systems.
-func keep(path string, text []byte) {
-	if file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600); err == nil {
-		_, _ = file.Write(text)
-		_, _ = file.Sync(), file.Close()
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -61,7 +62,7 @@ func Start(s Settings) (*Guard, error) {
 	var cleanupsOf string
 	if s.Lease.Cleanup > 0 {
 		cleanupsOf = groups.Path()
-		if err := cmp.Or(groups.EnableCleanups(), datadir.SyncDir(s.Dir)); err != nil {
+		if err := cmp.Or(groups.EnableCleanups(), disk.SyncDir(s.Dir)); err != nil {
 			g.Close()
 			return nil, fmt.Errorf("create the directory for cleanups: %w", err)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -78,7 +78,7 @@ func (l *AppLogins) ForCommand(ctx context.Context, s run.Start, dir string, own
 		err := samehost.AwaitDisk(rewriteMax, func() error {
 			writing.Lock()
 			defer writing.Unlock()
-			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) || ctx.Err() != nil {
+			if disk.Missing(dir) || ctx.Err() != nil {
 				return nil // the files are removed, or soon will be
 			}
 			return errors.Join(login.Rewrite(dir), owner.Own(dir))

@@ -19,8 +19,8 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -121,7 +121,7 @@ func (c *Cookies) Hold(f func(*cred.Authority) error) error {
 
 func (c *Cookies) load() error {
 	var f cookieFile
-	if found, err := datadir.ReadJSON(c.path, &f); !found || err != nil {
+	if found, err := disk.ReadJSON(c.path, &f); !found || err != nil {
 		return err
 	}
 	if f.Version != cookieFileVersion {
@@ -133,7 +133,7 @@ func (c *Cookies) load() error {
 
 func (c *Cookies) save(m access.CookieMemory) error {
 	text, _ := json.Marshal(cookieFile{cookieFileVersion, m}) // strings always encode
-	if err := datadir.ReplaceFile(c.path, append(text, '\n')); err != nil {
+	if err := disk.Replace(c.path, append(text, '\n')); err != nil {
 		return fmt.Errorf("write cookies: %w", err)
 	}
 	c.memory = m

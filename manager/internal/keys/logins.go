@@ -17,8 +17,8 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 )
@@ -48,7 +48,7 @@ const loginsFile = "logins.json"
 // OpenLogins reads the list from the disk.
 func OpenLogins(dir string, log *slog.Logger, bucket func() (*kv.Store, error), servers func() access.Servers) (*Logins, error) {
 	l := &Logins{path: filepath.Join(dir, loginsFile), log: log, bucket: bucket, Servers: servers, news: make(chan struct{}, 1)}
-	if _, err := datadir.ReadJSON(l.path, &l.entries); err != nil {
+	if _, err := disk.ReadJSON(l.path, &l.entries); err != nil {
 		return nil, fmt.Errorf("%s can't be read, and without it the node might let in somebody whose login was revoked: %w. Copy this file from another node", l.path, err)
 	}
 	l.onDisk, l.refused = l.entries, l.entries.RevokedKeys()
@@ -174,7 +174,7 @@ func (l *Logins) adopt(all access.Logins) error {
 	}
 	text, err := json.Marshal(all)
 	if err == nil {
-		err = datadir.ReplaceFile(l.path, text)
+		err = disk.Replace(l.path, text)
 	}
 	if err != nil {
 		l.log.Warn("can't write the list of logins: after a restart, this node lets in revoked logins until it has read the list from the cluster", "err", err)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/resolve"
-	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )
@@ -31,7 +31,7 @@ const (
 // Only the first boot waits for a slow DNS: later, the voters have stored their ports.
 func Machines(c *config.Config, self node.Name, dir string) func(host string) (string, error) {
 	var earlier map[string][]string
-	if _, err := datadir.ReadJSON(filepath.Join(dir, hostsFile), &earlier); err == nil {
+	if _, err := disk.ReadJSON(filepath.Join(dir, hostsFile), &earlier); err == nil {
 		resolve.Recall(earlier)
 	}
 	within := lookupMax
@@ -72,7 +72,7 @@ func (r *Roster) KeepHosts(ctx context.Context) {
 			}
 		}
 		maps.DeleteFunc(found, func(host string, addrs []string) bool { return addrs[0] == host })
-		if text, _ := json.Marshal(found); !maps.EqualFunc(found, stored, slices.Equal) && datadir.ReplaceFile(filepath.Join(r.Dir, hostsFile), text) == nil {
+		if text, _ := json.Marshal(found); !maps.EqualFunc(found, stored, slices.Equal) && disk.Replace(filepath.Join(r.Dir, hostsFile), text) == nil {
 			stored = found
 		}
 		bus.SleepToBeat(ctx, pause)

@@ -20,8 +20,8 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -66,7 +66,7 @@ func (r *Roster) Open(ctx context.Context, noVoters error) error {
 	if own := slices.IndexFunc(r.Addresses, func(a config.Address) bool { return a.Node == r.Self }); own >= 0 && embedded.WasStandalone(filepath.Join(r.Dir, ServerDir)) {
 		r.value.Store(new(voters.Guess([]voters.Seat{voters.Seat(r.Addresses[own])})))
 	}
-	if found, err := datadir.ReadJSON(filepath.Join(r.Dir, File), &stored); found && cmp.Or(err, stored.Check()) != nil {
+	if found, err := disk.ReadJSON(filepath.Join(r.Dir, File), &stored); found && cmp.Or(err, stored.Check()) != nil {
 		r.Log.Warn("the list of voters on this node's disk is damaged: the node asks the other nodes", "file", File, "err", cmp.Or(err, stored.Check()))
 	} else {
 		r.Learn(stored, false)

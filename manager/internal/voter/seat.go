@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,9 +20,9 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/internal/datadir"
 	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/policy/node"
@@ -62,7 +61,7 @@ func (s *Seat) apply(ctx context.Context, leave func()) error {
 	var unsaved error
 	if now != s.saved && now.Fixed() {
 		text, _ := json.MarshalIndent(now, "", " ") // names and numbers always encode
-		if unsaved = datadir.ReplaceFile(filepath.Join(s.Roster.Dir, roster.File), append(text, '\n')); unsaved == nil {
+		if unsaved = disk.Replace(filepath.Join(s.Roster.Dir, roster.File), append(text, '\n')); unsaved == nil {
 			s.saved = now
 		}
 	}
@@ -197,11 +196,11 @@ func (s *Seat) stop(leave func()) {
 // could form a second cluster with other former voters.
 func (s *Seat) setDataAside() error {
 	dir := filepath.Join(s.Roster.Dir, roster.ServerDir)
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+	if disk.Missing(dir) {
 		return nil
 	}
 	s.Roster.Log.Info("this node keeps its old copy of the store, but does not use it: you may delete it", "dir", dir+".old")
-	return cmp.Or(os.RemoveAll(dir+".old"), os.Rename(dir, dir+".old"), datadir.SyncDir(s.Roster.Dir))
+	return cmp.Or(os.RemoveAll(dir+".old"), os.Rename(dir, dir+".old"), disk.SyncDir(s.Roster.Dir))
 }
 
 // incomplete lists this node's incomplete copies. The zero Item stands for all.

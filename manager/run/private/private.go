@@ -15,6 +15,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/regent/regent/internal/disk"
 )
 
 // ErrUnsafe is wrapped when another user can have written a file, or when the path is a symbolic
@@ -107,11 +109,11 @@ func walk(dir string, shared func(path, inside string, info fs.FileInfo) error) 
 			return nil // a running node may have just removed the file
 		case err != nil:
 			return err
-		case path == filepath.Join(dir, "lost+found") && info.IsDir() && owner(info) == 0:
+		case path == filepath.Join(dir, "lost+found") && info.IsDir() && disk.Owner(info) == 0:
 			return fs.SkipDir // it belongs to the file system
 		case info.Mode().Type() == fs.ModeSymlink:
 			return fmt.Errorf("%w: %s is a symbolic link. Put the file itself there, or run: rm %[2]s", ErrUnsafe, path)
-		case volume >= 0 && group(info) == volume && info.Mode()&groupAccess != 0 && check(path, info, writable&^groupAccess) == nil:
+		case volume >= 0 && disk.Group(info) == volume && info.Mode()&groupAccess != 0 && check(path, info, writable&^groupAccess) == nil:
 			inside, _ := filepath.Rel(dir, path)
 			return shared(path, inside, info)
 		}
@@ -130,14 +132,14 @@ func Parents(dir string) error {
 }
 
 func checkParents(dir string) error {
-	for parent := dir; hasOwner && parent != filepath.Dir(parent); {
+	for parent := dir; disk.HasOwners && parent != filepath.Dir(parent); {
 		parent = filepath.Dir(parent)
 		info, err := os.Lstat(parent)
 		if err != nil {
 			return err
 		}
 		open := info.Mode()&writable != 0 && info.Mode()&(fs.ModeSticky|fs.ModeSymlink) == 0
-		if open || checkOwner(parent, info) != nil && owner(info) != 0 {
+		if open || checkOwner(parent, info) != nil && disk.Owner(info) != 0 {
 			return fmt.Errorf("other users can write to %s, so they can replace %s", parent, dir)
 		}
 	}
@@ -153,7 +155,7 @@ func check(path string, info fs.FileInfo, rights fs.FileMode) error {
 	if err := checkOwner(path, info); err != nil {
 		return err
 	}
-	if mode := info.Mode().Perm(); hasOwner && mode&rights != 0 {
+	if mode := info.Mode().Perm(); disk.HasOwners && mode&rights != 0 {
 		return fmt.Errorf("%w: other users have access to %s (mode %04o). If you trust its content, run: chmod -R go-w %[2]s",
 			ErrUnsafe, path, mode)
 	}
@@ -161,7 +163,7 @@ func check(path string, info fs.FileInfo, rights fs.FileMode) error {
 }
 
 func checkOwner(path string, info fs.FileInfo) error {
-	if hasOwner && owner(info) != os.Geteuid() {
+	if disk.HasOwners && disk.Owner(info) != os.Geteuid() {
 		return fmt.Errorf("%w: %s belongs to another user than this process, which runs as user %d. If you trust its content, run: chown -R %[3]d %[2]s",
 			ErrUnsafe, path, os.Geteuid())
 	}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/regent/regent/internal/disk"
 )
 
 const groupAccess fs.FileMode = 0o070
@@ -16,10 +18,10 @@ const groupAccess fs.FileMode = 0o070
 func volumeGroup(dir string) int {
 	info, err := os.Stat(dir)
 	groups, _ := os.Getgroups()
-	if err != nil || info.Mode()&fs.ModeSetgid == 0 || !slices.Contains(append(groups, os.Getegid()), group(info)) {
+	if err != nil || info.Mode()&fs.ModeSetgid == 0 || !slices.Contains(append(groups, os.Getegid()), disk.Group(info)) {
 		return -1
 	}
-	return group(info)
+	return disk.Group(info)
 }
 
 // InVolume returns dir, unless that is the top of a volume with fsGroup. This user can't close the top to
@@ -30,7 +32,7 @@ func InVolume(dir string) string {
 	if err != nil || volumeGroup(dir) < 0 || used(dir) {
 		return dir
 	}
-	if inside := filepath.Join(dir, "regent"); used(inside) || owner(info) == 0 && os.Geteuid() != 0 && info.Mode()&groupAccess == groupAccess {
+	if inside := filepath.Join(dir, "regent"); used(inside) || disk.Owner(info) == 0 && os.Geteuid() != 0 && info.Mode()&groupAccess == groupAccess {
 		return inside
 	}
 	return dir

@@ -18,6 +18,8 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"github.com/minio/highwayhash"
+
+	"github.com/regent/regent/internal/disk"
 )
 
 // This file reads the files of nats-server 2.15.2, which the first release had. So it never changes with nats-server.
@@ -58,25 +60,13 @@ func rewrite(dir, pattern string, convert func(name string, data []byte) ([]byte
 			data, err = convert(filepath.Base(path), data)
 		}
 		if err == nil {
-			err = replace(path, filepath.Join(dir, "converted"), data)
+			err = disk.ReplaceVia(filepath.Join(dir, "converted"), path, data)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	return nil
-}
-
-func replace(path, temporary string, data []byte) error {
-	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return cmp.Or(os.Rename(temporary, path), SyncDir(filepath.Dir(path)))
 }
 
 func checksum(key string, parts ...[]byte) []byte {

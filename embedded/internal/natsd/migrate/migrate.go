@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -46,9 +47,9 @@ const (
 func (s Store) Newest() Generation {
 	first, later := s.streamDir(s.From.Cluster, s.bucket()), s.streamDir(s.To.Cluster, s.bucket())
 	switch {
-	case !exists(later) || first == later:
+	case disk.Missing(later) || first == later:
 		return OnlyFirst
-	case !exists(first):
+	case disk.Missing(first):
 		return OnlyLater
 	case lastWrite(first) > lastWrite(later):
 		return FirstNewer
@@ -60,7 +61,7 @@ func (s Store) Newest() Generation {
 // Imported. After an error or a crash, call it again: it skips what is done.
 func (s Store) Convert() (imported []string, _ error) {
 	from, to := filepath.Join(s.Dir, s.From.System), filepath.Join(s.Dir, s.To.System)
-	if exists(from) && from != to {
+	if !disk.Missing(from) && from != to {
 		// A start of 0.1.0 that never got a bucket has left an empty raft log here.
 		if err := os.RemoveAll(to); err != nil {
 			return nil, err
@@ -120,25 +121,8 @@ func move(from, to string) error {
 		return err
 	}
 	// The two directories above may be new too.
-	if err := cmp.Or(SyncDir(filepath.Dir(parent)), SyncDir(filepath.Dir(filepath.Dir(parent))), os.Rename(from, to)); err != nil {
+	if err := cmp.Or(disk.SyncDir(filepath.Dir(parent)), disk.SyncDir(filepath.Dir(filepath.Dir(parent))), os.Rename(from, to)); err != nil {
 		return err
 	}
-	return cmp.Or(SyncDir(parent), SyncDir(filepath.Dir(from)))
-}
-
-// SyncDir makes the changes in a directory survive a power failure. Some systems can't sync directories,
-// so SyncDir ignores that error.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	_ = d.Sync()
-	return d.Close()
-}
-
-// exists is true in case of doubt.
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
+	return cmp.Or(disk.SyncDir(parent), disk.SyncDir(filepath.Dir(from)))
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package datadir
+package disk
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// Writing to a pipe succeeds, but syncing a pipe fails. So an error proves that writeSynced tries to
+// Writing to a pipe succeeds, but syncing a pipe fails. So an error proves that WriteSynced tries to
 // sync.
-func TestStateIsSynced(t *testing.T) {
+func TestFileIsSynced(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestStateIsSynced(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	if err := writeSynced(pipe, []byte("state")); !errors.Is(err, syscall.EINVAL) {
+	if err := WriteSynced(pipe, []byte("state")); !errors.Is(err, syscall.EINVAL) {
 		t.Errorf("written without a sync: %v", err)
 	}
 	got := make([]byte, len("state"))

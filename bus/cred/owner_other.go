@@ -1,7 +1,0 @@
-//go:build !unix
-
-package cred
-
-import "io/fs"
-
-func ownedByOtherUser(fs.FileInfo) bool { return false }

@@ -1,0 +1,11 @@
+//go:build !unix
+
+package disk
+
+import "io/fs"
+
+const HasOwners = false
+
+func Owner(fs.FileInfo) int { return -1 }
+func Group(fs.FileInfo) int { return -1 }
+func Inode(string) uint64   { return 0 }

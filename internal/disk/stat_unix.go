@@ -1,0 +1,24 @@
+//go:build unix
+
+package disk
+
+import (
+	"io/fs"
+	"syscall"
+)
+
+// HasOwners says whether a file's owner and mode mean anything on this system.
+const HasOwners = true
+
+// Owner returns the user of a file, or -1 on a system without owners.
+func Owner(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+
+// Group is like Owner, for the group.
+func Group(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Gid) }
+
+// Inode returns the number of a file. It is 0 if the file is missing, or the system has no such numbers.
+func Inode(path string) uint64 {
+	var st syscall.Stat_t
+	_ = syscall.Stat(path, &st)
+	return st.Ino
+}

@@ -54,7 +54,9 @@ type target struct {
 
 func (t *target) bind(cmd *cobra.Command) {
 	cmd.PersistentPreRun = t.startWaiter
-	t.bindTimeout(cmd)
+	if cmd.Flags().Lookup("timeout") == nil {
+		cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
+	}
 	t.bindLogin(cmd)
 }
 
@@ -67,12 +69,6 @@ func (t *target) bindLogin(cmd *cobra.Command) {
 	fs.StringVar(&t.cluster, "cluster", cmp.Or(os.Getenv("REGENT_CLUSTER"), defaultCluster), "`NAME` of the cluster; $REGENT_CLUSTER sets the default")
 	cookieFileFlag(fs, &t.cookie.File)
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
-}
-
-func (t *target) bindTimeout(cmd *cobra.Command) {
-	if cmd.Flags().Lookup("timeout") == nil {
-		cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
-	}
 }
 
 var errTimeout = errors.New("not done in time")

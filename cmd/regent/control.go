@@ -57,7 +57,6 @@ it is started again on the best node of its list, for example when that node res
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
 	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
-	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 	return cmd
 }

@@ -58,7 +58,6 @@ Remove the old key at the end.`,
 		},
 	}
 	r.bind(cmd)
-	r.bindTimeout(cmd)
 	cmd.Flags().StringArrayVar(&r.without, "without", nil, "skip `NODE`, which is down; repeatable")
 	return cmd
 }

@@ -58,7 +58,6 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 	fs.BoolVar(&dryRun, "dry-run", false, "only say where each app would go")
 	fs.BoolVar(&r.Force, "force", false, "also stop the apps that no other node can run")
 	addReasonFlag(cmd, &r)
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }
@@ -148,7 +147,6 @@ earlier in the app's list, as it does when a node returns.`,
 			})
 		},
 	}
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }
@@ -181,7 +179,6 @@ A voter must be replaced first. See: regent voters --help`,
 			})
 		},
 	}
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }

@@ -87,7 +87,6 @@ type partner struct {
 // messageCommand makes cmd join the cluster and call do() with the arguments after NODE.
 func messageCommand(do func(*partner, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
 	var t target
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n, args, err := cutNode(cmd.Name(), args)

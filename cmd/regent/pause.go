@@ -52,7 +52,6 @@ commands still move apps, and an app that crashes still restarts on its node.`,
 	}
 	cmd.Flags().Var(&duration, "for", "end the pause by itself after `DUR`")
 	addReasonFlag(cmd, &r)
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }
@@ -80,7 +79,6 @@ had to wait. If a move is still needed, it happens now.`,
 			})
 		},
 	}
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }

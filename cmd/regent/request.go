@@ -24,7 +24,6 @@ type requestFlags struct {
 
 func (f *requestFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "send the command to `NODE` (default: the node on this machine)")
-	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 }
 

@@ -38,7 +38,6 @@ If the cleanup of the app has failed on a node, that node runs the cleanup again
 		},
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
-	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 	return cmd
 }

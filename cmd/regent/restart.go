@@ -33,7 +33,6 @@ The copies of a local app restart one after the other. If one fails, the rest ke
 		},
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
-	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 	return cmd
 }

@@ -85,7 +85,6 @@ func (f *requestFlags) bindOnOrAll(cmd *cobra.Command, verb string) {
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", verb+" the app only on `NODE`")
 	cmd.Flags().Bool("all", false, verb+" the app in the whole cluster; this is the default")
 	markFlagsExclusive(cmd, "on", "all")
-	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 }
 

@@ -68,7 +68,6 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 	}
 	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, "remove a dead voter even if it has the only copy of an app's stream")
 	addJSONFlag(cmd)
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }
@@ -267,7 +266,6 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask: I promise that the lost voters are switched off")
-	t.bindTimeout(cmd)
 	t.bind(cmd)
 	return cmd
 }

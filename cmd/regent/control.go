@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -45,15 +44,7 @@ it is started again on the best node of its list, for example when that node res
   regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
 		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(*cobra.Command, []string) error {
-			if f.node == "" {
-				return f.run(forRequests, func(ctx context.Context, c *client) error { return c.moveToNextBest(ctx, r) })
-			}
-			if err := checkFlag("--to", f.node, node.Parse); err != nil {
-				return err
-			}
-			return f.send(r, fmt.Sprintf("%s taken over by", r.App))
-		},
+		RunE:    f.sendOr(&r, "taken over by", (*client).moveToNextBest),
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
 	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
@@ -61,11 +52,7 @@ it is started again on the best node of its list, for example when that node res
 	return cmd
 }
 
-func (c *client) moveToNextBest(ctx context.Context, r service.Request) error {
-	doc, a, err := c.appStatus(ctx, r.App)
-	if err != nil {
-		return err
-	}
+func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	next := doc.Successor(a)
 	switch {
 	case a.Local():

@@ -29,7 +29,7 @@ func (f *requestFlags) bind(cmd *cobra.Command) {
 
 // send sends a request to the chosen node. After success it prints doneText and the node's name.
 func (f *requestFlags) send(r service.Request, doneText string) error {
-	if err := checkFlag("--on", f.node, node.Parse); err != nil {
+	if err := checkFlag("--"+nodeFlagOf(f.command), f.node, node.Parse); err != nil {
 		return err
 	}
 	return f.run(forRequests, func(ctx context.Context, c *client) (err error) {
@@ -46,6 +46,26 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 		}
 		return printf(f.command, "%s %s\n", doneText, f.node)
 	})
+}
+
+// appAction carries out a request about an app in the whole cluster. It gets the status, and the app's entry in it.
+type appAction func(*client, context.Context, *status.Document, *status.App, service.Request) error
+
+// sendOr returns the RunE of a command about an app. If the user has chosen a node, that node gets the request,
+// and doneText follows the app's name. Otherwise the command calls inCluster().
+func (f *requestFlags) sendOr(r *service.Request, doneText string, inCluster appAction) func(*cobra.Command, []string) error {
+	return func(*cobra.Command, []string) error {
+		if f.node != "" {
+			return f.send(*r, string(r.App)+" "+doneText)
+		}
+		return f.run(forRequests, func(ctx context.Context, c *client) error {
+			doc, a, err := c.appStatus(ctx, r.App)
+			if err != nil {
+				return err
+			}
+			return inCluster(c, ctx, doc, a, *r)
+		})
+	}
 }
 
 // warnIfUnlisted warns that a start on node n will never run the app there. Erlang accepts such a start, so it is no error.

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -30,23 +29,14 @@ If the cleanup of the app has failed on a node, that node runs the cleanup again
   regent reset myapp --on node2@lxw`,
 		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(*cobra.Command, []string) error {
-			if f.node != "" {
-				return f.send(r, fmt.Sprintf("%s reset at", r.App))
-			}
-			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.resetAll(ctx, r) })
-		},
+		RunE:    f.sendOr(&r, "reset at", (*client).resetAll),
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
 	f.target.bind(cmd)
 	return cmd
 }
 
-func (c *client) resetAll(ctx context.Context, r service.Request) error {
-	doc, a, err := c.appStatus(ctx, r.App)
-	if err != nil {
-		return err
-	}
+func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	nodes := nodesToStart(doc, a)
 	if len(nodes) == 0 {
 		return failure("reset "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func newRestart() *cobra.Command {
@@ -25,23 +26,14 @@ The copies of a local app restart one after the other. If one fails, the rest ke
   regent restart logger --on node2@lxw`,
 		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(*cobra.Command, []string) error {
-			if f.node != "" {
-				return f.send(r, string(r.App)+" restarted on")
-			}
-			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.restart(ctx, r) })
-		},
+		RunE:    f.sendOr(&r, "restarted on", (*client).restart),
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
 	f.target.bind(cmd)
 	return cmd
 }
 
-func (c *client) restart(ctx context.Context, r service.Request) error {
-	doc, a, err := c.appStatus(ctx, r.App)
-	if err != nil {
-		return err
-	}
+func (c *client) restart(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	nodes := a.RunningOn
 	if a.Node != "" {
 		nodes = []node.Name{a.Node}

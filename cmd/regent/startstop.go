@@ -38,12 +38,7 @@ If the app has the setting on_crash_loop, that setting decides instead.
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,
 		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(*cobra.Command, []string) error {
-			if f.node != "" {
-				return f.send(r, fmt.Sprintf("%s started at", r.App))
-			}
-			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.startInCluster(ctx, r) })
-		},
+		RunE:    f.sendOr(&r, "started at", (*client).startInCluster),
 	}
 	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
 	f.bindOnOrAll(cmd, "start")
@@ -68,12 +63,7 @@ With --on, the command acts on one node only, like application:stop in Erlang.
   regent stop myapp --on node2@lxw`,
 		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(*cobra.Command, []string) error {
-			if f.node != "" {
-				return f.send(r, fmt.Sprintf("%s stopped at", r.App))
-			}
-			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.stopInCluster(ctx, r) })
-		},
+		RunE:    f.sendOr(&r, "stopped at", (*client).stopInCluster),
 	}
 	addReasonFlag(cmd, &r)
 	f.bindOnOrAll(cmd, "stop")
@@ -88,11 +78,7 @@ func (f *requestFlags) bindOnOrAll(cmd *cobra.Command, verb string) {
 	f.target.bind(cmd)
 }
 
-func (c *client) startInCluster(ctx context.Context, r service.Request) error {
-	doc, a, err := c.appStatus(ctx, r.App)
-	if err != nil {
-		return err
-	}
+func (c *client) startInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	inCluster := r
 	inCluster.Cluster = true
 	after, err := c.order(ctx, doc, inCluster)
@@ -123,14 +109,10 @@ func startedText(doc *status.Document, app *status.App) string {
 	return fmt.Sprintf("%s runs on %s; standbys: %s", a.Name, a.Node, cmp.Or(status.Join(standbys, ", "), "none"))
 }
 
-func (c *client) stopInCluster(ctx context.Context, r service.Request) error {
-	doc, a, err := c.appStatus(ctx, r.App)
-	if err != nil {
-		return err
-	}
+func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	inCluster := r
 	inCluster.Cluster = true
-	switch _, err = c.order(ctx, doc, inCluster); {
+	switch _, err := c.order(ctx, doc, inCluster); {
 	case isOlderNode(err):
 		c.warnOfOlderNodes()
 		return c.stopOnEach(ctx, doc, a)

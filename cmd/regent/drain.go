@@ -37,19 +37,11 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 			if err := setDuration(cmd, &r, duration); err != nil {
 				return err
 			}
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, err := c.status(ctx)
-				switch {
-				case err != nil:
-					return err
-				case dryRun:
-					return c.printDrainPlan(doc, r)
-				}
-				after, err := c.order(ctx, doc, r)
-				if err != nil {
-					return err
-				}
-				return printf(cmd, "%s", drainedText(doc, after, r.Node))
+			if dryRun {
+				return t.run(forRequests, func(ctx context.Context, c *client) error { return c.printDrainPlan(ctx, r) })
+			}
+			return t.giveOrder(r, func(before, after *status.Document) error {
+				return printf(cmd, "%s", drainedText(before, after, r.Node))
 			})
 		},
 	}
@@ -62,7 +54,11 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 	return cmd
 }
 
-func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
+func (c *client) printDrainPlan(ctx context.Context, r service.Request) error {
+	doc, err := c.status(ctx)
+	if err != nil {
+		return err
+	}
 	if !slices.ContainsFunc(doc.KnownNodes(), func(n status.Node) bool { return n.Name == r.Node }) {
 		return fmt.Errorf("there is no node %q: %w", r.Node, service.ErrNoNode)
 	}
@@ -70,7 +66,7 @@ func (c *client) printDrainPlan(doc *status.Document, r service.Request) error {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
 	steps, cause := doc.DrainSteps(r.Node, r.Force)
-	err := printf(c.command, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
+	err = printf(c.command, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
@@ -135,11 +131,7 @@ earlier in the app's list, as it does when a node returns.`,
 		Args:    arguments("NODE"),
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, _, err := c.statusThenOrder(ctx, r)
-				if err != nil {
-					return err
-				}
+			return t.giveOrder(r, func(doc, _ *status.Document) error {
 				if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
 					return printf(cmd, "%s was not drained: no change\n", r.Node)
 				}
@@ -167,11 +159,7 @@ A voter must be replaced first. See: regent voters --help`,
 		Args:    arguments("NODE"),
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, _, err := c.statusThenOrder(ctx, r)
-				if err != nil {
-					return err
-				}
+			return t.giveOrder(r, func(doc, _ *status.Document) error {
 				if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {
 					warnf(cmd, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, r.Node)
 				}

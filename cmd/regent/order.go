@@ -39,6 +39,21 @@ func (c *client) order(ctx context.Context, doc *status.Document, r service.Requ
 	return after, nil
 }
 
+// giveOrder connects, and sends an order. It calls show() with the status from before and from after the order.
+func (t *target) giveOrder(r service.Request, show func(before, after *status.Document) error) error {
+	return t.run(forRequests, func(ctx context.Context, c *client) error {
+		before, err := c.status(ctx)
+		if err != nil {
+			return err
+		}
+		after, err := c.order(ctx, before, r)
+		if err != nil {
+			return err
+		}
+		return show(before, after)
+	})
+}
+
 // userName returns who runs this command, as USER@HOST. Nobody checks it.
 func userName() string {
 	name := cmp.Or(os.Getenv("SUDO_USER"), os.Getenv("USER"))

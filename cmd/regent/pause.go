@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,11 +36,7 @@ commands still move apps, and an app that crashes still restarts on its node.`,
 			if err := setDuration(cmd, &r, duration); err != nil {
 				return err
 			}
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				_, after, err := c.statusThenOrder(ctx, r)
-				if err != nil {
-					return err
-				}
+			return t.giveOrder(r, func(_, after *status.Document) error {
 				text := fmt.Sprintf("paused for %v", time.Duration(duration))
 				if p := findPause(after, r.App); p != nil {
 					text = p.Sentence(time.Local)
@@ -70,25 +65,13 @@ had to wait. If a move is still needed, it happens now.`,
 		Args:    optionalArgument("APP"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				before, after, err := c.statusThenOrder(ctx, r)
-				if err != nil {
-					return err
-				}
+			return t.giveOrder(r, func(before, after *status.Document) error {
 				return printf(cmd, "%s", resumedText(before, after, r.App))
 			})
 		},
 	}
 	t.bind(cmd)
 	return cmd
-}
-
-// statusThenOrder sends an order, and returns the status from before and from after it.
-func (c *client) statusThenOrder(ctx context.Context, r service.Request) (before, after *status.Document, err error) {
-	if before, err = c.status(ctx); err == nil {
-		after, err = c.order(ctx, before, r)
-	}
-	return before, after, err
 }
 
 // findPause returns the pause of an app, or that of the whole cluster if app is empty. It returns nil if

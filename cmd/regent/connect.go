@@ -123,11 +123,16 @@ type client struct {
 	onEachRefusal  atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace
 }
 
-// cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login.
-func (c *client) cancelOnLoginRefusal(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login. The caller must defer
+// end(), which then puts the refusal into *result.
+func (c *client) cancelOnLoginRefusal(ctx context.Context, result *error) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	c.onRefused.Store(&cancel)
-	return ctx, func() { cancel(nil) }
+	return ctx, func() {
+		if cancel(nil); errors.Is(context.Cause(ctx), bus.ErrRefused) {
+			*result = c.refusedError(context.Cause(ctx))
+		}
+	}
 }
 
 func (c *client) refused(err error, since time.Time) {

@@ -69,9 +69,9 @@ be missing.`,
 
 // followEvents shows the past events and then the new ones, until the user stops the command. While there
 // is no quorum, it asks the nodes for their own files.
-func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) error {
-	ctx, cancel := c.cancelOnLoginRefusal(ctx)
-	defer cancel()
+func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) (err error) {
+	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
+	defer end()
 	f := &follower{client: c, filter: filter, show: show, seen: audit.Seen{}}
 	for {
 		err := c.unlessNoQuorum(ctx, f.followStore)
@@ -80,10 +80,7 @@ func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show f
 				continue
 			}
 		}
-		switch cause := context.Cause(ctx); {
-		case errors.Is(cause, bus.ErrRefused):
-			return c.refusedError(cause)
-		case cause != nil:
+		if ctx.Err() != nil {
 			return nil
 		}
 		return storeError("events", err)

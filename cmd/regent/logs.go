@@ -85,7 +85,7 @@ type nodeLog struct {
 	warning string           // the last warning, kept so that it is not printed twice
 }
 
-func (r *logReader) read(ctx context.Context, app policy.App) error {
+func (r *logReader) read(ctx context.Context, app policy.App) (err error) {
 	begun := time.Now()
 	doc, a, err := r.appStatus(ctx, app)
 	if err != nil {
@@ -96,8 +96,8 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := r.cancelOnLoginRefusal(ctx)
-	defer cancel()
+	ctx, end := r.cancelOnLoginRefusal(ctx, &err)
+	defer end()
 	err = r.round(ctx, names)
 	answered := slices.ContainsFunc(names, func(n node.Name) bool { return r.nodes[n].query != nil })
 	switch {
@@ -115,9 +115,6 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 	}
 	for r.follow && err == nil && bus.Sleep(ctx, retryPause) {
 		err = r.round(ctx, slices.DeleteFunc(r.remote().AllNodes(ctx), r.excludes))
-	}
-	if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
-		return r.refusedError(cause)
 	}
 	return err
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -142,14 +141,10 @@ func (t *target) printStatus(format statusFormat) error {
 }
 
 // statusOrRefusal is like status, but ends at once if the servers no longer accept the login.
-func (c *client) statusOrRefusal(ctx context.Context) (*status.Document, error) {
-	ctx, cancel := c.cancelOnLoginRefusal(ctx)
-	defer cancel()
-	d, err := c.statusWithSingletons(ctx)
-	if errors.Is(context.Cause(ctx), bus.ErrRefused) {
-		return nil, c.refusedError(context.Cause(ctx))
-	}
-	return d, err
+func (c *client) statusOrRefusal(ctx context.Context) (_ *status.Document, err error) {
+	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
+	defer end()
+	return c.statusWithSingletons(ctx)
 }
 
 // checkStatus prints what is wrong with the cluster. The exit code says how bad it is.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"io"
 	"strings"
 	"sync/atomic"
@@ -21,9 +20,9 @@ const (
 )
 
 // watchStatus prints the status again and again, until Ctrl-C.
-func (c *client) watchStatus(ctx context.Context, interval time.Duration) error {
-	ctx, cancel := c.cancelOnLoginRefusal(ctx)
-	defer cancel()
+func (c *client) watchStatus(ctx context.Context, interval time.Duration) (err error) {
+	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
+	defer end()
 	out, asJSON := c.command.OutOrStdout(), wantsJSON(c.command)
 	var events atomic.Pointer[[]audit.Event]
 	events.Store(new([]audit.Event))
@@ -35,8 +34,6 @@ func (c *client) watchStatus(ctx context.Context, interval time.Duration) error 
 		var text string
 		d, err := c.statusWithSingletons(ctx)
 		switch {
-		case errors.Is(context.Cause(ctx), bus.ErrRefused):
-			return c.refusedError(context.Cause(ctx))
 		case ctx.Err() != nil:
 			return nil
 		case err == nil:

@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/top"
 	"github.com/regent/regent/manager/remote"
@@ -38,15 +36,11 @@ Before t and d change anything, they show what will happen, and ask.`,
 			if !isTerminal(cmd.OutOrStdout()) || os.Getenv("TERM") == "dumb" {
 				return usage("top", "this command needs a terminal").withHint("over ssh, add -t. For a script, run: regent status --watch")
 			}
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				ctx, cancel := c.cancelOnLoginRefusal(ctx)
-				defer cancel()
+			return t.run(forRequests, func(ctx context.Context, c *client) (err error) {
+				ctx, end := c.cancelOnLoginRefusal(ctx, &err)
+				defer end()
 				o := top.Options{MayAct: slices.Contains(c.role().Verbs(), service.VerbTakeover), Colours: acceptsEscapes(cmd.OutOrStdout())}
-				err := top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.remote()), User: userName()}, o)
-				if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
-					return c.refusedError(cause)
-				}
-				return err
+				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.remote()), User: userName()}, o)
 			})
 		},
 	}

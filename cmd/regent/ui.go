@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"html"
 	"log/slog"
@@ -111,9 +110,9 @@ func (f *uiFlags) listen() (*web.Listener, string, error) {
 // role returns the role of the login. A login without a role has the cookie, or is in the nodes' account of an external NATS.
 func (t *target) role() access.Role { return cmp.Or(t.who.Role, access.Holder) }
 
-func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url string) error {
-	ctx, cancel := c.cancelOnLoginRefusal(ctx)
-	defer cancel()
+func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url string) (err error) {
+	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
+	defer end()
 	page := web.NewPage(l, "To get a new link, press Enter in the terminal where regent ui runs.")
 	defer page.Close()
 	defer web.Serve(l, page, newLogger(outliveOutput(f.command), slog.NewTextHandler, nil))()
@@ -136,9 +135,6 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	}()
 	f.openBrowser(ctx, link, 30*time.Second)
 	<-ctx.Done()
-	if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
-		return c.refusedError(cause)
-	}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -72,18 +73,11 @@ var errInterrupted = errors.New("interrupted")
 func runInterruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	defer waitsForUser(ctx)()
 	var value T
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		value, err = f()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return value, err
-	case <-ctx.Done():
+	var err error
+	if !async.Receive(ctx, async.Go(func() { value, err = f() })) {
 		return *new(T), errInterrupted
 	}
+	return value, err
 }
 
 func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -230,19 +230,15 @@ func (t *target) namedServer() string {
 func anyResolves(ctx context.Context, urls string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*reachMax)
 	defer cancel()
-	var asking sync.WaitGroup
 	var found atomic.Bool
-	for text := range strings.SplitSeq(urls, ",") {
+	async.Each(strings.Split(urls, ","), func(_ int, text string) {
 		if u, err := url.Parse(text); err == nil {
-			asking.Go(func() {
-				if _, err := resolve.Host(ctx, u.Hostname()); err == nil {
-					found.Store(true)
-					cancel()
-				}
-			})
+			if _, err := resolve.Host(ctx, u.Hostname()); err == nil {
+				found.Store(true)
+				cancel()
+			}
 		}
-	}
-	asking.Wait()
+	})
 	return found.Load()
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -210,14 +211,11 @@ func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 // awaitPeer waits until the node sees the peer. It need not connect them: all nodes of a cluster are
 // connected through NATS.
 func awaitPeer(ctx context.Context, n evalNode, peer node.Name) error {
-	deadline := time.After(connectMax)
+	ctx, cancel := context.WithTimeoutCause(ctx, connectMax, fmt.Errorf("%s sent no heartbeat within %v", peer, connectMax))
+	defer cancel()
 	for !seesNode(n.View(), peer) {
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 50*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-deadline:
-			return fmt.Errorf("%s sent no heartbeat within %v", peer, connectMax)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 )
@@ -47,17 +48,10 @@ func catchHangups() (_ <-chan os.Signal, stop func()) {
 
 // reloadOnHangup reloads the node after each signal, until ctx ends. The node logs the changes.
 func (f *nodeFlags) reloadOnHangup(ctx context.Context, n *manager.Node, hangups <-chan os.Signal) {
-	select {
-	case <-n.Connected():
-	case <-ctx.Done():
+	if !async.Receive(ctx, n.Connected()) {
 		return
 	}
-	for {
-		select {
-		case <-hangups:
-		case <-ctx.Done():
-			return
-		}
+	for async.Receive(ctx, hangups) {
 		if f.ReadConfig == nil {
 			f.Logger.Error("reload: nothing was changed: "+readsNoFiles, "hint", "restart the node")
 			continue

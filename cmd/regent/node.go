@@ -20,6 +20,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -216,9 +217,7 @@ func (f *nodeFlags) nodeFile() nodefile.File {
 // announce writes the node file, so that client commands on this machine find the node. Then it
 // runs the calls of -eval. It removes the file when ctx ends.
 func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
-	select {
-	case <-n.Connected():
-	case <-ctx.Done():
+	if !async.Receive(ctx, n.Connected()) {
 		return
 	}
 	file := f.nodeFile()

@@ -10,11 +10,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -191,17 +191,11 @@ func answeringNodes(doc *status.Document) (nodes []node.Name) {
 
 // planReloads asks the nodes what a reload would do. It changes nothing.
 func (c *client) planReloads(ctx context.Context, nodes []node.Name) []nodePlan {
-	plans := make([]nodePlan, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() {
-			p := &plans[i]
-			p.node, p.err = n, c.ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
-			p.readDetails()
-		})
-	}
-	all.Wait()
-	return plans
+	return async.Map(nodes, func(n node.Name) (p nodePlan) {
+		p.node, p.err = n, c.ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
+		p.readDetails()
+		return p
+	})
 }
 
 // readDetails takes the values from the node's data directory, if that is on this machine and readable.

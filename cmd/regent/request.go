@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -96,12 +96,7 @@ func (c *client) localNode() (node.Name, error) {
 // askAll sends a request to all nodes at once, and returns the nodes that have carried it out. A node
 // that had nothing to do is an error only if no node has succeeded.
 func (c *client) askAll(ctx context.Context, nodes []node.Name, r service.Request) (succeeded []node.Name, _ error) {
-	errs := make([]error, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() { errs[i] = c.ask(ctx, n, r, nil) })
-	}
-	all.Wait()
+	errs := async.Map(nodes, func(n node.Name) error { return c.ask(ctx, n, r, nil) })
 	for i, err := range errs {
 		if err == nil {
 			succeeded = append(succeeded, nodes[i])

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 )
@@ -43,10 +44,7 @@ func notifySystemd(ctx context.Context, n watchedNode, describe func(context.Con
 		_, _ = conn.Write([]byte(message)) // the next round repeats a lost message
 	}
 	defer send("STOPPING=1\nSTATUS=stopping")
-	select {
-	case <-n.Connected():
-	case <-time.After(systemdStartMax):
-	case <-ctx.Done():
+	if !async.ReceiveWithin(ctx, n.Connected(), systemdStartMax) && ctx.Err() != nil {
 		return nil
 	}
 	if usec, _ := strconv.Atoi(os.Getenv("WATCHDOG_USEC")); usec > 0 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -99,7 +100,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // startWaiter begins to watch a command. Main stops the waiter.
 func (t *target) startWaiter(cmd *cobra.Command, args []string) {
-	ctx, cancel := context.WithCancel(cmd.Context())
+	ctx := cmd.Context()
 	w := waiterOf(ctx)
 	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	if !isTerminal(out) { // a pager may block the output
@@ -114,10 +115,9 @@ func (t *target) startWaiter(cmd *cobra.Command, args []string) {
 		defer writing.Unlock()
 		return errOut.Write(p)
 	}))
-	var watching sync.WaitGroup
-	w.target, w.args, w.stop = t, args, func() { cancel(); watching.Wait() }
+	w.target, w.args = t, args
 	name, notices, endless := title(cmd), cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
-	watching.Go(func() { w.watch(ctx, notices, name, endless) })
+	w.stop = async.Start(ctx, func(ctx context.Context) { w.watch(ctx, notices, name, endless) })
 }
 
 func runsUntilInterrupted(cmd *cobra.Command) bool {
@@ -245,19 +245,14 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 }
 
 // silentNodes returns the nodes that don't answer a ping.
-func (c *client) silentNodes(ctx context.Context, nodes []node.Name) (silent []node.Name) {
+func (c *client) silentNodes(ctx context.Context, nodes []node.Name) []node.Name {
 	ctx, cancel := context.WithTimeout(ctx, pingMax)
 	defer cancel()
-	errs := make([]error, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() { _, errs[i] = c.nc.RequestWithContext(ctx, c.svc.Cluster.Ping(n), nil) })
-	}
-	all.Wait()
-	for i, err := range errs {
-		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders) {
-			silent = append(silent, nodes[i])
+	silent := async.Map(nodes, func(n node.Name) node.Name {
+		if _, err := c.nc.RequestWithContext(ctx, c.svc.Cluster.Ping(n), nil); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders) {
+			return n
 		}
-	}
-	return silent
+		return ""
+	})
+	return slices.DeleteFunc(silent, func(n node.Name) bool { return n == "" })
 }

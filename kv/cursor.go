@@ -39,10 +39,7 @@ func (s *Store) WriteCursor(ctx context.Context, name string, c notice.Cursor, e
 	if err != nil {
 		return 0, err
 	}
-	rev, outcome, err := s.CASKey(ctx, cursorPrefix+node.Token(name), value, expect, "")
-	if outcome == policy.OutcomeRefused {
-		return 0, nil
-	}
+	rev, _, err := s.CASKey(ctx, cursorPrefix+node.Token(name), value, expect, "") // a refused write has no revision
 	return rev, err
 }
 

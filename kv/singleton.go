@@ -6,8 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -136,45 +134,25 @@ func (s *Store) ReadSingletons(ctx context.Context) (all []candidate.Stored, _ e
 	return all, nil
 }
 
-// watchedSingletons are the keys of singletons that Watch has seen. The time of each message is when Watch saw it.
-type watchedSingletons struct {
-	mu   sync.Mutex
-	keys map[string]message
-}
-
-func (w *watchedSingletons) add(key string, m message) {
-	if !strings.HasPrefix(key, singletonPrefix) {
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.keys == nil {
-		w.keys = map[string]message{}
-	}
-	if m.Time = time.Now(); w.keys[key].Seq != m.Seq {
-		w.keys[key] = m
-	}
-}
-
 // WatchedSingletons returns the singletons that Watch has seen, sorted by name. Their age counts from that moment.
 func (s *Store) WatchedSingletons() (all []candidate.Stored) {
-	s.singletons.mu.Lock()
-	keys := maps.Clone(s.singletons.keys)
-	s.singletons.mu.Unlock()
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		all = append(all, s.watched(keys[key]))
+	var keys []string
+	for key := range s.singletons.Range {
+		keys = append(keys, key.(string))
+	}
+	for _, key := range slices.Sorted(slices.Values(keys)) {
+		all = append(all, s.watched(key))
 	}
 	return all
 }
 
 // WatchedSingleton is like WatchedSingletons, for one name.
 func (s *Store) WatchedSingleton(name policy.App) candidate.Stored {
-	s.singletons.mu.Lock()
-	defer s.singletons.mu.Unlock()
-	return s.watched(s.singletons.keys[singletonKey(name)])
+	return s.watched(singletonKey(name))
 }
 
-func (s *Store) watched(m message) candidate.Stored {
+func (s *Store) watched(key string) candidate.Stored {
+	m := lastSeen(&s.singletons, key)
 	stored := s.singleton(m)
 	stored.Age = time.Since(m.Time)
 	return stored

@@ -79,8 +79,7 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
-	singletons watchedSingletons
-	handovers  sync.Map // key → the message that Watch has seen last
+	singletons, handovers sync.Map // key → the message that Watch has seen last
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -127,13 +128,22 @@ func (w *watch) load(ctx context.Context) error {
 
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
-	w.store.singletons.add(key, m)
+	if strings.HasPrefix(key, singletonPrefix) && lastSeen(&w.store.singletons, key).Seq != m.Seq {
+		m.Time = time.Now() // its age counts from here
+		w.store.singletons.Store(key, m)
+	}
 	if isHandover(key) {
 		w.store.handovers.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, m.record(k))
 	}
+}
+
+func lastSeen(watched *sync.Map, key string) message {
+	seen, _ := watched.Load(key)
+	m, _ := seen.(message)
+	return m
 }
 
 // follow delivers changes until one is missing or may be missing, and returns the reason.

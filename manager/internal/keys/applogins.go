@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
@@ -104,14 +106,7 @@ func (l *AppLogins) renew(a *cred.Authority) error {
 	l.mu.Lock()
 	running := maps.Clone(l.running)
 	l.mu.Unlock()
-	var errs []error
-	delivered := make(chan error, len(running))
-	for login, deliver := range running {
-		errs = append(errs, login.Renew(a))
-		go func() { delivered <- deliver(login) }()
-	}
-	for range running {
-		errs = append(errs, <-delivered)
-	}
-	return errors.Join(errs...)
+	return errors.Join(async.Map(slices.Collect(maps.Keys(running)), func(login *cred.Login) error {
+		return errors.Join(login.Renew(a), running[login](login))
+	})...)
 }

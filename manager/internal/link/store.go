@@ -20,7 +20,6 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // What a node does when the store is down or lost is decided in policy/machine/storeloss.go.
@@ -233,8 +232,7 @@ func (s *Store) SweepOnce(ctx context.Context, b *kv.Store) {
 func (s *Store) HasCompleteCopy(ctx context.Context, voter node.Name) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	var doc status.Document
 	c := service.Client{Conn: s.NATS, Cluster: bus.Cluster(s.Opts.Cluster)}
-	err := c.Call(ctx, voter, service.Request{Verb: service.VerbStatus}, &doc)
+	doc, err := c.Status(ctx, voter)
 	return err == nil && doc.Quorum.Behind == ""
 }

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -176,9 +176,13 @@ chaos: ## breaks real clusters in many ways and checks what happens
 chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
-# Needs root, and Debian's iproute2, nftables, redis-server, iputils-arping and busybox.
+# Also needs Debian's keepalived. CHAOSFLAGS=-times=7 repeats each fault more often than three times.
+chaos-address: ## the same faults for floating_ip and for keepalived; prints a table after eight minutes
+	go test ./tests/chaos -run TestAddressBesideKeepalived -v -count=1 -timeout 60m -keepalived $(CHAOSFLAGS)
+
+# Needs root, and Debian's iproute2, nftables, redis-server and busybox.
 examples: ## redis and a floating address on three hosts, with faults
-	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 2 -timeout 10m -examples $(TESTFLAGS)
+	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox and python3.
 installation: package ## installs the packages on machines with systemd, and runs the examples for "regent run"

@@ -21,6 +21,7 @@
 //	make soak           random faults, DURATION=, SEED=
 //	make soak-calm      random stalls and loads that no app may die of, DURATION=, SEED=
 //	make chaos-run      random faults for ten candidates of regent run, DURATION=, SEED=
+//	make chaos-address  floating_ip beside keepalived
 //	make examples       examples/redis and examples/address on such hosts
 //
 // Without these commands, or without root, the tests are skipped and say so. Only make examples

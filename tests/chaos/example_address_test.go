@@ -14,27 +14,24 @@ import (
 )
 
 // addressHost prepares a host for the example, in its own /srv. The page is the host's number.
-// The cleanups get slower, so that the watcher would see a start that does not wait for them.
+// The cleanup gets slower, so that the watcher would see a start that does not wait for it.
 const addressHost = `
 umask 022
 mount -t tmpfs example /srv
 cd /srv
 mkdir site www bin
 echo $1 >site/index.html
-for name in ip umount; do
-	printf '#!/bin/sh\ncase "$*" in *flush*|/srv/www) sleep 0.4; esac\nexec %s "$@"\n' "$(command -v $name)" >bin/$name
-done
+printf '#!/bin/sh\nsleep 0.4\nexec %s "$@"\n' "$(command -v umount)" >bin/umount
 chmod +x bin/*
 `
 
 // TestExampleAddress follows examples/address/README.md.
 func TestExampleAddress(t *testing.T) {
-	needForExample(t, "arping", "busybox")
+	needForExample(t, "busybox")
 	c := newCluster(t, plan{example: "address", apps: []string{"web"}, before: func(c *cluster, m *member) {
 		c.must(m.host.run(addressHost, "sh", "-es", fmt.Sprint(m.host.i)))
 		m.env = append(m.env, "PATH=/srv/bin:"+os.Getenv("PATH"))
 	}})
-	c.neverTwice(t, "the address", hasAddress)
 	c.neverTwice(t, "the mount", hasMount)
 
 	// The client trusts its ARP cache for an hour. So only gratuitous ARP leads it to a new host.

@@ -20,7 +20,7 @@ func needForExample(t *testing.T, programs ...string) {
 	}
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Fatalf("%s is missing. Run: apt-get install redis-server iputils-arping busybox", name)
+			t.Fatalf("%s is missing. Run: apt-get install redis-server busybox", name)
 		}
 	}
 	if err := able(); err != nil {

@@ -41,7 +41,7 @@ func addressFaults() []addressFault {
 			time.Sleep(time.Second)
 			l.start(m)
 		}},
-		{"kill all processes", true, killAtOnce},
+		{"kill all processes", false, killAtOnce},
 		{"`nft flush ruleset`, then freeze all processes", true, func(l *addressLab, m *member) {
 			l.must(m.host.run("", "nft", "flush", "ruleset"))
 			l.must(m.host.freeze(true))

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -158,10 +159,14 @@ func (a *address) remove() bool {
 	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	for _, other := range all {
 		if other.IP.Equal(a.ip()) && isFloating(other) {
-			err = cmp.Or(err, netlink.AddrDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: other.LinkIndex}}, &other))
+			err = cmp.Or(err, deleteAddr(other))
 		}
 	}
 	return err == nil
+}
+
+func deleteAddr(a netlink.Addr) error {
+	return netlink.AddrDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: a.LinkIndex}}, &a)
 }
 
 // release silences the address for good. If it can't be removed, its locks stay.
@@ -180,10 +185,11 @@ func RemoveLeftovers() {
 		defer close(done)
 		all, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
 		for _, left := range all {
-			if ip, _ := netip.AddrFromSlice(left.IP); isFloating(left) && hasLock(ip.Unmap()) {
-				a := address{FloatingIP: config.FloatingIP{Address: netip.PrefixFrom(ip.Unmap(), 0)}}
-				a.gate, _ = newGate(ip.Unmap()) // fails if a living node has the address
-				a.release()
+			if ip, _ := netip.AddrFromSlice(left.IP); isFloating(left) {
+				name := lockName(ip.Unmap())
+				if locks := tablesNamed(name); len(locks) > 0 && len(tablesNamed(name+"-key")) == 0 && deleteAddr(left) == nil {
+					go deleteTables(new(nftables.Conn), locks...)
+				}
 			}
 		}
 	}()
@@ -196,8 +202,8 @@ func RemoveLeftovers() {
 // Check returns why this node could not hold the address now. It does not ask the network.
 func Check(ip config.FloatingIP) error {
 	_, err := (&address{FloatingIP: ip}).find()
-	_, badKernel := tables()
-	return explain(ip, cmp.Or(err, badKernel, send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(int) error { return nil })))
+	_, badKernel := new(nftables.Conn).ListTables()
+	return explain(ip, cmp.Or(err, explainKernel(badKernel), send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(int) error { return nil })))
 }
 
 func explain(ip config.FloatingIP, err error) error {

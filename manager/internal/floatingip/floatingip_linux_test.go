@@ -137,7 +137,7 @@ func started(t *testing.T, i *run.Instance) *run.Instance {
 
 func nothingLeft(t *testing.T) {
 	t.Helper()
-	if names, err := tables(); has("10.0.0.9") || has("fd00::9") || len(names) > 0 || err != nil {
+	if names, err := new(nftables.Conn).ListTables(); has("10.0.0.9") || has("fd00::9") || len(names) > 0 || err != nil {
 		t.Errorf("an address or a table is left: %v, %v", names, err)
 	}
 }
@@ -241,7 +241,7 @@ func TestTheEndOfTheNodeSilencesTheAddressesAtOnce(t *testing.T) {
 	await(t, "the new holder answers", func() bool { return answers("10.0.0.9") })
 	i.Stop()
 	<-i.Done()
-	await(t, "the leftover is gone", func() bool { RemoveLeftovers(); names, _ := tables(); return len(names) == 0 })
+	await(t, "the leftover is gone", func() bool { RemoveLeftovers(); return len(tablesNamed("regent-fd00__9")) == 0 })
 	nothingLeft(t)
 }
 
@@ -256,7 +256,9 @@ func TestLocksComeBackAfterAFlushOnAnOldKernel(t *testing.T) {
 	admin.FlushRuleset()
 	must(t, admin.Flush())
 	for _, ip := range both {
-		await(t, "the gate is whole and open", func() bool { return hasLock(ip.Address.Addr()) && answers(ip.Address.Addr().String()) })
+		await(t, "the gate is whole and open", func() bool {
+			return len(tablesNamed(lockName(ip.Address.Addr()))) > 0 && answers(ip.Address.Addr().String())
+		})
 	}
 	if ended.Load() {
 		t.Error("the app has ended")

@@ -58,24 +58,22 @@ type gate struct {
 
 func lockName(ip netip.Addr) string { return "regent-" + strings.ReplaceAll(ip.String(), ":", "_") }
 
-// tables returns the names of all tables. It fails without nftables, or without the right to use it.
-func tables() (names []string, _ error) {
-	all, err := new(nftables.Conn).ListTables()
-	for _, t := range all {
-		names = append(names, t.Name)
-	}
-	return names, explainKernel(err)
+func tablesNamed(name string) []*nftables.Table {
+	all, _ := new(nftables.Conn).ListTables()
+	return slices.DeleteFunc(all, func(t *nftables.Table) bool { return t.Name != name })
 }
 
-func hasLock(ip netip.Addr) bool {
-	names, _ := tables()
-	return slices.Contains(names, lockName(ip))
+func deleteTables(conn *nftables.Conn, tables ...*nftables.Table) {
+	for _, t := range tables {
+		conn.DelTable(t)
+		_ = conn.Flush() // one by one, because a lock may be gone
+	}
 }
 
 // newGate makes a closed gate. It replaces the locks of a dead node, and fails if a living node has the keys.
 func newGate(ip netip.Addr) (_ *gate, err error) {
 	g, name := &gate{ip: ip}, lockName(ip)
-	if names, _ := tables(); slices.Contains(names, name+"-key") {
+	if len(tablesNamed(name+"-key")) > 0 {
 		return nil, errors.New("the address is in use by another node on this machine")
 	}
 	if g.conn, err = nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error { g.socket = c; return nil })); err != nil {
@@ -168,8 +166,7 @@ func (g *gate) remove() {
 		return
 	}
 	for _, set := range slices.Concat(g.keys, g.locks) {
-		g.conn.DelTable(set.Table)
-		_ = g.conn.Flush() // one by one, because a lock may be gone
+		deleteTables(g.conn, set.Table)
 	}
 	go func() { _ = g.conn.CloseLasting() }()
 }

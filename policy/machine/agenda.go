@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // Which apps does a round of decisions look at? Only those on the agenda. So apps at rest cost nothing.
@@ -165,9 +166,9 @@ func (m *Machine) noteDecided(a *app) {
 // atRest reports whether nothing is left to decide about the app. In doubt, it says no.
 func (m *Machine) atRest(a *app) bool { return !a.waits && m.isSettled(a, false) }
 
-// isHeld reports whether only a pause or the setting "failback" keeps the app from rest.
+// isHeld reports whether only a pause or the setting "failback" keeps the app from rest. The short wait for "eligible" does not count.
 func (m *Machine) isHeld(a *app) bool {
-	return a.Spec != nil && (m.pauseOf(a) != nil || a.failback.At != 0) && m.isSettled(a, true)
+	return a.Spec != nil && (m.pauseOf(a) != nil || a.failback.At != 0) && a.failback.Setting != status.WaitsForEligible && m.isSettled(a, true)
 }
 
 // hasCommands reports whether this node still works on a command or on a reload that concerns the app.

@@ -10,8 +10,7 @@ import (
 
 // What does the check "eligible" decide? A node takes no app from the first failure on. The owner waits for several
 // failures in a row, so the standbys have noticed a cause that all nodes share. It then leaves as in a drain: only if
-// the app can run elsewhere. Waits that double keep a check that comes and goes from moving the app again and again.
-// They never delay a failover.
+// the app can run elsewhere. Waits that double keep a flapping check from moving the app. They never delay a failover.
 
 // EligibilityChecked is the result of one attempt of the check. policy.ErrNotChecked counts as no result.
 type EligibilityChecked struct {

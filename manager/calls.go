@@ -243,6 +243,8 @@ func (n *Node) sharedStatus() (status.Document, error) {
 
 // Processes returns this node's proc.System, which runs Erlang-like processes. The result is nil until
 // Connected is closed. Calls to the proc.System fail after Run has returned.
+//
+// Don't use it to start the processes of an app: they would run on beside the next instance. Use Start.Processes.
 func (n *Node) Processes() *proc.System {
 	select {
 	case <-n.connected:
@@ -250,6 +252,12 @@ func (n *Node) Processes() *proc.System {
 	default:
 		return nil
 	}
+}
+
+// NodeOf returns the node that has started an app. It returns nil if s does not come from a node.
+func NodeOf(s Start) *Node {
+	n, _ := s.Owner.(*Node)
+	return n
 }
 
 // specMax is the size limit of the specification in bytes, as JSON. It leaves 16 KiB for the other

@@ -1,23 +1,8 @@
 // Package manager runs a regent node, for cmd/regent and for your own Go program.
 //
-// Most programs need no other package:
-//
-//	manager.Main() // must be the first call in main: the node starts copies of this program
-//	cfg, err := manager.LoadConfig("cluster.yaml")
-//	…
-//	n, err := manager.New(manager.Options{
-//		Name:   "node1@host1",
-//		Config: cfg,
-//		Cookie: cookie,
-//		Apps:   map[string]func() manager.Application{"myapp": newMyApp},
-//		Start:  []manager.StartRequest{{App: "myapp"}},
-//	})
-//	…
-//	exit := n.Run(ctx) // until ctx ends
-//
-// Three such programs with the same configuration and cookie form a cluster, and myapp runs on
-// exactly one of them. Voters run a NATS server inside, and the nodes agree through JetStream. See
-// examples/embedded for a whole program.
+// Write an [Application], call [Main] first in main, and then [New] and [Node.Run]. Three such programs with the same
+// configuration and cookie form a cluster, and the app runs on one of them. Voters run a NATS server inside.
+// docs/embed.md begins with a whole program, and package managertest runs a cluster in a test.
 //
 // A program can also start and move apps itself. It waits for Connected first, then calls StartApp,
 // StopApp, Takeover, Permit, Load and so on. These are the calls of OTP's application module;
@@ -28,8 +13,8 @@
 // service that the app writes to can recognize that instance by its old epoch, and refuse it: see
 // docs/guarantee.md. With Start.NATS, an app can keep such data in the cluster's NATS.
 //
-// Programs on different nodes talk through Node.Processes: Erlang's processes and messages, see
-// package bus/proc. They have no influence on where apps run.
+// Programs on different nodes talk through Start.Processes and Node.Processes: Erlang's processes and messages, see
+// package bus/proc.
 //
 // regent promises that at most one instance of each app runs in the whole cluster, through crashes,
 // pauses and partitions. For this, the speeds of the clocks may differ by at most 0.1 %. regent does not
@@ -53,11 +38,41 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
+// Application is an app written in Go (OTP: behaviour application). Each start makes a new value. It has these methods:
+//
+//	// Start returns when the app is up. ctx lives as long as the instance. It ends with the cause ErrAppStopped
+//	// when the app must stop, and with ErrFenced when the node has lost the right to run it.
+//	Start(ctx context.Context, s Start) error
+//	// Run is called after Start has returned nil. It returns nil when the app has ended normally. When ctx ends,
+//	// Run must return soon, and its result does not matter. Its goroutines must have ended by then.
+//	Run(ctx context.Context) error
+//
+// The start phases begin after Run is called. When the app ends, PrepStop is called, then ctx ends, then Run and the
+// processes of Start.Processes return, and then HandOver and Stop are called. After a kill, a failed start or a stop
+// during the start, these three optional methods are not called.
+//
+// A panic in a method counts as an error. A panic in a goroutine of the app ends the program.
+type Application = run.Application
+
+// Start describes one start of an app (OTP: the arguments of Module:start/2). It has these fields:
+//
+//	App       App
+//	Node      NodeName        // the node that runs the instance
+//	Cluster   string
+//	Session   policy.Session  // the node's session
+//	Epoch     Epoch           // the fencing token of this start
+//	StartType StartType
+//	From      NodeName        // the previous node in a failover or takeover
+//	Args      json.RawMessage // the key args of the configuration
+//	Phases    []Phase
+//	NATS      *NATS           // the app's login; nil with an external NATS, or if the app has no login
+//	Payload   []byte          // what the previous instance has handed over, or nil: see Predecessor
+//	Processes *proc.System    // starts processes that end with ctx; the instance is gone only when they are
+//	Owner     run.Owner       // the node: see NodeOf
+type Start = run.Start
+
 // Aliases for types of other packages, so that most programs import only this package.
 type (
-	Application = run.Application
-	// Start describes one start of an app (OTP: Module:start/2).
-	Start = run.Start
 	// NATS says how an instance connects to the cluster's NATS, with the rights of its app.
 	NATS = run.NATS
 	// RestartType says what the node does when the app ends.
@@ -80,16 +95,20 @@ type (
 	// Phase is a start phase (OTP: the key start_phases).
 	Phase = policy.Phase
 
-	// PhaseStarter is an Application with start phases (OTP: start_phase/3).
+	// PhaseStarter is an Application with start phases (OTP: start_phase/3):
+	// StartPhase(ctx context.Context, phase Phase, s Start) error.
 	PhaseStarter = run.PhaseStarter
-	// Includer is an Application that contains other applications (OTP: included_applications).
+	// Includer is an Application that contains other applications (OTP: included_applications):
+	// Included(app App) PhaseStarter.
 	Includer = run.Includer
 	// PrepStopper is an Application with a function that is called before it is stopped (OTP:
-	// prep_stop/1).
+	// prep_stop/1): PrepStop(ctx context.Context).
 	PrepStopper = run.PrepStopper
-	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1).
+	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1):
+	// Stop(ctx context.Context) error.
 	Stopper = run.Stopper
-	// Predecessor is an Application that passes its state to its successor. See docs/embed.md.
+	// Predecessor is an Application that passes its state to its successor:
+	// HandOver(ctx context.Context) (state []byte, err error).
 	Predecessor = run.Predecessor
 
 	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.

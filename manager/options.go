@@ -96,7 +96,7 @@ type Options struct {
 	Shared bool
 
 	Version string
-	Logger  *slog.Logger // nil: the node logs nothing, not even warnings. If it blocks, the node runs on, and may drop lines
+	Logger  *slog.Logger // nil: slog.Default(). If it blocks, the node runs on, and may drop lines
 	// Output is called with every line that an app's process prints. Calls for different apps may
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)
@@ -156,7 +156,7 @@ func DefaultDataDir(n node.Name) (string, error) {
 func (o *Options) complete() (err error) {
 	o.Cluster = cmp.Or(o.Cluster, DefaultCluster)
 	o.Warden = cmp.Or(o.Warden, WardenAuto)
-	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Config == nil {
 		return errors.New("no configuration")
 	}

@@ -98,7 +98,7 @@ func (p *Self) ask(ctx context.Context, to Dest, f *frame, v any) answer {
 	f.ref, f.payload = p.s.newRef(), payload
 	call := &call{by: p, flags: f.flags, done: make(chan struct{})}
 	p.s.locked(func() { c.calls[f.ref] = call })
-	if err := c.send(ctx, f); err != nil {
+	if err := p.s.sendCall(ctx, c, f); err != nil {
 		p.s.locked(func() { delete(c.calls, f.ref) })
 		return answer{err: err}
 	}
@@ -160,24 +160,24 @@ func (a returnAddress) fail(why failure, text Reason) {
 	a.conn.signal(frame{op: opFail, ref: a.ref, failure: why, text: string(text)})
 }
 
-// onSpawn handles opSpawn and opApply.
-func (c *conn) onSpawn(f *frame) {
+// onSpawn starts a process in the scope of s, for opSpawn or opApply.
+func (c *conn) onSpawn(s *System, f *frame) {
 	caller := returnAddress{c, f.ref}
 	function, ok := c.s.functions[f.name]
 	if !ok {
 		caller.fail(failNoFunction, Reason(f.name))
 		return
 	}
-	if err := c.s.checkRoom(); err != nil {
+	if err := s.checkRoom(); err != nil {
 		caller.fail(failExit, reasonOf(err))
 		return
 	}
 	if f.op == opApply {
-		p := c.s.start(function, f.payload, caller)
+		p := s.start(function, f.payload, caller)
 		p.callers[caller] = true
 		return
 	}
-	p := c.s.start(function, f.payload, returnAddress{})
+	p := s.start(function, f.payload, returnAddress{})
 	if f.flags&flagLink != 0 {
 		p.addLink(c, c.pid(f.from))
 	}

@@ -41,13 +41,16 @@ type conn struct {
 	monitors  map[Ref]monitor     // monitors that watch processes on the other node
 	monitored map[Ref]*Self       // local processes that the other node monitors
 	groups    map[string][]uint64 // serials of the members on the other node
+
+	scopes     map[uint64]*System // for the processes that scopes of the other node have started here
+	spawnedFor map[uint64]bool    // the scopes that have started processes on the other node
 }
 
 func (s *System) newConn(p *peer) *conn {
 	return &conn{
 		s: s, peer: p, dialed: make(chan struct{}),
 		calls: map[Ref]*call{}, links: map[link]bool{}, groups: map[string][]uint64{},
-		monitors: map[Ref]monitor{}, monitored: map[Ref]*Self{},
+		monitors: map[Ref]monitor{}, monitored: map[Ref]*Self{}, scopes: map[uint64]*System{}, spawnedFor: map[uint64]bool{},
 	}
 }
 
@@ -130,6 +133,9 @@ func (c *conn) fail(reason NodeDownReason, cause error) {
 	}
 	for ref := range c.monitored {
 		c.removeMonitored(ref)
+	}
+	for _, s := range c.scopes {
+		s.end()
 	}
 	c.forgetGroups()
 	switch c {

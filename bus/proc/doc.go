@@ -14,6 +14,7 @@
 //	Pid ! M, {Name, Node} ! M         Send to a PID, Name or Global
 //	receive                           Receive, ReceiveIf; a context replaces "after"
 //	gen_server:call, erpc:call        Call with Request.Reply, Apply
+//	an application's processes        Scope; an app gets one as Start.Processes
 //	link, unlink, exit/2, trap_exit   Link, Unlink, Exit, TrapExit
 //	monitor, demonitor, 'DOWN'        Monitor, Demonitor, Down
 //	register, whereis, global         Register, Whereis, RegisterGlobal, WhereisGlobal

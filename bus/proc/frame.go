@@ -27,7 +27,7 @@ const (
 	// Frames between processes are numbered from 1.
 	opSend
 	opCall      // answered with opReply or opFail
-	opApply     // runs a function; answered with opReply or opFail
+	opApply     // runs a function, or without a name ends a scope; answered with opReply or opFail
 	opReply     // has a payload
 	opFail      // reports an error in frame.failure and frame.text
 	opForget    // the caller no longer waits for the answer
@@ -76,7 +76,7 @@ type frame struct {
 	// Only in frames between processes:
 	ref     Ref
 	from    uint64 // serial of the sender; 0: no process
-	to      uint64 // serial of the receiver; 0: the receiver is found by name
+	to      uint64 // serial of the receiver; 0: the receiver is found by name. In opSpawn and opApply: the scope
 	name    string // of a process, a function or a group
 	failure failure
 	members []uint64

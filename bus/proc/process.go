@@ -74,7 +74,8 @@ func (p *Self) PID() PID { return p.pid }
 // System returns the System in which the process runs.
 func (p *Self) System() *System { return p.s }
 
-// Go runs a function of this program as a process on this node.
+// Go runs a function of this program as a process on this node. The process may run as long as the node, or as
+// long as the Scope. So in an app, call Go on Start.Processes: the processes of Node.Processes outlive the app.
 func (s *System) Go(run func(ctx context.Context, self *Self) error) (PID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,6 +92,8 @@ func (s *System) checkRoom() error {
 	switch {
 	case s.closed:
 		return ErrClosed
+	case s.life.Err() != nil:
+		return &ExitError{Shutdown}
 	case len(s.procs) >= processesMax:
 		return &ExitError{"system_limit"}
 	}
@@ -108,7 +111,7 @@ func (s *System) start(f function, args Payload, resultTo returnAddress) *Self {
 	}
 	p.ctx, p.cancel = context.WithCancelCause(s.ctx)
 	s.procs[p.pid.Serial] = p
-	s.work.Go(func() {
+	s.running.Go(func() {
 		result, err := p.run(p.ctx, f.run, args)
 		p.reply(resultTo, result, err)
 		reason := reasonOf(err)

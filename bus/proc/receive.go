@@ -113,7 +113,7 @@ func (c *conn) dispatch(f *frame) {
 	case opCall:
 		c.onCall(f)
 	case opApply, opSpawn:
-		c.onSpawn(f)
+		c.onScoped(f)
 	case opSpawned:
 		c.onSpawned(f)
 	case opReply:

@@ -53,6 +53,13 @@ type Options struct {
 // System is one run of a node: its processes, names and connections. All methods may be called from
 // any goroutine.
 type System struct {
+	*core
+	scope
+	anonymous *Self // the sender when the caller is not a process
+}
+
+// core is what a System shares with the results of its method Scope.
+type core struct {
 	opts     Options
 	codecs   map[string]Codec
 	tickTime atomic.Int64  // a time.Duration
@@ -64,8 +71,6 @@ type System struct {
 
 	// loopback connects the node to itself, so that the same code serves local and remote processes.
 	loopback *conn
-	// anonymous is the sender when the caller is not a process.
-	anonymous *Self
 
 	// mu guards the fields below, and all processes, peers and connections. Unexported methods
 	// expect the caller to hold mu, unless they take a context or say otherwise. Streams and
@@ -106,14 +111,14 @@ func New(o Options) (*System, error) {
 	if o.Transport == nil {
 		return nil, fmt.Errorf("%w: no transport", ErrOptions)
 	}
-	s := &System{
+	s := &System{core: &core{
 		opts: o, codecs: codecs,
 		procs: map[uint64]*Self{}, names: map[string]*Self{}, subscribers: map[topic]map[*Self]int{},
 		peers: map[node.Name]*peer{}, conns: map[uint64]*conn{},
-	}
+	}}
 	s.SetTickTime(cmp.Or(max(o.TickTime, 0), 2*time.Second))
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
-	s.anonymous = &Self{s: s, ctx: s.ctx}
+	s.anonymous, s.life, s.running = &Self{s: s, ctx: s.ctx}, s.ctx, &s.work
 	s.loopback = s.newConn(&peer{name: o.Node})
 	s.loopback.runID, s.loopback.state = o.RunID, connUp
 	s.addBuiltIns()

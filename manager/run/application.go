@@ -5,28 +5,14 @@ import (
 	"crypto/tls"
 	"encoding/json"
 
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
-// Application is an app written in Go (OTP: behaviour application). One value is one instance: each
-// start makes a new value.
-//
-// The callbacks run in OTP's order: Start, then the start phases. When the app ends, PrepStop is
-// called, then Run returns, then HandOver and Stop are called. After a kill, a failed start or a stop
-// during the start, these three are not called.
-//
-// A panic in a callback counts as an error, with the stack in its text. A panic in a goroutine that
-// the app has started ends the process, as in any Go program.
+// Application is an app written in Go. Package manager describes it.
 type Application interface {
-	// Start starts the app and returns when the app is up. ctx lives as long as the instance. It is
-	// cancelled with the cause ErrStopped when the app must stop, and with ErrFenced when the node
-	// has lost the right to run it.
 	Start(ctx context.Context, s Start) error
-	// Run runs until the app ends, like the top supervisor in OTP. It is called once after Start
-	// has returned nil, before the first start phase. It returns nil when the app has ended
-	// normally, and an error otherwise. When ctx (the one of Start) is cancelled, Run must return
-	// soon, and its result does not matter. When Run returns, nothing of the app may be running.
 	Run(ctx context.Context) error
 }
 
@@ -80,30 +66,30 @@ type function struct {
 func (f *function) Start(_ context.Context, s Start) error { f.start = s; return nil }
 func (f *function) Run(ctx context.Context) error          { return f.run(ctx, f.start) }
 
-// Start has the data that an instance gets when it starts (OTP: the arguments of Module:start/2).
+// Start has the data that an instance gets when it starts. Package manager describes the fields.
 type Start struct {
 	App       policy.App
-	Node      node.Name // the node that runs the instance
+	Node      node.Name
 	Cluster   string
-	Session   policy.Session // the node's session
-	Epoch     policy.Epoch   // fencing token of this start
+	Session   policy.Session
+	Epoch     policy.Epoch
 	StartType policy.StartType
-	From      node.Name // the previous node in a failover or takeover; empty for a normal start
+	From      node.Name
 	Args      json.RawMessage
 	Phases    []policy.Phase
-	// NATS has the connection data for the cluster's NATS, with the rights of the app. It is nil if
-	// the cluster uses an external NATS, or if the configuration does not mention the app or turns its
-	// login off.
-	NATS *NATS `json:"-"`
-	// Payload is the state that the instance of the previous epoch has handed over: see Predecessor. It is
-	// nil if there is none, for example because that machine has died. Only apps in Go get it.
-	Payload []byte `json:"-"`
+	NATS      *NATS        `json:"-"`
+	Payload   []byte       `json:"-"` // only apps in Go get this field and the next two
+	Processes *proc.System `json:"-"`
+	Owner     Owner        `json:"-"`
 
 	// Deprecated: Use StartType.
 	Kind policy.StartType `json:"-"`
 	// Deprecated: Provisional is always false, because instances never overlap.
 	Provisional bool `json:"-"`
 }
+
+// Owner is the *manager.Node that runs an instance.
+type Owner interface{ Processes() *proc.System }
 
 // NATS has the connection data for the app's own account in the cluster's NATS. The account is
 // separate from all others. The app may use all subjects, and create streams and key-value buckets.

@@ -19,6 +19,7 @@ func (a *goApp) callStart(g Go) error {
 	err := a.makeAndStart(g)
 	if err != nil && g.Overlap != nil && a.start.StartType == policy.StartTakeover && a.ctx.Err() == nil {
 		g.Overlap(err)
+		a.endProcesses()
 		a.start.StartType = policy.StartFailover
 		err = a.makeAndStart(g)
 	}

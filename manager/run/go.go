@@ -21,6 +21,8 @@ const KillGrace = policy.KillGraceMin
 type Go struct {
 	// New makes the Application for one start. Required.
 	New func() Application
+	// Owner becomes Start.Owner. nil: the app gets no Start.Processes.
+	Owner Owner
 	// StopTimeout limits the time from Stop to Done. 0 makes every stop a kill.
 	StopTimeout time.Duration
 	// Checks may be http and tcp checks. They begin after the start phases.
@@ -63,9 +65,10 @@ func (g Go) Start(s Start) *Instance {
 			go g.abortIfStuck(i, s.App)
 		})
 		i.Watch(g.Checks, NetworkProbe(g.Checks.Ready), NetworkProbe(g.Checks.Health))
-		a := &goApp{instance: i, start: s, untilKill: untilKill}
+		a := &goApp{instance: i, start: s, untilKill: untilKill, endProcesses: func() {}}
 		a.ctx, a.cancel = context.WithCancelCause(untilKill)
 		if err := a.startWith(g); err != nil {
+			a.endProcesses()
 			return Result{}, err
 		}
 		result, state := a.awaitEnd()
@@ -95,6 +98,8 @@ type goApp struct {
 	start    Start
 	app      Application
 	result   <-chan error // delivers the result of Run
+
+	endProcesses func() // ends the context of the latest Start, and waits for its processes
 
 	untilKill context.Context // for PrepStop and Stop
 	ctx       context.Context // for the other callbacks; also ends with a stop, and when Run returns
@@ -138,13 +143,13 @@ func (a *goApp) startWith(g Go) error {
 	return err
 }
 
-func (a *goApp) makeAndStart(g Go) (err error) {
+func (a *goApp) makeAndStart(g Go) error {
 	ctx, cancel := context.WithCancel(a.ctx)
-	defer func() {
-		if err != nil { // tell the goroutines of this attempt to end, because another attempt may follow
-			cancel()
-		}
-	}()
+	a.endProcesses = cancel
+	if g.Owner != nil {
+		processes, wait := g.Owner.Processes().Scope(ctx)
+		a.start.Owner, a.start.Processes, a.endProcesses = g.Owner, processes, func() { cancel(); wait(a.untilKill) }
+	}
 	a.app, a.start.Kind = g.New(), a.start.StartType
 	if g.Handovers != nil && a.start.Epoch > 0 { // a local app has no epoch, and no successor
 		_, handsOver := a.app.(Predecessor)
@@ -188,7 +193,7 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 }
 
 // awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,
-// waits for Run, and calls HandOver and Stop. It also returns the state that the app hands over.
+// waits for Run and the processes, and calls HandOver and Stop. It also returns the state that the app hands over.
 func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	began := time.Now()
 	exit := Result{Started: true, Normal: true, Reason: "stopped"}
@@ -215,6 +220,7 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	}
 	a.cancel(ErrStopped)
 	<-a.result
+	a.endProcesses()
 	predecessor, handsOver := a.app.(Predecessor)
 	if handsOver {
 		unlessKilled("HandOver", func() (err error) {

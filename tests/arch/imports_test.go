@@ -26,7 +26,7 @@ var folders = []folder{
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve"}},
-	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/..."}},
+	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc"}},
 	{"manager/agent", "runs the protocol's state machine", []string{"policy/...", "manager/run"}},
 	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
 	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},

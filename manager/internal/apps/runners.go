@@ -89,6 +89,7 @@ func (a *Dirs) Close() {
 
 // Settings are what Runners need.
 type Settings struct {
+	Owner     run.Owner
 	Dirs      *Dirs
 	Guard     *guard.Guard
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
@@ -223,7 +224,7 @@ func (a *Runners) makeRunners() {
 			}
 			a.runners[app.Name] = r
 		} else if newApp != nil {
-			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Grace: a.defs.Config.KillGrace(app.Name, g.Lease), Checks: app.Checks}
+			r := run.Go{New: newApp, Owner: a.Owner, StopTimeout: app.Stop.Timeout, Grace: a.defs.Config.KillGrace(app.Name, g.Lease), Checks: app.Checks}
 			if !a.defs.isAddress(app) {
 				r.Handovers, r.Overlap = a.Handovers, a.overlapReporter(app)
 			}

@@ -145,5 +145,11 @@ func Dial(ctx context.Context, addr string) (conn net.Conn, err error) {
 	if conn == nil {
 		return nil, errs[0]
 	}
+	if tell, ok := ctx.Value(OnDial{}).(func(net.Conn)); ok {
+		tell(conn)
+	}
 	return conn, nil
 }
+
+// OnDial is a context key for package managertest. Its value is a func(net.Conn), which gets each connection of Dial.
+type OnDial struct{}

@@ -125,7 +125,7 @@ func (h *history) add(e audit.Event, log bool) {
 
 // start starts the writers. flush() waits up to flushMax for pending events, and then stops the
 // writers.
-func (h *history) start(appendEvents func(context.Context, ...audit.Event) error, j *Journal) (flush func()) {
+func (h *history) start(appendEvents func(context.Context, ...audit.Event) error, j *Journal) (flush func(wait bool)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	store := func(events ...audit.Event) bool { // retries until ctx ends
 		for timeout := appendMin; ctx.Err() == nil; Sleep(ctx, appendRetry) {
@@ -144,7 +144,10 @@ func (h *history) start(appendEvents func(context.Context, ...audit.Event) error
 	writers.Go(func() { h.writeStore(store) })
 	writers.Go(func() { h.writeJournal(j) })
 	writers.Go(func() { j.replay(store) })
-	return func() {
+	return func(wait bool) {
+		if !wait {
+			cancel()
+		}
 		h.mu.Lock()
 		h.closed = true
 		h.mu.Unlock()

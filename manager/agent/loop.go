@@ -35,6 +35,9 @@ const (
 	outboxMax   = 64                     // enough for a burst of changes
 )
 
+// ErrCrash is for package managertest. If it is the cause of Run's context, the node kills its apps and tells nobody.
+var ErrCrash = errors.New("killed by the test")
+
 // loop is the state of the goroutine that owns the state machine.
 type loop struct {
 	*Agent
@@ -43,6 +46,7 @@ type loop struct {
 	files   *config.Config // matches Runners; Agent.Config may be newer
 	machine *machine.Machine
 	exit    *machine.ExitNode
+	crashed func() bool
 
 	instances map[machine.InstanceID]*run.Instance // kept until the state machine learns that they ended
 	answers   map[chan error]error                 // replies to commands, by caller; sent after the next status is published
@@ -70,10 +74,11 @@ func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
 	}
 }
 
-func (l *loop) run(ctx context.Context) machine.ExitNode {
+func (l *loop) run(outer context.Context) machine.ExitNode {
 	defer close(l.done)
-	defer context.AfterFunc(ctx, func() { l.Shutdown(0) })()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(outer, func() { l.Shutdown(0) })()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(outer))
+	l.crashed = func() bool { return context.Cause(outer) == ErrCrash }
 
 	l.workers.Go(func() { l.watchStore(ctx) })
 	l.workers.Go(func() { l.runStateWriter(ctx) })
@@ -97,7 +102,7 @@ func (l *loop) run(ctx context.Context) machine.ExitNode {
 		<-i.Done()
 	}
 	l.KillAt(0)
-	flushHistory()
+	flushHistory(!l.crashed())
 	cancel()
 	l.workers.Wait()
 	Sleep(outboxEmpty, flushMax)
@@ -142,6 +147,10 @@ func (l *loop) stepUntilExit(ctx context.Context) {
 // step gives the inputs and the time to the state machine, and performs the resulting actions.
 func (l *loop) step(ctx context.Context) {
 	inputs := l.inbox.take()
+	if l.crashed() {
+		l.exit = &machine.ExitNode{Code: 1, Reason: ErrCrash.Error()}
+		return
+	}
 	for _, in := range inputs {
 		switch in := in.(type) {
 		case reload:

@@ -47,6 +47,7 @@ var folders = []folder{
 	{"manager/internal/apps", "makes the runners of apps, and reloads them", []string{"policy/...", "bus/...", "manager/run/...", "manager/agent", "manager/internal/handover", "manager/internal/datadir", "manager/internal/roster", "manager/internal/keys", "manager/internal/floatingip", "manager/internal/guard"}},
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
+	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve"}},
 	{"packaging", "makes the packages", nil},
 }

@@ -32,7 +32,7 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 				loaded++
 			case "go":
 				if !inExample(t, text) {
-					t.Errorf("%s: no example_test.go has this code:\n%s", name, text)
+					t.Errorf("%s: no example has this code:\n%s", name, text)
 				}
 			default:
 				t.Errorf("%s: nothing tests a block of %s", name, language)
@@ -49,8 +49,9 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 
 func inExample(t *testing.T, code string) (found bool) {
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	if err := walk("example_test.go", func(_ string, src []byte) error {
-		found = found || strings.Contains(words(string(src)), words(code))
+	if err := walk(".go", func(name string, src []byte) error {
+		isExample := strings.HasSuffix(name, "example_test.go") || strings.Contains(name, "examples/")
+		found = found || isExample && strings.Contains(words(string(src)), words(code))
 		return nil
 	}); err != nil {
 		t.Fatal(err)

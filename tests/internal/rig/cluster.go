@@ -3,7 +3,6 @@ package rig
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/managertest"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -28,7 +28,7 @@ type Cluster struct {
 	Nodes     map[string]*Node
 	Apps      func(node string) map[string]func() manager.Application // the Go apps of a node; may be nil
 
-	log *testLog
+	log *slog.Logger
 }
 
 // Node is a running node of a [Cluster].
@@ -43,7 +43,7 @@ func NewCluster(t *testing.T, yaml string) *Cluster {
 	t.Helper()
 	c := &Cluster{
 		T: t, Dir: t.TempDir(), Cookie: Cookie(t, testcookie.Of("cluster")), Nodes: map[string]*Node{},
-		Addresses: NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw"), log: &testLog{w: t.Output()},
+		Addresses: NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw"), log: managertest.Logger(t),
 	}
 	Check(t, os.WriteFile(filepath.Join(c.Dir, "cluster.yaml"), []byte(complete(yaml, c.Addresses)), 0o600))
 	t.Cleanup(func() {
@@ -53,7 +53,6 @@ func NewCluster(t *testing.T, yaml string) *Cluster {
 		for name := range c.Nodes {
 			c.Halt(name)
 		}
-		c.log.end()
 	})
 	return c
 }
@@ -102,7 +101,7 @@ func (c *Cluster) Begin(name string, change ...func(*manager.Options)) *Node {
 	c.T.Helper()
 	o := manager.Options{
 		Name: name + "@lxw", Config: c.Config(), Cookie: c.Cookie, DataDir: filepath.Join(c.Dir, name), Shared: true,
-		Logger: slog.New(slog.NewTextHandler(c.log, nil)),
+		Logger: c.log,
 	}
 	if c.Apps != nil {
 		o.Apps = c.Apps(name)
@@ -188,23 +187,4 @@ func (c *Cluster) StartOn(app policy.App, names ...string) {
 		})
 	}
 	wg.Wait()
-}
-
-// testLog writes to the log of the test until the test ends. NATS may log a line after its node has
-// ended, and package testing panics on that.
-type testLog struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (l *testLog) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(line)
-}
-
-func (l *testLog) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.w = io.Discard
 }

@@ -234,13 +234,6 @@ func (n *Node) Status(ctx context.Context) (status.Document, error) {
 	return n.reporter.status(ctx), nil
 }
 
-func (n *Node) sharedStatus() (status.Document, error) {
-	if !n.running.Load() {
-		return status.Document{}, ErrNotRunning
-	}
-	return n.reporter.sharedStatus(0), nil
-}
-
 // Processes returns this node's proc.System, which runs Erlang-like processes. The result is nil until
 // Connected is closed. Calls to the proc.System fail after Run has returned.
 //
@@ -362,14 +355,6 @@ func (n *Node) Reload(ctx context.Context, c *Config) ([]Change, error) {
 	}
 	changes, err := n.reloader.Reload(ctx, c, nil)
 	return changes, orNotRunning(err)
-}
-
-func (n *Node) serveReload(ctx context.Context, plan string) (service.ReloadReply, error) {
-	if !n.running.Load() {
-		return service.ReloadReply{}, ErrNotRunning
-	}
-	reply, err := n.reloader.Serve(ctx, plan)
-	return reply, orNotRunning(err)
 }
 
 func orNotRunning(err error) error {

@@ -57,7 +57,7 @@ func (h requestHandler) handle(ctx context.Context, call service.Call) (any, err
 		event.Detail = fmt.Sprintf("could not %s: %v. To check, run: regent cookie logins", event.Detail, err)
 		h.node.Note(event)
 	}
-	if errors.Is(err, ErrNotRunning) {
+	if errors.Is(orNotRunning(err), ErrNotRunning) {
 		err = service.Errorf(service.CodeUnavailable, "%v", ErrNotRunning)
 	}
 	return reply, err
@@ -81,6 +81,9 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 }
 
 func (h requestHandler) do(ctx context.Context, r service.Request, who access.Caller) (reply any, _ error) {
+	if !h.node.running.Load() {
+		return nil, ErrNotRunning
+	}
 	switch r.Verb {
 	case service.VerbStatus:
 		switch {
@@ -91,7 +94,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		case r.Examine == service.ExamineClock:
 			return h.examiner.ReadClock(), nil
 		}
-		return h.node.sharedStatus()
+		return h.node.reporter.sharedStatus(0), nil
 	case service.VerbLogs:
 		return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
@@ -110,11 +113,8 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbConfig:
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:
-		return h.node.serveReload(ctx, r.Plan)
+		return h.node.reloader.Serve(ctx, r.Plan)
 	case service.VerbRestart:
-		if !h.node.running.Load() {
-			return nil, ErrNotRunning
-		}
 		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}
@@ -135,9 +135,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 
 // changeConnections changes the set of nodes that this node exchanges messages with.
 func (h requestHandler) changeConnections(ctx context.Context, r service.Request) error {
-	switch processes := h.node.Processes(); {
-	case processes == nil:
-		return ErrNotRunning
+	switch processes := h.node.procs; {
 	case r.Verb == service.VerbAllow:
 		return processes.Allow(r.Node)
 	case r.Verb == service.VerbDisconnect && !processes.Disconnect(r.Node):

@@ -43,9 +43,6 @@
 // A hidden node is connected only to the nodes that it talks to, and both ends see each other as hidden.
 // It joins no group and no barrier, and runs no distributed app. Commands such as "regent rpc" are hidden nodes.
 //
-// After Disconnect, a node counts as down until the next message or its restart. After Allow, a node makes
-// new connections only with the allowed nodes, until it restarts.
-//
 // With the key "cookies" of the configuration, a node can talk to a node of another cluster. The other side
 // needs no setting. Only its owner may read that cookie's file. Apps never move between clusters.
 //

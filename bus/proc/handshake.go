@@ -2,7 +2,6 @@ package proc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -228,7 +227,7 @@ func (s *System) refuse(hello *frame, why error) {
 }
 
 func (s *System) onRefuse(f *frame) {
-	why := errors.New(truncateText(f.text))
+	why := fmt.Errorf("%.80s", f.text)
 	for _, known := range []error{ErrNotAllowed, ErrNewer} {
 		if f.text == known.Error() {
 			why = known

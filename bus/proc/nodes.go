@@ -233,7 +233,7 @@ func (s *System) tick(now time.Time) {
 }
 
 // Disconnect ends the connection with n. It returns false if n was not up (OTP: disconnect_node/1).
-// The next message makes a new connection.
+// n then counts as down until it restarts, or until the next message makes a new connection.
 func (s *System) Disconnect(n node.Name) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,7 +18,7 @@ const runIDMax = 64 // bytes; the same limit as in heartbeats
 
 func checkRunID(id RunID) error {
 	if s := string(id); s == "" || len(s) > runIDMax || node.Token(s) != s {
-		return fmt.Errorf("invalid run ID %q: expected 1 to %d letters, digits, _ and -", truncateText(s), runIDMax)
+		return fmt.Errorf("invalid run ID %.80q: expected 1 to %d letters, digits, _ and -", s, runIDMax)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func ParsePID(s string) (PID, error) {
 			return p, nil
 		}
 	}
-	return PID{}, fmt.Errorf("%w %q: expected <NODE/RUNID/SERIAL>", ErrPID, truncateText(s))
+	return PID{}, fmt.Errorf("%w %.80q: expected <NODE/RUNID/SERIAL>", ErrPID, s)
 }
 
 // MarshalText encodes a PID, for example in JSON.
@@ -69,14 +69,6 @@ func (p PID) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 func (p *PID) UnmarshalText(b []byte) (err error) {
 	*p, err = ParsePID(string(b))
 	return err
-}
-
-// truncateText shortens text from other machines for an error message.
-func truncateText(s string) string {
-	if len(s) > 80 {
-		return s[:80] + "…"
-	}
-	return s
 }
 
 // Dest is the destination of a message: a PID, a Name or a Global.
@@ -118,9 +110,9 @@ func CheckName(s string) error {
 	case s == "":
 		return fmt.Errorf("%w: empty", ErrName)
 	case len(s) > nameMax:
-		return fmt.Errorf("%w %q: longer than %d bytes", ErrName, truncateText(s), nameMax)
+		return fmt.Errorf("%w %.80q: longer than %d bytes", ErrName, s, nameMax)
 	case node.Token(withoutDots) != withoutDots || s[0] == '-' || s[0] == '.':
-		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, truncateText(s))
+		return fmt.Errorf("%w %.80q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, s)
 	}
 	return nil
 }

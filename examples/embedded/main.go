@@ -1,3 +1,4 @@
+// Command embedded is a Go program that is a node itself. README.md says how to run it.
 package main
 
 import (
@@ -5,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -23,16 +23,7 @@ func main() {
 
 // run runs a node until ctx ends, and returns the exit code.
 func run(ctx context.Context, args []string, out, errOut io.Writer) int {
-	opts, err := options(args, errOut)
-	if err != nil {
-		fmt.Fprintln(errOut, "embedded:", err)
-		return manager.ExitConfig
-	}
-	opts.Apps = map[string]func() manager.Application{
-		"counter": func() manager.Application { return &counter{out: out} },
-	}
-	opts.Start = []manager.StartRequest{{App: "counter"}}
-	n, err := manager.New(opts)
+	n, err := newNode(args, out, errOut)
 	if err != nil {
 		fmt.Fprintln(errOut, "embedded:", err)
 		return manager.ExitConfig
@@ -44,12 +35,13 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 	return exit.Code
 }
 
-// options reads the command line and the configuration and cookie files.
-func options(args []string, errOut io.Writer) (manager.Options, error) {
+// newNode makes a node from the command line and the configuration and cookie files.
+func newNode(args []string, out, errOut io.Writer) (*manager.Node, error) {
 	fs := flag.NewFlagSet("embedded", flag.ContinueOnError)
 	fs.SetOutput(errOut)
 	var files []string
-	o := manager.Options{Logger: slog.New(slog.NewTextHandler(errOut, nil))}
+	o := manager.Options{Start: []manager.StartRequest{{App: "counter"}}}
+	o.Apps = map[string]func() manager.Application{"counter": func() manager.Application { return &counter{out: out} }}
 	fs.StringVar(&o.Name, "name", "", "`name@host` of this node")
 	fs.StringVar(&o.DataDir, "data", "", "directory of its data (default below $XDG_STATE_HOME)")
 	cookieFile := fs.String("cookie-file", "embedded.cookie", "secret of the cluster; made if it is missing")
@@ -59,11 +51,13 @@ func options(args []string, errOut io.Writer) (manager.Options, error) {
 	})
 	err := fs.Parse(args)
 	if err != nil {
-		return o, err
+		return nil, err
 	}
 	if o.Config, err = manager.LoadConfig(files...); err != nil {
-		return o, err
+		return nil, err
 	}
-	o.Cookie, err = manager.LoadCookie(*cookieFile)
-	return o, err
+	if o.Cookie, err = manager.LoadCookie(*cookieFile); err != nil {
+		return nil, err
+	}
+	return manager.New(o)
 }

@@ -21,9 +21,6 @@
 // promise that an instance always runs. Without a majority of voters, nothing starts, and running apps
 // are killed before their node's lease ends.
 //
-// This package joins the others: the protocol (policy/machine), the loop that runs it (manager/agent),
-// bus, kv, embedded and manager/run.
-//
 // This package is meant for users.
 package manager
 
@@ -95,20 +92,20 @@ type (
 	// Phase is a start phase (OTP: the key start_phases).
 	Phase = policy.Phase
 
-	// PhaseStarter is an Application with start phases (OTP: start_phase/3):
-	// StartPhase(ctx context.Context, phase Phase, s Start) error.
+	// PhaseStarter is an Application with StartPhase(ctx context.Context, phase Phase, s Start) error (OTP: start_phase/3).
+	// The node calls the app's phases in order. An error fails the start.
 	PhaseStarter = run.PhaseStarter
-	// Includer is an Application that contains other applications (OTP: included_applications):
-	// Included(app App) PhaseStarter.
+	// Includer is an Application with Included(app App) PhaseStarter (OTP: included_applications). Its Start must start
+	// the included apps. The node calls their phases on the result of Included. If that is nil, the start fails.
 	Includer = run.Includer
-	// PrepStopper is an Application with a function that is called before it is stopped (OTP:
-	// prep_stop/1): PrepStop(ctx context.Context).
+	// PrepStopper is an Application with PrepStop(ctx context.Context) (OTP: prep_stop/1). The node also calls it if Run
+	// has returned by itself. ctx ends with the stop timeout or a kill, and PrepStop must then return at once.
 	PrepStopper = run.PrepStopper
-	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1):
-	// Stop(ctx context.Context) error.
+	// Stopper is an Application with Stop(ctx context.Context) error (OTP: stop/1). ctx is as for PrepStop. The node only
+	// reports an error.
 	Stopper = run.Stopper
-	// Predecessor is an Application that passes its state to its successor:
-	// HandOver(ctx context.Context) (state []byte, err error).
+	// Predecessor is an Application with HandOver(ctx context.Context) (state []byte, err error). Its successor gets the
+	// state as Start.Payload: see docs/embed.md. ctx is as for PrepStop. After an error, the node passes nothing on.
 	Predecessor = run.Predecessor
 
 	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.

@@ -16,41 +16,22 @@ type Application interface {
 	Run(ctx context.Context) error
 }
 
-// PhaseStarter is an Application with start phases (OTP: Module:start_phase/3). The phases of the
-// app's specification are called in order. An error fails the start. Without this interface phases
-// are ignored. A phase with Phase.Of belongs to an included app and is called on that app: see
-// Includer.
-type PhaseStarter interface {
-	StartPhase(ctx context.Context, phase policy.Phase, s Start) error
-}
-
-// Includer is an Application that contains other apps (OTP: included_applications). Its Start method
-// must start the included apps. The node calls the start phases of an included app on the value that
-// Included returns for that app. If that value is nil, the start fails.
-type Includer interface {
-	Included(app policy.App) PhaseStarter
-}
-
-// PrepStopper is an Application that prepares for its stop (OTP: Module:prep_stop/1). The node calls
-// PrepStop before it cancels the app's context, also if Run has returned by itself. ctx ends with the
-// stop timeout or a kill. PrepStop must then return at once: see KillGrace.
-type PrepStopper interface {
-	PrepStop(ctx context.Context)
-}
-
-// Stopper is an Application that cleans up after Run has returned (OTP: Module:stop/1). ctx ends with
-// the stop timeout or a kill. Stop must then return at once: see KillGrace. The node only reports an error
-// from Stop.
-type Stopper interface {
-	Stop(ctx context.Context) error
-}
-
-// Predecessor is an Application that passes its state to its successor, which gets it as Start.Payload. The node
-// calls HandOver after Run has returned and before Stop. ctx is as for Stop. The node reports an error, and
-// then passes nothing on. The state may have at most policy.HandoverMax bytes.
-type Predecessor interface {
-	HandOver(ctx context.Context) (state []byte, err error)
-}
+// The optional methods of an Application. Package manager describes them.
+type (
+	PhaseStarter interface {
+		StartPhase(ctx context.Context, phase policy.Phase, s Start) error
+	}
+	Includer interface {
+		Included(app policy.App) PhaseStarter
+	}
+	PrepStopper interface{ PrepStop(ctx context.Context) }
+	Stopper     interface {
+		Stop(ctx context.Context) error
+	}
+	Predecessor interface {
+		HandOver(ctx context.Context) (state []byte, err error)
+	}
+)
 
 // Func makes an Application of one function. The app is started when the function is called, and
 // ended when it returns. The context and the result are those of Run.

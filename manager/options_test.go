@@ -3,6 +3,8 @@ package manager
 import (
 	"errors"
 	"fmt"
+	"log"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -235,5 +237,20 @@ func TestDefaultDataDir(t *testing.T) {
 		if got := nodeWith(t, threeNodes).opts.DataDir; got != want+self {
 			t.Errorf("with XDG_STATE_HOME=%s: %s", state, got)
 		}
+	}
+}
+
+func TestNodeWithoutALoggerUsesTheDefault(t *testing.T) {
+	var text strings.Builder
+	defer log.SetFlags(log.Flags()) // slog.SetDefault changes package log too
+	defer log.SetOutput(log.Writer())
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&text, nil)))
+	n, err := New(Options{Name: "extra@lxw", Config: configured(t, threeNodes)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n.logQueue.Flush(); !strings.Contains(text.String(), "extra@lxw is in the list of no app") {
+		t.Errorf("the default logger got %q", &text)
 	}
 }

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -18,10 +21,14 @@ type version struct {
 }
 
 func thisVersion() version {
+	info, _ := debug.ReadBuildInfo()
+	return versionOf(cmp.Or(info, &debug.BuildInfo{}))
+}
+
+func versionOf(info *debug.BuildInfo) version {
 	v := version{Schema: 1, Version: release, Commit: "unknown", NATS: "unknown"}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return v
+	if module := info.Main.Version; strings.HasPrefix(module, "v") { // "go install" records only this: a tag, or a date and a commit
+		v.Commit = regexp.MustCompile(`.*\d{14}-`).ReplaceAllString(module, "")
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {

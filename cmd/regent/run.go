@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/foreground"
 	"github.com/regent/regent/manager/run/osproc"
@@ -68,7 +68,7 @@ $REGENT_EPOCH is higher at each start. When the command ends, "regent run" ends 
 standby starts the command again. For a job that must not repeat, add --once or --or-skip.
 
 The exit code is that of the command, or:
-  75     another candidate has run the job, or runs it; the job may have failed
+  75     another candidate has run the job, or runs it; the job may have failed. Or --wait has ended
   125    regent has failed
   126    the command can't be executed
   127    the command was not found
@@ -90,6 +90,7 @@ The exit code is that of the command, or:
 	fs.IntVar(&f.job.Retry, "retry", 0, "with --once: if the command fails, up to `N` other candidates try it")
 	fs.BoolVar(&f.job.Skip, "or-skip", false, "for cron: don't stand by, and skip if another candidate runs the command or has just run it")
 	fs.DurationVar(&f.job.Window, "window", windowDefault, "don't repeat the job within `DUR` after its end (--once) or its start (--or-skip)")
+	fs.DurationVar(&f.job.Wait, "wait", 0, "give up after `DUR` as a standby, with exit code 75 (default: wait as long as it takes)")
 	fs.BoolVarP(&f.silent, "quiet", "q", false, "print only warnings and errors")
 	f.bindLogin(cmd)
 	return cmd
@@ -131,14 +132,21 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 		return wrong("--retry can't use --or-skip: no candidate would stand by for the next attempt")
 	case changed("window") && !f.job.Once && !f.job.Skip:
 		return wrong("--window needs --once or --or-skip")
-	case f.job.Retry < 0 || f.job.Window < 0:
-		return wrong("--retry and --window can't be negative")
+	case f.job.Retry < 0 || f.job.Window < 0 || f.job.Wait < 0:
+		return wrong("--wait, --retry and --window can't be negative")
+	case changed("wait") && f.job.Skip:
+		return wrong("use either --wait or --or-skip: with --or-skip, a candidate never stands by")
+	case changed("wait") && len(f.peers) > 0:
+		return wrong("--wait can't use --peers: the candidates that give up would take the cluster's majority away. Use a NATS or regent nodes")
 	case len(f.peers) > 0 && f.loginFlags != loginFlags{}:
 		return wrong("--peers makes its own cluster, so it can't be combined with the flags for a NATS server")
 	case len(f.peers) > 0 && f.job.Retry > len(f.peers)/2:
 		return wrong("with %d peers, --retry can be at most %d: each candidate that fails takes its voter away", len(f.peers), len(f.peers)/2)
 	case len(f.peers) > 0 && f.job.Skip:
 		return wrong("--or-skip can't use --peers: the candidates that skip would take the cluster's majority away. Use a NATS or regent nodes")
+	}
+	if changed("wait") {
+		f.job.Wait = max(f.job.Wait, time.Nanosecond) // for the candidate, 0 means no limit
 	}
 	_, err := campaign.NewConfig(args[0], cmp.Or(f.lease, policy.ExternalTTL))
 	return onLost, err
@@ -297,16 +305,11 @@ func findProgram(name string) (string, error) {
 	return "", &ExitError{Code: foreground.ExitCannotExecute, What: name, Err: fmt.Errorf("can't be executed: %w", err)}
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
 // shellWords returns a command as somebody would type it.
 func shellWords(args []string) string {
 	var words []string
 	for _, arg := range args {
-		if !plainWord.MatchString(arg) {
-			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
+		words = append(words, doctor.ShellWord(arg))
 	}
 	return strings.Join(words, " ")
 }

@@ -179,3 +179,33 @@ func TestDescribe(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitEndsOnlyAStandby(t *testing.T) {
+	const wait = 2 * time.Second
+	killed := starts(Ended{Outcome: Killed}, Wrote{}, looked(Stored{Rev: 9, Record: owned(0).Record}))
+	for name, tt := range map[string]struct {
+		inputs []Input
+		want   string
+	}{
+		"another candidate runs": {[]Input{looked(owned(0))}, "job runs on b@x"},
+		"the owner is dead":      {[]Input{looked(owned(time.Minute))}, "job waits up to one lease, in case an old copy still runs"},
+		"NATS is silent":         {nil, "job can't start, because NATS does not answer"},
+		"NATS fails":             {[]Input{Looked{Error: "down"}}, "job can't start, because NATS does not answer"},
+		"it has lost its lease":  {killed, "job runs on b@x"},
+		"it runs":                {starts(), ""},
+	} {
+		m, _ := play(Job{Wait: wait}, tt.inputs...)
+		deadline := max(m.born, m.endedAt) + wait
+		if m.Step(Time{Boot: deadline - time.Millisecond, Wall: today}); m.ending != nil {
+			t.Errorf("%s: it ends too early: %v", name, m.ending)
+		}
+		m.Step(Time{Boot: deadline, Wall: today})
+		want := End{Reason: Elsewhere, Text: "gave up after 2s as a standby: " + tt.want}
+		if m.ended != (tt.want != "") || m.ended && *m.ending != want {
+			t.Errorf("%s: it ends with %v", name, m.ending)
+		}
+	}
+	if m, said := play(Job{Wait: 1}, starts()...); !m.runs() {
+		t.Errorf("the shortest wait does not get a free singleton: %s", said)
+	}
+}

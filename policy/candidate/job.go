@@ -13,6 +13,7 @@ type Job struct {
 	Skip   bool          // end if another candidate runs the command, or has started it
 	Window time.Duration // how long before this candidate's start an earlier run still counts
 	Waited time.Duration // how long the process needed to connect; the window counts from before that
+	Wait   time.Duration // end after this time as a standby; 0: never
 
 	ReadsInput      bool // the first run uses up the input, so this candidate must not run the job again
 	WindowIsDefault bool // if the earlier run had a longer window, that one applies
@@ -85,7 +86,25 @@ func (m *Machine) failuresSoFar() int {
 
 // giveUpWaiting keeps the candidates of many ticks from piling up during an outage.
 func (m *Machine) giveUpWaiting() {
+	if why := m.waitIsOver(); why != "" {
+		m.endWith(End{Reason: Elsewhere, Text: fmt.Sprintf("gave up after %v as a standby: %s %s", m.Job.Wait.Round(time.Millisecond), m.Name, why)})
+	}
 	if limit := m.view.longest + skipPatience; m.Job.Skip && m.reached(m.born+limit) {
 		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s has not started: NATS has not confirmed a claim for %v", m.Name, limit), Hint: "run: regent status"})
 	}
+}
+
+// waitIsOver applies Job.Wait. Even the shortest wait gets a singleton that is free.
+func (m *Machine) waitIsOver() (why string) {
+	switch r, v := &m.request, &m.view; {
+	case m.Job.Wait == 0 || !m.reached(max(m.born, m.endedAt)+m.Job.Wait):
+	case r.failingSince != 0 && m.reached(r.failingSince+outageNotice), r.open && m.reached(r.sent.Boot+outageNotice):
+		return "can't start, because NATS does not answer"
+	case v.bucket == "" || m.reached(v.freeAt()):
+	case v.current(m.now.Boot).Active():
+		return "runs on " + string(v.Record.Owner)
+	default:
+		return "waits up to one lease, in case an old copy still runs"
+	}
+	return ""
 }

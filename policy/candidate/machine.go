@@ -28,6 +28,7 @@ type Machine struct {
 	request   request
 	claim     *claim        // nil: a standby
 	startedAt time.Duration // of the last run
+	endedAt   time.Duration // the same
 	rivals    rivals
 
 	stopping bool

@@ -130,6 +130,7 @@ func (m *Machine) renewal() *Record {
 
 func (m *Machine) commandEnded(e Ended) {
 	m.reportEnd(e)
+	m.endedAt = m.now.Boot
 	switch {
 	case e.Outcome != Killed:
 		m.endWith(End{Reason: Finished})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // together starts candidates at the same time, and checks their exit codes in any order.
@@ -113,5 +114,23 @@ func TestOrSkip(t *testing.T) {
 	next.Signal(syscall.SIGCONT)
 	next.exits(125, "the lease has ended")
 	w.start(w.run+"--or-skip"+job).exits(75, "skipped")
+	w.started(2)
+}
+
+func TestWait(t *testing.T) {
+	w := newWorld(t)
+	owner := w.start(w.run + "-- ./app")
+	w.started(1)
+	begun := time.Now()
+	w.start(w.run+"--wait 500ms -- ./app").exits(75, "gave up after 500ms as a standby")
+	if took := time.Since(begun); took < 500*time.Millisecond {
+		t.Errorf("it gave up after %v", took)
+	}
+	w.start(w.run+"--wait 0 -- ./app").exits(75, "gave up after 0s")
+	w.start(w.run+"--wait -1s -- ./app").exits(125, "can't be negative")
+	w.start(w.run+"--wait 1s --or-skip -- ./app").exits(125, "either --wait or --or-skip")
+	w.start("regent run job --wait 1s --peers 127.0.0.1,127.0.0.2,127.0.0.3 -- ./app").exits(125, "--wait can't use --peers")
+	w.start(w.run + "--wait 1h -- ./app").says("stands by")
+	owner.Signal(syscall.SIGTERM)
 	w.started(2)
 }

@@ -73,8 +73,8 @@ func (r Report) Text(oneLine func(string) string) string {
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// shellWord quotes a path for a command that people copy into a shell.
-func shellWord(s string) string {
+// ShellWord quotes a word for a command that people copy into a shell.
+func ShellWord(s string) string {
 	if plainWord.MatchString(s) {
 		return s
 	}

@@ -119,7 +119,7 @@ func slew(name, host string, ppm *float64) Check {
 }
 
 func disk(name, host string, d checkup.Disk) Check {
-	dir := shellWord(d.Dir)
+	dir := ShellWord(d.Dir)
 	makeRoom := fmt.Sprintf("free some space on %s. To see what is used up, run there: df -h %s; df -i %[2]s", host, dir)
 	space := fmt.Sprintf("%d of %d MiB free", d.Free>>20, d.Total>>20)
 	switch room := d.Room(); {

@@ -64,7 +64,7 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 }
 
 func brokenProgram(name, host string, p checkup.Program) Check {
-	what, file := fmt.Sprintf("app %s, %s: %s", p.App, p.Key, p.Name), shellWord(p.Name)
+	what, file := fmt.Sprintf("app %s, %s: %s", p.App, p.Key, p.Name), ShellWord(p.Name)
 	orFix := fmt.Sprintf("or correct apps.%s.%s there and run: regent reload", p.App, p.Key)
 	switch p.Fault {
 	case checkup.Missing:

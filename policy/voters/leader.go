@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"math"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -14,6 +15,7 @@ import (
 // Leadership is what a node knows about the leader of the records.
 type Leadership struct {
 	Leader     node.Name
+	Arbiter    node.Name     // it may have a slow disk or link, so it leads only if no other voter can
 	Led        time.Duration // for how long; 0: unknown
 	Followers  []Follower
 	Status     *machine.Status
@@ -37,7 +39,7 @@ const (
 	LeaderStuck LeaderChange = "stuck"
 )
 
-// ChangeLeader replaces a leader that owns apps or does not answer. Without a successor, any voter may lead.
+// ChangeLeader replaces a leader that owns apps, is the arbiter, or does not answer. Without a successor, any voter may lead.
 func (r Roster) ChangeLeader(l Leadership, lease policy.Lease, now machine.Instant) (_ LeaderChange, successor node.Name) {
 	var fit []node.Name
 	for _, f := range l.Followers {
@@ -65,6 +67,9 @@ func (l Leadership) owned() map[node.Name]int {
 				owned[n.Name]++
 			}
 		}
+	}
+	if l.Arbiter != "" {
+		owned[l.Arbiter] = math.MaxInt
 	}
 	return owned
 }

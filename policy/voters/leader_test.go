@@ -35,6 +35,11 @@ func TestWhenTheLeaderStepsDown(t *testing.T) {
 		{"another leads", "a b", func(f *facts) { f.Leader = "b@b" }, KeepLeader, ""},
 		{"not to whom is away", "a", func(f *facts) { f.Followers[0].Offline = true }, LeaderOwns, "c@c"},
 		{"not to whom is behind", "a", func(f *facts) { f.Followers[0].Current = false }, LeaderOwns, "c@c"},
+		{"not to the arbiter", "a a b", func(f *facts) { f.Arbiter = "c@c" }, LeaderOwns, "b@b"},
+		{"not to the arbiter, even if it is the only follower", "a", func(f *facts) { f.Arbiter, f.Followers[0].Offline = "c@c", true }, KeepLeader, ""},
+		{"the arbiter leads", "b b c", func(f *facts) { f.Arbiter = "a@a" }, LeaderOwns, "c@c"},
+		{"the arbiter must lead", "", func(f *facts) { f.Arbiter, f.Followers[0].Offline, f.Followers[1].Current = "a@a", true, false }, KeepLeader, ""},
+		{"a stuck leader has only the arbiter", "", func(f *facts) { stuck(f); f.Arbiter, f.Followers[0].Offline = "c@c", true }, LeaderStuck, "c@c"},
 		{"alone", "a", func(f *facts) { f.Followers = nil }, KeepLeader, ""},
 		{"the voters change", "a", func(f *facts) { f.Want = nodes("b") }, KeepLeader, ""},
 		{"the leader's process owns a singleton", "", func(f *facts) {

@@ -124,6 +124,7 @@ func (w *Watch) checkLeader(ctx context.Context) bool {
 	}
 	b := w.Store.Opened()
 	l := voters.Leadership{Leader: node.Name(q.Leader), Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
+	l.Arbiter = w.Roster.Config.Arbiter
 	for _, p := range q.Peers {
 		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
 	}

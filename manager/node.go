@@ -468,7 +468,7 @@ func (n *Node) openService(ctx context.Context) error {
 	}
 	h := requestHandler{
 		node: n, logins: n.logins, logs: n.appLogs, reads: turns.New(),
-		examiner:    &apps.Examiner{Self: n.Name(), Version: n.opts.Version, Dir: n.dir.Path, Config: n.agent.Config, InGo: n.opts.Apps, Guard: n.guard, Clock: clock{}},
+		examiner:    &apps.Examiner{Self: n.Name(), Version: n.opts.Version, Dir: n.dir.Path, Config: n.agent.Config, InGo: n.opts.Apps, Guard: n.guard, Clock: clock{}, SlowSync: embedded.SlowSync},
 		isCookieKey: func(key string) bool { return n.cookies.Authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },

@@ -325,7 +325,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 			r.machines[a.Node] = a.Machine
 		}
 	}
-	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Machines(doc, answers), clocks, copies, store)
+	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
 }
 
 // nodesThatAreUp returns the nodes that should answer a request, sorted.

@@ -84,3 +84,16 @@ func TestRoomOfDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaseForVoter(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		sync, trip time.Duration
+		nodes      int
+		want       time.Duration
+	}{{SyncFast, ms, 3, 2 * time.Second}, {100 * ms, 100 * ms, 3, 9 * time.Second}, {0, 300 * ms, 3, 5 * time.Second}, {100 * ms, 0, 20, 15 * time.Second}} {
+		if got := LeaseForVoter(c.sync, c.trip, c.nodes); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -6,6 +6,7 @@ package checkup
 
 import (
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/regent/regent/policy"
@@ -28,6 +29,15 @@ type Machine struct {
 	ProgramsHang bool `json:"programs_hang,omitempty"` // the search for the programs did not end in time
 
 	Protection *Protection `json:"protection,omitempty"` // nil: the node has not tried to protect itself
+}
+
+// SyncFast is the longest fsync that the default lease is made for.
+const SyncFast = 20 * time.Millisecond
+
+// LeaseForVoter returns the lease that fits if every write must wait for one voter. That is so while another voter is
+// down. An election needs as many syncs as the renewals of ten nodes.
+func LeaseForVoter(sync, roundTrip time.Duration, nodes int) time.Duration {
+	return policy.LeaseFor(sync*time.Duration(max(nodes, 10))/2 + roundTrip)
 }
 
 // Protection says what keeps a node working on a busy machine.

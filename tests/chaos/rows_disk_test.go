@@ -27,6 +27,8 @@ func diskRows() []row {
 			plan: slowDisks(50 * time.Millisecond), do: func(r *run) { r.holds(50 * time.Millisecond) }},
 		{name: "slower-disks", what: "the same with 200 ms, and the lease that the log advises", unprobed: true,
 			plan: askedLease(slowDisks(200 * time.Millisecond)), do: func(r *run) { r.holds(200 * time.Millisecond) }},
+		{name: "arbiter", what: "the arbiter has 100 ms per fsync and 50 ms of delay each way; each other host loses power", unprobed: true,
+			plan: slowArbiter(), do: (*run).losesEachMainHost},
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 const hintDate = "start a time service on each machine, so that the times in logs are right. Run: timedatectl set-ntp true"
@@ -90,3 +91,26 @@ func clockDates(g checkup.Gap) Check {
 }
 
 func percent(fraction float64) string { return fmt.Sprintf("%.3g %%", 100*fraction) }
+
+// SlowVoters names the lease that each slow voter needs. While all voters are up, writes don't wait for the
+// slowest one. So a test write does not show the problem.
+func SlowVoters(ctx context.Context, call Call, d *status.Document, machines map[node.Name]*checkup.Machine) (checks []Check) {
+	lease := time.Duration(d.FindNode(d.Node).LeaseMS) * time.Millisecond
+	for i, samples := range readClocks(ctx, call, d.Quorum.Up) {
+		m, trip := machines[d.Quorum.Up[i]], time.Hour
+		if m == nil || len(samples) == 0 || lease == 0 {
+			continue
+		}
+		for _, s := range samples {
+			trip = min(trip, s.Received-s.Sent)
+		}
+		fits := checkup.LeaseForVoter(time.Duration(m.Disk.SyncMS)*time.Millisecond, trip, len(d.Nodes))
+		text := fmt.Sprintf("voter %s needs a lease of %v: an fsync there takes %d ms, and a round trip %d ms. The lease is %v", m.Node, fits, m.Disk.SyncMS, trip.Milliseconds(), lease)
+		if fits > lease {
+			checks = append(checks, warning("lease", fmt.Sprintf("set lease: %v on all nodes, plus the longest cleanup.timeout. Then restart one node at a time", fits), "%s", text))
+		} else if fits > policy.EmbeddedTTL {
+			checks = append(checks, ok("lease", "%s", text))
+		}
+	}
+	return checks
+}

@@ -25,8 +25,10 @@ type Examiner struct {
 	InGo         map[string]func() run.Application
 	Guard        *guard.Guard
 	Clock        agent.Clock
+	SlowSync     func(dir string, limit time.Duration) time.Duration
 
 	disk     sharedCall[checkup.Disk]
+	fsync    sharedCall[time.Duration]
 	programs sharedCall[[]checkup.Program]
 }
 
@@ -41,6 +43,12 @@ func (e *Examiner) Examine() checkup.Machine {
 		Disk: checkup.Disk{Dir: e.Dir, Write: checkup.WriteHangs},
 	}
 	var both sync.WaitGroup
+	fsync := examineMax / 5 // if the five syncs of SlowSync don't end in time
+	both.Go(func() {
+		if took, ok := e.fsync.do(func() time.Duration { return e.SlowSync(e.Dir, checkup.SyncFast) }); ok {
+			fsync = took
+		}
+	})
 	both.Go(func() {
 		if disk, ok := e.disk.do(func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }); ok {
 			m.Disk = disk
@@ -48,6 +56,7 @@ func (e *Examiner) Examine() checkup.Machine {
 	})
 	broken, ok := e.programs.do(e.brokenPrograms)
 	both.Wait()
+	m.Disk.SyncMS = fsync.Milliseconds()
 	m.Programs, m.ProgramsHang, m.Clock = append([]checkup.Program{}, broken...), !ok, e.ReadClock()
 	return m
 }

@@ -1,0 +1,94 @@
+//go:build linux
+
+package chaos
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// arbiterLease is the lease of the recipe for two machines.
+const arbiterLease = "10s"
+
+// slowArbiter plans two main hosts, and a third one with a slow disk and a slow link.
+func slowArbiter() plan {
+	return plan{
+		wired: true,
+		lease: map[int]string{1: arbiterLease, 2: arbiterLease, 3: arbiterLease},
+		yaml:  simply("servers: [node1@h1, node2@h2]\narbiter: node3@h3\ndistributed: [{app: one, timeout: 0s, nodes: [node1@h1, node2@h2]}]\n"),
+		before: func(c *cluster, m *member) {
+			if m.host.i != 3 {
+				return
+			}
+			c.net.wires[3].delay.Store(int64(50 * time.Millisecond))
+			if err := m.host.slowDisk(100 * time.Millisecond); err != nil {
+				c.t.Skipf("SKIPPED: %v", err)
+			}
+		},
+	}
+}
+
+// losesEachMainHost takes away the host without the app, and then the one with it. Meanwhile each write waits for the arbiter.
+func (r *run) losesEachMainHost() {
+	const watch = 20 * time.Second // two leases
+	leads := func(i int) {
+		rig.Await(r.t, nodeName(i)+" leads the store", func() bool {
+			d, err := r.status()
+			return err == nil && d.Quorum.Leader == nodeName(i)
+		})
+	}
+	back := func(i int) {
+		r.must(r.nodes[i].wait(rig.Patience))
+		r.must(r.net.heal())
+		r.net.wires[3].delay.Store(int64(50 * time.Millisecond))
+		r.boot(i)
+		r.healed = r.nodes[i].born
+		r.rest(1)
+	}
+	r.lease.TTL, _ = time.ParseDuration(arbiterLease)
+	r.healed = r.begun
+	r.rest(1)
+	r.namesLease()
+	r.strike(func(*member) { r.led(3, true) })
+	leads(2)
+	r.stays(quiet)
+
+	r.strikeAt(2, r.powerOff)
+	r.stays(watch)
+	leads(1)
+	begun := time.Now()
+	_, err := r.obs.store.Probe(r.t.Context())
+	if took := time.Since(begun); err == nil && took < 100*time.Millisecond {
+		r.t.Fatalf("the arbiter is not slow: a write took %v", took)
+	} else {
+		r.note("a write took %v", took.Round(time.Millisecond))
+	}
+	back(2)
+
+	r.strike(r.powerOff)
+	r.moves()
+	r.strike(func(*member) {})
+	r.stays(watch)
+	leads(2)
+	back(1)
+}
+
+// namesLease checks that "regent doctor" finds the slow arbiter while no write waits for it.
+func (r *run) namesLease() {
+	m := r.nodes[1]
+	needs := regexp.MustCompile(`lease: voter node3@h3 needs a lease of (9|1\d)s: .*`)
+	rig.AwaitSeeing(r.t, "doctor names the lease", func() (string, bool) {
+		var out strings.Builder
+		cmd := exec.Command(m.program, "doctor", "--cookie-file", filepath.Join(r.dir, "cookie"))
+		cmd.Env, cmd.Stdout, cmd.Stderr = m.env, &out, &out
+		r.must(m.host.start(cmd))
+		_ = cmd.Wait() // other checks may fail
+		r.t.Log(needs.FindString(out.String()))
+		return out.String(), needs.MatchString(out.String())
+	})
+}

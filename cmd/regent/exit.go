@@ -157,9 +157,9 @@ func report(w io.Writer, err error) int {
 }
 
 func printError(w io.Writer, text, hint string) {
-	fmt.Fprintln(w, "regent:", oneLine(text))
+	fmt.Fprintln(w, "regent:", oneLine(tokenForm.ReplaceAllString(text, "[token]")))
 	if hint != "" {
-		fmt.Fprintln(w, "hint:", oneLine(hint))
+		fmt.Fprintln(w, "hint:", oneLine(tokenForm.ReplaceAllString(hint, "[token]")))
 	}
 }
 

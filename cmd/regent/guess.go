@@ -44,7 +44,7 @@ var otherWords = []struct{ words, purpose, command string }{
 	{"apply", "give the cluster new lists of nodes", "config apply FILE"},
 	{"quorum raft", "see the voters", "voters"},
 	{"lock flock exec singleton elect", "run a command on exactly one machine", "run NAME -- COMMAND"},
-	{"agent server serve daemon join", "run a node", "node --sname NAME --config FILE"},
+	{"agent server serve daemon", "run a node", "node --sname NAME --config FILE"},
 }
 
 // unknownCommand returns the error for a word that is no subcommand of cmd.

@@ -3,6 +3,7 @@
 package install
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,11 +15,60 @@ type page struct {
 	machines map[string]*machine
 }
 
+// overSSH matches a line that gives its output to a command on another machine.
+var overSSH = regexp.MustCompile(`^(.*) \| ssh (\w+) (.*)$`)
+
+// run runs a block on a machine. The machines have no sshd, so the test carries the output over.
+func (p *page) run(t *testing.T, m *machine, script string) (out string) {
+	t.Helper()
+	if !strings.Contains(script, "| ssh ") {
+		return m.run(t, script)
+	}
+	for line := range strings.SplitSeq(strings.TrimSpace(script), "\n") {
+		if ssh := overSSH.FindStringSubmatch(line); ssh != nil {
+			out += p.machines[ssh[2]].run(t, ssh[3], m.run(t, ssh[1])+"\n") + "\n"
+		} else {
+			out += m.run(t, line) + "\n"
+		}
+	}
+	return out
+}
+
+// countCommands counts the lines that the reader types, on all machines.
+func countCommands(text string) (n int) {
+	for _, b := range block.FindAllStringSubmatch(text, -1) {
+		if b[2] == "" {
+			n += len(strings.Fields(b[1])) * len(regexp.MustCompile(`\n|;|&&`).FindAllString(b[3], -1))
+		}
+	}
+	return n
+}
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Fatalf("%q is missing in:\n%s", part, text)
+		}
+	}
+}
+
+// refuses runs a command that must fail with a text, and must install nothing.
+func (m *machine) refuses(t *testing.T, script, input, text string) {
+	t.Helper()
+	const files = "sudo sh -c 'cat /etc/regent/* | cksum; systemctl is-enabled regent; true' 2>&1"
+	before := m.run(t, files)
+	out, err := m.try(script, input)
+	if contains(t, out, text); err == nil || m.run(t, files) != before {
+		t.Fatalf("%s$ %s\n%s\nhas succeeded, or has changed a file (%v)", m.name, script, out, err)
+	}
+}
+
 var block = regexp.MustCompile("(?m)^(?:<!-- on (.*) -->\n)?```(yaml)?\n((?s:.*?))^```$")
 
 // follow runs the blocks of the next section with blocks. A comment before each block names its machines.
-// After each machine, follow calls the functions.
-func (p *page) follow(t *testing.T, heading string, after ...func(*machine)) {
+// After each machine, follow calls the functions. It returns the output.
+func (p *page) follow(t *testing.T, heading string, after ...func(*machine)) (out string) {
 	t.Helper()
 	t.Log(heading)
 	for !block.MatchString(p.sections[0]) {
@@ -27,22 +77,23 @@ func (p *page) follow(t *testing.T, heading string, after ...func(*machine)) {
 	section := p.sections[0]
 	p.sections = p.sections[1:]
 	equal(t, "the next section", strings.Split(section, "\n")[0], heading)
-	var out string
 	for _, b := range block.FindAllStringSubmatch(section, -1) {
-		script, input := b[3], out[strings.LastIndex(out, "\n")+1:]+"\n" // the reader pastes the last line of output
+		script := b[3]
 		if b[2] == "yaml" {
-			script, input = "sudo tee /etc/regent/cluster.yaml", b[3]
+			script = "cat >cluster.yaml <<'EOF'\n" + b[3] + "EOF"
 		}
 		if b[1] == "" {
 			t.Fatalf("no comment names the machines for:\n%s", b[3])
 		}
 		for name := range strings.FieldsSeq(b[1]) {
-			out = p.machines[name].run(t, script, input)
+			out += p.run(t, p.machines[name], script)
 			for _, f := range after {
 				f(p.machines[name])
 			}
 		}
 	}
+	t.Log(out)
+	return out
 }
 
 func property(name string) string { return "sudo systemctl show regent --value -p " + name }
@@ -53,28 +104,47 @@ const appProcess = "busybox pidof sleep"
 // TestInstall follows docs/install.md from its first line to its last, and checks what the page promises.
 func TestInstall(t *testing.T) {
 	t.Parallel()
-	a, b, c, stranger := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "stranger")
-	connect(t, stranger, a, b, c)
-	p := page{strings.Split(read(t, "docs/install.md"), "\n## "), map[string]*machine{"a": a, "b": b, "c": c}}
-
-	p.follow(t, "1. Install the program", func(m *machine) {
-		m.fails(t, "sudo systemctl is-active regent", "inactive")
-		equal(t, "systemd-analyze verify", m.run(t, "sudo systemd-analyze verify regent.service"), "")
-	})
-	p.follow(t, "2. Share the cookie")
-	p.follow(t, "3. Write the configuration")
-	p.follow(t, "4. Set up the firewall")
-	p.follow(t, "5. Start the nodes", func(m *machine) {
-		if m == a { // a node without a quorum has started, and feeds the watchdog
-			a.awaits(t, property("StatusText"), "no quorum: 1 of 3 voters is up")
-			before := a.run(t, property("WatchdogTimestampMonotonic"))
-			a.awaits(t, "test $("+property("WatchdogTimestampMonotonic")+") -gt "+before, "")
-		}
-	})
-	for _, m := range p.machines {
-		m.awaits(t, property("StatusText"), "runs no app")
+	a, b, c, d, stranger := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "d"), boot(t, "stranger")
+	connect(t, stranger, a, b, c, d)
+	guide := read(t, "docs/install.md")
+	p := page{strings.Split(guide, "\n## "), map[string]*machine{"a": a, "b": b, "c": c, "d": d}}
+	steps, _, _ := strings.Cut(guide, "\n## What if")
+	if n := countCommands(steps); n != 7 || strings.Count(steps, "```yaml") != 1 { // a paste needs one more
+		t.Errorf("the guide promises one file and seven commands, but has %d commands", n)
 	}
+
+	p.follow(t, "1. Install the program", func(m *machine) { m.fails(t, "sudo systemctl is-active regent", "inactive") })
+	equal(t, "systemd-analyze verify", a.run(t, "sudo systemd-analyze verify regent.service"), "")
+	p.follow(t, "3. Write the configuration")
+	a.refuses(t, "regent init cluster.yaml", "", "with sudo")
+	a.refuses(t, "sed s/10.0.0.1/10.0.0.7/ cluster.yaml | sudo regent init /dev/stdin", "", "10.0.0.7, which this machine does not have")
+	contains(t, p.follow(t, "4. Start the first machine"), "1 of 3 voters is up", "sudo regent invite | ssh b sudo regent join")
+	a.awaits(t, property("StatusText"), "no quorum: 1 of 3 voters is up") // such a node has started, and feeds the watchdog
+	fed := a.run(t, property("WatchdogTimestampMonotonic"))
+
+	token := a.run(t, "sudo regent invite") + "\n"
+	b.refuses(t, "sudo regent init /dev/stdin", a.run(t, "cat cluster.yaml"), "regent@a runs, so the cluster exists already")
+	const closePort = "sudo nft 'add table inet shut; add chain inet shut input { type filter hook input priority filter; }; add rule inet shut input tcp dport %d reject'"
+	a.run(t, fmt.Sprintf(closePort, 6222))
+	b.refuses(t, "sudo regent join", token, "regent@a: 10.0.0.1:6222 does not answer")
+	a.run(t, "sudo nft delete table inet shut")
+	a.awaits(t, "test $("+property("WatchdogTimestampMonotonic")+") -gt "+fed, "")
+	contains(t, p.follow(t, "5. Invite the others"), "2 of 3 voters are up", "ssh c sudo regent join", "quorum ok", "sudo regent start myapp")
+	c.run(t, fmt.Sprintf(closePort, 4222))
+	a.refuses(t, "sudo regent init cluster.yaml", "", "regent@c runs, but 10.0.0.3:4222 does not answer")
+	c.run(t, "sudo nft delete table inet shut")
 	p.follow(t, "6. Start the app")
+
+	t.Log("a repetition changes nothing")
+	processes := property("MainPID") + "; sudo cat /etc/regent/cookie"
+	was := a.run(t, processes) + b.run(t, processes)
+	contains(t, a.run(t, "sudo regent init cluster.yaml")+b.run(t, "sudo regent join", token), "quorum ok", "sudo regent doctor")
+	equal(t, "the nodes and their cookies", a.run(t, processes)+b.run(t, processes), was)
+	for _, m := range []*machine{a, b} {
+		m.fails(t, "sudo journalctl | grep -F -e regent-invite -f /dev/fd/3 3<<EOF\n$(sudo cat /etc/regent/cookie)\nEOF", "")
+	}
+
+	p.follow(t, "What if I have no firewall?")
 	a.awaits(t, property("StatusText"), "regent@a runs myapp")
 	a.fails(t, "regent status", "Run the command with sudo")
 	for _, port := range []string{"4222", "6222"} {
@@ -84,7 +154,22 @@ func TestInstall(t *testing.T) {
 	}
 	stranger.fails(t, "bash -c ': </dev/tcp/10.0.0.1/4223'", "refused") // other ports answer
 
-	t.Run("examples", func(t *testing.T) { testExamples(t, p.machines) })
+	t.Run("examples", func(t *testing.T) { testExamples(t, map[string]*machine{"a": a, "b": b, "c": c}) })
+
+	p.follow(t, "How do I install the archive?")
+	d.refuses(t, "sudo regent join", token, "the host name d is in no list")
+	for _, m := range []*machine{a, b, c} {
+		m.run(t, "sudo sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/; /app:/s/regent@c/&, regent@d/' /etc/regent/cluster.yaml")
+	}
+	if out, err := d.try("sudo regent join", a.run(t, "sudo regent invite")); err == nil || !strings.Contains(out, "config apply") {
+		t.Fatalf("join before config apply: %v\n%s", err, out)
+	}
+	contains(t, p.follow(t, "How do I add a fourth machine?"), "as seen by regent@d, quorum ok")
+	a.awaits(t, "sudo regent apps", "regent@c > regent@d")
+
+	c.run(t, "sudo systemctl stop regent; sudo rm -r /etc/regent /var/lib/regent")
+	contains(t, p.follow(t, "How do I replace a lost machine?"), "as seen by regent@c, quorum ok")
+	d.run(t, "sudo systemctl stop regent")
 
 	t.Log("an upgrade of the package leaves the node and the app alone")
 	state := property("MainPID") + ";" + appProcess + "; sudo cat /etc/regent/cluster.yaml"
@@ -129,6 +214,7 @@ func TestDefaultConfiguration(t *testing.T) {
 	m.run(t, "sudo dpkg -i regent_*.deb; sudo systemctl start regent")
 	m.awaits(t, "sudo regent status", "quorum ok")
 	m.awaits(t, property("StatusText"), "regent@alone runs no app")
+	m.refuses(t, "sudo regent init /dev/stdin", "servers: [regent@alone]", "already belongs to a cluster: /var/lib/regent")
 	m.run(t, block.FindStringSubmatch(read(t, "docs/monitoring.md")[strings.Index(read(t, "docs/monitoring.md"), "<!-- on a"):])[3])
 	m.awaits(t, "sudo journalctl -u regent-notify", "ready: events from now on")
 	m.run(t, "sudo systemctl stop regent")
@@ -140,4 +226,14 @@ func TestDefaultConfiguration(t *testing.T) {
 
 	m.run(t, "echo 'REGENT_FLAGS=--sname regent --http 127.0.0.1:4222' | sudo tee /etc/regent/node.env")
 	m.fails(t, "sudo systemctl restart regent", "failed")
+}
+
+// TestInitWithAnotherName: the service gets the node's name from the file.
+func TestInitWithAnotherName(t *testing.T) {
+	t.Parallel()
+	m := boot(t, "web")
+	m.run(t, "sudo dpkg -i regent_*.deb")
+	for range 2 {
+		contains(t, m.run(t, "sudo regent init /dev/stdin", "servers: [main@web.example.org]\nhosts: {web.example.org: 127.0.0.1}"), "as seen by main@web.example.org, quorum ok")
+	}
 }

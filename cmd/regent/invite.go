@@ -1,0 +1,91 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"regexp"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/regent/regent/policy/config"
+)
+
+func newInvite() *cobra.Command {
+	var s setup
+	return s.bindDir(&cobra.Command{
+		Use:   "invite",
+		Short: "Print the token with which another machine joins",
+		Long: `Prints one line with this machine's cookie and configuration file, for "regent join".
+The token is as secret as the cookie, and is valid until you replace the cookie.`,
+		Example: `  regent invite | ssh b sudo regent join`,
+		Args:    arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cookie, noCookie := os.ReadFile(s.cookie.File)
+			file, noFile := os.ReadFile(s.file)
+			if err := cmp.Or(noCookie, noFile); err != nil {
+				return failure("invite", "%w", err).withHint("run this on a machine of the cluster. For a new cluster, run first: regent init FILE")
+			} else if err := s.load(s.file, file); err != nil {
+				return err
+			} else if isTerminal(cmd.OutOrStdout()) {
+				warnf(cmd, "whoever has this token controls the cluster. On the other machine, run %sregent join, and paste it", s.sudo)
+			}
+			return printf(cmd, "%s\n", invitation{cookie, file}.token())
+		},
+	})
+}
+
+// invitation is all that a machine needs to join a cluster.
+type invitation struct{ cookie, file []byte }
+
+var tokenForm = regexp.MustCompile(`regent-invite\.([\w-]*)\.?([\w-]*)\.?[0-9a-f]{0,16}`) // also of a cut token; printError hides it
+
+// token ends with a checksum, which also shows that a paste is complete.
+func (i invitation) token() string {
+	text := "regent-invite." + base64.RawURLEncoding.EncodeToString(i.cookie) + "." + base64.RawURLEncoding.EncodeToString(i.file)
+	return fmt.Sprintf("%s.%.8x", text, sha256.Sum256([]byte(text)))
+}
+
+// parseToken ignores the text around a token, and the line breaks that a mail or a terminal has added.
+func parseToken(input []byte) (i invitation, _ error) {
+	const hint = "on a machine of the cluster, run: regent invite. Copy its whole output, or use a pipe: regent invite | ssh HOST regent join"
+	if !bytes.Contains(input, []byte("regent-invite.")) {
+		return i, usage("join", "there is no token on standard input, or its start is damaged or cut off").withHint(hint)
+	}
+	m := tokenForm.FindSubmatch(bytes.Join(bytes.Fields(input), nil))
+	i.cookie, _ = base64.RawURLEncoding.AppendDecode([]byte{}, m[1]) // the comparison finds all errors
+	if i.file, _ = base64.RawURLEncoding.AppendDecode(nil, m[2]); i.token() != string(m[0]) {
+		return i, usage("join", "the token is damaged or cut off").withHint(hint)
+	}
+	return i, nil
+}
+
+// readToken reads until a line completes the token, the input ends, or no further line comes for two seconds.
+func readToken(cmd *cobra.Command) (invitation, error) {
+	if f, ok := cmd.InOrStdin().(*os.File); ok {
+		if state, err := term.MakeRaw(int(f.Fd())); err == nil { // a terminal would show the token, and cut it at 4096 bytes
+			defer func() { _ = term.Restore(int(f.Fd()), state) }()
+			fmt.Fprint(cmd.ErrOrStderr(), "Paste the output of regent invite, and press Enter. It is not shown.\r\n")
+		}
+	}
+	ctx, chunk := cmd.Context(), make([]byte, 64<<10)
+	for input := []byte(nil); ; {
+		n, err := runInterruptibly(ctx, func() (int, error) { return cmd.InOrStdin().Read(chunk) })
+		input = append(input, chunk[:n]...)
+		ended := err != nil || len(input) > 2*config.SizeMax || bytes.ContainsAny(chunk[:n], "\x03\x04") // Ctrl-C, Ctrl-D
+		if ended || bytes.ContainsAny(chunk[:n], "\r\n") {
+			if i, err := parseToken(input); err == nil || ended {
+				return i, err
+			}
+			soon, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
+			defer cancel()
+			ctx = soon
+		}
+	}
+}

@@ -184,9 +184,9 @@ chaos-address: ## the same faults for floating_ip and for keepalived; prints a t
 examples: ## redis and a floating address on three hosts, with faults
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
-# Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox and python3.
-installation: package ## installs the packages on machines with systemd, and runs the examples for "regent run"
-	go test ./tests/install -count=1 -parallel 4 -timeout 10m -install $(TESTFLAGS)
+# Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3 and nginx. SLOW=1 adds rare faults, and needs podman and runc.
+installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
+	go test ./tests/install -count=1 -parallel 4 -timeout 20m $(if $(SLOW),,-short) -install $(TESTFLAGS)
 
 # Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine

@@ -391,7 +391,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	n.handovers = handover.New(func() (handover.Store, error) { return n.store.Bucket() }, min(n.plan.lease.Request/2, handoverWaitMax), n.log)
 	n.runners = apps.New(apps.Settings{
 		Owner: n, Dirs: n.appDirs, Guard: n.guard, Logins: n.appLogins, Logs: n.appLogs, Handovers: n.handovers, Abort: (&aborter{node: n, custom: n.opts.Abort}).abort, Log: n.log,
-		Deadline: func() time.Duration { return time.Duration(n.agent.Fence()) },
+		Self: n.Name(), Deadline: func() time.Duration { return time.Duration(n.agent.Fence()) },
 	}, n.opts.definitions())
 	n.onClose(n.runners.Close)
 	return nil

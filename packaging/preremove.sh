@@ -7,3 +7,4 @@ if [ -d /run/systemd/system ]; then
 else
 	rm -f /etc/systemd/system/multi-user.target.wants/regent.service /etc/systemd/system/multi-user.target.wants/regent-notify.service
 fi
+regent release --all

@@ -82,6 +82,9 @@ func describedBy(cfg *config.Config, own config.Settings, p nodePlan, key string
 		return key
 	}
 	command := "apps." + string(app) + ".command"
+	if unit := "apps." + string(app) + ".unit"; own[unit] != "" {
+		command = unit
+	}
 	spec, _ := cfg.Spec(app)
 	switch {
 	case own[command] == "", spec != nil && !slices.Contains(spec.Nodes(), p.node):
@@ -93,5 +96,5 @@ func describedBy(cfg *config.Config, own config.Settings, p nodePlan, key string
 }
 
 func hasCommands(cfg *config.Config) bool {
-	return slices.ContainsFunc(cfg.Apps, func(a config.App) bool { return len(a.Command) > 0 })
+	return slices.ContainsFunc(cfg.Apps, config.App.Defined)
 }

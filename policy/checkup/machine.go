@@ -58,9 +58,10 @@ type System struct {
 // Program is a program of an app that can't start.
 type Program struct {
 	App   policy.App `json:"app"`
-	Key   string     `json:"key"` // the key in the configuration: command, ready, health or cleanup
+	Key   string     `json:"key"` // the key in the configuration: command, unit, ready, health or cleanup
 	Name  string     `json:"name"`
 	Fault Fault      `json:"fault"`
+	Why   string     `json:"why,omitempty"` // for BadUnit: the cause and the way out
 }
 
 // Fault says why a program can't start.
@@ -74,6 +75,7 @@ const (
 	NoDirectory   Fault = "no_directory"
 	NoUser        Fault = "no_user"
 	Escapes       Fault = "escapes" // the program can start, but regent can't stop its work
+	BadUnit       Fault = "bad_unit"
 )
 
 // ProgramName returns the part of a command that may leave its machine. People sometimes write a whole

@@ -71,6 +71,7 @@ func (d *decoder) finishApps(c *Config) {
 		return // included apps may be undefined or form a cycle
 	}
 	d.checkUnitsAndAddresses(c)
+	d.checkUnits(c)
 	var withoutCommand []string
 	for _, s := range c.Specs {
 		if !apps[s.App].Defined() && len(withoutCommand) < maxReports {

@@ -97,10 +97,10 @@ func (c *Config) defaultLease(external bool) time.Duration {
 	return ttl
 }
 
-// Commands counts the apps that have a command.
+// Commands counts the apps that have a command or a unit.
 func (c *Config) Commands() (n int) {
 	for _, a := range c.Apps {
-		if len(a.Command) > 0 {
+		if a.HasProcesses() {
 			n++
 		}
 	}
@@ -111,7 +111,7 @@ func (c *Config) Commands() (n int) {
 func (d *decoder) warnAboutManyCommands(c *Config) {
 	const many = 50
 	if c.Lease < 10*time.Second && c.Commands() > many {
-		first := slices.IndexFunc(c.Apps, func(a App) bool { return len(a.Command) > 0 })
+		first := slices.IndexFunc(c.Apps, App.HasProcesses)
 		w := d.warnf(cmp.Or(c.at.lease, d.entryAt[entryID{"apps", string(c.Apps[first].Name)}]), "the lease may be too short to kill %d commands at once", c.Commands())
 		w.Hint = "set lease: 10s on all nodes, or lease: 20s with an external NATS"
 	}

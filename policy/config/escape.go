@@ -16,7 +16,7 @@ func (e Escape) Warning() string {
 }
 
 // EscapeHint says what to do instead.
-const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/recipes.md"
+const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
 
 var (
 	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|kubectl|ssh|sudo|doas|su|pkexec)$`)

@@ -201,7 +201,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 func (a *App) keys() []key {
 	return append([]key{
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
-		{"unit", text(&a.Unit, "a systemd unit such as nginx.service"), "A systemd unit that runs instead of a command."},
+		{"unit", unit(&a.Unit), "A [systemd unit](services.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "Addresses that move with the app. An app may have nothing else."},
 		{"env", variables(&a.Env), "Environment variables."},
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory, if not the node's."},

@@ -60,6 +60,7 @@ var libraries = map[string][]string{
 	"charm.land/bubbletea/v2":                  {"cmd/regent/top"},
 	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
 	"go.yaml.in/yaml/v4":                       {"policy/config/tree"},
+	"github.com/coreos/go-systemd/v22/dbus":    {"manager/run/internal/unit"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/floatingip"},
 	"github.com/klauspost/compress/s2":         {natsd + "/..."},

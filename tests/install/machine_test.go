@@ -10,10 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -28,8 +30,15 @@ var (
 
 // machine runs systemd. It sees the repository at /src.
 type machine struct {
-	name, pid string
-	cgroup    string
+	name, pid, cgroup string
+	systemd           atomic.Pointer[exec.Cmd] // a reboot replaces it, and pid
+}
+
+// process returns pid. It is safe during a reboot.
+func (m *machine) process() string { return strconv.Itoa(m.systemd.Load().Process.Pid) }
+
+func (m *machine) signal(t *testing.T, s syscall.Signal) {
+	rig.Check(t, m.systemd.Load().Process.Signal(s))
 }
 
 // boot starts a machine, and copies the packages for this processor into the home of its user.
@@ -49,22 +58,18 @@ func boot(t *testing.T, name string) *machine {
 	source, err := filepath.Abs("../..")
 	rig.Check(t, err)
 	cmd := exec.Command("unshare", "--cgroup", "--mount", "sh", "testdata/boot.sh", name, t.TempDir(), *root, source)
-	cmd.Stderr = t.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
 		Pdeathsig:  syscall.SIGKILL,
 	}
-	rig.Check(t, startIn(cgroup, cmd))
+	m := &machine{name: name, cgroup: cgroup}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // returns when all processes of the machine are gone
+		if cmd := m.systemd.Load(); cmd != nil {
+			_ = cmd.Process.Kill()
+			_ = cmd.Wait() // returns when all processes of the machine are gone
+		}
 	})
-	// Until systemd runs, a command would still see the files of the real machine.
-	rig.AwaitSeeing(t, "systemd runs on "+name, func() (string, bool) {
-		_, err := os.Stat(filepath.Join(cgroup, "system.slice"))
-		return fmt.Sprint(err), err == nil
-	})
-	m := &machine{name, strconv.Itoa(cmd.Process.Pid), cgroup}
+	m.start(t, cmd)
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := m.try("sudo journalctl -n 300 | grep -v sudo | tail -n 40")
@@ -75,6 +80,56 @@ func boot(t *testing.T, name string) *machine {
 	m.run(t, "sudo sh -c 'install -m 644 /src/bin/packages/*_"+runtime.GOARCH+".* .'")
 	return m
 }
+
+func (m *machine) start(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	cmd.Stderr = os.Stderr
+	rig.Check(t, startIn(m.cgroup, cmd))
+	m.systemd.Store(cmd)
+	m.pid = m.process()
+	// Until systemd runs, a command would still see the files of the real machine.
+	rig.AwaitSeeing(t, "systemd runs on "+m.name, func() (string, bool) {
+		_, err := os.Stat(filepath.Join(m.cgroup, "system.slice"))
+		return fmt.Sprint(err), err == nil
+	})
+}
+
+// reboot calls halt(), which must end the machine, and then whileOff(). The machine boots with its old files and its first address.
+func (m *machine) reboot(t *testing.T, halt, whileOff func()) {
+	t.Helper()
+	address := m.run(t, "ip -o -4 address show eth0 | awk 'NR == 1 {print $4}'")
+	args, files := []string{}, []*os.File{}
+	for _, kind := range [][2]string{{"net", "net"}, {"mnt", "mount"}, {"uts", "uts"}, {"cgroup", "cgroup"}} {
+		namespace, err := os.Open("/proc/" + m.pid + "/ns/" + kind[0])
+		rig.Check(t, err)
+		defer func() { _ = namespace.Close() }()
+		args, files = append(args, fmt.Sprintf("--%s=/proc/self/fd/%d", kind[1], 3+len(files))), append(files, namespace)
+	}
+	inside := func(args []string, script string) *exec.Cmd {
+		cmd := exec.Command("nsenter", slices.Concat(args, []string{"sh", "-ec", script})...)
+		cmd.ExtraFiles = files
+		return cmd
+	}
+	halt()
+	_ = m.systemd.Load().Wait()
+	rig.Check(t, inside(args[:1], "ip link set eth0 down; ip address flush eth0; nft flush ruleset").Run())
+	entries, err := os.ReadDir(m.cgroup)
+	rig.Check(t, err)
+	for _, e := range entries {
+		if e.IsDir() {
+			removeCgroup(t, filepath.Join(m.cgroup, e.Name()))
+		}
+	}
+	whileOff()
+	cmd := inside(args, "ip address add "+address+" dev eth0; ip link set eth0 up\n"+
+		"mount -t proc none /proc; mount --bind -o ro /proc/sys /proc/sys; mount -t tmpfs -o mode=755 none /run\n"+
+		"exec "+bootLine.FindString(read(t, "tests/install/testdata/boot.sh")))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC, Pdeathsig: syscall.SIGKILL}
+	m.start(t, cmd)
+	m.awaits(t, "sudo systemctl is-system-running", "running")
+}
+
+var bootLine = regexp.MustCompile(`(?s)setpriv .*`)
 
 func startIn(cgroup string, cmd *exec.Cmd) error {
 	dir, err := os.Open(cgroup)
@@ -136,6 +191,12 @@ func (m *machine) run(t *testing.T, script string, input ...string) string {
 		t.Fatalf("%s$ %s\n%s\n%v", m.name, script, out, err)
 	}
 	return out
+}
+
+// asRoot runs a whole script as root.
+func (m *machine) asRoot(t *testing.T, script string) string {
+	t.Helper()
+	return m.run(t, "sudo sh -ec '"+strings.ReplaceAll(script, "'", `'\''`)+"'")
 }
 
 // fails runs a script that must fail, and must print a text.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy/checkup"
@@ -83,6 +84,9 @@ func brokenProgram(name, host string, p checkup.Program) Check {
 		return failed(name, fmt.Sprintf("on %s, create the directory of apps.%s.dir. Run: mkdir -p DIR", host, p.App), "app %s: its working directory is missing", p.App)
 	case checkup.Escapes:
 		return warning(name, config.EscapeHint, "app %s: %s", p.App, config.Escape(p.Name).Warning())
+	case checkup.BadUnit:
+		cause, fix, _ := strings.Cut(p.Why, ". ")
+		return failed(name, "on "+host+": "+fix, "app %s: %s", p.App, cause)
 	case checkup.NoUser:
 		return failed(name, fmt.Sprintf("on %s, create the user and group of apps.%s. Run: useradd --system USER", host, p.App), "app %s: its user or group does not exist", p.App)
 	}

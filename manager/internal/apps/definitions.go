@@ -66,7 +66,10 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 // refuseApp returns an error if this node can never run the app as it is defined.
 func (d Definitions) refuseApp(app config.App) error {
 	inGo := d.InGo[string(app.Name)] != nil
-	if len(app.Command) > 0 && !inGo {
+	if app.Unit != "" && inGo {
+		return fmt.Errorf("app %s is written in Go. Remove its unit", app.Name)
+	}
+	if app.HasProcesses() && !inGo {
 		if err := commandOf(app).User.Check(); err != nil {
 			return fmt.Errorf("app %s: %w. Run the node as root, or remove user and group from the app", app.Name, err)
 		}

@@ -99,7 +99,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 
 // checkStart returns why the app's command could not start now.
 func (r *Reloader) checkStart(app config.App) error {
-	if len(app.Command) == 0 || r.Defs.InGo[string(app.Name)] != nil {
+	if !app.HasProcesses() || r.Defs.InGo[string(app.Name)] != nil {
 		return nil
 	}
 	if err := checkCleanup(app); err != nil {
@@ -282,7 +282,7 @@ func (r *Reloader) WatchPrograms(ctx context.Context) {
 			}
 			if app, ok := used.App(a.Name); ok {
 				err := checkAddresses(*app)
-				if (len(app.Command) > 0 || app.Unit != "") && r.Defs.InGo[string(a.Name)] == nil {
+				if app.HasProcesses() && r.Defs.InGo[string(a.Name)] == nil {
 					err = cmp.Or(commandOf(*app).Check(), err)
 				}
 				if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // Dirs are the directories for the NATS logins of commands.
@@ -56,7 +57,7 @@ func OpenDirs(defs Definitions, dataDir string) (*Dirs, error) {
 
 // prepareOtherUsers creates the directory otherFiles when the first app needs it. Other users can't read the data directory.
 func (a *Dirs) prepareOtherUsers(c *config.Config) error {
-	hasUser := func(app config.App) bool { return len(app.Command) > 0 && app.User+app.Group != "" }
+	hasUser := func(app config.App) bool { return app.HasProcesses() && app.User+app.Group != "" }
 	if a.otherFiles != a.files || os.Geteuid() != 0 || !slices.ContainsFunc(c.Apps, hasUser) {
 		return nil
 	}
@@ -90,6 +91,7 @@ func (a *Dirs) Close() {
 // Settings are what Runners need.
 type Settings struct {
 	Owner     run.Owner
+	Self      node.Name
 	Dirs      *Dirs
 	Guard     *guard.Guard
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
@@ -106,6 +108,7 @@ type Runners struct {
 	defs    Definitions // a reload replaces them
 	runners map[policy.App]run.Runner
 	pool    *osproc.Pool
+	units   map[string]context.CancelFunc // see keepUnits
 
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
@@ -118,7 +121,7 @@ func (a *Runners) commands() map[policy.App]osproc.Command {
 		if a.defs.isAddress(app) && (app.Checks.Ready.NeedsCommand() || app.Checks.Health.NeedsCommand()) {
 			app.Command = []string{"sleep", "2147483647"} // only the runner of commands has such checks
 		}
-		if len(app.Command) == 0 || a.defs.InGo[string(app.Name)] != nil {
+		if !app.HasProcesses() || a.defs.InGo[string(app.Name)] != nil {
 			continue
 		}
 		commands[app.Name] = commandOf(app)
@@ -128,7 +131,7 @@ func (a *Runners) commands() map[policy.App]osproc.Command {
 
 func commandOf(app config.App) osproc.Command {
 	return osproc.Command{
-		Args: app.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
+		Args: app.Command, Unit: app.Unit, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
 		StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout, Checks: app.Checks,
 	}
 }
@@ -171,7 +174,12 @@ func New(s Settings, defs Definitions) *Runners {
 }
 
 // Close ends the idle processes. Call it before you close the guard.
-func (a *Runners) Close() { a.pool.Close() }
+func (a *Runners) Close() {
+	a.pool.Close()
+	for _, cancel := range a.units {
+		cancel()
+	}
+}
 
 // First returns the apps for the start of the agent. Call it before the first reload.
 func (a *Runners) First() ([]machine.AppConfig, agent.Definitions) {
@@ -191,6 +199,7 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 // makeRunners replaces the maps of runners and cleanups, because the agent may still read the old maps. The entries
 // of a removed app stay, in case the app was started at the same moment.
 func (a *Runners) makeRunners() {
+	a.keepUnits()
 	g, logins, commands := a.Guard, a.Logins, a.commands()
 	if len(commands) > 0 {
 		a.pool.Grow(poolSize)

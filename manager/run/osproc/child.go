@@ -21,6 +21,7 @@ type child struct {
 	process        *os.Process
 	group          samehost.Group
 	recorded       bool // Runner.Groups has the group
+	unitPID        int  // the main process of the unit for which this child stands in
 	limiter        samehost.Limiter
 	socket         *os.File // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File
@@ -89,6 +90,9 @@ func (c *child) signal(sig syscall.Signal) {
 	defer c.mu.Unlock()
 	if !c.gone {
 		c.signalGroup(sig)
+		if sig == syscall.SIGKILL {
+			c.group.Unit.Seal()
+		}
 	}
 }
 
@@ -103,7 +107,7 @@ func (c *child) killAndReap() *os.ProcessState {
 	<-c.exited
 	waitWhile(func() bool {
 		c.kill() // kill first, so that no process can fork while the group is checked for being empty
-		return c.groupAlive()
+		return c.groupAlive() || !c.group.Unit.Gone()
 	})
 	return c.release()
 }

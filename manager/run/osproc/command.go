@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 )
@@ -34,6 +35,8 @@ type Command struct {
 	// Args is the program and its arguments. A program without a slash is searched in the PATH of
 	// the command's environment. A relative path with a slash is relative to Dir.
 	Args []string
+	// Unit is a systemd service that runs instead of Args. Dir and User then apply only to the checks and the login.
+	Unit string
 
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory
@@ -49,6 +52,9 @@ func (c Command) Check() error {
 	id, err := c.User.lookup()
 	if err != nil {
 		return err
+	}
+	if c.Unit != "" {
+		return unit.Check(c.Unit)
 	}
 	call, err := c.resolve(run.Start{}, NATS{}, id)
 	if err != nil {
@@ -72,7 +78,7 @@ var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs.
 type execCall struct {
-	path string // absolute path of the program
+	path string // absolute path of the program; empty: args are a unit and its stop timeout
 	args []string
 	env  []string
 	dir  string
@@ -84,6 +90,10 @@ type execCall struct {
 // resolve finds the program and builds the environment. It looks for common mistakes before a process
 // starts, so that their errors are clear.
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
+	if c.Unit != "" {
+		env := Command{Env: c.Env}.environment(nil, s, login).list()
+		return execCall{args: []string{c.Unit, c.StopTimeout.String()}, env: env}, unit.CheckMachine()
+	}
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand
 	}

@@ -4,13 +4,19 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
 
-// BrokenPrograms returns the app's programs that could not start now: its command, its checks and its
+// BrokenPrograms returns the app's programs that could not start now: its command or unit, its checks and its
 // cleanup.
 func BrokenPrograms(app config.App) (broken []checkup.Program) {
+	if app.Unit != "" {
+		if err := unit.Check(app.Unit); err != nil {
+			broken = append(broken, checkup.Program{App: app.Name, Key: "unit", Name: app.Unit, Fault: checkup.BadUnit, Why: err.Error()})
+		}
+	}
 	for _, p := range []struct {
 		key  string
 		args []string

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -38,6 +39,7 @@ const (
 	stepUser   = 'u'
 	stepDir    = 'd'
 	stepExec   = 'x'
+	stepUnit   = 's' // followed by the main process of the unit, and the error if there is one
 
 	wardenFirst = 10 * time.Millisecond // after the node's death, the helper leaves the CPU to the warden for this long
 )
@@ -111,6 +113,13 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 		}
 	}
 	closeFilesOnExec()
+	if call.path == "" {
+		stopTimeout, _ := time.ParseDuration(call.args[1])
+		unit.StandIn(call.args[0], call.env, stopTimeout, func(pid int, failure string) {
+			_, _ = fmt.Fprintf(socket, "%c%d %s", stepUnit, pid, failure)
+			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
+		})
+	}
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
 	err := syscall.Exec(call.path, call.args, call.env)
 	_, _ = fmt.Fprintf(socket, "%d", err)
@@ -194,6 +203,12 @@ func (c *child) execute(call execCall) error {
 	// If the helper is dead, both calls fail and the answer is empty.
 	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids, limits)
 	answer, _ := io.ReadAll(c.socket)
+	if _, err := fmt.Sscanf(string(answer), string(stepUnit)+"%d", &c.unitPID); err == nil {
+		if _, failure, _ := strings.Cut(string(answer), " "); failure != "" {
+			return errors.New(failure)
+		}
+		return nil
+	}
 	return parseAnswer(string(answer), call)
 }
 

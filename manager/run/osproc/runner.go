@@ -121,7 +121,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
 func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Result, _ error) {
-	c.group.App, c.group.Local = s.App, s.Session == ""
+	c.group.App, c.group.Local, c.group.Unit = s.App, s.Session == "", samehost.Unit(r.Command.Unit)
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
@@ -183,7 +183,7 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 		return err
 	}
 	detach()
-	i.SetPID(c.group.PGID)
+	i.SetPID(cmp.Or(c.unitPID, c.group.PGID))
 	return i.MarkStarted()
 }
 

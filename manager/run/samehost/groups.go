@@ -39,6 +39,7 @@ type Group struct {
 	PGID      int
 	StartTime uint64 // start time of the leader, in clock ticks after boot
 	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
+	Unit      Unit   // lives and dies with the group; empty: none
 	Local     bool   // the app is not distributed; the groups file keeps this only after MarkLocalApps
 }
 
@@ -49,7 +50,8 @@ const (
 	cleanupsLine      = "cleanups\n"              // may follow the first line: see EnableCleanups
 	lineAdd      byte = '+'
 	lineGone     byte = '-'
-	noApp             = "-"        // stands for the warden
+	noApp             = "-" // stands for the warden
+	unitMark          = " unit="
 	localMark         = " (local)" // may end a line: see MarkLocalApps
 
 	compactAbove = 64 << 10 // bytes; about a thousand restarts of an app write this much
@@ -60,6 +62,9 @@ func (g Group) line(verb byte) string {
 	line := fmt.Sprintf("%c %d %d %s", verb, g.PGID, g.StartTime, cmp.Or(g.App, noApp))
 	if g.Cgroup != "" {
 		line += " " + strconv.Quote(string(g.Cgroup))
+	}
+	if g.Unit != "" { // older versions refuse such a line, so they prove nothing about a unit
+		line += unitMark + string(g.Unit)
 	}
 	if g.Local {
 		line += localMark
@@ -72,6 +77,9 @@ func parseLine(line string) (verb byte, g Group, err error) {
 	var app string
 	_, _ = fmt.Sscanf(line, "%c %d %d %s %q", &verb, &g.PGID, &g.StartTime, &app, &g.Cgroup) // the cgroup may be missing
 	g.Local = strings.HasSuffix(line, localMark+"\n")
+	if _, unit, ok := strings.Cut(line[strings.LastIndex(line, `"`)+1:], unitMark); ok {
+		_, _ = fmt.Sscan(unit, &g.Unit)
+	}
 	if app != noApp {
 		g.App, err = policy.ParseApp(app)
 	}

@@ -182,3 +182,15 @@ func TestBoottimeGrows(t *testing.T) {
 		t.Errorf("%v after %v", b, a)
 	}
 }
+
+func TestLineKeepsTheUnit(t *testing.T) {
+	for _, g := range []Group{
+		{App: "web", PGID: 7, Unit: "a@b.service"},
+		{App: "web", PGID: 7, Unit: "a.service", Cgroup: "/x", Local: true},
+		{App: "unit", PGID: 7, Cgroup: "/x unit=y"},
+	} {
+		if _, got, err := parseLine(g.line(lineAdd)); err != nil || got != g {
+			t.Errorf("%q: got %+v, %v", g.line(lineAdd), got, err)
+		}
+	}
+}

@@ -34,7 +34,7 @@ import (
 // the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
 // other nodes can take over at once. Without a proof, the other nodes wait for the end of the lease.
 //
-// A proof also waits for the cleanups of the apps: see cleanup_linux.go.
+// A proof also waits for the cleanups of the apps (cleanup_linux.go), and for their systemd units (slice.go).
 //
 // Two cases are not covered: a process that has left its group (setsid) on a host without cgroups,
 // and two copies of a virtual machine that were resumed from the same memory image.
@@ -73,7 +73,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		var t table
 		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
 			// A process may have moved to another cgroup. The slow search of the process table comes last.
-			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) || g.gone(&t))
+			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) || g.gone(&t)) && g.Unit.Gone()
 		})
 		if verdict != proof.Wait {
 			return verdict
@@ -302,6 +302,7 @@ func killRecognized(groups []Group, recognize recognizer) (killed []Group, proce
 	var errs []error
 	for _, g := range groups {
 		g.Cgroup.Kill() // the name of a cgroup is never reused
+		g.Unit.Seal()
 		members, err := g.members(&t)
 		if len(members) > 0 {
 			err = g.killMembers(members, recognize)
@@ -338,4 +339,5 @@ func (g Group) kill() {
 		_ = unix.Kill(-g.PGID, unix.SIGKILL)
 	}
 	g.Cgroup.Kill()
+	g.Unit.Seal()
 }

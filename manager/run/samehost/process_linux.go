@@ -180,7 +180,7 @@ func (g Group) members(t *table) ([]Process, error) {
 // gone reports whether the group has no living process. If that can't be checked, the answer is no.
 func (g Group) gone(t *table) bool {
 	members, err := g.members(t)
-	return err == nil && len(members) == 0 && g.Cgroup.Empty()
+	return err == nil && len(members) == 0 && g.Cgroup.Empty() && g.Unit.Gone() // the unit comes last: its gate is closed only now
 }
 
 // living returns the groups that may have a living process. The first search may overlook a child

@@ -13,6 +13,9 @@ func (g Group) Survivor() (pid int) {
 	if members, _ := g.members(new(table)); len(members) > 0 {
 		return members[0].PID
 	}
+	if pids := g.Unit.Processes(); len(pids) > 0 {
+		return pids[0]
+	}
 	if g.Cgroup != "" {
 		_, _ = fmt.Sscan(readText(filepath.Join(string(g.Cgroup), "cgroup.procs")), &pid)
 	}

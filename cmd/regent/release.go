@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/manager/run/osproc"
+)
+
+func newRelease() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "release UNIT... | --all",
+		Short: "Give a unit back to systemd",
+		Long: `A unit that has been an app can't start without regent. This command undoes that on this machine.
+First stop the app, remove it from the configuration, and reload. Then run the command as root on each machine.
+
+The unit stays stopped. If it is enabled, the next boot starts it.`,
+		Example: `  regent release nginx.service
+  regent release --all`,
+		RunE: func(cmd *cobra.Command, units []string) error {
+			if all == (len(units) > 0) {
+				return usage("release", "name a unit, or use --all")
+			} else if all {
+				units = osproc.KeptUnits()
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
+			defer cancel()
+			for _, unit := range units {
+				if kept := osproc.KeptUnits(); !slices.Contains(kept, unit) {
+					return failure("release", "regent has no unit %s on this machine. Its units are: %v", unit, kept)
+				}
+				if err := osproc.ReleaseUnit(ctx, unit); err != nil {
+					return failure("release "+unit, "%v", err)
+				}
+				if err := printf(cmd, "%s belongs to systemd again. To start it, run: systemctl start %[1]s\n", unit); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "release all units of this machine")
+	return cmd
+}

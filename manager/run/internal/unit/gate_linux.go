@@ -1,0 +1,185 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+const (
+	unitsDir = "/etc/systemd/system" // not in /run: the gate must be there when the machine boots
+	filesDir = "/run/regent-units"
+	flock    = "/usr/bin/flock"
+
+	// flock succeeds only if it can't get a shared lock. After any other result, systemd skips the start.
+	dropInFormat = `# regent decides when this unit runs. To undo that, run: regent release %s
+[Service]
+ExecCondition=+` + flock + ` --shared --nonblock --conflict-exit-code 0 %s /bin/false
+Slice=%s
+Restart=no
+EnvironmentFile=-%s
+`
+)
+
+// file is a kind of file that each unit has in filesDir.
+type file string
+
+const (
+	gate      file = ".gate" // an exclusive lock opens the gate, and a shared one keeps it closed
+	inUse     file = ".used" // a node has a shared lock while its configuration names the unit
+	variables file = ".env"
+)
+
+func (f file) of(name string) string { return filepath.Join(filesDir, name+string(f)) }
+
+// lock fails at once if somebody else has a conflicting lock.
+func (f file) lock(name string, how int) (*os.File, error) {
+	_ = os.Mkdir(filesDir, 0o700) // other users must not open a gate
+	opened, err := os.OpenFile(f.of(name), os.O_CREATE|os.O_RDONLY, 0o600)
+	if err == nil {
+		if err = unix.Flock(int(opened.Fd()), how|unix.LOCK_NB); err != nil {
+			_ = opened.Close()
+		}
+	}
+	return opened, err
+}
+
+func sliceOf(name string) string { return samehost.Unit(name).Slice() }
+
+func dropInOf(name string) string { return filepath.Join(unitsDir, name+".d", "zz-regent.conf") }
+
+// installGate writes the drop-in, and makes systemd read it.
+func (s service) installGate() (state, error) {
+	st, err := s.state()
+	if err != nil || st.load == "loaded" && st.refusal(s.name) != nil { // a missing unit gets a gate, because its installation starts it
+		return st, cmp.Or(err, st.refusal(s.name))
+	}
+	path, text := dropInOf(s.name), fmt.Sprintf(dropInFormat, s.name, gate.of(s.name), sliceOf(s.name), variables.of(s.name))
+	old, _ := os.ReadFile(path)
+	if string(old) != text {
+		_ = os.Mkdir(filepath.Dir(path), 0o755)
+		f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_SYNC, 0o644)
+		if err == nil {
+			_, err = f.WriteString(text)
+			err = cmp.Or(err, f.Close())
+		}
+		if err != nil {
+			return st, err
+		}
+	}
+	if st.load == "loaded" && (string(old) != text || !st.gated && st.outdated) {
+		if err = s.ReloadContext(s.ctx); err == nil {
+			st, err = s.state()
+		}
+	}
+	return st, cmp.Or(err, st.refusal(s.name))
+}
+
+// adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
+func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran bool, _ error) {
+	var before state
+	refusal := withService(ctx, name, workMax, func(s service) (err error) { before, err = s.installGate(); return err })
+	if refusal != nil && before.load != "masked" && before.load != "not-found" { // such a unit may still run
+		return false, refusal
+	}
+	ran = before.active == "active" && samehost.Unit(name).Gone() // outside the slice
+	err := withService(ctx, name, stopTimeout, service.stop)
+	if err != nil || ran { // with KillMode=process, a stop leaves processes
+		err = withService(ctx, name, workMax, func(s service) error { s.KillUnitContext(s.ctx, name, int32(unix.SIGKILL)); return s.stop() })
+	}
+	if err == nil {
+		samehost.Unit(name).Unseal()
+	}
+	if refusal == nil && !before.gated {
+		refusal = fmt.Errorf("another drop-in overrides %s, or systemd is older than version 243. Run: systemctl cat %s", dropInOf(name), name)
+	}
+	return ran, cmp.Or(err, refusal)
+}
+
+// Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
+func Keep(ctx context.Context, name string, stopTimeout time.Duration, log *slog.Logger) {
+	const every = 10 * time.Second
+	var used *os.File
+	err := CheckMachine()
+	if err == nil {
+		used, err = inUse.lock(name, unix.LOCK_SH)
+	}
+	if err != nil {
+		log.Error("the node can't manage the unit", "err", err)
+		return
+	}
+	context.AfterFunc(ctx, func() { _ = used.Close() })
+	var logged string
+	round := func() {
+		closed, err := gate.lock(name, unix.LOCK_SH)
+		if err != nil {
+			return // the app runs
+		}
+		defer func() { _ = closed.Close() }()
+		ran, err := adopt(ctx, name, stopTimeout)
+		if ran {
+			log.Warn("the unit was already running: the node has stopped it. From now on it runs only as the app")
+		}
+		if err != nil && err.Error() != logged && ctx.Err() == nil {
+			log.Error("the unit can't run as an app", "err", err)
+		}
+		logged = fmt.Sprint(err)
+	}
+	round()
+	go func() {
+		for ticks := time.Tick(every); ; round() {
+			select {
+			case <-ticks:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+}
+
+// Kept returns the units of this machine that have a gate.
+func Kept() []string {
+	names, _ := filepath.Glob(dropInOf("*"))
+	for i, path := range names {
+		dir := filepath.Base(filepath.Dir(path))
+		names[i] = dir[:len(dir)-len(".d")]
+	}
+	return names
+}
+
+// Release gives a unit back to systemd. It works without a running systemd, too.
+func Release(ctx context.Context, name string) error {
+	used, err := inUse.lock(name, unix.LOCK_EX)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return errors.New("a running node has this unit. Stop its app, remove the app from the configuration, and run: regent reload")
+	} else if err != nil {
+		return fmt.Errorf("%w. Run the command with sudo", err)
+	}
+	defer func() { _ = used.Close() }()
+	if CheckMachine() == nil {
+		if err := withService(ctx, name, forever, service.stop); err != nil {
+			return err
+		}
+	}
+	samehost.Unit(name).Unseal()
+	err = os.Remove(dropInOf(name))
+	for _, path := range []string{filepath.Dir(dropInOf(name)), gate.of(name), variables.of(name), inUse.of(name), filesDir} {
+		_ = os.Remove(path) // a directory stays if it has other files
+	}
+	if err != nil || CheckMachine() != nil {
+		return err
+	}
+	return withService(ctx, name, workMax, func(s service) error {
+		_, _ = s.StopUnitContext(s.ctx, sliceOf(name), "replace", nil)
+		return s.ReloadContext(s.ctx)
+	})
+}

@@ -1,0 +1,55 @@
+package unit
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"time"
+)
+
+// followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
+func followJournal(name string) (end func()) {
+	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
+	read := func(ctx context.Context, flags ...string) {
+		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE")...)
+		out, err := cmd.StdoutPipe()
+		if err != nil || cmd.Start() != nil {
+			return
+		}
+		for entries := json.NewDecoder(out); ; {
+			var e struct {
+				Cursor  string          `json:"__CURSOR"`
+				Message json.RawMessage `json:"MESSAGE"` // a text, or a list of bytes
+			}
+			if entries.Decode(&e) != nil {
+				_, _ = cmd.Process.Kill(), cmd.Wait()
+				return
+			}
+			var text string
+			var raw []byte
+			if json.Unmarshal(e.Message, &text) != nil && json.Unmarshal(e.Message, &raw) == nil {
+				text = string(raw)
+			}
+			fmt.Println(text)
+			from = "--after-cursor=" + e.Cursor
+		}
+	}
+	following, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		read(following, "--follow", "--no-tail")
+		<-following.Done()
+		last, cancel := context.WithTimeout(context.Background(), 2*tick) // the next copy waits for this
+		defer cancel()
+		read(last)
+	}()
+	return func() {
+		cancel()
+		select {
+		case <-done:
+		case <-time.After(3 * tick): // journalctl may hang on a disk
+		}
+	}
+}

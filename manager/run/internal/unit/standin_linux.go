@@ -1,0 +1,136 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// tick is how often the stand-in looks at the unit's processes.
+const tick = 100 * time.Millisecond
+
+// StandIn makes this process the stand-in of a unit, and never returns. It calls started() with the unit's main process, or
+// with the reason why the start has failed. SIGTERM stops the unit.
+func StandIn(name string, env []string, stopTimeout time.Duration, started func(pid int, failure string)) {
+	ctx, _ := signal.NotifyContext(context.Background(), unix.SIGTERM)
+	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // the other threads still have the node's priority
+		_ = unix.Setpriority(unix.PRIO_PGRP, 0, 20-priority)
+	}
+	endJournal := followJournal(name)
+	go tether(samehost.Unit(name))
+	lock, st, err := start(ctx, name, env, stopTimeout)
+	if err != nil {
+		endJournal()
+		started(0, err.Error())
+		os.Exit(1)
+	}
+	started(st.mainPID, "")
+	err = watch(ctx, name, &st)
+	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
+	if err != nil {
+		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest
+		endJournal()
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(cmp.Or(st.status, 1))
+	}
+	err = withService(context.Background(), name, forever, service.stop)
+	endJournal()
+	if _ = lock.Close(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(0)
+}
+
+func start(ctx context.Context, name string, env []string, stopTimeout time.Duration) (lock *os.File, st state, err error) {
+	if lock, err = gate.lock(name, unix.LOCK_SH); err != nil {
+		return nil, st, fmt.Errorf("does another node of this machine run %s? %w", name, err)
+	}
+	if _, err := adopt(ctx, name, stopTimeout); err != nil {
+		return nil, st, err
+	}
+	var text strings.Builder
+	for _, v := range env {
+		key, value, _ := strings.Cut(v, "=")
+		fmt.Fprintf(&text, "%s=\"%s\"\n", key, strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value))
+	}
+	if err := cmp.Or(os.WriteFile(variables.of(name), []byte(text.String()), 0o600), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil {
+		return nil, st, err
+	}
+	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(); return err })
+	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
+		err = st.ending(name)
+		_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
+		_ = withService(ctx, name, stopTimeout, service.stop) // only systemd can end what has left the slice
+	}
+	return lock, st, err
+}
+
+// runsIn reports whether the unit's work is among these processes. systemd does not know the main process of every unit.
+func (st state) runsIn(pids []int) bool {
+	return slices.Contains(pids, st.mainPID) || st.mainPID == 0 && st.active == "active" && len(pids) > 0
+}
+
+// ending says why a unit has no work in its slice.
+func (st state) ending(name string) error {
+	switch {
+	case st.active == "active":
+		return fmt.Errorf("%s is active, but its main process is not in its cgroup, so regent could not kill it. Remove PAMName, su or RemainAfterExit from the unit", name)
+	case st.result != "success":
+		return fmt.Errorf("%s has failed (%s)", name, st.result)
+	}
+	return errors.New(name + " has stopped, or systemd has skipped its start")
+}
+
+// watch returns nil when ctx ends, and an error when the unit does. "systemctl restart" is no end: the gate is open. systemd
+// gets a question only if the main process is gone, so the unit survives a hang of systemd.
+func watch(ctx context.Context, name string, st *state) error {
+	for ticks, unit := time.Tick(tick), samehost.Unit(name); ; {
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+			return nil
+		}
+		if st.runsIn(unit.Processes()) {
+			continue
+		}
+		err := withService(ctx, name, workMax, func(s service) (err error) { *st, err = s.state(); return err })
+		if ctx.Err() == nil && (err != nil || !st.busy && !st.runsIn(unit.Processes())) {
+			return cmp.Or(err, st.ending(name))
+		}
+	}
+}
+
+// tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,
+// the kernel sends a signal to the owner of the other end.
+func tether(unit samehost.Unit) {
+	for pipes := map[int][2]int{}; ; time.Sleep(tick) {
+		for _, pid := range unit.Processes() {
+			var ends [2]int
+			// For a moment, a new process is in the group of systemd.
+			if group, _ := unix.Getpgid(pid); group > 1 && pipes[group] == ends && unix.Pipe2(ends[:], unix.O_CLOEXEC) == nil {
+				pipes[group] = ends
+				for _, end := range ends {
+					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETOWN, -group)
+					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETSIG, int(unix.SIGKILL))
+					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETFL, unix.O_ASYNC)
+				}
+			}
+		}
+		for group, ends := range pipes {
+			if unix.Kill(-group, 0) == unix.ESRCH {
+				_, _ = unix.Close(ends[0]), unix.Close(ends[1])
+				delete(pipes, group)
+			}
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/policy/config"
+)
+
+// How long systemd may take.
+const (
+	answerMax = 2 * time.Second              // for a question that only informs
+	workMax   = 20 * time.Second             // for one that decides about the unit, or for a daemon-reload
+	forever   = time.Duration(math.MaxInt64) // somebody else limits the time
+)
+
+var errSilent = errors.New("systemd does not answer. Run: systemctl status")
+
+// service is a connection to systemd, for one unit.
+type service struct {
+	*dbus.Conn
+	ctx  context.Context
+	name string
+}
+
+// withService calls do() with a new connection. It starts over if the connection breaks, as in "systemctl daemon-reexec".
+func withService(ctx context.Context, name string, limit time.Duration, do func(service) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		connected, hangUp := context.WithCancel(ctx)
+		unanswered := time.AfterFunc(answerMax/4, hangUp)
+		conn, err := dbus.NewSystemdConnectionContext(connected)
+		if err == nil {
+			_, _ = conn.SystemStateContext(connected)
+			unanswered.Stop()
+			err = do(service{conn, connected, name})
+		}
+		done := err == nil || conn != nil && connected.Err() == nil && conn.Connected() && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET)
+		if hangUp(); done {
+			return err
+		}
+	}
+	return errSilent
+}
+
+// state is what systemd knows about a service.
+type state struct {
+	id, load, active, kind, result string
+	busy                           bool // a job waits or runs
+	gated                          bool // the drop-in is in effect
+	outdated                       bool // its files have changed since systemd has read them
+	mainPID, status                int
+	sockets                        []string
+	commands                       [][]string // of ExecStart
+}
+
+func property[T any](all map[string]any, name string) T {
+	value, _ := all[name].(T)
+	return value
+}
+
+func (s service) state() (state, error) {
+	all, err := s.GetAllPropertiesContext(s.ctx, s.name)
+	text := func(name string) string { return property[string](all, name) }
+	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
+	st.mainPID, st.status = int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
+	st.outdated = property[bool](all, "NeedDaemonReload")
+	if job := property[[]any](all, "Job"); len(job) > 0 {
+		st.busy = job[0] != uint32(0)
+	}
+	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
+	for _, trigger := range property[[]string](all, "TriggeredBy") {
+		if strings.HasSuffix(trigger, ".socket") {
+			st.sockets = append(st.sockets, trigger)
+		}
+	}
+	for _, exec := range property[[][]any](all, "ExecStart") {
+		args, _ := exec[1].([]string)
+		st.commands = append(st.commands, args)
+	}
+	return st, err
+}
+
+func (st state) stopped() bool { return !st.busy && (st.active == "inactive" || st.active == "failed") }
+
+// refusal returns why the unit can't be an app.
+func (st state) refusal(name string) error {
+	switch {
+	case st.load == "not-found":
+		return fmt.Errorf("%s does not exist. Install it, or correct the name", name)
+	case st.load == "masked":
+		return fmt.Errorf("%s is masked. Run: systemctl unmask %[1]s", name)
+	case st.load != "loaded":
+		return fmt.Errorf("systemd can't load %s. Run: systemctl status %[1]s", name)
+	case st.id != name:
+		return fmt.Errorf("%s is an alias. Write unit: %s", name, st.id)
+	case st.kind == "oneshot":
+		return fmt.Errorf("%s has Type=oneshot, so its work may run elsewhere. Name the unit that has the processes", name)
+	}
+	for _, command := range st.commands {
+		if e := string(config.FindEscape(command)); strings.HasPrefix(e, "docker") || strings.HasPrefix(e, "podman") || e == "nerdctl" {
+			return fmt.Errorf("%s uses %s, whose container regent could not kill. Use podman run --cgroups=split", name, e)
+		}
+	}
+	return nil
+}
+
+// await returns the state as soon as it is the wanted one. Signals would be quicker, but get lost with a connection.
+func (s service) await(wanted func(state) bool) (state, error) {
+	for begin := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(begin)/10, tick)) {
+		if st, err := s.state(); err != nil || wanted(st) {
+			return st, err
+		}
+	}
+}
+
+// stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.
+func (s service) stop() error {
+	st, err := s.state()
+	for _, socket := range st.sockets { // it would accept connections that nobody serves
+		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
+	}
+	if err == nil && !st.stopped() {
+		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil {
+			_, err = s.await(state.stopped)
+		}
+	}
+	for _, name := range append(st.sockets, s.name) {
+		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
+	}
+	return err
+}
+
+// start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
+func (s service) start() (state, error) {
+	st, err := s.state()
+	for _, name := range append(st.sockets, s.name) {
+		if err == nil {
+			_, err = s.StartUnitContext(s.ctx, name, "replace", nil)
+		}
+	}
+	if err != nil {
+		return st, err
+	}
+	return s.await(func(st state) bool { return !st.busy })
+}
+
+// CheckMachine returns why no unit can be an app here.
+func CheckMachine() error {
+	var tree unix.Statfs_t
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return errNoSystemd
+	} else if os.Geteuid() != 0 {
+		return errors.New("only root can manage a unit. Run the node as root, as the packaged service does")
+	} else if _, err := os.Stat(flock); err != nil {
+		return errors.New(flock + " is missing. Install util-linux")
+	} else if unix.Statfs("/sys/fs/cgroup", &tree) != nil || tree.Type != unix.CGROUP2_SUPER_MAGIC {
+		return errors.New("a unit needs cgroups of version 2. Boot with systemd.unified_cgroup_hierarchy=1")
+	}
+	if err := cmp.Or(unix.Access("/sys/fs/cgroup", unix.W_OK), unix.Access(unitsDir, unix.W_OK)); err != nil {
+		return fmt.Errorf("a unit needs to write to /sys/fs/cgroup and %s: %w. Remove ProtectSystem and ProtectControlGroups from the node's service", unitsDir, err)
+	}
+	return nil
+}
+
+// Check returns why the unit could not start as an app now. It changes nothing.
+func Check(name string) error {
+	if err := CheckMachine(); err != nil {
+		return err
+	}
+	return withService(context.Background(), name, answerMax, func(s service) error {
+		st, err := s.state()
+		return cmp.Or(err, st.refusal(name))
+	})
+}

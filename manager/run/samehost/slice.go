@@ -1,0 +1,71 @@
+package samehost
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Unit is the name of a systemd service that is an app. The service runs in a slice of its own, so it can be killed without
+// systemd. Package unit has the whole story. The methods do nothing for the empty Unit.
+type Unit string
+
+// Slice returns the name of the unit's slice. In such a name, a dash would begin another level.
+func (u Unit) Slice() string {
+	return "regent-" + strings.NewReplacer("-", `\x2d`, "@", `\x40`, "/", `\x2f`).Replace(string(u)) + ".slice"
+}
+
+func (u Unit) cgroup() Cgroup { return Cgroup("/sys/fs/cgroup/regent.slice/" + u.Slice()) }
+
+// cgroups returns the cgroups below the slice, parents first.
+func (u Unit) cgroups() (all []Cgroup) {
+	if u != "" {
+		_ = filepath.WalkDir(string(u.cgroup()), func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() && Cgroup(path) != u.cgroup() {
+				all = append(all, Cgroup(path))
+			}
+			return nil
+		})
+	}
+	return all
+}
+
+// Processes returns the processes in the slice.
+func (u Unit) Processes() (pids []int) {
+	for _, c := range u.cgroups() {
+		for word := range strings.FieldsSeq(readText(c.file("cgroup.procs"))) {
+			if pid, _ := strconv.Atoi(word); pid > 0 {
+				pids = append(pids, pid)
+			}
+		}
+	}
+	return pids
+}
+
+// Seal kills the unit, removes its cgroup and forbids a new one. A kill alone is not enough: systemd may be halfway through
+// a start, and would go on with it. Repeat Seal until Gone.
+func (u Unit) Seal() {
+	if u == "" {
+		return
+	}
+	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), 0)
+	u.cgroup().Kill()
+	for _, c := range slices.Backward(u.cgroups()) {
+		_ = os.Remove(string(c))
+	}
+}
+
+// Unseal lets systemd start processes in the slice again. The unit must be stopped, and its gate closed.
+func (u Unit) Unseal() { _ = writeValue(u.cgroup().file("cgroup.max.descendants"), "max") }
+
+// Gone reports whether the unit has no process, and no start is past the gate. If that can't be checked, the answer is no.
+func (u Unit) Gone() bool {
+	if u == "" {
+		return true
+	}
+	stat, err := os.ReadFile(u.cgroup().file("cgroup.stat"))
+	return os.IsNotExist(err) || strings.HasPrefix(string(stat), "nr_descendants 0\n")
+}

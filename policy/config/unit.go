@@ -1,0 +1,46 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// The name becomes a part of paths and of a drop-in. systemd's limit must also fit the name of the slice.
+var serviceName = regexp.MustCompile(`^\w[\w:.-]{0,49}(@[\w:.-]{1,50})?\.service$`)
+
+// HasProcesses reports whether the app is a command or a unit.
+func (a App) HasProcesses() bool { return len(a.Command) > 0 || a.Unit != "" }
+
+func unit(dst *string) field {
+	return bind(dst, "`NAME.service`", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
+		const expected = "a systemd service such as nginx.service"
+		switch name := d.text(v, expected); {
+		case name == "regent.service":
+			d.errorf(v.At, "regent can't run itself").Hint = "name the service of your program"
+		case name == "" || serviceName.MatchString(name):
+			return name
+		case !strings.Contains(name, ".") && serviceName.MatchString(name+".service"):
+			d.errorf(v.At, "the unit %s has no suffix", name).Hint = "write " + name + ".service"
+		default:
+			d.expected(v, expected)
+		}
+		return ""
+	})
+}
+
+// checkUnits refuses the keys that only systemd could apply to a unit.
+func (d *decoder) checkUnits(c *Config) {
+	for _, a := range c.Apps {
+		refuse := func(given bool, key, setting string) {
+			if given && a.Unit != "" {
+				d.errorf(d.entryAt[entryID{"apps", string(a.Name)}], "%s is a unit, so it can't have %s", a.Name, key).Hint = "set " + setting + " in the unit. Run: systemctl edit " + a.Unit
+			}
+		}
+		refuse(a.Limits != policy.Limits{}, "limits", "MemoryMax, CPUQuota, TasksMax or LimitNOFILE")
+		refuse(a.Stop.Signal != "TERM", "stop.signal", "KillSignal")
+		refuse(a.Checks.Ready.Notify || a.Checks.Health.Notify, "a notify check", "Type=notify or WatchdogSec")
+	}
+}

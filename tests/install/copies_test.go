@@ -1,0 +1,117 @@
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// has reports whether a program has a living process on the machine. A stopped or frozen process counts.
+func (m *machine) has(program string) bool {
+	proc := "/proc/" + m.process() + "/root/proc"
+	entries, _ := os.ReadDir(proc)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		if e.Name()[0] > '9' {
+			return false
+		}
+		stat, _ := os.ReadFile(filepath.Join(proc, e.Name(), "stat"))
+		_, state, found := strings.Cut(string(stat), "("+program+") ")
+		return found && state[0] != 'Z'
+	})
+}
+
+// copies returns the machines that have the program at the same moment.
+func copies(program string, machines []*machine) []*machine {
+	lacks := func(m *machine) bool { return !m.has(program) }
+	found := slices.DeleteFunc(slices.Clone(machines), lacks)
+	if len(found) > 1 { // the program may have moved between two looks
+		found = slices.DeleteFunc(found, lacks)
+	}
+	return found
+}
+
+// every10ms calls look() until the test ends.
+func every10ms(t *testing.T, look func()) {
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		for tick := time.Tick(10 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			look()
+		}
+	})
+	t.Cleanup(looking.Wait)
+}
+
+// forbidTwoCopies fails the test if two machines ever have the program.
+func forbidTwoCopies(t *testing.T, program string, machines []*machine) {
+	var once sync.Once
+	every10ms(t, func() {
+		if found := copies(program, machines); len(found) > 1 {
+			once.Do(func() {
+				t.Errorf("%s: %s runs on %s and on %s", time.Now().Format(time.StampMilli), program, found[0].name, found[1].name)
+			})
+		}
+	})
+}
+
+// cluster has three machines with the package, and a hub that connects them. Its app is named web.
+type cluster struct {
+	a, b, c, hub *machine
+	all          []*machine
+	program      string
+	client       *client // nil: the app has no address
+}
+
+// newCluster prepares each machine with a script, and starts the nodes with a definition of web.
+func newCluster(t *testing.T, program, web, prepare string) *cluster {
+	c := &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub"), program: program}
+	c.all = []*machine{c.a, c.b, c.c}
+	connect(t, c.hub, c.all...)
+	for _, m := range c.all {
+		m.asRoot(t, fmt.Sprintf(`dpkg -i regent_*.deb
+			echo a-cookie-that-only-this-test-uses-0123456789 | install -m 400 /dev/stdin /etc/regent/cookie
+			cat >/etc/regent/cluster.yaml <<EOF
+hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
+servers: [regent@a, regent@b, regent@c]
+distributed:
+  - {app: web, nodes: [regent@a, regent@b, regent@c]}
+apps:
+  web: %s
+EOF
+			%s
+			systemctl enable --now regent`, web, prepare))
+	}
+	for _, m := range c.all {
+		m.awaits(t, property("StatusText"), "runs no app")
+	}
+	forbidTwoCopies(t, program, c.all)
+	c.b.run(t, "sudo regent start web")
+	c.settle(t)
+	return c
+}
+
+// runsOn waits until one of these machines has the only copy.
+func (c *cluster) runsOn(t *testing.T, machines ...*machine) {
+	t.Helper()
+	rig.Await(t, c.program+" runs on "+machines[0].name, func() bool {
+		found := copies(c.program, c.all)
+		return len(found) == 1 && slices.Contains(machines, found[0])
+	})
+}
+
+// settle waits until the cluster can lose a machine, and web runs on a.
+func (c *cluster) settle(t *testing.T) {
+	t.Helper()
+	c.b.awaits(t, "sudo regent doctor || true", "ok       copies:")
+	c.a.awaits(t, "sudo regent reset web", "regent@a")
+	c.a.awaits(t, property("StatusText"), "regent@a runs web")
+	c.runsOn(t, c.a)
+}

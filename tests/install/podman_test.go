@@ -1,0 +1,52 @@
+//go:build linux
+
+package install
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// The image has only busybox. Its server is the first process of the container, so it ignores SIGTERM. The storage can't be an
+// overlay, because the machine's files are one. The machines may not raise limits, and have no controllers for cgroups.
+const withImage = `mkdir -p image/bin /etc/containers; cp /bin/busybox image/bin/httpd
+	for lib in $(ldd /bin/busybox | grep -o '/[^ ]*'); do install -D $lib image$lib; done
+	printf '[storage]\ndriver="vfs"\ngraphroot="/var/lib/containers/storage"\nrunroot="/run/containers/storage"\n' >/etc/containers/storage.conf
+	printf '[containers]\ndefault_ulimits=["nofile=1024:1024","nproc=1024:1024"]\npids_limit=0\nno_pivot_root=true\n[engine]\nruntime="runc"\n' >/etc/containers/containers.conf
+	mkdir -p /dev/shm; tar -C image -c . | podman import --change 'CMD ["/bin/httpd", "-f"]' - localhost/web
+	`
+
+// recipe returns the block of docs/services.md that has a text.
+func recipe(t *testing.T, text string) string {
+	for i, part := range strings.Split(read(t, "docs/services.md"), "```") {
+		if _, body, _ := strings.Cut(part, "\n"); i%2 == 1 && strings.Contains(body, text) {
+			return body
+		}
+	}
+	t.Fatalf("no block has %q", text)
+	return ""
+}
+
+func webOf(recipe string) string {
+	_, web, _ := strings.Cut(recipe, "  web:")
+	return web
+}
+
+func TestPodman(t *testing.T) {
+	rig.Slow(t)
+	for name, r := range map[string]struct{ web, prepare string }{
+		"command": {web: webOf(recipe(t, "command: [podman"))},
+		"unit":    {"{unit: web.service}", "cat >/etc/systemd/system/web.service <<EOF\n" + recipe(t, "ExecStart=/usr/bin/podman") + "EOF"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, "httpd", r.web, withImage+r.prepare)
+			c.suffer(t, machineFaults)
+			c.b.run(t, "sudo regent stop web")
+			if len(copies("httpd", c.all)) > 0 {
+				t.Error("the container runs after regent stop")
+			}
+		})
+	}
+}

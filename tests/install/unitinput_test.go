@@ -1,0 +1,131 @@
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// alone starts a node that is a cluster of its own. Each text is a file in /etc/systemd/system, and begins with its name.
+func alone(t *testing.T, apps string, units ...string) *machine {
+	m := boot(t, "alone")
+	for _, unit := range units {
+		name, text, _ := strings.Cut(unit, "\n")
+		m.run(t, "sudo install -D -m 644 /dev/stdin /etc/systemd/system/"+name, text+"\n")
+	}
+	m.run(t, "sudo dpkg -i regent_*.deb")
+	m.configure(t, apps)
+	return m
+}
+
+// configure makes each line of the text a distributed app.
+func (m *machine) configure(t *testing.T, apps string) {
+	var specs, definitions string
+	for line := range strings.Lines(apps) {
+		name, _, _ := strings.Cut(strings.TrimSpace(line), ":")
+		specs += fmt.Sprintf("{app: %s, nodes: [regent@alone]},", name)
+		definitions += strings.TrimSpace(line) + ","
+	}
+	m.run(t, "sudo tee /etc/regent/cluster.yaml", "{distributed: ["+specs+"], apps: {"+definitions+"}}\n")
+}
+
+const sleeper = "[Service]\nExecStart=/bin/sleep infinity\n"
+
+func TestUnitsThatCannotBeApps(t *testing.T) {
+	t.Parallel()
+	causes := map[string]string{
+		"missing":    "missing.service does not exist",
+		"masked":     "masked.service is masked",
+		"alias":      "alias.service is an alias",
+		"oneshot":    "oneshot.service has Type=oneshot",
+		"container":  "container.service uses podman",
+		"overridden": "another drop-in overrides",
+		"failing":    "failing.service has failed (exit-code)",
+		"skipped":    "systemd has skipped its start",
+		"escaping":   "its main process is not in its cgroup",
+	}
+	var apps string
+	for name := range causes {
+		apps += fmt.Sprintf("%s: {unit: %[1]s.service}\n", name)
+	}
+	m := alone(t, apps,
+		"real.service\n"+sleeper,
+		"container.service\n[Service]\nExecStart=/usr/bin/podman run web",
+		"oneshot.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true",
+		"overridden.service\n"+sleeper, "overridden.service.d/zzz.conf\n[Service]\nExecCondition=",
+		"failing.service\n"+sleeper+"ExecStartPre=/bin/sh -c 'echo the disk is missing; sleep 0.1; exit 3'",
+		"skipped.service\n[Unit]\nConditionPathExists=/nowhere\n"+sleeper,
+		"escaping.service\n"+sleeper+"ExecStartPost=/bin/sh -c 'echo $MAINPID >/sys/fs/cgroup/init.scope/cgroup.procs'")
+	m.asRoot(t, "ln -s real.service /etc/systemd/system/alias.service; systemctl mask masked.service; systemctl start regent")
+	m.awaits(t, property("StatusText"), "runs no app")
+	for name, cause := range causes {
+		_, _ = m.try("sudo regent start --timeout 5s " + name)
+		m.awaits(t, "sudo regent why "+name, cause)
+	}
+	m.awaits(t, "sudo regent logs failing", "the disk is missing")
+	m.fails(t, "sudo regent doctor", "systemctl unmask masked.service")
+	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
+
+	t.Log("a unit that is installed later finds its gate")
+	m.run(t, "sudo regent stop missing; sudo tee /etc/systemd/system/missing.service", sleeper)
+	m.fails(t, "sudo systemctl daemon-reload; sudo systemctl start missing; sudo systemctl is-active missing", "inactive")
+	m.run(t, "sudo regent start missing; sudo systemctl is-active missing")
+
+	t.Log("no systemd, and no rights")
+	m.fails(t, "sudo unshare --mount sh -c 'mount -t tmpfs none /run; regent doctor --config /etc/regent/cluster.yaml'", "this machine does not run systemd")
+	m.asRoot(t, `systemctl stop regent; chown -R tester /etc/regent; rm -r /var/lib/regent; mkdir /etc/systemd/system/regent.service.d
+		printf '[Service]\nUser=tester\n' >/etc/systemd/system/regent.service.d/user.conf; systemctl daemon-reload; systemctl start regent`)
+	m.awaits(t, property("StatusText"), "runs no app")
+	m.fails(t, "regent start missing --cookie-file /etc/regent/cookie", "only root can manage a unit")
+}
+
+// TestLifeOfAUnit follows a unit with an escaped name, a socket, a user and Restart=always from its adoption to its release.
+func TestLifeOfAUnit(t *testing.T) {
+	t.Parallel()
+	const app = `echo: {unit: my-echo@1.service, user: nobody, env: {WORD: 'a "$b" \c'}, ready: {exec: [test, -e, /tmp/ready]}, stop: {timeout: 2s}}`
+	m := alone(t, "",
+		"my-echo@1.socket\n[Socket]\nListenStream=127.0.0.1:7000\n[Install]\nWantedBy=sockets.target",
+		"my-echo@.service\n[Service]\nUser=nobody\nRestart=always\nExecStart=/bin/bash /etc/systemd/system/echo.sh",
+		`echo.sh
+		trap 'echo the last words; test -e /tmp/stubborn || exit' TERM
+		echo "epoch $REGENT_EPOCH, $REGENT_START_TYPE, $WORD, $LISTEN_FDS socket, $(head -c 10 "$REGENT_NATS_CREDS")"
+		touch /tmp/ready
+		while :; do sleep 0.1 & wait; done`)
+	const connect, active = "bash -c ': </dev/tcp/127.0.0.1/7000'", "sudo systemctl is-active my-echo@1"
+	m.asRoot(t, "systemctl enable --now my-echo@1.socket; systemctl start regent")
+	m.awaits(t, property("StatusText"), "runs no app")
+	m.configure(t, app)
+	m.run(t, "sudo regent reload --yes")
+	m.fails(t, connect, "refused")
+
+	t.Log("neither the socket nor a lost drop-in lets the unit run")
+	m.run(t, "sudo systemctl start my-echo@1.socket;"+connect)
+	m.awaits(t, "sudo journalctl -u my-echo@1", "Skipped due to 'exec-condition'")
+	m.asRoot(t, "test ! -e /tmp/ready; rm -r /etc/systemd/system/my-echo@1.service.d; systemctl daemon-reload; systemctl reset-failed; systemctl start my-echo@1")
+	m.awaits(t, "sudo journalctl -u regent", "the unit was already running")
+
+	m.run(t, "sudo regent start echo;"+connect)
+	m.awaits(t, "sudo regent logs echo", `epoch 1, normal, a "$b" \c, 1 socket, -----BEGIN`)
+	m.awaits(t, "sudo regent status --json | tr -d ' ' | grep -c \"pid.:$(sudo systemctl show my-echo@1 --value -p MainPID)\"", "1")
+	m.run(t, "sudo regent report; tar -xOf regent-report*.tar.gz >report || sudo tar -xOf regent-report*.tar.gz >report; grep -q 'my-echo@1.service' report")
+	m.run(t, "sudo regent stop echo")
+	m.awaits(t, "sudo regent logs echo", "the last words")
+	m.fails(t, connect, "refused")
+
+	t.Log("a unit that ignores its stop is killed, and starts again")
+	m.run(t, "touch /tmp/stubborn; sudo regent start echo; sudo regent stop echo")
+	if m.has("bash") {
+		t.Error("the unit runs after regent stop")
+	}
+	m.run(t, "rm /tmp/stubborn; sudo regent start echo;"+active+"; sudo regent stop echo")
+
+	m.configure(t, "")
+	m.run(t, "sudo regent config apply --yes /etc/regent/cluster.yaml; sudo regent reload --yes")
+	m.fails(t, "regent release --all", "sudo")
+	m.fails(t, "sudo regent release nginx.service", "my-echo@1.service")
+	m.run(t, "sudo regent release my-echo@1.service; sudo systemctl start my-echo@1;"+active)
+}

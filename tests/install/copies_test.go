@@ -75,9 +75,10 @@ func newCluster(t *testing.T, program, web, prepare string) *cluster {
 	c := &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub"), program: program}
 	c.all = []*machine{c.a, c.b, c.c}
 	connect(t, c.hub, c.all...)
+	cookie := c.hub.asRoot(t, "tar xf regent_*.tar.gz; regent/regent cookie init --cookie-file cookie >/dev/null; cat cookie")
 	for _, m := range c.all {
 		m.asRoot(t, fmt.Sprintf(`dpkg -i regent_*.deb
-			echo a-cookie-that-only-this-test-uses-0123456789 | install -m 400 /dev/stdin /etc/regent/cookie
+			echo %s | install -m 400 /dev/stdin /etc/regent/cookie
 			cat >/etc/regent/cluster.yaml <<EOF
 hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
 servers: [regent@a, regent@b, regent@c]
@@ -87,7 +88,7 @@ apps:
   web: %s
 EOF
 			%s
-			systemctl enable --now regent`, web, prepare))
+			systemctl enable --now regent`, cookie, web, prepare))
 	}
 	for _, m := range c.all {
 		m.awaits(t, property("StatusText"), "runs no app")

@@ -72,7 +72,7 @@ func boot(t *testing.T, name string) *machine {
 	m.start(t, cmd)
 	t.Cleanup(func() {
 		if t.Failed() {
-			log, _ := m.try("sudo journalctl -n 300 | grep -v sudo | tail -n 40")
+			log, _ := m.try("sudo journalctl -n 300 | grep -v -e sudo -e 'stat device' | tail -n 40")
 			t.Logf("the journal of %s:\n%s", name, log)
 		}
 	})
@@ -170,10 +170,14 @@ func connect(t *testing.T, hub *machine, machines ...*machine) {
 
 // try runs a shell script as an ordinary user who may use sudo.
 func (m *machine) try(script string, input ...string) (string, error) {
+	return m.tryAs("tester", script, input...)
+}
+
+func (m *machine) tryAs(user, script string, input ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rig.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", m.pid,
-		"setpriv", "--reuid=tester", "--regid=tester", "--init-groups", "--reset-env", "sh", "-ec", "cd\n"+script)
+		"setpriv", "--reuid="+user, "--regid="+user, "--init-groups", "--reset-env", "sh", "-ec", "cd /home/tester\n"+script)
 	var out strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Join(input, "")), &out, &out
 	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, time.Second
@@ -193,10 +197,14 @@ func (m *machine) run(t *testing.T, script string, input ...string) string {
 	return out
 }
 
-// asRoot runs a whole script as root.
+// asRoot runs a whole script as root. Unlike sudo, it works while systemd hangs.
 func (m *machine) asRoot(t *testing.T, script string) string {
 	t.Helper()
-	return m.run(t, "sudo sh -ec '"+strings.ReplaceAll(script, "'", `'\''`)+"'")
+	out, err := m.tryAs("root", script)
+	if err != nil {
+		t.Fatalf("%s# %s\n%s\n%v", m.name, script, out, err)
+	}
+	return out
 }
 
 // fails runs a script that must fail, and must print a text.

@@ -76,8 +76,8 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m.run(t, "sudo regent start missing; sudo systemctl is-active missing")
 
 	t.Log("no systemd, and no rights")
-	m.fails(t, "sudo unshare --mount sh -c 'mount -t tmpfs none /run; regent doctor --config /etc/regent/cluster.yaml'", "this machine does not run systemd")
-	m.asRoot(t, `systemctl stop regent; chown -R tester /etc/regent; rm -r /var/lib/regent; mkdir /etc/systemd/system/regent.service.d
+	m.fails(t, "sudo systemctl stop regent; sudo unshare --mount sh -c 'mount -t tmpfs none /run; regent doctor --config /etc/regent/cluster.yaml'", "this machine does not run systemd")
+	m.asRoot(t, `chown -R tester /etc/regent; rm -r /var/lib/regent; mkdir /etc/systemd/system/regent.service.d
 		printf '[Service]\nUser=tester\n' >/etc/systemd/system/regent.service.d/user.conf; systemctl daemon-reload; systemctl start regent`)
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.fails(t, "regent start missing --cookie-file /etc/regent/cookie", "only root can manage a unit")
@@ -99,7 +99,7 @@ func TestLifeOfAUnit(t *testing.T) {
 	m.asRoot(t, "systemctl enable --now my-echo@1.socket; systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.configure(t, app)
-	m.run(t, "sudo regent reload --yes")
+	m.run(t, "sudo regent reload --yes; sudo regent config apply /etc/regent/cluster.yaml")
 	m.fails(t, connect, "refused")
 
 	t.Log("neither the socket nor a lost drop-in lets the unit run")
@@ -113,18 +113,18 @@ func TestLifeOfAUnit(t *testing.T) {
 	m.awaits(t, "sudo regent status --json | tr -d ' ' | grep -c \"pid.:$(sudo systemctl show my-echo@1 --value -p MainPID)\"", "1")
 	m.run(t, "sudo regent report; tar -xOf regent-report*.tar.gz >report || sudo tar -xOf regent-report*.tar.gz >report; grep -q 'my-echo@1.service' report")
 	m.run(t, "sudo regent stop echo")
-	m.awaits(t, "sudo regent logs echo", "the last words")
 	m.fails(t, connect, "refused")
 
 	t.Log("a unit that ignores its stop is killed, and starts again")
 	m.run(t, "touch /tmp/stubborn; sudo regent start echo; sudo regent stop echo")
+	m.awaits(t, "sudo regent logs echo", "the last words")
 	if m.has("bash") {
 		t.Error("the unit runs after regent stop")
 	}
 	m.run(t, "rm /tmp/stubborn; sudo regent start echo;"+active+"; sudo regent stop echo")
 
 	m.configure(t, "")
-	m.run(t, "sudo regent config apply --yes /etc/regent/cluster.yaml; sudo regent reload --yes")
+	m.run(t, "sudo regent reload --yes")
 	m.fails(t, "regent release --all", "sudo")
 	m.fails(t, "sudo regent release nginx.service", "my-echo@1.service")
 	m.run(t, "sudo regent release my-echo@1.service; sudo systemctl start my-echo@1;"+active)

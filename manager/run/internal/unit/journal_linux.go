@@ -9,7 +9,7 @@ import (
 )
 
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
-func followJournal(name string) (end func()) {
+func followJournal(name string) (end func(limit time.Duration)) {
 	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
 	read := func(ctx context.Context, flags ...string) {
 		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE")...)
@@ -40,16 +40,13 @@ func followJournal(name string) (end func()) {
 	go func() {
 		defer close(done)
 		read(following, "--follow", "--no-tail")
-		<-following.Done()
-		last, cancel := context.WithTimeout(context.Background(), 2*tick) // the next copy waits for this
-		defer cancel()
-		read(last)
+		read(context.Background())
 	}()
-	return func() {
+	return func(limit time.Duration) {
 		cancel()
 		select {
 		case <-done:
-		case <-time.After(3 * tick): // journalctl may hang on a disk
+		case <-time.After(limit): // the end of the stand-in kills journalctl
 		}
 	}
 }

@@ -30,7 +30,7 @@ func StandIn(name string, env []string, stopTimeout time.Duration, started func(
 	go tether(samehost.Unit(name))
 	lock, st, err := start(ctx, name, env, stopTimeout)
 	if err != nil {
-		endJournal()
+		endJournal(time.Second)
 		started(0, err.Error())
 		os.Exit(1)
 	}
@@ -39,12 +39,12 @@ func StandIn(name string, env []string, stopTimeout time.Duration, started func(
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	if err != nil {
 		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest
-		endJournal()
+		endJournal(3 * tick)
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(cmp.Or(st.status, 1))
 	}
 	err = withService(context.Background(), name, forever, service.stop)
-	endJournal()
+	endJournal(2 * tick) // the next copy waits for this
 	if _ = lock.Close(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}

@@ -158,11 +158,12 @@ func TestNginx(t *testing.T) {
 	if out := c.b.run(t, "sudo regent verify"); !strings.Contains(out, "no violation") {
 		t.Error(out)
 	}
-	c.a.fails(t, "sudo regent release nginx.service", "a running node has this unit")
+	c.a.fails(t, recipe(t, "regent release"), "a running node has this unit")
 	c.b.run(t, "sudo regent stop web")
 	if len(copies("nginx", c.all)) > 0 {
 		t.Error("nginx runs after regent stop")
 	}
+	c.c.run(t, "sudo systemctl stop regent\n"+recipe(t, "regent release")+"sudo systemctl start nginx; sudo systemctl is-active nginx; sudo systemctl stop nginx")
 	c.a.asRoot(t, "dpkg --purge regent; systemctl start nginx")
 	equal(t, "the cgroup of nginx", c.a.run(t, "sudo systemctl show nginx --value -p ControlGroup"), "/system.slice/nginx.service")
 	equal(t, "files that are left", c.a.run(t, "sudo find /etc/systemd /run -name '*regent*' ! -name '*.slice'"), "")

@@ -67,7 +67,8 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		m.awaits(t, "sudo regent why "+name, cause)
 	}
 	m.awaits(t, "sudo regent logs failing", "the disk is missing")
-	m.fails(t, "sudo regent doctor", "systemctl unmask masked.service")
+	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl unmask masked.service")
+	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
 	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
 
 	t.Log("a unit that is installed later finds its gate")

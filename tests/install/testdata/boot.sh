@@ -16,7 +16,7 @@ mount -t cgroup2 none sys/fs/cgroup
 mount -t tmpfs -o mode=755 none dev
 mount -t tmpfs -o mode=755 none run
 mount -t tmpfs none tmp
-cp -a /dev/null /dev/zero /dev/random /dev/urandom /dev/tty dev
+cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev
 mkdir -p src old
 mount --bind -o ro "$source" src
 pivot_root . old

@@ -57,6 +57,10 @@ func sliceOf(name string) string { return samehost.Unit(name).Slice() }
 
 func dropInOf(name string) string { return filepath.Join(unitsDir, name+".d", "zz-regent.conf") }
 
+func errNoGate(name string) error {
+	return fmt.Errorf("another drop-in overrides %s, or systemd is older than version 243. Run: systemctl cat %s", dropInOf(name), name)
+}
+
 // installGate writes the drop-in, and makes systemd read it.
 func (s service) installGate() (state, error) {
 	st, err := s.state()
@@ -100,7 +104,7 @@ func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran boo
 		samehost.Unit(name).Unseal()
 	}
 	if refusal == nil && !before.gated {
-		refusal = fmt.Errorf("another drop-in overrides %s, or systemd is older than version 243. Run: systemctl cat %s", dropInOf(name), name)
+		refusal = errNoGate(name)
 	}
 	return ran, cmp.Or(err, refusal)
 }

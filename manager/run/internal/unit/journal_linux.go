@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"strings"
 	"time"
 )
 
@@ -18,21 +19,18 @@ func followJournal(name string) (end func(limit time.Duration)) {
 			return
 		}
 		for entries := json.NewDecoder(out); ; {
-			var e struct {
-				Cursor  string          `json:"__CURSOR"`
-				Message json.RawMessage `json:"MESSAGE"` // a text, or a list of bytes
-			}
+			var e map[string]json.RawMessage
 			if entries.Decode(&e) != nil {
 				_, _ = cmd.Process.Kill(), cmd.Wait()
 				return
 			}
 			var text string
 			var raw []byte
-			if json.Unmarshal(e.Message, &text) != nil && json.Unmarshal(e.Message, &raw) == nil {
+			if json.Unmarshal(e["MESSAGE"], &text) != nil && json.Unmarshal(e["MESSAGE"], &raw) == nil { // it is not plain UTF-8
 				text = string(raw)
 			}
 			fmt.Println(text)
-			from = "--after-cursor=" + e.Cursor
+			from = "--after-cursor=" + strings.Trim(string(e["__CURSOR"]), `"`)
 		}
 	}
 	following, cancel := context.WithCancel(context.Background())

@@ -180,6 +180,9 @@ func Check(name string) error {
 	}
 	return withService(context.Background(), name, answerMax, func(s service) error {
 		st, err := s.state()
+		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated {
+			return cmp.Or(err, st.refusal(name), errNoGate(name))
+		}
 		return cmp.Or(err, st.refusal(name))
 	})
 }

@@ -73,7 +73,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		var t table
 		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
 			// A process may have moved to another cgroup. The slow search of the process table comes last.
-			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) || g.gone(&t)) && g.Unit.Gone()
+			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) && g.Unit.Gone() || g.gone(&t))
 		})
 		if verdict != proof.Wait {
 			return verdict

@@ -94,7 +94,7 @@ func (s *shop) promtool(before, after scrape, want map[string][]string) string {
 func TestAlertRules(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	s.config = strings.Replace(s.config, "mailer: *app", fmt.Sprintf("mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}, eligible: {exec: [sh, -c, 'test ! -e %s-$REGENT_NODE'], interval: 500ms, retries: 9999, timeout: 1m}}", s.File("unfit")), 1)
+	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
 	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.File("broken"))
 	s.config = strings.Replace(s.config, "scheduler: *app", fmt.Sprintf("scheduler: {command: [sh, -c, 'until rm %s 2>/dev/null; do sleep 1; done']}", s.File("done")), 1)
 	s.apps = append(s.apps, "agent")
@@ -183,20 +183,16 @@ func TestAlertRules(t *testing.T) {
 	fires("RegentStandbyUnable")
 	s.must("start", "billing")
 
-	owner := ""
-	rig.Await(t, "mailer runs", func() bool {
-		for series, value := range s.scrape() {
-			if m := regexp.MustCompile(`^regent_app_owned.*instance="(\w+).*app="mailer"`).FindStringSubmatch(series); m != nil && value == "1" {
-				owner = m[1]
-			}
-		}
-		return owner != ""
-	})
-	s.Write("unfit-"+owner+"@lxw", "")
-	fires("RegentOwnerNotEligible")
-	s.Remove(s.File("unfit-" + owner + "@lxw"))
-
 	good := s.config
+	owner := s.waitStatus("mailer runs", func(d status.Document) bool { return d.FindApp("mailer").PID != 0 })
+	check := fmt.Sprintf("mailer: {eligible: {exec: [sh, -c, 'test $REGENT_NODE != %s'], timeout: 1m, retries: 9999}, ", owner.FindApp("mailer").Node)
+	for _, step := range [][2]string{{strings.Replace(good, "mailer: {", check, 1), "RegentOwnerNotEligible"}, {good, ""}} {
+		s.config = step[0]
+		s.configure(shopNodes...)
+		s.must("reload", "--all")
+		fires(step[1])
+	}
+
 	s.config = strings.Replace(good, `"1000"`, `"2000"`, 1)
 	s.configure(shopNodes...)
 	fires("RegentOldFile")

@@ -194,6 +194,9 @@ func TestAddressBesideKeepalived(t *testing.T) {
 		for i, l := range labs {
 			var gaps, overlaps []time.Duration
 			for range max(*times, 3) {
+				if l.obs != nil {
+					l.led(l.holder(), false) // as in a cluster at rest
+				}
 				time.Sleep(quiet + rand.N(time.Second)) // any moment between two renewals or advertisements
 				gap, overlap := l.suffer(f, time.Second)
 				gaps, overlaps = append(gaps, gap), append(overlaps, overlap)
@@ -214,7 +217,7 @@ func TestAddressBesideKeepalived(t *testing.T) {
 	t.Logf("seconds without an answer, median and range:\n%s", table)
 }
 
-// keepalivedConfig has Debian's defaults. Like regent's equal nodes, it does not move the addresses back.
+// keepalivedConfig has the usual interval, and priorities around the default of 100. Like regent's equal nodes, it does not move the addresses back.
 const keepalivedConfig = `
 vrrp_instance one {
 	interface eth0
@@ -234,6 +237,9 @@ vrrp_instance one {
 func newKeepalivedLab(t *testing.T) *addressLab {
 	c := &cluster{t: t, dir: t.TempDir(), nodes: []*member{nil}}
 	t.Cleanup(c.close)
+	open.mu.Lock()
+	open.clusters[c] = true
+	open.mu.Unlock()
 	var err error
 	c.net, err = newNetwork(c.dir, 3, false)
 	c.must(err)
@@ -247,7 +253,7 @@ func newKeepalivedLab(t *testing.T) *addressLab {
 	}
 	for _, h := range c.net.hosts[1:] {
 		c.addLanes(h)
-		c.nodes = append(c.nodes, &member{host: h, config: c.write(h.name+".conf", fmt.Sprintf(keepalivedConfig, 150-10*h.i))})
+		c.nodes = append(c.nodes, &member{host: h, config: c.write(h.name+".conf", fmt.Sprintf(keepalivedConfig, 102-h.i))})
 		l.start(c.nodes[h.i])
 	}
 	l.pingers = []*pinger{c.ping(t, "10.77.0.9"), c.ping(t, "fd77::9")}

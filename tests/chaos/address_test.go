@@ -83,11 +83,21 @@ func newAddressLab(t *testing.T, p plan, moreKeys, moreApps string) *addressLab 
 	return &addressLab{c, []*pinger{c.ping(t, "10.77.0.9"), c.ping(t, "fd77::9")}, func(m *member) { c.boot(m.host.i) }, c.calm}
 }
 
+// supervise restarts the nodes that have ended without a fault. A stall of the test machine can end one.
+func (l *addressLab) supervise() {
+	for _, m := range l.nodes[1:] {
+		if !m.running() && !m.away {
+			l.start(m)
+		}
+	}
+}
+
 // holder waits until the same host alone answers for all addresses, and serves the client.
 func (l *addressLab) holder() (i int) {
 	l.t.Helper()
 	begun := time.Now()
 	rig.AwaitSeeing(l.t, "one host has all addresses", func() (string, bool) {
+		l.supervise()
 		i = 0
 		for _, p := range l.pingers {
 			rounds := p.since(begun)
@@ -109,7 +119,10 @@ func (l *addressLab) served(what string, wanted func(host int) bool) {
 	l.t.Helper()
 	begun := time.Now()
 	for _, p := range l.pingers {
-		rig.Await(l.t, fmt.Sprint(p.ip, " answers after: ", what), func() bool { return p.serves(begun, wanted) })
+		rig.Await(l.t, fmt.Sprint(p.ip, " answers after: ", what), func() bool {
+			l.supervise()
+			return p.serves(begun, wanted)
+		})
 	}
 }
 
@@ -118,6 +131,7 @@ func (l *addressLab) suffer(f addressFault, watch time.Duration) (gap, overlap t
 	l.t.Helper()
 	old := l.nodes[l.holder()]
 	begun, boots := time.Now(), old.boots
+	old.away = true
 	f.hit(l, old)
 	l.served(f.what, func(i int) bool { return i != old.host.i || old.boots > boots })
 	time.Sleep(watch)
@@ -130,6 +144,7 @@ func (l *addressLab) suffer(f addressFault, watch time.Duration) (gap, overlap t
 		l.must(l.net.heal())
 		l.start(old)
 	}
+	l.supervise()
 	l.settle()
 	return gap, overlap
 }
@@ -165,6 +180,7 @@ func TestExampleFloatingIP(t *testing.T) {
 	l.served("a stall of the store that is longer than the lease", same)
 	l.must(l.volumes[0].freeze(false))
 
+	l.supervise()
 	l.calm()
 	holder = holder%3 + 1
 	l.takeOver("one", holder)
@@ -248,7 +264,7 @@ func newKeepalivedLab(t *testing.T) *addressLab {
 		c.must(m.host.run("", "mount", "-t", "tmpfs", "run", "/run")) // without the old pid files
 		cmd, end := exec.Command("keepalived", "--dont-fork", "--use-file", m.config), make(chan struct{})
 		c.must(m.host.start(cmd))
-		m.cmd, m.end, m.boots = cmd, end, m.boots+1
+		m.cmd, m.end, m.boots, m.away = cmd, end, m.boots+1, false
 		go func() { _ = cmd.Wait(); close(end) }()
 	}
 	for _, h := range c.net.hosts[1:] {

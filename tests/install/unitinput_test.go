@@ -59,7 +59,7 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		"overridden.service\n"+sleeper, "overridden.service.d/zzz.conf\n[Service]\nExecCondition=",
 		"failing.service\n"+sleeper+"ExecStartPre=/bin/sh -c 'echo the disk is missing; sleep 0.1; exit 3'",
 		"skipped.service\n[Unit]\nConditionPathExists=/nowhere\n"+sleeper,
-		"escaping.service\n"+sleeper+"ExecStartPost=/bin/sh -c 'echo $MAINPID >/sys/fs/cgroup/init.scope/cgroup.procs'")
+		"escaping.service\n"+sleeper+"Type=exec\nExecStartPost=/bin/sh -c 'echo $MAINPID >/sys/fs/cgroup/init.scope/cgroup.procs'")
 	m.asRoot(t, "ln -s real.service /etc/systemd/system/alias.service; systemctl mask masked.service; systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")
 	for name, cause := range causes {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -162,9 +163,7 @@ func (s *setup) install(source string, i invitation) error {
 	} else if err := s.checkVoters(ctx, i.cookie != nil, len(files) > 0); err != nil {
 		return err
 	}
-	if i.cookie == nil {
-		delete(files, s.cookie.File)
-	}
+	maps.DeleteFunc(files, func(_ string, text []byte) bool { return text == nil })
 	for path, text := range files {
 		if err := cmp.Or(os.MkdirAll(s.dir, 0o700), cred.WriteSecret(path, text)); err != nil {
 			return fmt.Errorf("write %s: %w", path, err)
@@ -222,8 +221,7 @@ func (s *setup) checkVoters(ctx context.Context, joins, isNew bool) error {
 	addresses, _ := s.config.PortMap(s.self, nil) // load has checked that
 	host, _, _ := net.SplitHostPort(s.config.OwnAddress(s.self, addresses).Client)
 	env, _ := os.ReadFile(s.env) // behind NAT, it has --listen
-	var running, silent []string
-	what, isVoter := title(s.command), slices.Contains(voters, s.self)
+	what, isVoter, running, silent := title(s.command), slices.Contains(voters, s.self), []string{}, []string{}
 	for _, check := range doctor.Ports(ctx, addresses, voters, s.self, !isNew) {
 		if n := strings.TrimPrefix(check.Name, "ports of "); check.Result == doctor.Failed {
 			return failure(what, "%s. Does a node run here already?", check.Detail).withHint(check.Hint)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"runtime/debug"
@@ -20,13 +19,13 @@ type version struct {
 	NATS    string `json:"nats"` // version of nats-server
 }
 
-func thisVersion() version {
-	info, _ := debug.ReadBuildInfo()
-	return versionOf(cmp.Or(info, &debug.BuildInfo{}))
-}
+func thisVersion() version { return versionOf(debug.ReadBuildInfo()) }
 
-func versionOf(info *debug.BuildInfo) version {
+func versionOf(info *debug.BuildInfo, ok bool) version {
 	v := version{Schema: 1, Version: release, Commit: "unknown", NATS: "unknown"}
+	if !ok {
+		return v
+	}
 	if module := info.Main.Version; strings.HasPrefix(module, "v") { // "go install" records only this: a tag, or a date and a commit
 		v.Commit = regexp.MustCompile(`.*\d{14}-`).ReplaceAllString(module, "")
 	}

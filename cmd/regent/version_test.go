@@ -15,11 +15,11 @@ func TestVersionKnowsItsCommit(t *testing.T) {
 		"(devel)":     "unknown",
 	} {
 		info := &debug.BuildInfo{Main: debug.Module{Version: module}}
-		if got := versionOf(info).Commit; got != want {
+		if got := versionOf(info, true).Commit; got != want {
 			t.Errorf("%s: got %s, want %s", module, got, want)
 		}
 		info.Settings = []debug.BuildSetting{{Key: "vcs.revision", Value: "whole"}}
-		if got := versionOf(info).Commit; got != "whole" {
+		if got := versionOf(info, true).Commit; got != "whole" {
 			t.Errorf("%s, built in a clone: got %s", module, got)
 		}
 	}

@@ -2,12 +2,11 @@ package checkup
 
 // Disk describes the disk of a data directory.
 type Disk struct {
-	Dir   string `json:"dir"`
-	Free  uint64 `json:"free_bytes"`
-	Total uint64 `json:"total_bytes"` // 0: unknown
-	Write Write  `json:"write"`
-
-	SyncMS int64 `json:"sync_ms,omitempty"` // how long an fsync takes; 0: at most SyncFast, or unknown
+	Dir    string `json:"dir"`
+	Free   uint64 `json:"free_bytes"`
+	Total  uint64 `json:"total_bytes"` // 0: unknown
+	Write  Write  `json:"write"`
+	SyncMS int64  `json:"sync_ms,omitempty"` // how long an fsync takes; 0: at most SyncFast, or unknown
 }
 
 // Write is the result of a small write to a disk.

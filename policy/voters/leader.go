@@ -68,8 +68,6 @@ func (l Leadership) owned() map[node.Name]int {
 			}
 		}
 	}
-	if l.Arbiter != "" {
-		owned[l.Arbiter] = math.MaxInt
-	}
+	owned[l.Arbiter] = math.MaxInt
 	return owned
 }

@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"context"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -54,7 +55,7 @@ func (r *run) losesEachMainHost() {
 	r.healed = r.begun
 	r.rest(1)
 	r.namesLease()
-	r.strike(func(*member) { r.led(3, true) })
+	r.strike(func(*member) { r.arbiterLeads() })
 	leads(2)
 	r.stays(quiet)
 
@@ -90,5 +91,20 @@ func (r *run) namesLease() {
 		_ = cmd.Wait() // other checks may fail
 		r.t.Log(needs.FindString(out.String()))
 		return out.String(), needs.MatchString(out.String())
+	})
+}
+
+// arbiterLeads asks more rarely than cluster.led, which would interrupt the arbiter's slow election.
+func (r *run) arbiterLeads() {
+	var asked time.Time
+	rig.Await(r.t, "the arbiter leads the store", func() bool {
+		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+		defer cancel()
+		q, err := r.obs.store.Quorum(ctx)
+		if err == nil && q.Leader != nodeName(3) && time.Since(asked) > 5*time.Second {
+			asked = time.Now()
+			_ = r.obs.store.StepDown(ctx, nodeName(3))
+		}
+		return q.Leader == nodeName(3)
 	})
 }

@@ -98,11 +98,11 @@ func SlowVoters(ctx context.Context, call Call, d *status.Document, machines map
 	lease := time.Duration(d.FindNode(d.Node).LeaseMS) * time.Millisecond
 	for i, samples := range readClocks(ctx, call, d.Quorum.Up) {
 		m, trip := machines[d.Quorum.Up[i]], time.Hour
-		if m == nil || len(samples) == 0 || lease == 0 {
-			continue
-		}
 		for _, s := range samples {
 			trip = min(trip, s.Received-s.Sent)
+		}
+		if m == nil || len(samples) == 0 || lease == 0 {
+			continue
 		}
 		fits := checkup.LeaseForVoter(time.Duration(m.Disk.SyncMS)*time.Millisecond, trip, len(d.Nodes))
 		text := fmt.Sprintf("voter %s needs a lease of %v: an fsync there takes %d ms, and a round trip %d ms. The lease is %v", m.Node, fits, m.Disk.SyncMS, trip.Milliseconds(), lease)

@@ -123,8 +123,7 @@ func (w *Watch) checkLeader(ctx context.Context) bool {
 		return false
 	}
 	b := w.Store.Opened()
-	l := voters.Leadership{Leader: node.Name(q.Leader), Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
-	l.Arbiter = w.Roster.Config.Arbiter
+	l := voters.Leadership{Leader: node.Name(q.Leader), Arbiter: w.Roster.Config.Arbiter, Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
 	for _, p := range q.Peers {
 		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
 	}

@@ -48,11 +48,11 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		"skipped":    "systemd has skipped its start",
 		"escaping":   "its main process is not in its cgroup",
 	}
-	var apps string
+	var apps strings.Builder
 	for name := range causes {
-		apps += fmt.Sprintf("%s: {unit: %[1]s.service}\n", name)
+		fmt.Fprintf(&apps, "%s: {unit: %[1]s.service}\n", name)
 	}
-	m := alone(t, apps,
+	m := alone(t, apps.String(),
 		"real.service\n"+sleeper,
 		"container.service\n[Service]\nExecStart=/usr/bin/podman run web",
 		"oneshot.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true",

@@ -40,7 +40,7 @@ func (n *Node) openHTTP(ctx context.Context) error {
 	n.log.Info("the HTTP server listens", "address", l.Addr().String(), "hint", "to log in to the page, run: "+command)
 	n.page = &nodePage{Page: web.NewPage(l, "To get a link that logs you in, run: "+command), listener: l}
 	n.onClose(n.page.Close)
-	n.onClose(web.Serve(l, web.NodeHandler(n.page.Page, n.metrics, n.reporter, n.agent.Active), n.log))
+	n.onClose(web.Serve(l, web.WithActive(web.NodeHandler(n.page.Page, n.metrics, n.reporter), n.agent.Active), n.log))
 	return nil
 }
 

@@ -75,12 +75,11 @@ func eventLink(e audit.Event) string {
 
 // doLink returns the URL of an action's preview. app and node may be empty.
 func doLink(verb string, app, node any) string {
-	var link strings.Builder
-	link.WriteString("/do?do=" + verb)
+	link := "/do?do=" + verb
 	for _, field := range [][2]string{{"app", fmt.Sprint(app)}, {"node", fmt.Sprint(node)}} {
 		if field[1] != "" {
-			link.WriteString("&" + field[0] + "=" + strings.ReplaceAll(url.QueryEscape(field[1]), "%40", "@"))
+			link += "&" + field[0] + "=" + strings.ReplaceAll(url.QueryEscape(field[1]), "%40", "@")
 		}
 	}
-	return link.String()
+	return link
 }

@@ -42,12 +42,19 @@ type Node interface {
 }
 
 // NodeHandler adds the paths without a login to the page.
-func NodeHandler(page *Page, m *Metrics, n Node, active func(policy.App) bool) http.Handler {
+func NodeHandler(page *Page, m *Metrics, n Node) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", page)
 	mux.Handle("GET /metrics", m.handler(n.Values))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })
+	return mux
+}
+
+// WithActive adds /active/APP to a handler.
+func WithActive(others http.Handler, active func(policy.App) bool) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", others)
 	for _, route := range []string{"GET /active/{app...}", "OPTIONS /active/{app...}", "GET /active", "OPTIONS /active"} { // a redirect would pass some checks
 		mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
 			answer(w, map[bool][]string{false: {"the app does not run on this node, or is not ready"}}[active(policy.App(r.PathValue("app")))])

@@ -37,11 +37,10 @@ const moveMax = 2 * time.Minute
 // lastMoveEvents returns the events of the last claim of an app: how the previous instance ended, the
 // claim, and the first start after it. events must be sorted.
 func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
-	i := lastClaim(events, app)
-	if i < 0 {
-		return nil
+	if i := lastClaim(events, app); i >= 0 {
+		return moveEvents(events, i)
 	}
-	return moveEvents(events, i)
+	return nil
 }
 
 // moveEvents returns the events around the claim events[i].

@@ -319,12 +319,10 @@ func (a *App) rule(d *Document) string {
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
-	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords):
+	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords), a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseCleanup && strings.Contains(a.Error, StartsNowhere):
 		return OneLine(a.Error)
-	case a.Cause == CauseAfter:
-		return OneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:

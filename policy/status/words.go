@@ -29,11 +29,8 @@ func (t Tone) Compare(other Tone) int {
 
 // Paint colours a line for a terminal: yellow for a warning, and red for an alarm.
 func (t Tone) Paint(line string) string {
-	switch t {
-	case Warning:
-		return "\x1b[33m" + line + "\x1b[0m"
-	case Alarm:
-		return "\x1b[31m" + line + "\x1b[0m"
+	if code := map[Tone]string{Warning: "33", Alarm: "31"}[t]; code != "" {
+		return "\x1b[" + code + "m" + line + "\x1b[0m"
 	}
 	return line
 }

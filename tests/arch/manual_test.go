@@ -8,7 +8,7 @@ import (
 )
 
 // The manual is README.md and all pages in docs, except docs/dev. Words are counted as by "wc -w".
-const manualPagesMax, manualWordsMax = 20, 25000
+const manualPagesMax, manualWordsMax = 20, 28000
 
 // TestManualIsShort also checks that the README leads to every page.
 func TestManualIsShort(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/manager/run/samehost"
@@ -98,7 +99,10 @@ func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran boo
 	ran = before.active == "active" && samehost.Unit(name).Gone() // outside the slice
 	err := withService(ctx, name, stopTimeout, service.stop)
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, name, workMax, func(s service) error { s.KillUnitContext(s.ctx, name, int32(unix.SIGKILL)); return s.stop() })
+		err = withService(ctx, name, workMax, func(s service) error {
+			_ = s.KillUnitWithTarget(s.ctx, name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
+			return s.stop()
+		})
 	}
 	if err == nil {
 		samehost.Unit(name).Unseal()

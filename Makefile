@@ -206,7 +206,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test oldest-server newest-servers screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run examples installation soak soak-calm vm fuzz bench-quick demo
+NIGHT = test oldest-server newest-servers screens scripted-night api upgrade long race lint model sim sim-large teeth conformance chaos chaos-run chaos-address examples installation soak soak-calm vm fuzz bench-quick demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite SLOW=1 || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

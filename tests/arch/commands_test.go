@@ -45,6 +45,7 @@ var notRun = map[string]string{
 	"make external":       "a part of make test SLOW=1",
 	"make chaos":          "CI runs its short form: make chaos-short",
 	"make chaos-run":      "make night calls it: it needs many rounds",
+	"make chaos-address":  "make night calls it: it needs many rounds",
 	"make bench-run":      "a part of make bench",
 	"make package":        "CI runs it as a part of make installation",
 	"make pictures":       "CI runs the same tests without writing: make screens",

@@ -58,6 +58,9 @@ func (a *address) find() (present bool, _ error) {
 			index, longest = other.LinkIndex, bits
 		}
 	}
+	if index == 0 && a.link != nil {
+		index = a.link.Attrs().Index // the machine's own address may be gone for a while
+	}
 	if link == nil && index != 0 {
 		link, err = netlink.LinkByIndex(index)
 	}

@@ -148,13 +148,15 @@ func (g *gate) fill(sets []*nftables.Set, timeout time.Duration) {
 	}
 }
 
-// openFor lets packets pass for the time that is left. The kernel counts from the write, so a slow write is repeated.
+// openFor lets packets pass for the time that is left. The kernel counts from the write, so a slow write is repeated
+// with less time.
 func (g *gate) openFor(left func() time.Duration) error {
-	for {
-		begun, timeout := time.Now(), max(left(), 0)
+	const lateMax = 50 * time.Millisecond
+	for early := time.Duration(0); ; early = 2*early + lateMax {
+		begun, timeout := time.Now(), max(left()-early, 0)
 		g.fill(g.keys, timeout)
-		g.fill(g.locks, timeout+lockOutlasts)
-		if err := g.conn.Flush(); err != nil || timeout == 0 || time.Since(begun) < 50*time.Millisecond {
+		g.fill(g.locks, timeout+early+lockOutlasts)
+		if err := g.conn.Flush(); err != nil || timeout == 0 || time.Since(begun) < early+lateMax {
 			return explainKernel(err)
 		}
 	}

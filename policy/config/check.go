@@ -88,6 +88,9 @@ func (d *decoder) finishApps(c *Config) {
 		} else if a.Local && a.Checks.Eligible.IsSet() {
 			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s is not in distributed", a.Name)
 		}
+		if a.Local && len(a.FloatingIPs) > 0 && len(c.Specs) > 0 {
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with floating_ip must be in distributed", a.Name)
+		}
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 			s.Together = groups[s.App]

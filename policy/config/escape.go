@@ -20,7 +20,7 @@ const EscapeHint = "run the program itself, or use podman run --cgroups=split. A
 
 var (
 	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|kubectl|ssh|sudo|doas|su|pkexec)$`)
-	harmless = regexp.MustCompile(`^(systemctl( -\S+)* (is-active|is-enabled|status|show)|ssh( \S+)* -N|command -v|podman .*--cgroups[= ]split)( |$)`)
+	harmless = regexp.MustCompile(`^(systemctl( -\S+)* (is-active|is-enabled|status|show)|ssh( \S+)* -[fnqT]*N\S*|command -v|podman .*--cgroups[= ]split)( |$)`)
 	podmanDo = regexp.MustCompile(` (run|start|restart|exec|play|up)( |$)`)
 	// A wrapper runs the command that follows its options. The first group needs a file or a user before that command.
 	wrappers = regexp.MustCompile(`^((flock|chroot|gosu|su-exec)|(a|ba|da|k|z|fi)?sh|env|exec|command|eval|nohup|(io)?nice|chrt|taskset|time(out)?|setsid|` +
@@ -46,6 +46,8 @@ func FindEscape(command []string) Escape {
 			value = other[1] != ""
 		case harmless.MatchString(line), name == "podman" && !podmanDo.MatchString(line):
 			return ""
+		case strings.HasPrefix(word, "/etc/init.d/"):
+			return "/etc/init.d"
 		case escapes.MatchString(name):
 			return Escape(name)
 		case wrapper != nil:

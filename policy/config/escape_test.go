@@ -13,13 +13,14 @@ func TestFindEscape(t *testing.T) {
 			"systemctl start --wait nginx", "/usr/bin/systemctl restart x", "env A=b /bin/systemctl start x", "env -i -u HOME systemctl start x",
 			"timeout -s KILL 5s nice -n 5 ionice -c 3 systemctl start x", "flock -n /run/lock systemctl start x", "busybox env systemctl start x",
 		},
-		"docker": {"docker run --rm x", "docker compose up", "tini -- docker start -a x", "runuser -u bob -- docker run x", "taskset -c 0,1 docker run x"},
-		"podman": {"podman run --rm x", "podman --log-level debug run --cgroups=enabled x", "podman start -a x"},
-		"ssh":    {"ssh host ./bot", "sshpass -f file ssh host ./bot"},
-		"sudo":   {"sudo -u bob ./bot", "nohup sudo podman run --cgroups=split x"},
+		"docker":      {"docker run --rm x", "docker compose up", "tini -- docker start -a x", "runuser -u bob -- docker run x", "taskset -c 0,1 docker run x"},
+		"podman":      {"podman run --rm x", "podman --log-level debug run --cgroups=enabled x", "podman start -a x"},
+		"ssh":         {"ssh host ./bot", "sshpass -f file ssh host ./bot"},
+		"/etc/init.d": {"/etc/init.d/nginx start"},
+		"sudo":        {"sudo -u bob ./bot", "nohup sudo podman run --cgroups=split x"},
 		"": {
 			"./bot", "bot --driver docker", "env A=b bot ssh", "nice -n 5 bot sudo", "/opt/docker/bot", "sshd -D", "dockerd", "bot -c systemctl", "sh start.sh docker",
-			"podman run --cgroups=split x", "podman run --cgroups split x", "podman pull x", "ssh -N -L 1:a:2 host", "systemctl is-active x", "env", "sh -c",
+			"podman run --cgroups=split x", "podman run --cgroups split x", "podman pull x", "ssh -N -L 1:a:2 host", "ssh -NL 1:a:2 host", "ssh -fN host", "systemctl is-active x", "env", "sh -c",
 		},
 	} {
 		for _, line := range commands {

@@ -243,6 +243,9 @@ func (m *Machine) noteBroken(a *app) {
 	case a.Broken != "" && a.rec != nil && m.live(a.rec.Owner) && a.rec.Owner.Node != m.cfg.Self && a.listed(m.cfg.Self):
 		m.failedHere(a, a.Broken)
 		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: a.Broken})
+		if a.Rechecked {
+			a.vanished = a.Broken
+		}
 		a.Broken = ""
 	}
 }
@@ -258,6 +261,8 @@ func (in ProgramsChecked) apply(m *Machine) {
 		switch why := in.Broken[a.App]; {
 		case why != "" && head.failed == "" && a.run == nil && a.claim == nil:
 			a.Broken, a.vanished = why, why
+		case why != "" && strings.HasSuffix(head.failed, why): // a start has found it first
+			a.vanished = why
 		case why == "" && a.vanished != "":
 			if strings.HasSuffix(head.failed, a.vanished) {
 				head.failure, m.heartbeat.changed = failure{recalled: true}, true

@@ -33,7 +33,7 @@ const dampingMin, dampingMax = 5 * time.Second, 10 * time.Minute
 
 func (in EligibilityChecked) apply(m *Machine) {
 	a := m.appOf[in.App]
-	if a == nil || in.Err == nil && a.eligibility.passes {
+	if a == nil || a.eligibility.passes && (in.Err == nil || errors.Is(in.Err, policy.ErrNotChecked)) {
 		return
 	}
 	e := &a.eligibility

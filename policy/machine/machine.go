@@ -86,15 +86,16 @@ type Config struct {
 
 // AppConfig is one app in this node's configuration.
 type AppConfig struct {
-	App     policy.App
-	Spec    *policy.Spec // nil: a local app
-	Defined bool         // the app has a command or is registered, so it can run here
-	Type    policy.RestartType
-	Denied  bool // not permitted here when the node boots (OTP: permissions)
-	Restart policy.Restart
-	After   []policy.App // these apps must run before this app starts
-	Start   bool         // started as soon as the node is up
-	Broken  string       // why the command could not have started when the node last checked it; empty: no reason is known
+	App       policy.App
+	Spec      *policy.Spec // nil: a local app
+	Defined   bool         // the app has a command or is registered, so it can run here
+	Type      policy.RestartType
+	Denied    bool // not permitted here when the node boots (OTP: permissions)
+	Restart   policy.Restart
+	After     []policy.App // these apps must run before this app starts
+	Start     bool         // started as soon as the node is up
+	Broken    string       // why the command could not have started when the node last checked it; empty: no reason is known
+	Rechecked bool         // ProgramsChecked tells when the cause in Broken is gone
 
 	OnCrashLoop     policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven  bool             // this node's files set on_crash_loop

@@ -57,7 +57,7 @@ func (m *Machine) redefine(ac AppConfig) {
 		a.restartType = ac.Type
 	}
 	inFiles := ac.Spec
-	ac.Spec, ac.Broken = a.Spec, a.Broken
+	ac.Spec, ac.Broken, ac.Rechecked = a.Spec, a.Broken, a.Rechecked
 	if !isNew || a.CleanupError != "" {
 		ac.CleanupError = a.CleanupError
 	}

@@ -223,3 +223,55 @@ func TestEligibleCausesNoOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckThatCannotRunKeepsItsPass(t *testing.T) {
+	aloneAndInGroup(t, withEligible, func(c *checked) {
+		c.failsOn(10 * time.Second)
+		for _, n := range []string{"n2", "n3"} {
+			c.node(n).step(machine.EligibilityChecked{App: "myapp", Err: policy.ErrNotChecked})
+		}
+		c.node("n1").kill()
+		c.run(10 * time.Second)
+		c.wantStarts("n1 n2", "n2")
+	})
+}
+
+func TestAppReturnsToANodeWhoseLinkWasLateAtBoot(t *testing.T) {
+	aloneAndInGroup(t, func(*machine.AppConfig) {}, func(c *checked) {
+		c.run(10 * time.Second)
+		c.node("n1").kill()
+		c.run(10 * time.Second)
+		c.apps[0].Broken, c.apps[0].Rechecked = "the interface eth1 is down", true
+		c.node("n1").boot()
+		c.run(10 * time.Second)
+		c.wantStarts("n1 n2", "n2")
+		c.node("n1").step(machine.ProgramsChecked{})
+		c.run(10 * time.Second)
+		if got := c.hosts("myapp"); !slices.Equal(got, []string{"n1"}) {
+			t.Errorf("the app runs on %v", got)
+		}
+	})
+}
+
+func TestAppStartsSoonAfterALinkHasReturnedOnAllNodes(t *testing.T) {
+	aloneAndInGroup(t, func(a *machine.AppConfig) { a.Spec.OnCrashLoop = policy.CrashNextNode }, func(c *checked) {
+		c.run(10 * time.Second)
+		for _, n := range c.nodes {
+			n.failing = []policy.App{"myapp"}
+		}
+		c.node("n1").kill()
+		for range 30 {
+			c.run(10 * time.Second)
+			for _, n := range c.nodes[1:] {
+				n.step(machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "boom"}})
+			}
+		}
+		for _, n := range c.nodes[1:] {
+			n.failing = nil
+			n.step(machine.ProgramsChecked{})
+		}
+		if c.run(2 * time.Second); len(c.hosts("myapp")) != 1 {
+			c.failWithTrace("the app still waits for the pause after its failed starts")
+		}
+	})
+}

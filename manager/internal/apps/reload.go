@@ -274,15 +274,15 @@ const programsEvery = 10 * time.Second
 // WatchPrograms tells the state machine which commands of its standby apps could not start, until ctx ends.
 func (r *Reloader) WatchPrograms(ctx context.Context) {
 	self := r.Roster.Self
-	for pause, brokenBefore := programsEvery, false; bus.SleepToBeat(ctx, pause); {
+	for pause, brokenBefore := programsEvery, true; bus.SleepToBeat(ctx, pause); {
 		begun, used, broken := time.Now(), r.Agent.Config(), map[policy.App]string{}
 		for _, a := range r.Agent.Status().Apps {
-			if a.Node == "" || a.Node == self || !slices.Contains(a.StartedOn, self) {
+			if a.Node == self || !slices.Contains(a.StartedOn, self) {
 				continue
 			}
 			if app, ok := used.App(a.Name); ok {
 				err := checkAddresses(*app)
-				if app.HasProcesses() && r.Defs.InGo[string(a.Name)] == nil {
+				if a.Node != "" && app.HasProcesses() && r.Defs.InGo[string(a.Name)] == nil {
 					err = cmp.Or(commandOf(*app).Check(), err)
 				}
 				if err != nil {

@@ -260,7 +260,7 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		def, configured := a.defs.Config.App(app.App)
 		if configured {
 			if err := checkAddresses(*def); err != nil {
-				apps[i].Broken = err.Error()
+				apps[i].Broken, apps[i].Rechecked = err.Error(), true
 			}
 		}
 		c, ok := commands[app.App]
@@ -272,7 +272,7 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		select {
 		case err := <-result:
 			if err != nil {
-				apps[i].Broken = err.Error()
+				apps[i].Broken, apps[i].Rechecked = err.Error(), false
 			}
 		case <-timeout:
 			return

@@ -60,15 +60,15 @@ func Start(t testing.TB, o manager.Options) *Cluster {
 		Apps: o.Apps, Functions: o.Functions, Start: o.Start, Logger: cmp.Or(o.Logger, Logger(t)), DataDir: t.TempDir(), Shared: true, NewCluster: true,
 		Abort: func(reason string) { t.Log("a real node would now end its process:", reason) }, // no failure: the machine may be busy
 	}}
-	yaml := "distributed: ["
+	yaml := []byte("distributed: [")
 	for app := range o.Apps {
-		if yaml += fmt.Sprintf("{app: %q, timeout: 0s, nodes: [node1@test, node2@test, node3@test]},", app); o.Start == nil {
+		if yaml = fmt.Appendf(yaml, "{app: %q, timeout: 0s, nodes: [node1@test, node2@test, node3@test]},", app); o.Start == nil {
 			c.opts.Start = append(c.opts.Start, manager.StartRequest{App: manager.App(app)})
 		}
 	}
 	var err error
 	if o.Config == nil {
-		o.Config, err = config.Load(func(string) ([]byte, error) { return []byte(yaml + "]"), nil }, "managertest.yaml")
+		o.Config, err = config.Load(func(string) ([]byte, error) { return append(yaml, ']'), nil }, "managertest.yaml")
 	}
 	if c.check(err); len(o.Config.Specs) == 0 {
 		t.Fatal("managertest: no app is distributed. Set Options.Apps, and name the apps in Options.Config if you set it")

@@ -75,11 +75,12 @@ func eventLink(e audit.Event) string {
 
 // doLink returns the URL of an action's preview. app and node may be empty.
 func doLink(verb string, app, node any) string {
-	link := "/do?do=" + verb
+	var link strings.Builder
+	link.WriteString("/do?do=" + verb)
 	for _, field := range [][2]string{{"app", fmt.Sprint(app)}, {"node", fmt.Sprint(node)}} {
 		if field[1] != "" {
-			link += "&" + field[0] + "=" + strings.ReplaceAll(url.QueryEscape(field[1]), "%40", "@")
+			link.WriteString("&" + field[0] + "=" + strings.ReplaceAll(url.QueryEscape(field[1]), "%40", "@"))
 		}
 	}
-	return link
+	return link.String()
 }

@@ -203,7 +203,8 @@ func TestAddressBesideKeepalived(t *testing.T) {
 	}
 	need(t)
 	labs := []*addressLab{newAddressLab(t, plan{}, "", ""), newKeepalivedLab(t)}
-	table := "| fault | regent | keepalived |\n|---|---|---|\n"
+	var table strings.Builder
+	table.WriteString("| fault | regent | keepalived |\n|---|---|---|\n")
 	for _, f := range addressFaults() {
 		var cells [2]string
 		var medians [2]time.Duration
@@ -227,10 +228,10 @@ func TestAddressBesideKeepalived(t *testing.T) {
 		}
 		row := fmt.Sprintf("| %s | %s |\n", f.what, strings.Join(cells[:], " | "))
 		t.Log(row)
-		table += row
+		table.WriteString(row)
 	}
 	labs[0].neverTwoHolders()
-	t.Logf("seconds without an answer, median and range:\n%s", table)
+	t.Logf("seconds without an answer, median and range:\n%s", table.String())
 }
 
 // keepalivedConfig has the usual interval, and priorities around the default of 100. Like regent's equal nodes, it does not move the addresses back.

@@ -372,9 +372,11 @@ const restEvery = 101
 // repeatable reports whether an event may arrive twice. A command that arrives twice is two
 // commands.
 func repeatable(ev machine.Input) bool {
-	switch ev.(type) {
+	switch ev := ev.(type) {
 	case machine.Command, machine.Cancel, machine.Tick:
 		return false
+	case machine.EligibilityChecked:
+		return ev.Err == nil // two failures are two attempts, and the node counts them
 	case machine.Pulsed:
 		return false // a witness answers each pulse
 	case machine.Heard:

@@ -160,6 +160,13 @@ func (s *Server) Incomplete() (items []Item) {
 	if len(items) > 1000 { // the list must fit into one message
 		return []Item{{}}
 	}
+	// When a stream grows from one copy to several, its old records are in no raft log. After a crash, nats-server cuts
+	// a copy back to its last snapshot. So a complete copy needs one, before a change of the voters relies on it.
+	for _, stream := range s.details() {
+		if !slices.Contains(items, Item{s.account(), stream.Name, ""}) {
+			_ = s.nats.JetStreamSnapshotStream(s.account(), stream.Name) // fails if the last one is current, or while a leader serves a catch-up
+		}
+	}
 	return items
 }
 

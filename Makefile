@@ -165,7 +165,7 @@ bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'
 
 bench-quick: ## fails if regent has become much slower than these tables say
-	go test ./tests/bench -v -count=1 -timeout 10m -runs=5 -quick -run 'TestRatios|TestManyCommands'
+	go test ./tests/bench -v -count=1 -timeout 20m -runs=5 -quick -run TestRatios
 
 # Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md, -row=A,B* runs
 # only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.

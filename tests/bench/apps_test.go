@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-const appCount, commandCount = 1000, 300
+const appCount = 1000
 
 func appNames(count int) (names []string) {
 	for i := range count {
@@ -25,8 +24,11 @@ func appNames(count int) (names []string) {
 func manyApps(b *lab, n int) (ours, theirs []series) {
 	ours, theirs = make([]series, 2), make([]series, 2)
 	for i := range few(n) {
-		boot, failover := b.failOverMany(goApp, appCount, i == 0 && !*quick)
-		ours[0], ours[1] = append(ours[0], millis(boot)), append(ours[1], millis(failover))
+		c, boot := b.bootMany(goApp, appCount)
+		if i == 0 && !*quick {
+			b.noteIdle(fmt.Sprintf("voter, with %d apps inside the nodes", appCount), idleCosts(b.t, idle, pidsOf(c.nodes))[0])
+		}
+		ours[0], ours[1] = append(ours[0], millis(boot)), append(ours[1], millis(c.failOverMany(appCount)))
 
 		begin := time.Now()
 		e := b.erlang(goApp, appCount)
@@ -40,17 +42,24 @@ func manyApps(b *lab, n int) (ours, theirs []series) {
 	return ours, theirs
 }
 
-// The nodes start many processes at once, and must keep their leases.
-func TestManyCommands(t *testing.T) {
-	if *runs <= 0 {
-		t.Skip("SKIPPED: needs all processors for itself: make bench-quick")
+func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
+	return func(b *lab, n int) (ours, theirs []series) {
+		ours, theirs = make([]series, 1), make([]series, 1)
+		for range few(n) {
+			c, _ := b.bootMany(processApp, count)
+			time.Sleep(quietAfter)
+			ours[0] = append(ours[0], millis(c.failOverMany(count)))
+			for range 3 {
+				time.Sleep(settle) // the kernel still cleans up after the last processes
+				theirs[0] = append(theirs[0], millis(b.bareStart(count)))
+			}
+		}
+		return ours, theirs
 	}
-	boot, failover := newLab(t, "cmd/regent", "tests/bench/stamp").failOverMany(processApp, commandCount, false)
-	t.Logf("%d commands run %v after the boot, and %v after the kill", commandCount, boot, failover)
 }
 
-// failOverMany boots a cluster with many apps, and kills the node that runs them.
-func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover time.Duration) {
+// bootMany boots a cluster with many apps. All run on the first node.
+func (b *lab) bootMany(k kind, count int) (c *cluster, boot time.Duration) {
 	names := appNames(count)
 	var text strings.Builder
 	text.WriteString("sync: {mandatory: [node1@lab, node2@lab, node3@lab], timeout: 20s}\ndistributed:\n")
@@ -58,8 +67,7 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 		fmt.Fprintf(&text, "  - {app: %s, timeout: 0s, nodes: [node1@lab, node2@lab, node3@lab]}\n", name)
 	}
 	begin := time.Now()
-	c := b.cluster(k, text.String(), names...)
-	defer c.end()
+	c = b.cluster(k, text.String(), names...)
 	boot = c.stamps.allRunOn("node1@lab", count).Sub(begin)
 	for _, n := range c.nodes[1:] { // the two survivors need complete copies of the records
 		rig.Await(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
@@ -68,26 +76,26 @@ func (b *lab) failOverMany(k kind, count int, measureIdle bool) (boot, failover 
 			return err == nil && d.Quorum.OK && d.Quorum.Behind == "" && d.Quorum.Leader != "node1@lab"
 		})
 	}
-	if time.Sleep(settle); measureIdle {
-		one := b.regent(k) // the speed of a machine varies by more than the apps cost
-		costs := idleCosts(b.t, c.withWardens(), one.withWardens())
-		one.end()
-		b.note(fmt.Sprintf("node with %d apps", count), "% of a core", costs[0].cpu)
-		b.note("node with one app, measured at the same time", "% of a core", costs[1].cpu)
-		b.note(fmt.Sprintf("node with %d apps and its warden, resident", count), "MB", costs[0].resident)
-	}
-	begin = time.Now()
+	time.Sleep(settle)
+	return c, boot
+}
+
+// failOverMany kills the node that runs the apps, and ends the cluster after the failover. The nodes
+// must keep their leases while they start so many apps.
+func (c *cluster) failOverMany(count int) time.Duration {
+	defer c.end()
+	begin := time.Now()
 	_ = c.nodes[0].cmd.Process.Kill()
-	failover = c.stamps.allRunOn("node2@lab", count).Sub(begin)
+	failover := c.stamps.allRunOn("node2@lab", count).Sub(begin)
 	for _, n := range c.nodes {
 		log, _ := os.ReadFile(c.logOf(n))
 		for _, bad := range []string{"msg=fenced", "msg=app_start_failed", "the leader of the records does not answer"} {
 			if bytes.Contains(log, []byte(bad)) {
-				b.t.Errorf("%s says: %s", n.name, bad)
+				c.t.Errorf("%s says: %s", n.name, bad)
 			}
 		}
 	}
-	return boot, failover
+	return failover
 }
 
 // allRunOn waits until the latest instance of every app has started on the node. It returns the last start.

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var (
@@ -29,28 +31,35 @@ func measures(t *testing.T) {
 	}
 }
 
-// comparison is one row of the main table.
-type comparison struct{ what, unit, peer string }
+// comparison is one row of the main table. The goal is the highest ratio that is good enough, unless it has a unit.
+type comparison struct{ what, unit, peer, goal string }
 
 // suite measures regent and its peer for some rows. The results have one series for each row.
 type suite struct {
+	name    string // for -run TestCompare/NAME
 	rows    []comparison
 	measure func(b *lab, n int) (ours, theirs []series)
 }
 
 var suites = []suite{
-	{[]comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang"}}, failovers(processApp)},
-	{[]comparison{{"the same for an app inside the node", "ms", "Erlang"}}, failovers(goApp)},
-	{[]comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock"}}, stops},
-	{[]comparison{
-		{"first boot of three nodes, until they work", "ms", "Erlang"},
-		{"idle node, CPU", "% of a core", "etcd"},
-		{"idle node with its warden, resident memory", "MB", "etcd"},
-	}, bootAndIdle},
-	{[]comparison{
-		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang"},
-		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang"},
+	{"kill", []comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang", "1.6"}}, failovers(processApp)},
+	{"inside", []comparison{{"the same for an app inside the node", "ms", "Erlang", ""}}, failovers(goApp)},
+	{"50-commands", []comparison{{"the same for 50 commands, until the last starts", "ms", "their bare start", "2"}}, manyCommands(50)},
+	{"300-commands", []comparison{{"the same for 300 commands", "ms", "their bare start", "2"}}, manyCommands(300)},
+	{"run", []comparison{{"kill -9 of `regent run` on nodes, until a standby's command starts", "ms", "kill -9 of a node", "1.2"}}, runFailovers},
+	{"takeover", []comparison{{"start of `regent takeover`, until the new process starts", "ms", "the gap between the instances", "2"}}, takeovers},
+	{"stop", []comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", ""}}, stops},
+	{"boot", []comparison{{"first boot of three nodes, until they work", "ms", "Erlang", ""}}, boots},
+	{"idle", []comparison{
+		{"idle voter, CPU", "% of a core", "etcd", "2"},
+		{"idle voter, written to disk", "GB a day", "etcd", "1.65 GB"},
+		{"idle voter, memory", "MB", "etcd", ""},
+	}, idleVoters},
+	{"1000-apps", []comparison{
+		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", ""},
+		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", ""},
 	}, manyApps},
+	{"details", nil, details},
 }
 
 func newFullLab(t *testing.T) *lab {
@@ -64,30 +73,32 @@ func newFullLab(t *testing.T) *lab {
 	return b
 }
 
+// noRatio stands for a ratio whose divisor is zero.
+const noRatio = "-"
+
 func TestCompare(t *testing.T) {
 	measures(t)
-	b := newFullLab(t)
-	tab := &table{name: "peers", head: []string{"what", "unit", "regent", "peer", "the peer's figure", "ratio"}}
+	b, done := newFullLab(t), 0
+	tab := &table{name: "peers", head: []string{"what", "unit", "regent", "peer or floor", "its figure", "goal", "ratio"}}
 	for _, s := range suites {
-		ours, theirs := s.measure(b, *runs)
-		for i, c := range s.rows {
-			tab.add(t, c.what, c.unit, ours[i].String(), c.peer, theirs[i].String(), fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median()))
-		}
+		t.Run(s.name, func(t *testing.T) {
+			ours, theirs := s.measure(b.in(t), *runs)
+			for i, c := range s.rows {
+				ratio := noRatio
+				if theirs[i].median() > 0 {
+					ratio = fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median())
+				}
+				tab.add(t, c.what, c.unit, ours[i].String(), c.peer, theirs[i].String(), c.goal, ratio)
+			}
+			done++
+		})
 	}
-	var manyCommands series
-	for range few(*runs) {
-		_, failover := b.failOverMany(processApp, commandCount, false)
-		manyCommands = append(manyCommands, millis(failover))
+	if done < len(suites) { // the tables would lose rows
+		return
 	}
-	b.note(fmt.Sprintf("kill -9 of the owner of %d commands, until all run again", commandCount), "ms", manyCommands)
-	b.note("floor: start of a bare process, without regent", "ms", inMS(b.spawns(3**runs)))
-	b.note("floor: one synced write to a file", "ms", inMS(b.syncedWrites(3**runs)))
-	b.note("a node starts a command in an idle helper process", "ms", inMS(commandStarts(t, *runs, true)))
-	b.note("a node starts a command in a new process", "ms", inMS(commandStarts(t, *runs, false)))
 	tab.write(t)
-	for _, details := range b.details {
-		details.write(t)
-	}
+	b.details.write(t)
+	b.idlers.write(t)
 	(&table{name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
 }
 
@@ -98,7 +109,7 @@ const worseMax = 1.5
 // It repeats that suite after all others, because a machine often stays slow for half a minute.
 func TestRatiosHaveNotBecomeWorse(t *testing.T) {
 	if !*quick {
-		t.Skip("SKIPPED: measures for a minute: make bench-quick")
+		t.Skip("SKIPPED: measures for three minutes: make bench-quick")
 	}
 	b, recorded := newFullLab(t), (&table{name: "peers"}).read(t)
 	var first []map[string]float64
@@ -119,10 +130,16 @@ func TestRatiosHaveNotBecomeWorse(t *testing.T) {
 
 // worseRatios measures a suite, and returns the ratios that are too far above the recorded ones.
 func (b *lab) worseRatios(s suite, n int, recorded map[string]string) map[string]float64 {
+	if len(s.rows) == 0 {
+		return nil
+	}
 	syscall.Sync() // otherwise regent's synced writes would wait for the files of earlier work
 	worse := map[string]float64{}
 	ours, theirs := s.measure(b, n)
 	for i, c := range s.rows {
+		if recorded[c.what] == noRatio {
+			continue
+		}
 		was, err := strconv.ParseFloat(recorded[c.what], 64)
 		if err != nil {
 			b.t.Fatalf("docs/measurements.md has no ratio for %q. Run: make bench", c.what)
@@ -150,22 +167,45 @@ func failovers(k kind) func(*lab, int) (ours, theirs []series) {
 	return func(b *lab, n int) (ours, theirs []series) {
 		c := b.regent(k)
 		ours = []series{inMS(c.measure(n, false, syscall.SIGKILL))}
-		details := !*quick && k == processApp
-		if details {
-			b.note("floor: kill -9 of a node, until the kernel has ended it", "ms", inMS(c.ends))
-			b.note("kill -9 of an owner that also leads the store, until the new process starts", "ms", inMS(c.measure((n+1)/2, true, syscall.SIGKILL)))
-			b.note("takeover by command, until the new process starts", "ms", inMS(c.takeovers(n)))
-			b.note("floor: one compare-and-set on three voters", "ms", inMS(c.writes(3*n)))
-		}
 		c.end()
 		e := b.erlang(k, 1)
 		defer e.end()
 		theirs = []series{inMS(e.measure(n))}
-		if details {
-			b.note("kill -9 of a node of Erlang, until the kernel has ended it", "ms", inMS(e.ends))
+		if k == processApp {
+			b.note("floor: kill -9 of a node, until the kernel has ended it", inMS(c.ends))
+			b.note("the same for Erlang", inMS(e.ends))
 		}
 		return ours, theirs
 	}
+}
+
+func takeovers(b *lab, n int) (ours, theirs []series) {
+	c := b.regent(processApp)
+	defer c.end()
+	times, gaps := c.takeovers(n)
+	var versions series
+	for range n {
+		begin := time.Now()
+		rig.Check(b.t, c.command("version").Run())
+		versions = append(versions, millis(time.Since(begin)))
+	}
+	b.note("floor: `regent version`", versions)
+	return []series{inMS(times)}, []series{inMS(gaps)}
+}
+
+// details measures the times that belong to no row of the main table.
+func details(b *lab, n int) (_, _ []series) {
+	c := b.regent(processApp)
+	b.note("kill -9 of an owner that also leads the store, until the new process starts", inMS(c.measure((n+1)/2, true, syscall.SIGKILL)))
+	b.note("floor: one compare-and-set on three voters", inMS(c.writes(3*n)))
+	c.end()
+	b.note("floor: one synced write to a file", inMS(b.syncedWrites(3*n)))
+	var starts series
+	for range n {
+		starts = append(starts, millis(b.bareStart(1)))
+	}
+	b.note("floor: start of a bare process, without regent", starts)
+	return nil, nil
 }
 
 func stops(b *lab, n int) (ours, theirs []series) {
@@ -177,38 +217,17 @@ func stops(b *lab, n int) (ours, theirs []series) {
 	return ours, []series{inMS(e.handOvers(n))}
 }
 
-func bootAndIdle(b *lab, n int) (ours, theirs []series) {
-	ours, theirs = make([]series, 3), make([]series, 3)
-	var etcdBoots series // no good for a ratio: the first election of etcd begins after a random time
-	// One boot often takes twice as long as the next, so a few boots would say little.
-	for i := range max(n/2, 1) {
+func boots(b *lab, n int) (ours, theirs []series) {
+	ours, theirs = make([]series, 1), make([]series, 1)
+	for range max(n/2, 1) {
 		begin := time.Now()
 		c := b.regent(processApp)
 		ours[0] = append(ours[0], millis(c.stamps.after(0).at.Sub(begin)))
-		e := b.etcd()
-		etcdBoots = append(etcdBoots, millis(e.boot))
+		c.end()
 		begin = time.Now()
-		erl := b.erlang(processApp, 1)
-		theirs[0] = append(theirs[0], millis(erl.stamps.after(0).at.Sub(begin)))
-		if i == 0 {
-			costs := idleCosts(b.t, c.withWardens(), pidsOf(e.nodes), pidsOf(erl.nodes))
-			ours[1], ours[2], theirs[1], theirs[2] = costs[0].cpu, costs[0].resident, costs[1].cpu, costs[1].resident
-			b.note("node and warden, resident, with their shared pages counted once", "MB", costs[0].shared)
-			b.note("node and warden, private memory", "MB", costs[0].private)
-			b.note("etcd, private memory", "MB", costs[1].private)
-			b.note("node of Erlang", "% of a core", costs[2].cpu)
-			b.note("node of Erlang, resident", "MB", costs[2].resident)
-		}
-		c.end()
+		e := b.erlang(processApp, 1)
+		theirs[0] = append(theirs[0], millis(e.stamps.after(0).at.Sub(begin)))
 		e.end()
-		erl.end()
-	}
-	b.note("first boot of three nodes of etcd", "ms", etcdBoots)
-	if !*quick {
-		c := b.cluster(processApp, "lease: 10s\n"+oneApp, "bench")
-		b.note("node with `lease: 10s`", "% of a core", idleCosts(b.t, c.withWardens())[0].cpu)
-		c.end()
-		b.t.Run("servers", b.idleServers)
 	}
 	return ours, theirs
 }

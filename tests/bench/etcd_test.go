@@ -22,7 +22,6 @@ type etcd struct {
 	dir   string
 	urls  []string
 	nodes []*node
-	boot  time.Duration // from the start of the members until the first write
 }
 
 func (b *lab) etcd() *etcd {
@@ -31,7 +30,6 @@ func (b *lab) etcd() *etcd {
 	url := func(port int) string { return fmt.Sprint("http://127.0.0.1:", port) }
 	members := fmt.Sprintf("e0=%s,e1=%s,e2=%s", url(ports[3]), url(ports[4]), url(ports[5]))
 	b.t.Cleanup(e.end)
-	begin := time.Now()
 	for i := range 3 {
 		name, client, peer := fmt.Sprint("e", i), url(ports[i]), url(ports[3+i])
 		e.urls = append(e.urls, client)
@@ -42,7 +40,6 @@ func (b *lab) etcd() *etcd {
 		resp, err := (&http.Client{Timeout: time.Second}).Post(e.urls[0]+"/v3/kv/put", "application/json", strings.NewReader(`{"key":"YQ==","value":"YQ=="}`))
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
-	e.boot = time.Since(begin)
 	return e
 }
 

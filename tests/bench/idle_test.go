@@ -3,11 +3,6 @@
 package bench
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,107 +16,75 @@ const (
 	idle       = 6 * time.Second
 )
 
-// cost has one figure for each node of a cluster.
-type cost struct{ cpu, resident, shared, private series }
-
-// idleCosts measures several clusters at the same time. A cluster is a list of nodes, and a node is a list of processes.
-func idleCosts(t *testing.T, clusters ...[][]int) []cost {
-	time.Sleep(quietAfter)
-	before, costs := map[int]time.Duration{}, make([]cost, len(clusters))
-	for _, nodes := range clusters {
-		for _, pids := range nodes {
-			before[pids[0]] = cpuTime(t, pids)
-		}
-	}
-	time.Sleep(idle)
-	for i, nodes := range clusters {
-		for _, pids := range nodes {
-			c := &costs[i]
-			c.cpu = append(c.cpu, 100*(cpuTime(t, pids)-before[pids[0]]).Seconds()/idle.Seconds())
-			c.shared = append(c.shared, megabytes(pids, "RssAnon:")+megabytes(pids[:1], "RssFile:"))
-			c.resident, c.private = append(c.resident, megabytes(pids, "VmRSS:")), append(c.private, megabytes(pids, "RssAnon:"))
-		}
-	}
-	return costs
+// cost has one figure for each node of a cluster. It covers all processes of the node, but not its apps.
+type cost struct {
+	cpu                       series // % of a core
+	written                   series // GB a day
+	memory, private, resident series // MB; memory is the proportional set size
 }
 
-func pidsOf(nodes []*node) (pids [][]int) {
-	for _, n := range nodes {
-		pids = append(pids, []int{n.cmd.Process.Pid})
+func idleVoters(b *lab, n int) (ours, theirs []series) {
+	c, e, erl := b.regent(processApp), b.etcd(), b.erlang(processApp, 1)
+	defer c.end()
+	defer e.end()
+	defer erl.end()
+	servers := bareServers(b.t)
+	for i := range 3 {
+		defer servers.Stop(i)
 	}
-	return pids
-}
-
-// withWardens returns the process IDs of each node and its warden.
-func (c *cluster) withWardens() [][]int {
-	c.t.Helper()
-	pids := pidsOf(c.nodes)
-	for i := range pids {
-		rig.Await(c.t, "a warden", func() bool {
-			pids[i] = append(pids[i], wardensOf(pids[i][0])...)
-			return len(pids[i]) > 1
-		})
+	period := max(idle, time.Duration(n)*2*time.Second)
+	costs := idleCosts(b.t, period, pidsOf(c.nodes), pidsOf(e.nodes), pidsOf(erl.nodes), []int{servers.PID(0), servers.PID(1), servers.PID(2)})
+	if costs[0].written.median() == 0 {
+		b.t.Errorf("the kernel counts no writes to %s. Set TMPDIR to a directory on a disk", b.dir)
 	}
-	return pids
-}
-
-func wardensOf(parent int) (pids []int) {
-	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, f := range files {
-		line, _ := os.ReadFile(f)
-		name, _, _ := strings.Cut(string(line), "\x00")
-		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(f)))
-		if (name == "regent-warden" || name == "regent-run-warden") && statusField(pid, "PPid:") == parent {
-			pids = append(pids, pid)
-		}
+	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone"} {
+		b.noteIdle(what, costs[i])
 	}
-	return pids
+	return []series{costs[0].cpu, costs[0].written, costs[0].memory}, []series{costs[1].cpu, costs[1].written, costs[1].memory}
 }
 
-// statusField returns a number from /proc/PID/status, or 0.
-func statusField(pid int, name string) (n int) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, after, _ := strings.Cut(string(text), "\n"+name)
-	_, _ = fmt.Sscan(after, &n)
-	return n
+func (b *lab) noteIdle(what string, c cost) {
+	cell := func(s series) string { return series{s.median()}.String() }
+	b.idlers.add(b.t, what, cell(c.cpu), cell(c.written), cell(c.memory), cell(c.private))
 }
 
-func megabytes(pids []int, field string) (sum float64) {
-	for _, pid := range pids {
-		sum += float64(statusField(pid, field)<<10) / 1e6
-	}
-	return sum
-}
-
-// cpuTime returns the CPU time of all threads of these processes.
-func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
-	t.Helper()
-	for _, pid := range pids {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
-		if len(files) == 0 {
-			t.Fatalf("process %d has ended", pid)
-		}
-		for _, f := range files {
-			text, _ := os.ReadFile(f)
-			var ns int64
-			_, _ = fmt.Sscan(string(text), &ns)
-			sum += time.Duration(ns)
-		}
-	}
-	return sum
-}
-
-// idleServers measures three embedded servers that hold the records and the history, without any node.
-func (b *lab) idleServers(t *testing.T) {
+// bareServers starts three embedded servers that hold the records and the history, without any node.
+func bareServers(t *testing.T) *embeddedtest.Cluster {
 	c := embeddedtest.StartCluster(t, 3)
 	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
 	if err == nil {
 		_, err = kv.OpenHistory(t.Context(), store)
 	}
-	if err != nil {
-		t.Fatal(err)
+	rig.Check(t, err)
+	return c
+}
+
+// idleCosts measures several clusters at the same time. A cluster is a list of the main processes of its nodes.
+func idleCosts(t *testing.T, period time.Duration, clusters ...[]int) []cost {
+	time.Sleep(quietAfter)
+	type start struct {
+		pids    []int
+		cpu     time.Duration
+		written float64
+		at      time.Time
 	}
-	cost := idleCosts(t, [][]int{{c.PID(0)}, {c.PID(1)}, {c.PID(2)}})[0]
-	b.note("floor: the NATS server of a voter alone", "% of a core", cost.cpu)
-	b.note("floor: the NATS server of a voter alone, resident", "MB", cost.resident)
+	starts, costs := map[int]start{}, make([]cost, len(clusters))
+	for _, nodes := range clusters {
+		for _, pid := range nodes {
+			pids, _ := family(pid)
+			starts[pid] = start{pids, cpuTime(t, pids), procSum(pids, "io", "write_bytes:"), time.Now()}
+		}
+	}
+	time.Sleep(period)
+	for i, nodes := range clusters {
+		for _, pid := range nodes {
+			c, s := &costs[i], starts[pid]
+			seconds := time.Since(s.at).Seconds()
+			c.cpu = append(c.cpu, 100*(cpuTime(t, s.pids)-s.cpu).Seconds()/seconds)
+			c.written = append(c.written, (procSum(s.pids, "io", "write_bytes:")-s.written)/seconds*24*3600/1e9)
+			c.memory, c.private = append(c.memory, megabytes(s.pids, "Pss:")), append(c.private, megabytes(s.pids, "Pss_Anon:"))
+			c.resident = append(c.resident, megabytes(s.pids, "Rss:"))
+		}
+	}
+	return costs
 }

@@ -21,20 +21,29 @@ import (
 type lab struct {
 	t       *testing.T
 	dir     string
-	details map[string]*table // the figures that have no peer, by unit
+	details *table // the times that have no peer
+	idlers  *table // the idle costs that are not in the main table
 }
 
 func newLab(t *testing.T, programs ...string) *lab {
 	t.Helper()
 	leftover.RemoveAfter(t)
-	b := &lab{t, t.TempDir(), map[string]*table{}}
-	for unit, name := range map[string]string{"ms": "times", "% of a core": "cpu", "MB": "memory"} {
-		b.details[unit] = &table{name: name, head: []string{"what", unit}}
+	b := &lab{
+		t, t.TempDir(),
+		&table{name: "times", head: []string{"what", "ms"}},
+		&table{name: "idle", head: []string{"what", "CPU, % of a core", "written, GB a day", "memory, MB", "private memory, MB"}},
 	}
 	for _, program := range programs {
 		rig.Check(t, os.Symlink(rig.Build(t, "./"+program), b.path(filepath.Base(program))))
 	}
 	return b
+}
+
+// in returns the lab for a subtest.
+func (b *lab) in(t *testing.T) *lab {
+	sub := *b
+	sub.t = t
+	return &sub
 }
 
 func (b *lab) path(name string) string { return filepath.Join(b.dir, name) }
@@ -47,7 +56,7 @@ func (b *lab) tempDir(name string) string {
 	return dir
 }
 
-func (b *lab) note(what, unit string, s series) { b.details[unit].add(b.t, what, s.String()) }
+func (b *lab) note(what string, ms series) { b.details.add(b.t, what, ms.String()) }
 
 // syncedWrites measures how long the disk needs for a small write.
 func (b *lab) syncedWrites(n int) (times []time.Duration) {
@@ -63,19 +72,16 @@ func (b *lab) syncedWrites(n int) (times []time.Duration) {
 	return times
 }
 
-// spawns measures the time from the request for a process to its first instruction.
-func (b *lab) spawns(n int) (times []time.Duration) {
+// bareStart starts commands in a plain loop, and returns the time until the last runs.
+func (b *lab) bareStart(count int) time.Duration {
 	b.t.Helper()
-	for range n {
-		file := stampFile{b.t, b.path("spawns")}
-		_ = os.Remove(file.path)
-		begin := time.Now()
-		if err := exec.Command(b.path("stamp"), file.path, "spawn", "once").Run(); err != nil {
-			b.t.Fatal(err)
-		}
-		times = append(times, file.last().at.Sub(begin))
+	file, begin := stampFile{b.t, filepath.Join(b.tempDir("bare"), "stamps")}, time.Now()
+	for _, app := range appNames(count) {
+		cmd := exec.Command(b.path("stamp"), file.path, "bare "+app)
+		rig.Check(b.t, rig.Spawn(cmd))
+		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 	}
-	return times
+	return file.allRunOn("bare", count).Sub(begin)
 }
 
 // stampFile is the file to which apps write their start times.

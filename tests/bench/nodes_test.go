@@ -50,9 +50,9 @@ func TestManyNodes(t *testing.T) {
 		}
 		time.Sleep(quietAfter)
 		slowest.Store(0)
-		before, cpu := sent(t, system.NATS()), cpuTime(t, []int{pids[0][0], pids[1][0], pids[2][0]})
+		before, cpu := sent(t, system.NATS()), cpuTime(t, pids)
 		time.Sleep(idle)
-		after, used := sent(t, system.NATS()), cpuTime(t, []int{pids[0][0], pids[1][0], pids[2][0]})-cpu
+		after, used := sent(t, system.NATS()), cpuTime(t, pids)-cpu
 		perSecond := func(format string, n float64) string { return fmt.Sprintf(format, n/idle.Seconds()) }
 		tab.add(t, fmt.Sprint(count), perSecond("%.0f", float64(after.Msgs-before.Msgs)), perSecond("%.1f", float64(after.Bytes-before.Bytes)/1e6),
 			perSecond("%.0f", 100*used.Seconds()), fmt.Sprint(time.Duration(slowest.Load()).Milliseconds()))

@@ -221,22 +221,32 @@ func recovered(d *status.Document) bool {
 // settle is the pause before a kill, in which replicas catch up.
 const settle = 700 * time.Millisecond
 
-// takeovers moves the app from node to node by command.
-func (c *cluster) takeovers(n int) (times []time.Duration) {
+// command returns a command of regent that finds this cluster.
+func (c *cluster) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(c.path("regent"), args...)
+	cmd.Env = append(slices.Clip(c.env), "REGENT_COOKIE="+cookieText)
+	return cmd
+}
+
+// takeovers moves the app from node to node. The times count from the start of the command, and the
+// gaps from the end of the old process.
+func (c *cluster) takeovers(n int) (times, gaps []time.Duration) {
 	c.t.Helper()
 	for i := range n {
+		c.calm(false)
+		time.Sleep(settle)
 		owner, before := c.calm(false), len(c.stamps.all())
 		to := c.nodes[(slices.Index(c.nodes, owner)+1+i%2)%len(c.nodes)]
-		ctx, cancel := context.WithTimeout(c.t.Context(), rig.Patience)
-		begin := time.Now()
-		err := c.service().Call(ctx, nodename.Name(to.name), service.Request{Verb: service.VerbTakeover, App: "bench"}, nil)
-		if cancel(); err != nil {
-			c.t.Fatal(err)
+		_, apps := family(owner.cmd.Process.Pid)
+		ended, begin := endOf(c.t, apps[0]), time.Now()
+		if out, err := c.command("takeover", "bench", "--to", to.name).CombinedOutput(); err != nil {
+			c.t.Fatalf("%v: %s", err, out)
 		}
-		times = append(times, c.stamps.after(before).at.Sub(begin))
+		start := c.stamps.after(before).at
+		times, gaps = append(times, start.Sub(begin)), append(gaps, start.Sub(<-ended))
 		rig.Await(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
 	}
-	return times
+	return times, gaps
 }
 
 // measure sends a signal to the owner n times, and measures each failover.

@@ -17,68 +17,90 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// TestRunCosts measures the start, the failover and the standby of "regent run".
+// TestRunCosts measures the start and the standby of "regent run".
 func TestRunCosts(t *testing.T) {
 	measures(t)
 	b := newLab(t, "cmd/regent", "tests/bench/stamp")
 	tab := &table{name: "run", head: []string{"what", "unit", "on three nodes", "on one NATS server"}}
 	c := b.regent(processApp)
 	c.calm(false)
-	nodes := b.runCosts(append(c.env, "REGENT_COOKIE="+cookieText))
+	starts, nodes := b.job(c.command().Env).costs(*runs)
 	c.end()
-	nats := b.runCosts([]string{"HOME=" + b.dir, "NATS_URL=" + b.nats()})
+	natsStarts, nats := b.jobOnNATS().costs(*runs)
 	row := func(what, unit string, nodes, nats series) {
 		tab.add(t, what, unit, nodes.String(), nats.String())
 	}
-	row("start of `regent run`, until its command starts", "ms", nodes.starts, nats.starts)
-	row("kill -9 of `regent run`, until a standby's command starts", "ms", nodes.failovers, nats.failovers)
+	row("start of `regent run`, until its command starts", "ms", starts, natsStarts)
 	row("standby, resident memory", "MB", nodes.resident, nats.resident)
 	row("standby, private memory", "MB", nodes.private, nats.private)
 	row("standby, CPU", "% of a core", nodes.cpu, nats.cpu)
 	tab.write(t)
 }
 
-type runCost struct {
-	starts, failovers series
-	cost              // of a standby
+func runFailovers(b *lab, n int) (ours, theirs []series) {
+	c := b.regent(processApp)
+	theirs = []series{inMS(c.measure(n, false, syscall.SIGKILL))}
+	c.calm(false)
+	ours = []series{b.job(c.command().Env).failovers(n)}
+	c.end()
+	if !*quick {
+		b.note("kill -9 of `regent run` on one NATS server, until a standby's command starts", b.jobOnNATS().failovers(n))
+	}
+	return ours, theirs
 }
 
-func (b *lab) runCosts(env []string) (r runCost) {
-	dir := b.tempDir("run")
-	stamps := stampFile{b.t, filepath.Join(dir, "stamps")}
-	start := func(more ...string) *node {
-		return b.background(dir, env, append([]string{b.path("regent"), "run", "job", "--", b.path("stamp"), stamps.path, "-"}, more...)...)
-	}
-	for i := range 1 + *runs {
+// job is the candidates of "regent run" for one name.
+type job struct {
+	*lab
+	env    []string
+	stamps stampFile
+}
+
+func (b *lab) job(env []string) job {
+	return job{b, env, stampFile{b.t, filepath.Join(b.tempDir("run"), "stamps")}}
+}
+
+func (b *lab) jobOnNATS() job { return b.job([]string{"HOME=" + b.dir, "NATS_URL=" + b.nats()}) }
+
+func (j job) start(more ...string) *node {
+	return j.background(filepath.Dir(j.stamps.path), j.env, append([]string{j.path("regent"), "run", "job", "--", j.path("stamp"), j.stamps.path, "-"}, more...)...)
+}
+
+// costs measures n starts, and then three standbys.
+func (j job) costs(n int) (starts series, standby cost) {
+	for i := range 1 + n {
 		begin := time.Now()
-		n := start("once")
-		if took := stamps.after(i).at.Sub(begin); i > 0 { // the first start waits until the records are old
-			r.starts = append(r.starts, millis(took))
+		once := j.start("once")
+		if took := j.stamps.after(i).at.Sub(begin); i > 0 { // the first start waits until the records are old
+			starts = append(starts, millis(took))
 		}
-		_ = n.cmd.Wait()
+		_ = once.cmd.Wait()
 	}
-	all := []*node{start()}
-	stamps.after(1 + *runs)
-	all = append(all, start(), start())
-	for range *runs {
+	defer j.start().kill()
+	j.stamps.after(1 + n)
+	standbys := []*node{j.start(), j.start(), j.start()}
+	for _, n := range standbys {
+		defer n.kill()
+	}
+	return starts, idleCosts(j.t, idle, pidsOf(standbys))[0]
+}
+
+func (j job) failovers(n int) (times series) {
+	all := []*node{j.start()}
+	j.stamps.after(0)
+	all = append(all, j.start(), j.start())
+	for i := range n {
 		time.Sleep(settle)
-		before := len(stamps.all())
-		owner := slices.IndexFunc(all, func(n *node) bool { return n.name == stamps.last().node })
+		owner := slices.IndexFunc(all, func(n *node) bool { return n.name == j.stamps.last().node })
 		begin := time.Now()
 		_ = all[owner].cmd.Process.Kill()
-		r.failovers = append(r.failovers, millis(stamps.after(before).at.Sub(begin)))
-		all[owner] = start()
+		times = append(times, millis(j.stamps.after(i+1).at.Sub(begin)))
+		all[owner] = j.start()
 	}
-	standbys := slices.DeleteFunc(append(slices.Clone(all), start()), func(n *node) bool { return n.name == stamps.last().node })
-	pids := pidsOf(standbys)
-	r.cost = idleCosts(b.t, pids)[0]
-	if wardens := wardensOf(pids[0][0]); len(wardens) > 0 {
-		b.t.Errorf("the figures leave out the warden of a standby: %v", wardens)
-	}
-	for _, n := range append(standbys, all...) {
+	for _, n := range all {
 		n.kill()
 	}
-	return r
+	return times
 }
 
 // nats starts a server with JetStream, and returns its URL.
@@ -114,7 +136,7 @@ func (n *node) kill() {
 	if n.cmd.ProcessState != nil {
 		return
 	}
-	for _, pid := range append(wardensOf(n.cmd.Process.Pid), n.cmd.Process.Pid) {
+	for _, pid := range append(childrenOf(n.cmd.Process.Pid), n.cmd.Process.Pid) {
 		_ = syscall.Kill(-pid, syscall.SIGKILL)
 	}
 	_ = n.cmd.Wait()

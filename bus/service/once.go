@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // headerID carries the ID that a client gives its request. The node uses the ID to run a command only
@@ -135,15 +137,10 @@ func (s *Service) watchCaller(ctx context.Context, j *job, id string, cancel con
 	s.callers.Store(id, c)
 	go func() {
 		defer s.callers.CompareAndDelete(id, c)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-c.silence.C:
-				c.silence.Reset(keepaliveEvery)
-				if !j.effective.Load() && !s.opts.CanWrite() {
-					cancel(errCallerGone)
-				}
+		for async.Receive(ctx, c.silence.C) {
+			c.silence.Reset(keepaliveEvery)
+			if !j.effective.Load() && !s.opts.CanWrite() {
+				cancel(errCallerGone)
 			}
 		}
 	}()

@@ -28,6 +28,16 @@ func ReceiveWithin[T any](ctx context.Context, from <-chan T, d time.Duration) b
 	return false
 }
 
+// Closed reports whether a channel is closed. Nobody may send on that channel.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // Sleep waits for the duration d. It returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool { return Receive(ctx, time.After(d)) }
 

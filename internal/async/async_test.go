@@ -64,3 +64,11 @@ func TestMapWorksAtOnceAndKeepsTheOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestClosedDoesNotWait(t *testing.T) {
+	ch := make(chan struct{})
+	before := Closed(ch)
+	if close(ch); before || !Closed(ch) {
+		t.Errorf("Closed is %t before the close, and %t after it", before, Closed(ch))
+	}
+}

@@ -129,10 +129,7 @@ func Dial(ctx context.Context, addr string) (conn net.Conn, err error) {
 				cancel()
 			}
 		})
-		select {
-		case <-ended:
-		case <-time.After(stagger):
-		}
+		async.ReceiveWithin(context.Background(), ended, stagger)
 	}
 	dialing.Wait()
 	for _, c := range conns {

@@ -19,6 +19,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -38,15 +39,10 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 	if !c.Ready.IsSet() && !c.Health.IsSet() {
 		return
 	}
-	ctx, cancel := context.WithCancel(i.ending)
-	done := make(chan struct{})
-	i.awaitsReady, i.endChecks = c.Ready.IsSet(), func() { cancel(); <-done }
-	go func() {
-		defer close(done)
-		select {
-		case <-ctx.Done():
+	i.awaitsReady = c.Ready.IsSet()
+	i.endChecks = async.Start(i.ending, func(ctx context.Context) {
+		if !async.Receive(ctx, i.executed) {
 			return
-		case <-i.executed:
 		}
 		if c.Ready.IsSet() && !i.awaitReady(ctx, c.Ready, ready) {
 			return
@@ -54,7 +50,7 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 		if c.Health.IsSet() {
 			i.watchHealth(ctx, c, health)
 		}
-	}()
+	})
 }
 
 // EndChecks ends the checks. Call it as soon as the app has ended, so that no check mistakes the exit for
@@ -67,16 +63,7 @@ func (i *Instance) EndChecks() {
 
 // Ready reports whether the start is complete, and the instance has not begun to end.
 func (i *Instance) Ready() bool {
-	return isClosed(i.started) && !isClosed(i.gone) && i.ending.Err() == nil
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
+	return async.Closed(i.started) && !async.Closed(i.gone) && i.ending.Err() == nil
 }
 
 func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) bool {
@@ -117,10 +104,7 @@ func (i *Instance) Extend(d time.Duration) {
 		until = &i.stopUntil
 	}
 	until.Store(max(until.Load(), int64(time.Since(i.launched)+d)))
-	select {
-	case i.extended <- struct{}{}:
-	default:
-	}
+	async.Offer(i.extended, struct{}{})
 }
 
 // Extended tells of calls of Extend. StartExtension then says how long the start may take in all.
@@ -142,10 +126,7 @@ func Attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] 
 			if ctx.Err() != nil || !yield(err) {
 				return
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(c.Interval):
-			}
+			async.Sleep(ctx, c.Interval)
 		}
 	}
 }
@@ -157,7 +138,7 @@ func (i *Instance) withChecks(e Result) Result {
 		e.Normal, e.Unhealthy, e.Reason = false, time.Since(why.since), why.Error()+"; "+e.Reason
 		e.Cause.Kind = status.ExitUnhealthy
 	}
-	if e.Started && !isClosed(i.started) {
+	if e.Started && !async.Closed(i.started) {
 		if !e.Normal {
 			e.Status = cmp.Or(e.Status, -1)
 		}

@@ -3,6 +3,8 @@ package run
 import (
 	"context"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // Cleanup removes what the instances of an app leave behind.
@@ -48,9 +50,7 @@ func (i *Instance) finish() {
 		}
 		i.exit.CleanupErr = i.cleanUp()
 		for pause := 100 * time.Millisecond; planned && i.exit.CleanupErr != nil && i.stopping.Err() == nil; pause = min(2*pause, time.Second) {
-			select {
-			case <-i.stopping.Done():
-			case <-time.After(pause):
+			if async.Sleep(i.stopping, pause) {
 				i.exit.CleanupErr = i.cleanUp()
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -82,9 +83,7 @@ func (g Go) Start(s Start) *Instance {
 // abortIfStuck ends the process if a killed app does not return. Nothing else can end a goroutine.
 func (g Go) abortIfStuck(i *Instance, app policy.App) {
 	grace := cmp.Or(g.Grace, KillGrace)
-	select {
-	case <-i.Gone():
-	case <-time.After(grace):
+	if !async.ReceiveWithin(context.Background(), i.Gone(), grace) {
 		if g.Abort == nil {
 			os.Exit(1)
 		}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -182,13 +183,11 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
 		for left := max(stopTimeout, 1); left > 0; left = time.Duration(i.stopUntil.Load()) - time.Since(i.launched) {
-			select {
-			case <-i.done:
+			if async.ReceiveWithin(context.Background(), i.done, left) {
 				return
-			case <-time.After(left):
 			}
 		}
-		if i.endStop(); !isClosed(i.gone) {
+		if i.endStop(); !async.Closed(i.gone) {
 			i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
 		}
 	})
@@ -226,12 +225,7 @@ func (i *Instance) SetPID(pid int) { i.pid.Store(int64(pid)) }
 func (i *Instance) PID() int { return int(i.pid.Load()) }
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
-func (i *Instance) MarkStuck(pid int) {
-	select {
-	case i.stuck <- pid:
-	default:
-	}
-}
+func (i *Instance) MarkStuck(pid int) { async.Offer(i.stuck, pid) }
 
 // Ending returns a context that ends with the first Stop or Kill.
 func (i *Instance) Ending() context.Context { return i.ending }

@@ -27,6 +27,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
@@ -86,9 +87,9 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
 	defer f.close()
-	done := make(chan struct{})
-	defer close(done)
-	go leaveSilentServers(nc, max(config.Lease.TTL/10, time.Second), done)
+	untilReturn, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go leaveSilentServers(untilReturn, nc, max(config.Lease.TTL/10, time.Second))
 	switch end := campaign.Run(ctx, c, f); {
 	case end.Reason == candidate.Finished:
 		return f.result
@@ -103,14 +104,9 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 
 // leaveSilentServers makes nc reconnect if its server misses two pings. With its default settings, nats.go
 // would wait for four to six minutes.
-func leaveSilentServers(nc *nats.Conn, every time.Duration, done <-chan struct{}) {
+func leaveSilentServers(ctx context.Context, nc *nats.Conn, every time.Duration) {
 	unanswered := func() bool { return nc.IsConnected() && errors.Is(nc.FlushTimeout(every), nats.ErrTimeout) }
-	for misses := 0; ; {
-		select {
-		case <-done:
-			return
-		case <-time.After(every):
-		}
+	for misses := 0; async.Sleep(ctx, every); {
 		if misses++; !unanswered() {
 			misses = 0
 		} else if misses >= 2 && nc.IsConnected() { // one ping may time out because this process was frozen

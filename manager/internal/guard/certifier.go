@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/floatingip"
 	"github.com/regent/regent/manager/internal/wardenconn"
@@ -85,33 +86,27 @@ func (c *Certifier) Renew(credentials json.RawMessage) error {
 		return err
 	}
 	c.access.Cookie().Set(access.Cookie().Get())
-	select {
-	case <-c.Conn.Connected:
-		return c.Conn.NATS().ForceReconnect()
-	default: // the connection is being made, and will use the new keys
+	if !async.Closed(c.Conn.Connected) { // the connection is being made, and will use the new keys
 		return nil
 	}
+	return c.Conn.NATS().ForceReconnect()
 }
 
 // Prepare implements warden.Certifier.
 func (c *Certifier) Prepare() {
-	select {
-	case <-c.Conn.Connected:
+	if async.Closed(c.Conn.Connected) {
 		ctx, cancel := context.WithTimeout(context.Background(), certifyMax)
 		defer cancel()
 		if record, err := c.Conn.Store.Read(ctx, policy.NodeKey(c.watched.Node)); err == nil {
 			c.readAhead.Store(&record)
 		}
-	default:
 	}
 }
 
 // Certify implements warden.Certifier.
 func (c *Certifier) Certify(ctx context.Context) error {
 	floatingip.RemoveLeftovers()
-	select {
-	case <-c.Conn.Connected:
-	case <-ctx.Done():
+	if !async.Receive(ctx, c.Conn.Connected) {
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}
 	defer c.Conn.Close()

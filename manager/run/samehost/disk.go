@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/spool"
 )
 
@@ -37,12 +38,8 @@ func AwaitDiskOrUndo(ctx context.Context, limit time.Duration, write func() erro
 		if err != nil {
 			undo()
 		}
-		select {
-		case result <- err:
-		case <-ctx.Done():
-			if err == nil {
-				undo()
-			}
+		if inTime := async.Send(ctx, result, err); !inTime && err == nil {
+			undo()
 		}
 	}()
 	select {

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // Patience is how long Queue.Do waits. Tests wait longer.
@@ -48,10 +50,7 @@ func (q *Queue) Do(f func()) {
 }
 
 func (j job) await(until time.Time) {
-	select {
-	case <-j.done:
-	case <-time.After(time.Until(until)):
-	}
+	async.ReceiveWithin(context.Background(), j.done, time.Until(until))
 }
 
 func (q *Queue) work(j job) {

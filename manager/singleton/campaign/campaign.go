@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -123,12 +124,7 @@ func now() candidate.Time {
 	return candidate.Time{Boot: boottime() + 1, Wall: policy.TimeOf(time.Now())} // above 0 on every system
 }
 
-func (c *campaign) post(in candidate.Input) {
-	select {
-	case c.inputs <- in:
-	case <-c.ctx.Done():
-	}
-}
+func (c *campaign) post(in candidate.Input) { async.Send(c.ctx, c.inputs, in) }
 
 func (c *campaign) step(inputs []candidate.Input) (_ candidate.End, ended bool) {
 	before := c.machine.Deadline()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/wardenconn"
 	"github.com/regent/regent/policy"
@@ -41,12 +42,10 @@ func (w Watched) Connect(ctx context.Context) (certify func(e candidate.Ended, d
 	return func(e candidate.Ended, died bool) error {
 		ctx, cancel := context.WithTimeout(context.Background(), w.TTL) // later, the proof saves no time
 		defer cancel()
-		select {
-		case <-ctx.Done():
+		if !async.Receive(ctx, conn.Connected) {
 			return errors.New("no connection to NATS")
-		case <-conn.Connected:
-			return conn.Prove(ctx, func(ctx context.Context) error { return w.certify(ctx, conn, e, died) })
 		}
+		return conn.Prove(ctx, func(ctx context.Context) error { return w.certify(ctx, conn, e, died) })
 	}
 }
 

@@ -3,6 +3,8 @@ package campaign
 import (
 	"context"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 const (
@@ -14,33 +16,24 @@ const (
 // network or for a log.
 type queue struct {
 	waiting chan func()
-	done    chan struct{}
+	done    <-chan struct{}
 }
 
 func newQueue() *queue {
-	q := &queue{make(chan func(), queueMax), make(chan struct{})}
-	go func() {
-		defer close(q.done)
+	q := &queue{waiting: make(chan func(), queueMax)}
+	q.done = async.Go(func() {
 		for f := range q.waiting {
 			f()
 		}
-	}()
+	})
 	return q
 }
 
 // add drops the function if the queue is full.
-func (q *queue) add(f func()) {
-	select {
-	case q.waiting <- f:
-	default:
-	}
-}
+func (q *queue) add(f func()) { async.Offer(q.waiting, f) }
 
 // close waits until the queue is empty, or until ctx ends.
 func (q *queue) close(ctx context.Context) {
 	close(q.waiting)
-	select {
-	case <-q.done:
-	case <-ctx.Done():
-	}
+	async.Receive(ctx, q.done)
 }

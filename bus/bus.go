@@ -69,10 +69,12 @@ func (b *Bus) Stats() Stats {
 	return s
 }
 
-func (b *Bus) count(field *uint64) {
+// drop counts and logs a received message that this node can't use.
+func (b *Bus) drop(counter *uint64, topic, text string, msg *nats.Msg, cause error) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	*field++
+	*counter++
+	b.mu.Unlock()
+	b.log.warn(topic, text, "subject", msg.Subject, "cause", cause)
 }
 
 // PublishHeartbeat sends a heartbeat to the given nodes, or else to all. It doesn't wait for the network.
@@ -112,18 +114,14 @@ func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), e
 
 func (b *Bus) heartbeatHandler(heard func(machine.Heartbeat)) nats.MsgHandler {
 	return func(msg *nats.Msg) {
-		h, err := read(msg, decodeHeartbeat)
-		drop := func(topic string, counter *uint64) {
-			b.count(counter)
-			b.log.warn(topic, "heartbeat dropped", "subject", msg.Subject, "cause", err)
-		}
-		switch {
+		const text = "heartbeat dropped"
+		switch h, err := read(msg, decodeHeartbeat); {
 		case errors.Is(err, errForeign), errors.Is(err, errStream):
-			drop("foreign", &b.stats.Foreign)
+			b.drop(&b.stats.Foreign, "foreign", text, msg, err)
 		case errors.Is(err, errTooLarge):
-			drop("too large", &b.stats.TooLarge)
+			b.drop(&b.stats.TooLarge, "too large", text, msg, err)
 		case err != nil:
-			drop("malformed", &b.stats.Malformed)
+			b.drop(&b.stats.Malformed, "malformed", text, msg, err)
 		case h.Process != b.process:
 			heard(h)
 		}

@@ -25,11 +25,7 @@ var errDeath = errors.New("malformed proof of death")
 
 // PublishDeath announces a proof of death to all nodes. It returns when the server has the message.
 func PublishDeath(nc *nats.Conn, cluster Cluster, c machine.Certified) error {
-	data, err := encodeDeath(c)
-	if err != nil {
-		return err
-	}
-	if err := nc.Publish(cluster.Death(c.Node), data); err != nil {
+	if err := nc.Publish(cluster.Death(c.Node), encodeDeath(c)); err != nil {
 		return err
 	}
 	return nc.Flush()
@@ -38,18 +34,17 @@ func PublishDeath(nc *nats.Conn, cluster Cluster, c machine.Certified) error {
 // SubscribeDeaths calls heard() for each announced proof of death.
 func (b *Bus) SubscribeDeaths(heard func(machine.Certified)) (stop func(), err error) {
 	return b.subscribe(b.cluster.subject("cert", "*"), func(msg *nats.Msg) {
-		c, err := read(msg, decodeDeath)
-		if err != nil {
-			b.count(&b.stats.BadProofs)
-			b.log.warn("death", "proof of death dropped", "subject", msg.Subject, "cause", err)
-			return
+		if c, err := read(msg, decodeDeath); err == nil {
+			heard(c)
+		} else {
+			b.drop(&b.stats.BadProofs, "death", "proof of death dropped", msg, err)
 		}
-		heard(c)
 	})
 }
 
-func encodeDeath(c machine.Certified) ([]byte, error) {
-	return json.Marshal(death{wireVersion, c})
+func encodeDeath(c machine.Certified) []byte {
+	data, _ := json.Marshal(death{wireVersion, c}) // always encodes
+	return data
 }
 
 func decodeDeath(about node.Name, data []byte) (none machine.Certified, _ error) {

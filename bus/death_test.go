@@ -10,10 +10,7 @@ import (
 
 func TestProofOfDeathRoundTrip(t *testing.T) {
 	want := machine.Certified{Node: "node1@lxw", Session: "s", Process: "a", Rev: 7}
-	data, err := encodeDeath(want)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := encodeDeath(want)
 	if text := `{"v":1,"node":"node1@lxw","session":"s","agent":"a","revision":7}`; string(data) != text {
 		t.Errorf("%s, want %s", data, text)
 	}
@@ -49,10 +46,7 @@ func FuzzDecodeDeath(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := encodeDeath(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		again := encodeDeath(c)
 		if got, err := decodeDeath("n@h", again); err != nil || got != c {
 			t.Errorf("%+v, %v, want %+v", got, err, c)
 		}

@@ -27,7 +27,6 @@ const (
 type feed struct {
 	*Bus
 	heard       nats.MsgHandler
-	changes     chan *nats.Msg
 	reconnected chan nats.Status
 	stopDirect  func() // nil: the feed has no subscriptions of its own
 	slots       map[int]item
@@ -39,7 +38,7 @@ func (b *Bus) Changes() <-chan *nats.Msg { return b.changes }
 
 func (b *Bus) startFeed(heard nats.MsgHandler) (stop func(), _ error) {
 	nc := b.conn.NATS()
-	f := &feed{Bus: b, heard: heard, changes: b.changes}
+	f := &feed{Bus: b, heard: heard}
 	if !b.conn.access.Embedded || f.voter() == "" {
 		if err := f.subscribeDirectly(); err != nil || !b.conn.access.Embedded {
 			return f.stopDirect, err

@@ -1,7 +1,6 @@
 package bus
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -75,11 +74,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 }
 
 func marshalHeartbeat(b machine.Heartbeat) ([]byte, error) {
-	var buf bytes.Buffer
-	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false) // heartbeats are never embedded in HTML
-	err := enc.Encode(versionedHeartbeat{wireVersion, b})
-	data := bytes.TrimSpace(buf.Bytes())
+	data, err := policy.EncodeJSON(versionedHeartbeat{wireVersion, b})
 	return data, cmp.Or(err, checkHeartbeatSize(data))
 }
 

@@ -32,8 +32,7 @@ func (b *Bus) SubscribePulses(heard func(machine.Pulse)) (stop func(), err error
 		if p, err := read(msg, decodePulse); err == nil {
 			heard(p)
 		} else {
-			b.count(&b.stats.Malformed)
-			b.log.warn("pulse", "pulse dropped", "subject", msg.Subject, "cause", err)
+			b.drop(&b.stats.Malformed, "pulse", "pulse dropped", msg, err)
 		}
 	})
 }

@@ -238,9 +238,9 @@ func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	var c cable
 	cutOff, nc := openBucket(t, url, nats.SetCustomDialer(&c), nats.ReconnectWait(10*time.Millisecond), nats.MaxReconnects(-1))
 	two := loginListIn(t, t.TempDir(), cutOff)
-	store := link.NewStore(link.StoreSettings{
+	store := &link.Store{
 		NATS: nc, Opts: storeOptions, Log: two.log, Roster: roster.New(roster.Settings{}), Loaded: two.Wake, Fatal: func(err error) { t.Error(err) },
-	})
+	}
 	ctx, end := context.WithCancel(t.Context())
 	var follows sync.WaitGroup
 	follows.Go(func() { _ = store.Watch(ctx, func(policy.View) {}) })

@@ -30,8 +30,9 @@ const (
 	AskStoreMax    = 400 * time.Millisecond // timeout of an optional query
 )
 
-// StoreSettings are what a Store needs.
-type StoreSettings struct {
+// Store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish
+// its wait for other nodes at boot before JetStream has a quorum.
+type Store struct {
 	NATS   *nats.Conn
 	Opts   kv.Options
 	Log    *slog.Logger
@@ -42,18 +43,10 @@ type StoreSettings struct {
 	// These are needed for a bucket of the first release.
 	Files             []policy.Spec // from this node's files
 	FirstFingerprints func() map[string]string
-}
 
-// Store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish
-// its wait for other nodes at boot before JetStream has a quorum.
-type Store struct {
-	StoreSettings
 	opened atomic.Pointer[kv.Store]
 	swept  atomic.Bool // RemoveForeignStreams has succeeded since the boot
 }
-
-// NewStore returns a Store that is not open yet.
-func NewStore(s StoreSettings) *Store { return &Store{StoreSettings: s} }
 
 // Opened is like Bucket, but also works during a recovery. The result is nil until the bucket is open.
 func (s *Store) Opened() *kv.Store { return s.opened.Load() }

@@ -7,6 +7,7 @@ package access
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -91,7 +92,7 @@ var (
 // CookieHolder is the name that the history shows for a person who has used the cookie.
 const CookieHolder = "cookie"
 
-const nameMax = 64 // bytes
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 // loginsMax keeps the record of all logins much smaller than the largest value of the store.
 const loginsMax = 1000
@@ -101,13 +102,10 @@ type Logins []Login
 
 // CheckName returns an error if name can't be the name of a login.
 func CheckName(name string) error {
-	alphanumeric := func(r rune) bool { return '0' <= r && r <= '9' || 'A' <= r && r <= 'Z' || 'a' <= r && r <= 'z' }
 	switch {
 	case strings.EqualFold(name, CookieHolder):
 		return errReserved
-	case name == "" || len(name) > nameMax || !alphanumeric(rune(name[0])):
-		return errBadName
-	case strings.ContainsFunc(name, func(r rune) bool { return !alphanumeric(r) && !strings.ContainsRune("._-@", r) }):
+	case !validName.MatchString(name):
 		return errBadName
 	}
 	return nil

@@ -1,6 +1,7 @@
 package candidate
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -204,9 +205,7 @@ func (m *Machine) answered(failure string) bool {
 		}
 		return true
 	}
-	if r.failingSince == 0 {
-		r.failingSince = r.sent.Boot
-	}
+	r.failingSince = cmp.Or(r.failingSince, r.sent.Boot)
 	r.lookAt, r.alt, r.retryAt = 0, !r.alt, m.now.Boot+retryPause
 	if m.now.Boot-r.failingSince >= outageNotice && !r.reported {
 		r.reported = true

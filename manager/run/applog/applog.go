@@ -86,8 +86,8 @@ const diskMax = 3 * time.Second
 
 // Close writes the lines that are still in the queues. Call it after the apps have ended.
 func (all *Logs) Close() {
-	all.filePace.lift()
-	all.printPace.lift()
+	all.filePace.lifted.Store(true)
+	all.printPace.lifted.Store(true)
 	deadline := time.Now().Add(diskMax)
 	for _, l := range all.apps {
 		l.toFiles.close(deadline)

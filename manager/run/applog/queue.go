@@ -158,9 +158,9 @@ func (q *queue) close(deadline time.Time) {
 type pace struct {
 	chunks atomic.Int32 // in all its queues
 
+	lifted atomic.Bool // the node stops, so nobody pauses any more
 	mu     sync.Mutex
 	next   time.Time
-	lifted bool
 }
 
 // wait pauses after a write of this size.
@@ -168,17 +168,11 @@ func (p *pace) wait(size int) {
 	p.mu.Lock()
 	pause := max(time.Until(p.next), -burst) + time.Duration(size)*time.Second/bytesPerSecond
 	p.next = time.Now().Add(pause)
-	if p.lifted {
+	if p.lifted.Load() {
 		pause = 0
 	} else if size < chunkSize {
 		pause = max(pause, gatherFor)
 	}
 	p.mu.Unlock()
 	time.Sleep(pause)
-}
-
-func (p *pace) lift() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lifted = true
 }

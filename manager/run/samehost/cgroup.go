@@ -21,28 +21,21 @@ type Cgroup string
 
 const cgroupPrefix = "regent-"
 
-// CreateCgroup creates the cgroup for a run of a node.
+// CreateCgroup creates the cgroup for a run of a node. It lies below the cgroup in which the node was started.
 func CreateCgroup(id policy.Nonce) (Cgroup, error) {
-	c, err := nodeCgroup(id)
-	if err == nil {
-		err = os.Mkdir(string(c), 0o700)
+	const none = "no cgroups to put apps in"
+	if version2.home() == "" {
+		return "", errors.New(none + ": cgroups of version 2 are not mounted")
 	}
-	if err == nil && !isOwnCgroup(string(c)) {
+	c := Cgroup(filepath.Join(version2.home(), cgroupPrefix+string(id)))
+	if err := os.Mkdir(string(c), 0o700); err != nil {
+		return "", fmt.Errorf(none+": %w", err)
+	}
+	if !isOwnCgroup(string(c)) {
 		c.Remove()
-		err = fmt.Errorf("%s is not a cgroup of this user", c)
-	}
-	if err != nil {
-		return "", fmt.Errorf("no cgroups to put apps in: %w", err)
+		return "", fmt.Errorf(none+": %s is not a cgroup of this user", c)
 	}
 	return c, nil
-}
-
-// nodeCgroup returns the cgroup for a run of a node. It lies below the cgroup in which the node was started.
-func nodeCgroup(id policy.Nonce) (Cgroup, error) {
-	if version2.home() == "" {
-		return "", errors.New("cgroups of version 2 are not mounted")
-	}
-	return Cgroup(filepath.Join(version2.home(), cgroupPrefix+string(id))), nil
 }
 
 // readText returns the content of a file without the space around it, or "" after an error.
@@ -122,10 +115,7 @@ func (c Cgroup) Empty() bool {
 		return true
 	}
 	text, err := os.ReadFile(c.file("cgroup.events"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return true
-	}
-	return err == nil && strings.Contains(string(text), "populated 0")
+	return errors.Is(err, fs.ErrNotExist) || err == nil && strings.Contains(string(text), "populated 0")
 }
 
 // Remove removes the cgroup and its children, if they are empty.

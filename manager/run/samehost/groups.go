@@ -120,13 +120,11 @@ func CreateGroups(dir string, id policy.Nonce) (*Groups, error) {
 		return nil, fmt.Errorf("create groups file: %w", err)
 	}
 	g := &Groups{path: filepath.Join(dir, string(id)), header: fmt.Sprintf(headerFormat, self.PID, self.StartTime), compactAt: compactAbove}
-	file, err := os.OpenFile(g.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
+	if g.file, err = os.OpenFile(g.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
 		return nil, fmt.Errorf("create groups file: %w", err)
 	}
-	g.file = file
 	if err := g.appendLocked(g.header); err != nil {
-		return nil, errors.Join(fmt.Errorf("create groups file: %w", err), file.Close())
+		return nil, errors.Join(fmt.Errorf("create groups file: %w", err), g.file.Close())
 	}
 	return g, nil
 }

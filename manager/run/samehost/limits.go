@@ -203,13 +203,11 @@ var oomKills = regexp.MustCompile(`(?m)^oom_kill [1-9]`)
 
 // OutOfMemory reports whether the kernel has killed a process of the instance for lack of memory.
 func (l Limiter) OutOfMemory() bool {
-	if l.limits.Memory == 0 {
-		return false
-	}
+	counts := "memory.events"
 	if memory.inVersion1() {
-		return oomKills.MatchString(readText(l.file(memory, "memory.oom_control")))
+		counts = "memory.oom_control"
 	}
-	return oomKills.MatchString(readText(l.file(memory, "memory.events")))
+	return l.limits.Memory != 0 && oomKills.MatchString(readText(l.file(memory, counts)))
 }
 
 // LiftCPULimit removes the CPU limit. Call it after a kill: processes need CPU time to exit, and a

@@ -167,5 +167,5 @@ func (c *campaign) close() {
 	}
 	c.cancel()
 	c.workers.Wait()
-	c.store.close()
+	_ = c.store.changes.Unsubscribe() // a nil subscription only returns an error
 }

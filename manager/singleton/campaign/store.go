@@ -57,12 +57,6 @@ func (s *store) open() error {
 	return err
 }
 
-func (s *store) close() {
-	if s.changes != nil {
-		_ = s.changes.Unsubscribe()
-	}
-}
-
 func (s *store) look(look candidate.Look, running bool) {
 	l, err := s.tryLook(look)
 	if last := s.Conn.LastError(); errors.Is(last, nats.ErrMaxSubscriptionsExceeded) && !s.wasLimited && !running {

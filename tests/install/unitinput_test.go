@@ -43,6 +43,10 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		"alias":      "alias.service is an alias",
 		"oneshot":    "oneshot.service has Type=oneshot",
 		"container":  "container.service uses podman",
+		"sudo":       "sudo.service uses sudo",
+		"systemctl":  "systemctl.service uses systemctl",
+		"transient":  "transient.service uses systemd-run",
+		"tolerant":   "tolerant.service lists 254 in SuccessExitStatus",
 		"overridden": "another drop-in overrides",
 		"failing":    "failing.service has failed (exit-code)",
 		"skipped":    "systemd has skipped its start",
@@ -55,6 +59,10 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m := alone(t, apps.String(),
 		"real.service\n"+sleeper,
 		"container.service\n[Service]\nExecStart=/usr/bin/podman run web",
+		"sudo.service\n[Service]\nExecStart=/usr/bin/sudo podman run web",
+		"systemctl.service\n[Service]\nExecStart=/bin/sh -c 'systemctl start --wait real'",
+		"transient.service\n[Service]\nExecStart=/usr/bin/systemd-run --wait sleep infinity",
+		"tolerant.service\n"+sleeper+"SuccessExitStatus=1 254 SIGUSR1",
 		"oneshot.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true",
 		"overridden.service\n"+sleeper, "overridden.service.d/zzz.conf\n[Service]\nExecCondition=",
 		"failing.service\n"+sleeper+"ExecStartPre=/bin/sh -c 'echo the disk is missing; sleep 0.1; exit 3'",
@@ -71,8 +79,9 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
 	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
 
-	t.Log("a unit that is installed later finds its gate")
+	t.Log("a unit that is installed later finds its gate, whatever else it takes for a success")
 	m.run(t, "sudo regent stop missing; sudo tee /etc/systemd/system/missing.service", sleeper)
+	m.asRoot(t, "echo SuccessExitStatus=$(seq 253) 255 >>/etc/systemd/system/missing.service")
 	m.fails(t, "sudo systemctl daemon-reload; sudo systemctl start missing; sudo systemctl is-active missing", "inactive")
 	m.run(t, "sudo regent start missing; sudo systemctl is-active missing")
 
@@ -87,12 +96,12 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 // TestLifeOfAUnit follows a unit with an escaped name, a socket, a user and Restart=always from its adoption to its release.
 func TestLifeOfAUnit(t *testing.T) {
 	t.Parallel()
-	const app = `echo: {unit: my-echo@1.service, user: nobody, env: {WORD: 'a "$b" \c'}, ready: {exec: [test, -e, /tmp/ready]}, stop: {timeout: 2s}}`
+	const app = `echo: {unit: my-echo@1.service, user: nobody, env: {WORD: 'a "$b" \c', "X\nWORD": odd}, ready: {exec: [test, -e, /tmp/ready]}, stop: {timeout: 2s}}`
 	m := alone(t, "",
 		"my-echo@1.socket\n[Socket]\nListenStream=127.0.0.1:7000\n[Install]\nWantedBy=sockets.target",
 		"my-echo@.service\n[Service]\nUser=nobody\nRestart=always\nExecStart=/bin/bash /etc/systemd/system/echo.sh",
 		`echo.sh
-		trap 'echo the last words; test -e /tmp/stubborn || exit' TERM
+		trap 'test -e /tmp/stubborn || exit' TERM
 		echo "epoch $REGENT_EPOCH, $REGENT_START_TYPE, $WORD, $LISTEN_FDS socket, $(head -c 10 "$REGENT_NATS_CREDS")"
 		touch /tmp/ready
 		while :; do sleep 0.1 & wait; done`)
@@ -118,7 +127,6 @@ func TestLifeOfAUnit(t *testing.T) {
 
 	t.Log("a unit that ignores its stop is killed, and starts again")
 	m.run(t, "touch /tmp/stubborn; sudo regent start echo; sudo regent stop echo")
-	m.awaits(t, "sudo regent logs echo", "the last words")
 	if m.has("bash") {
 		t.Error("the unit runs after regent stop")
 	}
@@ -129,4 +137,40 @@ func TestLifeOfAUnit(t *testing.T) {
 	m.fails(t, "regent release --all", "sudo")
 	m.fails(t, "sudo regent release nginx.service", "my-echo@1.service")
 	m.run(t, "sudo regent release my-echo@1.service; sudo systemctl start my-echo@1;"+active)
+}
+
+// TestUnitsThatRun changes units while they run as apps. It waits for the node's next look at them, which takes up to 10 s.
+func TestUnitsThatRun(t *testing.T) {
+	t.Parallel()
+	const apps = `db: {unit: db.service, stop: {timeout: %s}}
+		web: {unit: web.service, after: [db], with: [cache]}
+		cache: {unit: cache.service, ready: {exec: [touch, /tmp/cache]}}`
+	m := alone(t, fmt.Sprintf(apps, "1s"), "cache.service\n"+sleeper,
+		"db.service\n"+sleeper+"ExecStop=/bin/sh -c 'sleep 1; echo the last words; until test -e /tmp/saved; do sleep 0.2; done; touch /tmp/clean'")
+	m.run(t, "sudo tee /lib/systemd/system/web.service", "[Service]\nRestart=always\nExecStartPre=/bin/test -e /tmp/cache\nExecStart=/bin/tail -f /dev/null\n")
+	m.asRoot(t, "systemctl start regent")
+	m.awaits(t, property("StatusText"), "runs no app")
+	m.configure(t, fmt.Sprintf(apps, "1h"))
+	m.run(t, "sudo regent reload --yes")
+
+	t.Log("with and after order the starts")
+	m.fails(t, "sudo regent start web", "not started")
+	m.run(t, "sudo regent start db; sudo regent start web; sudo systemctl is-active cache; sudo systemctl is-active web")
+
+	t.Log("a stop shows its journal, and has the timeout of the last reload")
+	m.asRoot(t, "regent stop db >/dev/null 2>&1 &")
+	m.awaits(t, "sudo regent logs db", "the last words")
+	t.Log("the owner restores a lost drop-in")
+	m.asRoot(t, "systemctl revert web")
+	m.awaits(t, "sudo systemctl show web --value -p DropInPaths", "zz-regent.conf")
+	m.asRoot(t, "sleep 2; touch /tmp/saved") // longer than the old timeout
+	m.awaits(t, "ls /tmp", "clean")
+
+	t.Log("with the restored drop-in, systemd does not restart the unit after a kill")
+	m.asRoot(t, "systemctl is-active web\n"+noRestart+"kill -9 "+theNode)
+	m.awaits(t, "sudo systemctl show web --value -p ActiveState", "failed")
+	m.fails(t, "sudo systemctl start web; sudo systemctl is-active web", "")
+	if m.has("tail") {
+		t.Error("the unit runs without its node")
+	}
 }

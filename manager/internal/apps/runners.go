@@ -108,7 +108,7 @@ type Runners struct {
 	defs    Definitions // a reload replaces them
 	runners map[policy.App]run.Runner
 	pool    *osproc.Pool
-	units   map[string]context.CancelFunc // see keepUnits
+	units   map[string]keeper // see keepUnits
 
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
@@ -121,10 +121,9 @@ func (a *Runners) commands() map[policy.App]osproc.Command {
 		if a.defs.isAddress(app) && (app.Checks.Ready.NeedsCommand() || app.Checks.Health.NeedsCommand()) {
 			app.Command = []string{"sleep", "2147483647"} // only the runner of commands has such checks
 		}
-		if !app.HasProcesses() || a.defs.InGo[string(app.Name)] != nil {
-			continue
+		if app.HasProcesses() && a.defs.InGo[string(app.Name)] == nil {
+			commands[app.Name] = commandOf(app)
 		}
-		commands[app.Name] = commandOf(app)
 	}
 	return commands
 }
@@ -176,8 +175,8 @@ func New(s Settings, defs Definitions) *Runners {
 // Close ends the idle processes. Call it before you close the guard.
 func (a *Runners) Close() {
 	a.pool.Close()
-	for _, cancel := range a.units {
-		cancel()
+	for _, k := range a.units {
+		k.end()
 	}
 }
 

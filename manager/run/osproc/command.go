@@ -54,7 +54,7 @@ func (c Command) Check() error {
 		return err
 	}
 	if c.Unit != "" {
-		return unit.Check(c.Unit)
+		return unit.Check(c.Unit, unit.WorkMax) // a start would wait as long
 	}
 	call, err := c.resolve(run.Start{}, NATS{}, id)
 	if err != nil {

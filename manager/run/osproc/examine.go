@@ -13,7 +13,7 @@ import (
 // cleanup.
 func BrokenPrograms(app config.App) (broken []checkup.Program) {
 	if app.Unit != "" {
-		if err := unit.Check(app.Unit); err != nil {
+		if err := unit.Check(app.Unit, unit.AnswerMax); err != nil {
 			broken = append(broken, checkup.Program{App: app.Name, Key: "unit", Name: app.Unit, Fault: checkup.BadUnit, Why: err.Error()})
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -20,11 +22,12 @@ const (
 	unitsDir = "/etc/systemd/system" // not in /run: the gate must be there when the machine boots
 	filesDir = "/run/regent-units"
 	flock    = "/usr/bin/flock"
+	skipCode = "254" // the highest exit code after which systemd skips a start, unless SuccessExitStatus lists it
 
-	// flock succeeds only if it can't get a shared lock. After any other result, systemd skips the start.
+	// flock succeeds only if it can't get a shared lock.
 	dropInFormat = `# regent decides when this unit runs. To undo that, run: regent release %s
 [Service]
-ExecCondition=+` + flock + ` --shared --nonblock --conflict-exit-code 0 %s /bin/false
+ExecCondition=+/bin/sh -c '` + flock + ` --shared --nonblock --conflict-exit-code 0 %s /bin/false || exit ` + skipCode + `'
 Slice=%s
 Restart=no
 EnvironmentFile=-%s
@@ -72,12 +75,7 @@ func (s service) installGate() (state, error) {
 	old, _ := os.ReadFile(path)
 	if string(old) != text {
 		_ = os.Mkdir(filepath.Dir(path), 0o755)
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_SYNC, 0o644)
-		if err == nil {
-			_, err = f.WriteString(text)
-			err = cmp.Or(err, f.Close())
-		}
-		if err != nil {
+		if err := cmp.Or(disk.WriteSynced(path, []byte(text)), os.Chmod(path, 0o644)); err != nil {
 			return st, err
 		}
 	}
@@ -92,14 +90,14 @@ func (s service) installGate() (state, error) {
 // adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
 func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran bool, _ error) {
 	var before state
-	refusal := withService(ctx, name, workMax, func(s service) (err error) { before, err = s.installGate(); return err })
-	if refusal != nil && before.load != "masked" && before.load != "not-found" { // such a unit may still run
+	refusal := withService(ctx, name, WorkMax, func(s service) (err error) { before, err = s.installGate(); return err })
+	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
 		return false, refusal
 	}
 	ran = before.active == "active" && samehost.Unit(name).Gone() // outside the slice
 	err := withService(ctx, name, stopTimeout, service.stop)
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, name, workMax, func(s service) error {
+		err = withService(ctx, name, WorkMax, func(s service) error {
 			_ = s.KillUnitWithTarget(s.ctx, name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
 			return s.stop()
 		})
@@ -115,7 +113,6 @@ func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran boo
 
 // Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
 func Keep(ctx context.Context, name string, stopTimeout time.Duration, log *slog.Logger) {
-	const every = 10 * time.Second
 	var used *os.File
 	err := CheckMachine()
 	if err == nil {
@@ -129,8 +126,9 @@ func Keep(ctx context.Context, name string, stopTimeout time.Duration, log *slog
 	var logged string
 	round := func() {
 		closed, err := gate.lock(name, unix.LOCK_SH)
-		if err != nil {
-			return // the app runs
+		if err != nil { // the app runs; without the drop-in, systemd could restart the unit after a kill
+			_ = withService(ctx, name, WorkMax, func(s service) error { _, err := s.installGate(); return err })
+			return
 		}
 		defer func() { _ = closed.Close() }()
 		ran, err := adopt(ctx, name, stopTimeout)
@@ -144,12 +142,8 @@ func Keep(ctx context.Context, name string, stopTimeout time.Duration, log *slog
 	}
 	round()
 	go func() {
-		for ticks := time.Tick(every); ; round() {
-			select {
-			case <-ticks:
-			case <-ctx.Done():
-				return
-			}
+		for async.Sleep(ctx, 10*time.Second) {
+			round()
 		}
 	}()
 }
@@ -186,7 +180,7 @@ func Release(ctx context.Context, name string) error {
 	if err != nil || CheckMachine() != nil {
 		return err
 	}
-	return withService(ctx, name, workMax, func(s service) error {
+	return withService(ctx, name, WorkMax, func(s service) error {
 		_, _ = s.StopUnitContext(s.ctx, sliceOf(name), "replace", nil)
 		return s.ReloadContext(s.ctx)
 	})

@@ -7,10 +7,13 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
-func followJournal(name string) (end func(limit time.Duration)) {
+// It waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
+func followJournal(name string) (end func()) {
 	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
 	read := func(ctx context.Context, flags ...string) {
 		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE")...)
@@ -34,17 +37,15 @@ func followJournal(name string) (end func(limit time.Duration)) {
 		}
 	}
 	following, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
+	reading, done := context.WithCancel(context.Background())
 	go func() {
-		defer close(done)
+		defer done()
 		read(following, "--follow", "--no-tail")
+		read(following, "--follow", "--no-tail") // the stop signal goes to the whole process group, and has ended the first one
 		read(context.Background())
 	}()
-	return func(limit time.Duration) {
+	return func() {
 		cancel()
-		select {
-		case <-done:
-		case <-time.After(limit): // the end of the stand-in kills journalctl
-		}
+		async.Sleep(reading, time.Second)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Check always fails.
-func Check(string) error { return errNoSystemd }
+func Check(string, time.Duration) error { return errNoSystemd }
 
 // CheckMachine always fails.
 func CheckMachine() error { return errNoSystemd }

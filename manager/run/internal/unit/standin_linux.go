@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"os/signal"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -30,7 +32,7 @@ func StandIn(name string, env []string, stopTimeout time.Duration, started func(
 	go tether(samehost.Unit(name))
 	lock, st, err := start(ctx, name, env, stopTimeout)
 	if err != nil {
-		endJournal(time.Second)
+		endJournal()
 		started(0, err.Error())
 		os.Exit(1)
 	}
@@ -39,12 +41,12 @@ func StandIn(name string, env []string, stopTimeout time.Duration, started func(
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	if err != nil {
 		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest
-		endJournal(3 * tick)
+		endJournal()
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(cmp.Or(st.status, 1))
 	}
 	err = withService(context.Background(), name, forever, service.stop)
-	endJournal(2 * tick) // the next copy waits for this
+	endJournal()
 	if _ = lock.Close(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
@@ -61,7 +63,7 @@ func start(ctx context.Context, name string, env []string, stopTimeout time.Dura
 	var text strings.Builder
 	for _, v := range env {
 		key, value, _ := strings.Cut(v, "=")
-		fmt.Fprintf(&text, "%s=\"%s\"\n", key, strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value))
+		fmt.Fprintf(&text, "%s=\"%s\"\n", url.QueryEscape(key), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value)) // systemd ignores odd names
 	}
 	if err := cmp.Or(os.WriteFile(variables.of(name), []byte(text.String()), 0o600), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil {
 		return nil, st, err
@@ -94,20 +96,16 @@ func (st state) ending(name string) error {
 // watch returns nil when ctx ends, and an error when the unit does. "systemctl restart" is no end: the gate is open. systemd
 // gets a question only if the main process is gone, so the unit survives a hang of systemd.
 func watch(ctx context.Context, name string, st *state) error {
-	for ticks, unit := time.Tick(tick), samehost.Unit(name); ; {
-		select {
-		case <-ticks:
-		case <-ctx.Done():
-			return nil
-		}
+	for unit := samehost.Unit(name); async.Sleep(ctx, tick); {
 		if st.runsIn(unit.Processes()) {
 			continue
 		}
-		err := withService(ctx, name, workMax, func(s service) (err error) { *st, err = s.state(); return err })
+		err := withService(ctx, name, WorkMax, func(s service) (err error) { *st, err = s.state(); return err })
 		if ctx.Err() == nil && (err != nil || !st.busy && !st.runsIn(unit.Processes())) {
 			return cmp.Or(err, st.ending(name))
 		}
 	}
+	return nil
 }
 
 // tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,

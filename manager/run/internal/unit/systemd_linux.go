@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,13 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/policy/config"
-)
-
-// How long systemd may take.
-const (
-	answerMax = 2 * time.Second              // for a question that only informs
-	workMax   = 20 * time.Second             // for one that decides about the unit, or for a daemon-reload
-	forever   = time.Duration(math.MaxInt64) // somebody else limits the time
 )
 
 var errSilent = errors.New("systemd does not answer. Run: systemctl status")
@@ -38,7 +31,7 @@ func withService(ctx context.Context, name string, limit time.Duration, do func(
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		connected, hangUp := context.WithCancel(ctx)
-		unanswered := time.AfterFunc(answerMax/4, hangUp)
+		unanswered := time.AfterFunc(AnswerMax/4, hangUp)
 		conn, err := dbus.NewSystemdConnectionContext(connected)
 		if err == nil {
 			_, _ = conn.SystemStateContext(connected)
@@ -55,13 +48,13 @@ func withService(ctx context.Context, name string, limit time.Duration, do func(
 
 // state is what systemd knows about a service.
 type state struct {
-	id, load, active, kind, result string
-	busy                           bool // a job waits or runs
-	gated                          bool // the drop-in is in effect
-	outdated                       bool // its files have changed since systemd has read them
-	mainPID, status                int
-	sockets                        []string
-	commands                       [][]string // of ExecStart
+	id, load, active, kind, result, successCodes string
+	busy                                         bool // a job waits or runs
+	gated                                        bool // the drop-in is in effect
+	outdated                                     bool // its files have changed since systemd has read them
+	mainPID, status                              int
+	sockets                                      []string
+	commands                                     [][]string // of ExecStart
 }
 
 func property[T any](all map[string]any, name string) T {
@@ -74,16 +67,11 @@ func (s service) state() (state, error) {
 	text := func(name string) string { return property[string](all, name) }
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
 	st.mainPID, st.status = int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
-	st.outdated = property[bool](all, "NeedDaemonReload")
-	if job := property[[]any](all, "Job"); len(job) > 0 {
-		st.busy = job[0] != uint32(0)
-	}
+	st.outdated, st.successCodes = property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
+	job := property[[]any](all, "Job")
+	st.busy = len(job) > 0 && job[0] != uint32(0)
 	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
-	for _, trigger := range property[[]string](all, "TriggeredBy") {
-		if strings.HasSuffix(trigger, ".socket") {
-			st.sockets = append(st.sockets, trigger)
-		}
-	}
+	st.sockets = slices.DeleteFunc(property[[]string](all, "TriggeredBy"), func(name string) bool { return !strings.HasSuffix(name, ".socket") })
 	for _, exec := range property[[][]any](all, "ExecStart") {
 		args, _ := exec[1].([]string)
 		st.commands = append(st.commands, args)
@@ -106,10 +94,12 @@ func (st state) refusal(name string) error {
 		return fmt.Errorf("%s is an alias. Write unit: %s", name, st.id)
 	case st.kind == "oneshot":
 		return fmt.Errorf("%s has Type=oneshot, so its work may run elsewhere. Name the unit that has the processes", name)
+	case strings.Contains(st.successCodes, skipCode):
+		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
 	}
 	for _, command := range st.commands {
-		if e := string(config.FindEscape(command)); strings.HasPrefix(e, "docker") || strings.HasPrefix(e, "podman") || e == "nerdctl" {
-			return fmt.Errorf("%s uses %s, whose container regent could not kill. Use podman run --cgroups=split", name, e)
+		if e := config.FindEscape(command); e != "" && e != "/etc/init.d" { // an init script that systemd runs stays in the unit
+			return fmt.Errorf("%s uses %s, whose work regent could not kill. Let ExecStart run the program itself, or podman run --cgroups=split", name, e)
 		}
 	}
 	return nil
@@ -173,12 +163,12 @@ func CheckMachine() error {
 	return nil
 }
 
-// Check returns why the unit could not start as an app now. It changes nothing.
-func Check(name string) error {
+// Check returns why the unit could not start as an app now. It changes nothing, and gives systemd this much time.
+func Check(name string, limit time.Duration) error {
 	if err := CheckMachine(); err != nil {
 		return err
 	}
-	return withService(context.Background(), name, answerMax, func(s service) error {
+	return withService(context.Background(), name, limit, func(s service) error {
 		st, err := s.state()
 		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated {
 			return cmp.Or(err, st.refusal(name), errNoGate(name))

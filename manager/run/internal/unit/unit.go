@@ -8,6 +8,16 @@
 // The kernel kills a hung node at its deadline, and the stand-in with the node. So none of the three needs a clock.
 package unit
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
+
+// How long systemd may take.
+const (
+	AnswerMax = 2 * time.Second          // for a question that only informs
+	WorkMax   = 20 * time.Second         // for one that decides about the unit, or for a daemon-reload
+	forever   = time.Duration(1<<63 - 1) // somebody else limits the time
+)
 
 var errNoSystemd = errors.New("this machine does not run systemd. Give the app a command instead of a unit")

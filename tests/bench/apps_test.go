@@ -29,6 +29,7 @@ func manyApps(b *lab, n int) (ours, theirs []series) {
 			b.noteIdle(fmt.Sprintf("voter, with %d apps inside the nodes", appCount), idleCosts(b.t, idle, pidsOf(c.nodes))[0])
 		}
 		ours[0], ours[1] = append(ours[0], millis(boot)), append(ours[1], millis(c.failOverMany(appCount)))
+		c.end()
 
 		begin := time.Now()
 		e := b.erlang(goApp, appCount)
@@ -49,6 +50,7 @@ func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 			c, _ := b.bootMany(processApp, count)
 			time.Sleep(quietAfter)
 			ours[0] = append(ours[0], millis(c.failOverMany(count)))
+			c.end()
 			for range 3 {
 				time.Sleep(settle) // the kernel still cleans up after the last processes
 				theirs[0] = append(theirs[0], millis(b.bareStart(count)))
@@ -80,10 +82,8 @@ func (b *lab) bootMany(k kind, count int) (c *cluster, boot time.Duration) {
 	return c, boot
 }
 
-// failOverMany kills the node that runs the apps, and ends the cluster after the failover. The nodes
-// must keep their leases while they start so many apps.
+// failOverMany kills the node that runs the apps. The other nodes must keep their leases while they start so many apps.
 func (c *cluster) failOverMany(count int) time.Duration {
-	defer c.end()
 	begin := time.Now()
 	_ = c.nodes[0].cmd.Process.Kill()
 	failover := c.stamps.allRunOn("node2@lab", count).Sub(begin)

@@ -25,7 +25,7 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// cluster has three nodes. A node that was killed is started again.
+// cluster has three voters. A node that was killed is started again.
 type cluster struct {
 	*lab
 	nodes     []*node
@@ -52,11 +52,24 @@ const oneApp = "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node
 // configuration must not contain addresses.
 func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 	b.t.Helper()
+	return b.clusterOf(3, k, config, apps...)
+}
+
+func nodeNames(count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprintf("node%d@lab", i+1))
+	}
+	return names
+}
+
+// clusterOf is like cluster for any number of nodes. The first three are the voters.
+func (b *lab) clusterOf(count int, k kind, config string, apps ...string) *cluster {
+	b.t.Helper()
 	dir := b.tempDir("regent")
-	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, addresses: rig.NewAddresses(b.t, "node1@lab", "node2@lab", "node3@lab")}
+	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, addresses: rig.NewAddresses(b.t, nodeNames(3)...)}
 	c.env = append(os.Environ(), "HOME="+dir, "XDG_STATE_HOME="+dir, "XDG_RUNTIME_DIR="+dir)
 	var text strings.Builder
-	text.WriteString(config + "hosts: {lab: 127.0.0.1}\n" + c.addresses.YAML())
+	text.WriteString(config + "servers: [node1@lab, node2@lab, node3@lab]\nhosts: {lab: 127.0.0.1}\n" + c.addresses.YAML())
 	var starts []string
 	if k == processApp {
 		text.WriteString("apps:\n")
@@ -71,8 +84,7 @@ func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 			b.t.Fatal(err)
 		}
 	}
-	for i := range 3 {
-		name := fmt.Sprintf("node%d@lab", i+1)
+	for _, name := range nodeNames(count) {
 		args := []string{b.path("gonode"), name, file, cookie, filepath.Join(dir, name), c.stamps.path}
 		if k == processApp {
 			args = []string{b.path("regent"), "node", "--sname", name, "--config", file, "--cookie-file", cookie, "--data", filepath.Join(dir, name)}

@@ -1,0 +1,203 @@
+//go:build linux
+
+package bench
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	nodename "github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// effort is what one job costs. A job that is repeated has several results.
+type effort struct {
+	what              string
+	time, cpu, memory series // ms, ms, MB
+}
+
+func (e *effort) add(took, cpu time.Duration, memory float64) {
+	e.time, e.cpu, e.memory = append(e.time, millis(took)), append(e.cpu, millis(cpu)), append(e.memory, memory)
+}
+
+// TestScale measures the same jobs at the usual size and at ten times that size.
+func TestScale(t *testing.T) {
+	measures(t)
+	b, complete := newLab(t, "cmd/regent", "tests/bench/stamp", "tests/bench/peak"), true
+	tab := &table{name: "scale", head: []string{"size", "job", "time, ms", "CPU, ms", "memory, MB"}}
+	for _, s := range []struct {
+		unit    string
+		usual   int
+		measure func(b *lab, size int) []effort
+	}{{"nodes", 3, nodeEfforts}, {"commands", 30, commandEfforts}, {"events", 10_000, readerEfforts}} {
+		rows := len(tab.rows)
+		t.Run(s.unit, func(t *testing.T) {
+			usual, large := s.measure(b.in(t), s.usual), s.measure(b.in(t), 10*s.usual)
+			cell := func(usual, large series) string {
+				return fmt.Sprintf("%v → %v: **%.1f**", series{usual.median()}, series{large.median()}, large.median()/usual.median())
+			}
+			for i, u := range usual {
+				l := large[i]
+				tab.add(t, fmt.Sprintf("%d → %d %s", s.usual, 10*s.usual, s.unit), u.what, cell(u.time, l.time), cell(u.cpu, l.cpu), cell(u.memory, l.memory))
+			}
+		})
+		complete = complete && len(tab.rows) > rows
+	}
+	if complete {
+		tab.write(t)
+	}
+}
+
+// processesOf returns all processes of some nodes, but not their apps.
+func processesOf(nodes []*node) (pids []int) {
+	for _, pid := range pidsOf(nodes) {
+		own, _ := family(pid)
+		pids = append(pids, own...)
+	}
+	return pids
+}
+
+// effortOf measures a job of some nodes. The job returns its time. The CPU time lacks helpers that start meanwhile.
+func (c *cluster) effortOf(what string, nodes []*node, job func() time.Duration) effort {
+	e, pids := effort{what: what}, pidsOf(nodes)
+	before := cpuTime(c.t, pids)
+	took := job()
+	e.add(took, cpuTime(c.t, pids)-before, megabytes(processesOf(nodes), "Pss:"))
+	return e
+}
+
+func (c *cluster) bootEffort(took time.Duration) effort {
+	e := effort{what: "first boot"}
+	e.add(took, cpuTime(c.t, processesOf(c.nodes)), megabytes(processesOf(c.nodes), "Pss:"))
+	return e
+}
+
+func (c *cluster) idleEffort() effort {
+	time.Sleep(quietAfter)
+	return c.effortOf("idle", c.nodes, func() time.Duration { time.Sleep(idle); return idle })
+}
+
+func nodeEfforts(b *lab, count int) []effort {
+	names := strings.Join(nodeNames(count), ", ")
+	begin := time.Now()
+	c := b.clusterOf(count, processApp, fmt.Sprintf("sync: {mandatory: [%s], timeout: 60s}\ndistributed: [{app: bench, timeout: 0s, nodes: [%[1]s]}]\n", names), "bench")
+	defer c.end()
+	boot := c.bootEffort(c.stamps.after(0).at.Sub(begin))
+	c.calm(false)
+	return []effort{boot, c.idleEffort(), c.commandEffort("bench", "status"), c.effortOf("kill -9 of the owner", c.nodes[1:], func() time.Duration {
+		begin := time.Now()
+		rig.Check(c.t, c.nodes[0].cmd.Process.Kill())
+		return c.stamps.allRunOn("node2@lab", 1).Sub(begin)
+	})}
+}
+
+func commandEfforts(b *lab, count int) []effort {
+	c, took := b.bootMany(processApp, count)
+	defer c.end()
+	return []effort{c.bootEffort(took), c.idleEffort(), c.commandEffort("app0029", "status"),
+		c.effortOf("kill -9 of the owner", c.nodes[1:], func() time.Duration { return c.failOverMany(count) })}
+}
+
+func readerEfforts(b *lab, count int) []effort {
+	c := b.regent(processApp)
+	defer c.end()
+	c.calm(false)
+	c.fillHistory(count)
+	c.takeovers(1)
+	return []effort{
+		c.commandEffort("bench", "status"),
+		c.commandEffort("the first event", "events"),
+		c.commandEffort("the last move, at", "why", "bench"),
+		c.pageEffort(),
+	}
+}
+
+// fillHistory adds the events of apps that crash and move all the time. Half of them are about the running app.
+func (c *cluster) fillHistory(count int) {
+	history, begin := kv.BindHistory(c.store), time.Now().Add(-time.Hour-time.Duration(count)*time.Second)
+	types := []audit.EventType{audit.Claimed, audit.AppStarting, audit.AppStarted, audit.AppExited}
+	var batch []audit.Event
+	for i := range count {
+		move := i / len(types)
+		e := audit.Event{
+			Time: begin.Add(time.Duration(i) * time.Second), Type: types[i%len(types)], App: "bench", Epoch: policy.Epoch(1000 + move),
+			Node: nodename.Name(c.nodes[move%3].name), From: nodename.Name(c.nodes[(move+2)%3].name),
+			Session: policy.Session(fmt.Sprintf("%036d", move%3)), Process: policy.Nonce(fmt.Sprintf("%036d", 0)), N: uint64(i + 1),
+		}
+		if e.By = e.Node; move%2 == 1 {
+			e.App = policy.App(fmt.Sprint("other", move%20))
+		}
+		if i == 0 {
+			e.Detail = "the first event" // the history must not drop it
+		}
+		if batch = append(batch, e); len(batch) == 200 || i == count-1 {
+			rig.Check(c.t, history.AppendAll(c.t.Context(), batch...))
+			batch = nil
+		}
+	}
+}
+
+// commandEffort measures a command that must print a text. The CPU time includes that of the voters.
+func (c *cluster) commandEffort(want string, args ...string) effort {
+	e, voters := effort{what: "`regent " + args[0] + "`"}, pidsOf(c.nodes[:3])
+	for range few(*runs) {
+		cmd := c.command(args...)
+		var figures strings.Builder
+		cmd.Path, cmd.Args, cmd.Stderr = c.path("peak"), append([]string{"peak"}, cmd.Args...), &figures
+		before := cpuTime(c.t, voters)
+		out, err := cmd.Output()
+		var took, cpu time.Duration
+		var peak float64
+		if _, bad := fmt.Sscan(figures.String(), &took, &cpu, &peak); err != nil || bad != nil || !strings.Contains(string(out), want) {
+			c.t.Errorf("%v does not print %q: %v\n%.2000s", args, want, err, out)
+		}
+		e.add(took, cpu+cpuTime(c.t, voters)-before, peak*1024/1e6)
+	}
+	return e
+}
+
+// pageEffort measures how "regent ui" serves the list of apps, one app and the events.
+func (c *cluster) pageEffort() effort {
+	ui := c.command("ui", "--no-browser", "--http", "127.0.0.1:0")
+	out, err := ui.StdoutPipe()
+	rig.Check(c.t, err, rig.Spawn(ui))
+	defer func() { _, _ = ui.Process.Signal(syscall.SIGTERM), ui.Wait() }()
+	var link []string
+	for lines := bufio.NewScanner(out); link == nil && lines.Scan(); {
+		link = regexp.MustCompile(`(http://\S+)/login\S+`).FindStringSubmatch(lines.Text())
+	}
+	if link == nil {
+		c.t.Fatal("regent ui prints no link")
+	}
+	browser := http.Client{Timeout: rig.Patience}
+	browser.Jar, _ = cookiejar.New(nil)
+	get := func(url string) {
+		resp, err := browser.Get(url)
+		rig.Check(c.t, err)
+		body, err := io.ReadAll(resp.Body)
+		if rig.Check(c.t, err, resp.Body.Close()); resp.StatusCode != http.StatusOK || strings.Contains(string(body), "t be read") {
+			c.t.Errorf("%s: %s\n%.2000s", url, resp.Status, body)
+		}
+	}
+	get(link[0])
+	e, pids := effort{what: "the page: all apps, one app, the events"}, append(pidsOf(c.nodes), ui.Process.Pid)
+	for range few(*runs) {
+		begin, before := time.Now(), cpuTime(c.t, pids)
+		for _, path := range []string{"/", "/apps/bench", "/events"} {
+			get(link[1] + path)
+		}
+		e.add(time.Since(begin), cpuTime(c.t, pids)-before, procSum([]int{ui.Process.Pid}, "status", "VmHWM:")*1024/1e6)
+	}
+	return e
+}

@@ -179,6 +179,7 @@ type EventFilter struct {
 	WithNodes bool
 	// WithoutApp makes Newest read only those events of Node that have no app. That is much quicker.
 	WithoutApp bool
+	LastMove   bool // Read may skip the events that are far from the last claim of App
 }
 
 // Match reports whether the filter selects the app, the node and the type of an event.
@@ -196,6 +197,14 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 
 // Read passes the selected events to a function, oldest first, until the function returns an error.
 func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+	if f.LastMove {
+		m, err := h.last(ctx, h.prefix+string(audit.Claimed)+"."+node.Token(string(f.App)))
+		if claim, ok := f.event(m); m.Seq == 0 {
+			return wrap(err, "read events")
+		} else if ok && (claim.From != claim.Node || claim.Detail == "") {
+			return h.readNear(ctx, claim, m.Time, each)
+		}
+	}
 	var previous node.Name
 	err := h.readAfter(ctx, new(policy.Revision), string(f.App), f, func(e audit.Event) error {
 		if e.Type == audit.Claimed && (e.From != e.Node || e.Detail == "") { // a claim that is only asserted again has a detail
@@ -207,6 +216,25 @@ func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event
 		err = h.readAfter(ctx, new(policy.Revision), string(previous), f, each)
 	}
 	return wrap(err, "read events")
+}
+
+// readNear reads the events of an app, and then those of its previous owner, shortly before and after a claim.
+func (h *History) readNear(ctx context.Context, claim audit.Event, stored time.Time, each func(audit.Event) error) error {
+	const near = 50
+	since := slices.MinFunc([]time.Time{stored, claim.Time}, time.Time.Compare).Add(-10 * time.Minute) // a claim may be stored late
+	for _, f := range []EventFilter{{App: claim.App, Since: since}, {Node: cmp.Or(claim.From, claim.Node), WithoutApp: true, Since: since}} {
+		_, first, err := h.Newest(ctx, f, claim.Seq, near)
+		last, read := policy.Revision(max(first, 1)-1), 0
+		if err = cmp.Or(err, h.readAfter(ctx, &last, cmp.Or(string(f.App), string(f.Node)), f, func(e audit.Event) error {
+			if read++; read > 2*near && e.Seq > claim.Seq {
+				return errCrowded
+			}
+			return each(e)
+		})); err != nil && !errors.Is(err, errCrowded) {
+			return wrap(err, "read events")
+		}
+	}
+	return nil
 }
 
 // readAfter reads the events after the sequence *last, and advances *last. about may name an app or a node.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -133,6 +134,51 @@ func TestReadAddsTheLostLeaseOfANodeThatKeepsItsApp(t *testing.T) {
 	if got := read(t, l, kv.EventFilter{App: "a", WithNodes: true}); len(got) != 2 || got[1].Type != audit.Fenced {
 		t.Errorf("%+v", got)
 	}
+}
+
+func TestReadOfTheLastMoveSkipsALongHistory(t *testing.T) {
+	t.Parallel()
+	nc := connect(t, []*server.Server{startServer(t)})
+	l := openLedger(t, open(t, nc))
+	lastMove := func() (seqs []uint64) {
+		for _, e := range read(t, l, kv.EventFilter{App: "a", WithNodes: true, LastMove: true}) {
+			seqs = append(seqs, e.Seq)
+		}
+		return seqs
+	}
+	noise := func() {
+		pair := []audit.Event{event(audit.AppExited, "a", "n1@h", ""), event(audit.NodeSuspect, "", "n1@h", "")}
+		if err := l.AppendAll(t.Context(), slices.Repeat(pair, 1000)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(t, l, event(audit.AppStarted, "a", "n1@h", ""))
+	if got := lastMove(); got != nil {
+		t.Errorf("an app without a claim has the move %v", got)
+	}
+	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
+	noise()
+	move := []uint64{
+		add(t, l, event(audit.NodeDown, "", "n1@h", "")),
+		add(t, l, event(audit.Claimed, "a", "n2@h", "n1@h")),
+		add(t, l, event(audit.Certified, "", "n1@h", "")),
+		add(t, l, event(audit.AppStarted, "a", "n2@h", "")),
+	}
+	noise()
+	expectMove := func() {
+		t.Helper()
+		got := lastMove()
+		if slices.ContainsFunc(move, func(seq uint64) bool { return !slices.Contains(got, seq) }) {
+			t.Errorf("%v lacks some of %v", got, move)
+		}
+	}
+	before := nc.Stats().OutMsgs
+	expectMove()
+	if requests := nc.Stats().OutMsgs - before; requests > 1000 {
+		t.Errorf("%d requests for one move among 4000 events", requests)
+	}
+	add(t, l, event(audit.Claimed, "a", "n2@h", "n2@h")) // only asserted again
+	expectMove()
 }
 
 func TestReadFiltersEvents(t *testing.T) {

@@ -56,13 +56,14 @@ func (c *client) pollLastEvents(ctx context.Context, interval time.Duration, las
 	ctx = context.WithValue(ctx, waiterKey{}, &waiter{}) // the command does not wait for the history
 	filter := kv.EventFilter{Since: time.Now().Add(-watchedAge)}
 	for ok := true; ok; ok = bus.Sleep(ctx, max(interval, time.Second)) {
-		events, err := c.historyByTime(ctx, filter)
-		if err != nil || len(events) == 0 {
-			continue // the status shows an outage
+		events, _, err := c.remote().History().Newest(ctx, filter, 0, 10*watchedEvents)
+		if events = audit.Timeline(events); err != nil {
+			events, _ = c.historyByTime(ctx, filter) // also works without a quorum
 		}
-		events = events[max(len(events)-watchedEvents, 0):]
-		last.Store(&events)
-		filter.Since = events[0].Time.Add(-time.Minute) // the store's clock may differ from the event's
+		if events = events[max(len(events)-watchedEvents, 0):]; len(events) > 0 { // otherwise the status shows an outage
+			last.Store(&events)
+			filter.Since = events[0].Time.Add(-time.Minute) // the store's clock may differ from the event's
+		}
 	}
 }
 

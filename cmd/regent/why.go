@@ -62,7 +62,7 @@ With --without, the command says what would happen to the app if those nodes wen
 				why := doc.Explain(a)
 				ctx, cancel := context.WithTimeout(ctx, historyMax)
 				defer cancel()
-				events, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true})
+				events, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true, LastMove: true})
 				if err != nil {
 					defer t.warn("the history has not answered in time, so the last move is missing", "run: regent events --app "+string(app))
 				}

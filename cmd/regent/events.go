@@ -120,8 +120,8 @@ func (f *follower) showPast(events []audit.Event) error {
 func (f *follower) followStore(ctx context.Context) error {
 	var history *kv.History
 	var past []audit.Event
-	err := f.retry(ctx, func(ctx context.Context) (err error) {
-		if history, err = kv.FindHistory(ctx, f.nc, f.storeOptions()); err == nil && f.last == 0 {
+	err := f.retry(ctx, func(limited context.Context) (err error) {
+		if history, err = kv.FindHistory(limited, f.nc, f.storeOptions()); err == nil && f.last == 0 {
 			past, err = f.storedHistory(ctx, f.filter)
 		}
 		return err

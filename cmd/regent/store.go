@@ -40,13 +40,13 @@ func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.
 }
 
 func (c *client) storedHistory(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
-	err = c.retry(ctx, func(ctx context.Context) error {
-		history, err := kv.FindHistory(ctx, c.nc, c.storeOptions())
+	err = c.retry(ctx, func(limited context.Context) error {
+		history, err := kv.FindHistory(limited, c.nc, c.storeOptions())
 		if err != nil {
 			return err
 		}
 		events = nil
-		return history.Read(ctx, f, func(e audit.Event) error {
+		return history.Read(ctx, f, func(e audit.Event) error { // each request has a time limit, but a long history has none
 			events = append(events, e)
 			return nil
 		})

@@ -3,10 +3,13 @@
 package integration
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/port"
 )
@@ -25,5 +28,31 @@ func TestDistantNodeBootsAndRunsAnApp(t *testing.T) {
 	m.Until("the app runs", voter, runsWhere("node2@lxw", ""))
 	if r := m.Run("events", "--server", far); r.Code != 0 || !strings.Contains(r.Out, "node_up") {
 		t.Errorf("the history from far away: %+v", r)
+	}
+}
+
+// Reading this history takes longer than a command waits for a store that does not answer.
+func TestLongHistoryIsReadFromFarAway(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	m := newHost(t)
+	voter := m.Configure("c.yaml", "servers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node1@lxw]}]"+sleeper, "node1@lxw")["node1@lxw"]
+	m.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", "data", "--new-cluster", "--start", "myapp")
+	m.Until("the app runs", voter, runsWhere("node1@lxw", ""))
+	store, err := kv.Bind(t.Context(), m.Connect(voter), kv.Options{Cluster: "default"})
+	rig.Check(t, err)
+	history, err := kv.OpenHistory(t.Context(), store)
+	rig.Check(t, err)
+	const batches, size = 12, 500
+	for range batches {
+		exit := audit.Event{Time: time.Now(), Type: audit.AppExited, App: "myapp", Node: "node1@lxw"}
+		rig.Check(t, history.AppendAll(t.Context(), slices.Repeat([]audit.Event{exit}, size)...))
+	}
+	far := port.Far(t, voter, 350*time.Millisecond)
+	if r := m.Run("events", "--server", far); r.Code != 0 || strings.Count(r.Out, "app_exited") != batches*size {
+		t.Errorf("exit code %d, %d lines: %s", r.Code, strings.Count(r.Out, "\n"), r.ErrOut)
+	}
+	if out := m.Must("why", "myapp", "--server", voter); !strings.Contains(out, "the last move, at") {
+		t.Errorf("why has lost the move among the later events:\n%s", out)
 	}
 }

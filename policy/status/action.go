@@ -267,15 +267,7 @@ func (d *Document) previewDrain(p *Preview, action Action) {
 
 // prefers reports whether node n comes earlier in the app's list than the node that has the app now.
 func (a *App) prefers(n node.Name) bool {
-	for _, equals := range a.Nodes {
-		if slices.Contains(equals, a.Node) {
-			return false
-		}
-		if slices.Contains(equals, n) {
-			return true
-		}
-	}
-	return false
+	return a.rank(n) >= 0 && (a.rank(n) < a.rank(a.Node) || a.rank(a.Node) < 0)
 }
 
 // DrainSteps says where each app of a node would go. If the drain would be refused, cause is an app that prevents it.
@@ -300,13 +292,12 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 			reason, _ := d.whyStranded(a, n)
 			p.add("%s would stop: %s", a.Name, reason)
 		default:
-			reason, obstacle := d.whyStranded(a, n)
-			if moves {
+			var reason string
+			if reason, cause = d.whyStranded(a, n); moves {
 				p.add("%s can't move: %s", a.Name, reason)
 			} else {
 				p.add("%s needs %s: %s", a.Name, n, reason)
 			}
-			cause = obstacle
 		}
 	}
 	if len(p.Steps) == 0 {
@@ -318,7 +309,7 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 // orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.
 func (a *App) orEquals(chosen, leaving node.Name) string {
 	var others []node.Name
-	equals := a.Nodes[slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, chosen) })]
+	equals := a.Nodes[a.rank(chosen)]
 	for _, c := range a.Candidates {
 		if c.isReady() && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node) {
 			others = append(others, c.Node)

@@ -113,19 +113,24 @@ func (d *Document) FindNode(name node.Name) Node {
 
 // KnownNodes returns all nodes, and adds those that the status only mentions by name.
 func (d *Document) KnownNodes() []Node {
-	nodes, mentioned := slices.Clone(d.Nodes), slices.Concat(d.WaitingFor, d.Quorum.Voters)
-	for _, a := range d.Apps {
-		if !a.Singleton {
-			mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
-		}
-	}
-	for _, name := range mentioned {
+	nodes := slices.Clone(d.Nodes)
+	for _, name := range slices.Concat(d.WaitingFor, d.neededNodes()) {
 		if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name }) {
 			nodes = append(nodes, Node{Name: name, State: NodeDown, Host: name.Host(), Running: []policy.App{}})
 		}
 	}
 	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
+}
+
+// NodesWhere returns the names of the nodes that fit.
+func (d *Document) NodesWhere(fits func(Node) bool) (names []node.Name) {
+	for _, n := range d.Nodes {
+		if fits(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // textsMax limits the texts of all apps together, in bytes. The document must fit into one NATS message.
@@ -319,6 +324,11 @@ type App struct {
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
+
+// rank returns the place of a node in the app's list, or -1. Nodes of equal priority share a place.
+func (a *App) rank(n node.Name) int {
+	return slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, n) })
+}
 
 // CompareLines orders the app's log lines by age. It prefers epochs to times, because clocks may differ.
 func (a *App) CompareLines(x, y policy.Line) int {

@@ -108,11 +108,8 @@ func (d *Document) FailsWithOtherSettings(a *App) (nodes []node.Name) {
 // MayReturnTo reports whether the app runs elsewhere only because it has failed on node n. A reload that changes
 // the app there ends that failure, so the app may move back.
 func (a *App) MayReturnTo(n node.Name) bool {
-	rank := func(n node.Name) int {
-		return slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, n) })
-	}
 	failed := slices.ContainsFunc(a.Candidates, func(c Candidate) bool { return c.Node == n && c.Standing == StandingFailed })
-	return failed && a.State == AppRunning && rank(n) < rank(a.Node)
+	return failed && a.State == AppRunning && a.rank(n) < a.rank(a.Node)
 }
 
 // warnOfFailedReload replaces the advice to reload all nodes, if the new settings have failed on a node that has them.

@@ -109,31 +109,29 @@ func isAboutPredecessor(e, claim audit.Event) bool {
 	if e.App == claim.App {
 		return e.Epoch == claim.Epoch-1
 	}
-	if e.App != "" || claim.From == "" || e.Node != claim.From {
-		return false
-	}
-	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
+	return e.App == "" && claim.From != "" && e.Node == claim.From && nodeEventWords[e.Type] != ""
+}
+
+// nodeEventWords has the events about a node that can lead to a move. Each %s is the node.
+var nodeEventWords = map[audit.EventType]string{
+	audit.NodeSuspect: "%s is suspect",
+	audit.NodeDown:    "%s is down",
+	audit.NodeLeft:    "%s has left",
+	audit.Certified:   "%s is certified dead",
+	audit.Fenced:      "%s has fenced itself: it kills its apps",
 }
 
 // EventText returns an event as a sentence.
 func EventText(e audit.Event) string {
 	var text string
-	switch e.Type {
-	case audit.NodeSuspect:
-		text = fmt.Sprintf("%s is suspect", e.Node)
-	case audit.NodeDown:
-		text = fmt.Sprintf("%s is down", e.Node)
-	case audit.NodeLeft:
-		text = fmt.Sprintf("%s has left", e.Node)
-	case audit.Certified:
-		text = fmt.Sprintf("%s is certified dead", e.Node)
-	case audit.Fenced:
-		text = fmt.Sprintf("%s has fenced itself: it kills its apps", e.Node)
-	case audit.SlowFailover:
+	switch {
+	case nodeEventWords[e.Type] != "":
+		text = fmt.Sprintf(nodeEventWords[e.Type], e.Node)
+	case e.Type == audit.SlowFailover:
 		text = fmt.Sprintf("the failover to %s was slow", e.Node)
-	case audit.Claimed:
+	case e.Type == audit.Claimed:
 		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
-	case audit.Failover, audit.Takeover:
+	case e.Type == audit.Failover, e.Type == audit.Takeover:
 		text = fmt.Sprintf("%s of %s from %s to %s", e.Type, e.App, cmp.Or(e.From, "its last node"), e.Node)
 	default:
 		text = fmt.Sprintf("%s %s on %s", e.App, strings.ReplaceAll(strings.TrimPrefix(string(e.Type), "app_"), "_", " "), e.Node)

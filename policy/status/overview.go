@@ -71,14 +71,9 @@ func (d *Document) facts() []string {
 	}
 	facts = append(facts, fmt.Sprintf("%d of %s running", running, Counted(len(d.Apps), "app")))
 	var paused []string
-	var drained, oldFiles []node.Name
+	var oldFiles []node.Name
 	for _, p := range d.Pauses {
 		paused = append(paused, cmp.Or(p.Order.Name, "all apps"))
-	}
-	for _, n := range d.Nodes {
-		if n.Drained {
-			drained = append(drained, n.Name)
-		}
 	}
 	for _, p := range d.Files {
 		oldFiles = append(oldFiles, p.Nodes...)
@@ -90,7 +85,7 @@ func (d *Document) facts() []string {
 	}
 	add("no answer from", listOf(d.MissingNodes()))
 	add("paused", listOf(paused))
-	add("drained", listOf(drained))
+	add("drained", listOf(d.NodesWhere(func(n Node) bool { return n.Drained })))
 	add("old or different files", listOf(slices.Compact(sorted(oldFiles))))
 	return facts
 }
@@ -208,14 +203,8 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 	for _, n := range a.RunningOn {
 		seats = append(seats, Seat{Node: n, Equal: len(seats) > 0, Owns: true})
 	}
-	rank := map[node.Name]int{}
-	for i, equals := range a.Nodes {
-		for _, n := range equals {
-			rank[n] = i
-		}
-	}
 	for i, c := range a.Candidates {
-		s := Seat{Node: c.Node, Equal: i > 0 && rank[c.Node] == rank[a.Candidates[i-1].Node], Owns: c.Node == a.Node, IsNext: c.Node == next}
+		s := Seat{Node: c.Node, Equal: i > 0 && a.rank(c.Node) == a.rank(a.Candidates[i-1].Node), Owns: c.Node == a.Node, IsNext: c.Node == next}
 		if c.Standing.Unable() && !s.Owns {
 			if s.Obstacle = OneLine(d.standingText(c)); !d.Quorum.OK && (c.Standing == StandingNoRecords || c.Standing == StandingNoSession) {
 				s.Obstacle = "no quorum"
@@ -223,7 +212,7 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 		}
 		seats = append(seats, s)
 	}
-	if _, listed := rank[a.Node]; a.Node != "" && !listed { // the list has changed while the app ran
+	if a.Node != "" && a.rank(a.Node) < 0 { // the list has changed while the app ran
 		seats = append(seats, Seat{Node: a.Node, Owns: true})
 	}
 	return seats

@@ -17,11 +17,7 @@ func (q Quorum) Down() []node.Name { return except(q.Voters, q.Up) }
 
 // Count returns words such as "1 of 3 voters is up".
 func (q Quorum) Count() string {
-	noun := "voters"
-	if len(q.Voters) == 1 {
-		noun = "voter"
-	}
-	return fmt.Sprintf("%d of %d %s %s up", len(q.Up), len(q.Voters), noun, isOrAre(len(q.Up)))
+	return fmt.Sprintf("%d of %s %s up", len(q.Up), Counted(len(q.Voters), "voter"), isOrAre(len(q.Up)))
 }
 
 // Problem says why there is no quorum, and what to do. It is empty if there is a quorum.
@@ -90,13 +86,8 @@ func (q Quorum) warning() string {
 }
 
 // badDisks returns the nodes that can't write to their data directory.
-func (d *Document) badDisks() (nodes []node.Name) {
-	for _, n := range d.Nodes {
-		if n.BadDisk {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
+func (d *Document) badDisks() []node.Name {
+	return d.NodesWhere(func(n Node) bool { return n.BadDisk })
 }
 
 // AdviceForLostDisks says what to do if Quorum.LostDisks is set.
@@ -178,10 +169,8 @@ func (d *Document) Notices() (lines []string) {
 		}
 		lines = append(lines, text)
 	}
-	for _, n := range d.Nodes {
-		if n.WardenFails {
-			lines = append(lines, fmt.Sprintf("the warden of %s keeps failing. %s. See the log of the node", n.Name, WithoutWarden))
-		}
+	for _, n := range d.NodesWhere(func(n Node) bool { return n.WardenFails }) {
+		lines = append(lines, fmt.Sprintf("the warden of %s keeps failing. %s. See the log of the node", n, WithoutWarden))
 	}
 	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
 	for _, what := range d.Waiting {

@@ -77,7 +77,7 @@ func (d *Document) Explain(a *App) Why {
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after a delay"
 		}
-		if command := standingCommands[c.Standing]; command != "" && a.State != AppStopped && a.Cause != CauseStore {
+		if command := standingWords[c.Standing].command; command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
 		w.Candidates = append(w.Candidates, WhyNode{c, text})
@@ -216,74 +216,50 @@ const (
 	CauseNoCandidate    Cause = "no_candidate"
 )
 
-const (
-	toStart = "To start it, run: regent start {app}"
-	toMove  = "To move it, run: regent takeover {app} --to NODE"
-)
-
-var causeWords = map[Cause]string{
-	CauseBest:   "{owner} is the first node of the list that can run {app}",
-	CauseEqual:  "other nodes have the same priority, and apps don't move between them",
-	CausePinned: "a command moved {app} there, so it does not move back by itself. " + toMove,
-	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
-		"The new list takes effect at the next failover, or when a better node restarts or is undrained",
-	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
-	CauseFailback:  "{app} moves back to a better node later, because of its setting failback",
-	CauseHandOver:  "{next} has asked for {app}, so the app moves there now",
-	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
-	CauseRestarted: "{app} was stopped and started again: the old copy stops first",
-	CauseTogether:  "the app runs on the same node as the other apps of its group",
-	CauseStarting:  "the program of {app} is starting",
-	CauseLocal:     "{app} has no list of nodes, so it runs on every node where it was started",
-	CauseStopping:  "{app} was told to stop",
-	CauseStuck:     "{app} waits until its old process has ended",
-	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
-	CauseEnded:     "{app} ended by itself or could not start, and no node starts it again. " + toStart,
-	CauseBackoff:   "{app} has crashed. Its node starts it again after a delay. To try at once, run: regent reset {app}",
-	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
-	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",
-	CauseDamaged:   "the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
-	CauseNewer:     "a record that {app} needs was " + policy.ByNewer,
-	CauseProof:     "the owner is silent. The standbys wait until the old copy is certainly dead",
-	CauseTimeout:   "the owner is dead. Another node starts {app} when the failover timeout is over",
-	CauseInfinite:  "the failover timeout is infinity, so {app} waits until its previous owner can run it again. " + toMove,
-	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app}",
-	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
-	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a delay. " +
-		"To try at once, run: regent reset {app}",
-	CauseCleanup:        "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
-	CauseNobody:         "no node of the list can run {app} now",
-	CauseFirstCandidate: "{app} runs under regent run, and {owner} was the first candidate to claim it. To move it, stop that process. To see its history, run: regent events --app {app}",
-	CauseNoCandidate:    "{app} is a name of regent run, and no candidate runs it now. To see its history, run: regent events --app {app}",
-	CauseClaiming:       "the best node that can run {app} is about to start it",
-}
+// wording explains a cause or a standing, and names the command that changes it.
+type wording struct{ text, command string }
 
 const (
 	toForecast = "To see what happens if {owner} goes down, run: regent why {app} --without {owner}"
 	toWatch    = "To follow it, run: regent status --watch"
+	toStart    = "To start it, run: regent start {app}"
+	toMove     = "To move it, run: regent takeover {app} --to NODE"
 )
 
-// causeCommands has the next command for each cause whose words name none.
-var causeCommands = map[Cause]string{
-	CauseBest:      toForecast,
-	CauseEqual:     toMove,
-	CauseChanged:   toMove,
-	CauseFailback:  toMove,
-	CauseHandOver:  toWatch,
-	CauseLeaving:   toWatch,
-	CauseRestarted: toWatch,
-	CauseTogether:  "To see the group, run: regent apps --json",
-	CauseStarting:  "To see its output, run: regent logs {app} --follow",
-	CauseLocal:     "To start it on another node, run: regent start {app} --on NODE",
-	CauseStopping:  toWatch,
-	CauseStuck:     toWatch,
-	CauseDamaged:   toWatch,
-	CauseNewer:     "To compare the versions, run: regent nodes",
-	CauseProof:     toWatch,
-	CauseTimeout:   "To skip the wait, run: regent takeover {app} --to NODE",
-	CauseReserved:  toWatch,
-	CauseNobody:    "To check the nodes, run: regent doctor",
-	CauseClaiming:  toWatch,
+var causeWords = map[Cause]wording{
+	CauseBest:   {"{owner} is the first node of the list that can run {app}", toForecast},
+	CauseEqual:  {"other nodes have the same priority, and apps don't move between them", toMove},
+	CausePinned: {"a command moved {app} there, so it does not move back by itself", toMove},
+	CauseChanged: {"the list was changed while {app} ran, and a new list moves no running app. " +
+		"The new list takes effect at the next failover, or when a better node restarts or is undrained", toMove},
+	CauseNever:          {"a better node could run {app}, but the app has the setting takeover: never", toMove},
+	CauseFailback:       {"{app} moves back to a better node later, because of its setting failback", toMove},
+	CauseHandOver:       {"{next} has asked for {app}, so the app moves there now", toWatch},
+	CauseLeaving:        {"{owner} can't run {app} any longer, so the app stops there", toWatch},
+	CauseRestarted:      {"{app} was stopped and started again: the old copy stops first", toWatch},
+	CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
+	CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
+	CauseLocal:          {"{app} has no list of nodes, so it runs on every node where it was started", "To start it on another node, run: regent start {app} --on NODE"},
+	CauseStopping:       {"{app} was told to stop", toWatch},
+	CauseStuck:          {"{app} waits until its old process has ended", toWatch},
+	CauseStopped:        {"{app} was stopped, or it ended by itself", toStart},
+	CauseEnded:          {"{app} ended by itself or could not start, and no node starts it again", toStart},
+	CauseBackoff:        {"{app} has crashed. Its node starts it again after a delay", "To try at once, run: regent reset {app}"},
+	CauseUnstarted:      {"{app} was not started on any node that is up", toStart},
+	CauseStore:          {"this node can't read the records yet", "To check the quorum, run: regent status"},
+	CauseDamaged:        {"the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again", toWatch},
+	CauseNewer:          {"a record that {app} needs was " + policy.ByNewer, "To compare the versions, run: regent nodes"},
+	CauseProof:          {"the owner is silent. The standbys wait until the old copy is certainly dead", toWatch},
+	CauseTimeout:        {"the owner is dead. Another node starts {app} when the failover timeout is over", "To skip the wait, run: regent takeover {app} --to NODE"},
+	CauseInfinite:       {"the failover timeout is infinity, so {app} waits until its previous owner can run it again", toMove},
+	CauseAwaited:        {"{awaited} comes earlier in the list and is up, but {app} was not started there", "Run: regent start {app}"},
+	CauseReserved:       {"{next} has asked to run {app}, so the other nodes wait", toWatch},
+	CauseFailed:         {"{app} failed on every node where it was started. The nodes try again after a delay", "To try at once, run: regent reset {app}"},
+	CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Fix the cause, then run: regent reset {app}"},
+	CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
+	CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
+	CauseNoCandidate:    {"{app} is a name of regent run, and no candidate runs it now", "To see its history, run: regent events --app {app}"},
+	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
 
 // StartsNowhere follows the name of an app in its error, if a failed cleanup blocks it on all nodes.
@@ -299,7 +275,7 @@ func WaitsForLocalCopy(n node.Name) string {
 
 // rule says why the app runs on its node or does not run, and which command changes that.
 func (a *App) rule(d *Document) string {
-	words := cmp.Or(causeWords[a.Cause], "unknown")
+	words := cmp.Or(causeWords[a.Cause].text, "unknown")
 	switch {
 	case d.isDoomed(a):
 		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
@@ -330,7 +306,7 @@ func (a *App) rule(d *Document) string {
 	case a.Cause == CauseProof:
 		words += fmt.Sprintf(" (about %v after its last sign of life)", d.lease(cmp.Or(a.Node, d.Node)))
 	}
-	if command := causeCommands[a.Cause]; command != "" {
+	if command := causeWords[a.Cause].command; command != "" {
 		words += ". " + command
 	}
 	return strings.NewReplacer(
@@ -373,45 +349,32 @@ const (
 	StandingWaits      Standing = "stands_by" // a candidate of a singleton
 )
 
-var standingWords = map[Standing]string{
-	StandingRuns:       "runs it",
-	StandingChosen:     "the best node that can run it now",
-	StandingAbsent:     "down",
-	StandingSyncing:    "starting: it waits for other nodes",
-	StandingClosing:    "stopping",
-	StandingHidden:     "a hidden node: it runs no distributed app",
-	StandingNoSession:  "up, but it has no lease",
-	StandingUnstarted:  "up, but the app was stopped or not started there",
-	StandingDenied:     "not permitted to run the app",
-	StandingDrained:    "drained",
-	StandingUndefined:  "its configuration has no command for the app",
-	StandingNoRecords:  "it can't read the records",
-	StandingCleanup:    "the cleanup failed there: {error}",
-	StandingDisk:       "it can't write to its data directory: the disk is full or read-only",
-	StandingNewer:      "a newer regent has written the record. Upgrade this node",
-	StandingIneligible: "it fails the check eligible: {error}",
-	StandingUnchecked:  "its check eligible has no result yet",
-	StandingBlocked:    "could run it, but a failed cleanup on another node blocks the app",
-	StandingFailed:     "the app failed there: {error}",
-	StandingPriority:   "could run it, but comes later in the list",
-	StandingOwner:      "could run it too, but apps don't move between nodes of the same priority",
-	StandingWeight:     "could run it, but runs more apps ({weight}) than another node of the same priority",
-	StandingName:       "could run it, but another node of the same priority comes first by name",
-	StandingBetter:     "could run it, and comes earlier in the list",
-	StandingWaits:      "stands by",
-}
-
-// standingCommands has the command that lets a node run the app again.
-var standingCommands = map[Standing]string{
-	StandingUnstarted: "Run: regent start {app} --on {node}",
-	StandingDenied:    "Run: regent permit {app} true --on {node}",
-	StandingDrained:   "Run: regent undrain {node}",
-	StandingFailed:    "Fix the cause, then run: regent reset {app}",
-	StandingCleanup:   "Fix the cause, then run: regent reset {app}",
-	StandingUndefined: "Add the command to that node's file",
-	StandingNoSession: "If this lasts, run there: regent doctor",
-	StandingNoRecords: "Run there: regent doctor",
-	StandingDisk:      "Run there: regent doctor",
+var standingWords = map[Standing]wording{
+	StandingRuns:       {text: "runs it"},
+	StandingChosen:     {text: "the best node that can run it now"},
+	StandingAbsent:     {text: "down"},
+	StandingSyncing:    {text: "starting: it waits for other nodes"},
+	StandingClosing:    {text: "stopping"},
+	StandingHidden:     {text: "a hidden node: it runs no distributed app"},
+	StandingNoSession:  {"up, but it has no lease", "If this lasts, run there: regent doctor"},
+	StandingUnstarted:  {"up, but the app was stopped or not started there", "Run: regent start {app} --on {node}"},
+	StandingDenied:     {"not permitted to run the app", "Run: regent permit {app} true --on {node}"},
+	StandingDrained:    {"drained", "Run: regent undrain {node}"},
+	StandingUndefined:  {"its configuration has no command for the app", "Add the command to that node's file"},
+	StandingNoRecords:  {"it can't read the records", "Run there: regent doctor"},
+	StandingCleanup:    {"the cleanup failed there: {error}", "Fix the cause, then run: regent reset {app}"},
+	StandingDisk:       {"it can't write to its data directory: the disk is full or read-only", "Run there: regent doctor"},
+	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
+	StandingIneligible: {text: "it fails the check eligible: {error}"},
+	StandingUnchecked:  {text: "its check eligible has no result yet"},
+	StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
+	StandingFailed:     {"the app failed there: {error}", "Fix the cause, then run: regent reset {app}"},
+	StandingPriority:   {text: "could run it, but comes later in the list"},
+	StandingOwner:      {text: "could run it too, but apps don't move between nodes of the same priority"},
+	StandingWeight:     {text: "could run it, but runs more apps ({weight}) than another node of the same priority"},
+	StandingName:       {text: "could run it, but another node of the same priority comes first by name"},
+	StandingBetter:     {text: "could run it, and comes earlier in the list"},
+	StandingWaits:      {text: "stands by"},
 }
 
 // Unable reports whether a node with this standing can't run the app now.
@@ -436,7 +399,7 @@ type Candidate struct {
 func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() }
 
 func (c Candidate) words() string {
-	words := cmp.Or(standingWords[c.Standing], string(c.Standing))
+	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))
 	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)
 	return strings.Replace(words, "{error}", c.Error, 1)
 }

@@ -76,12 +76,7 @@ func (c *Config) longestCleanup() (longest time.Duration) {
 // at once. The first few fit into Lease.Kill.
 func (c *Config) CleanupLaunch() time.Duration {
 	const free, each = 4, 25 * time.Millisecond
-	count := 0
-	for _, a := range c.Apps {
-		if len(a.Cleanup.Command) > 0 {
-			count++
-		}
-	}
+	count := c.countApps(func(a App) bool { return len(a.Cleanup.Command) > 0 })
 	return time.Duration(max(count-free, 0)) * each
 }
 
@@ -98,9 +93,11 @@ func (c *Config) defaultLease(external bool) time.Duration {
 }
 
 // Commands counts the apps that have a command or a unit.
-func (c *Config) Commands() (n int) {
+func (c *Config) Commands() int { return c.countApps(App.HasProcesses) }
+
+func (c *Config) countApps(counts func(App) bool) (n int) {
 	for _, a := range c.Apps {
-		if a.HasProcesses() {
+		if counts(a) {
 			n++
 		}
 	}

@@ -25,7 +25,7 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	if len(voters) == 0 {
 		voters, at = c.defaultVoters(self), c.at.distributed
 	}
-	voters = nodeSet(voters, []node.Name{c.Arbiter})
+	voters = union(voters, []node.Name{c.Arbiter})
 	if len(voters) == 2 {
 		return nil, c.twoVoters(cmp.Or(c.at.arbiter, at), voters)
 	}
@@ -36,7 +36,7 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 func (c *Config) defaultVoters(self node.Name) []node.Name {
 	names := c.DistributedNodes()
 	if len(names) == 0 {
-		names = nodeSet(c.Sync.Mandatory, c.Sync.Optional, []node.Name{self})
+		names = union(c.Sync.Mandatory, c.Sync.Optional, []node.Name{self})
 	}
 	sizes := []int{5, 3}
 	if c.Arbiter != "" {
@@ -71,7 +71,7 @@ var defaultPorts = Ports{Client: 4222, Cluster: 6222}
 func (c *Config) PortMap(self node.Name, resolve func(host string) (string, error)) ([]Address, error) {
 	nodes := c.Nodes()
 	if len(c.Specs) == 0 && len(c.Servers) == 0 {
-		nodes = nodeSet(nodes, []node.Name{self})
+		nodes = union(nodes, []node.Name{self})
 	}
 	var addresses []Address
 	count := map[string]int{} // nodes on each machine so far

@@ -26,17 +26,17 @@ func (c *Config) App(app policy.App) (*App, bool) {
 
 // Nodes returns the nodes in the keys "distributed", "sync", "servers", "arbiter" and "addresses", sorted.
 func (c *Config) Nodes() []node.Name {
-	return nodeSet(c.DistributedNodes(), c.Sync.Mandatory, c.Sync.Optional, c.Servers, sortedKeys(c.Addresses), []node.Name{c.Arbiter})
+	return union(c.DistributedNodes(), c.Sync.Mandatory, c.Sync.Optional, c.Servers, sortedKeys(c.Addresses), []node.Name{c.Arbiter})
 }
 
 // DistributedNodes returns the nodes in the key "distributed", sorted.
 func (c *Config) DistributedNodes() []node.Name {
-	return nodeSet(convert(c.Specs, func(s policy.Spec) []node.Name { return s.Nodes() })...)
+	return union(convert(c.Specs, func(s policy.Spec) []node.Name { return s.Nodes() })...)
 }
 
-// nodeSet returns the sorted union of lists, without the empty name.
-func nodeSet(lists ...[]node.Name) []node.Name {
-	all := slices.DeleteFunc(slices.Concat(lists...), func(n node.Name) bool { return n == "" })
+// union returns the names of all lists, sorted, without repeats and without the empty name.
+func union[T ~string](lists ...[]T) []T {
+	all := slices.DeleteFunc(slices.Concat(lists...), func(name T) bool { return name == "" })
 	slices.Sort(all)
 	return slices.Compact(all)
 }

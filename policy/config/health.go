@@ -20,15 +20,8 @@ func defaultChecks() policy.Checks {
 	}
 }
 
-func readyCheck(c *policy.Check) field { return appCheck(c, "READY=1") }
-
-func healthCheck(c *policy.Check) field {
-	return appCheck(c, "WATCHDOG=1",
-		key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the node restarts the app."})
-}
-
-func eligibleCheck(c *policy.Check) field {
-	return appCheck(c, "", key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the owner hands the app over."})
+func retries(c *policy.Check, effect string) key {
+	return key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, " + effect + "."}
 }
 
 // appCheck returns the field for a check. Without a message, there is no kind "notify". A later file may change its times, or

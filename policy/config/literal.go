@@ -62,7 +62,7 @@ func (d *decoder) arguments(what string, v tree.Value) string {
 
 // checkHosts finds entries of "hosts" that no node uses.
 func (d *decoder) checkHosts(c *Config) {
-	used := slices.Compact(slices.Sorted(slices.Values(convert(c.Nodes(), node.Name.Host))))
+	used := union(convert(c.Nodes(), node.Name.Host))
 	for _, host := range sortedKeys(c.Hosts) {
 		at := d.entryAt[entryID{"hosts", host}]
 		c.at.hosts = put(c.at.hosts, host, at)

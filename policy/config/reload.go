@@ -89,7 +89,7 @@ func PlanReload(node Running, files *Config) Reload {
 		}
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], wanted[key])}
 		if key == "addresses" { // all entries would fill the screen
-			c.Detail = "the entry of " + strings.Join(differingAddresses(node.Config, files), ", ")
+			c.Detail = "the entry of " + join(differingAddresses(node.Config, files), plain)
 		}
 		if after[key] != wanted[key] {
 			c.Effect, c.Advice = NotApplied, Advice(key)
@@ -99,17 +99,11 @@ func PlanReload(node Running, files *Config) Reload {
 	return r
 }
 
-func (c *Config) listedVoters() []node.Name { return nodeSet(c.Servers, []node.Name{c.Arbiter}) }
+func (c *Config) listedVoters() []node.Name { return union(c.Servers, []node.Name{c.Arbiter}) }
 
 // differingAddresses returns the nodes whose entries in the key "addresses" differ.
-func differingAddresses(a, b *Config) (nodes []string) {
-	for _, n := range slices.Concat(sortedKeys(a.Addresses), sortedKeys(b.Addresses)) {
-		if a.Addresses[n] != b.Addresses[n] {
-			nodes = append(nodes, string(n))
-		}
-	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+func differingAddresses(a, b *Config) []node.Name {
+	return slices.DeleteFunc(union(sortedKeys(a.Addresses), sortedKeys(b.Addresses)), func(n node.Name) bool { return a.Addresses[n] == b.Addresses[n] })
 }
 
 func (c *Config) cleanupsFit(l policy.Lease) bool {
@@ -122,8 +116,7 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 	next.Permissions = maps.Clone(next.Permissions)
 	r := Reload{Config: &next}
 	names := convert(slices.Concat(node.Config.Apps, files.Apps), func(a App) policy.App { return a.Name })
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	for _, name := range union(names) {
 		old, _ := node.Config.App(name)
 		wanted, _ := files.App(name)
 		changes := node.compareApp(old, wanted)

@@ -16,10 +16,7 @@ type Settings map[string]string
 
 // Differing returns the keys whose values differ, sorted.
 func (s Settings) Differing(other Settings) []string {
-	all := Settings{}
-	maps.Copy(all, s)
-	maps.Copy(all, other)
-	return slices.DeleteFunc(sortedKeys(all), func(key string) bool { return s[key] == other[key] })
+	return slices.DeleteFunc(union(sortedKeys(s), sortedKeys(other)), func(key string) bool { return s[key] == other[key] })
 }
 
 // Hashed returns the settings with a hash in place of each value.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus/service"
@@ -115,19 +116,12 @@ type action struct {
 	id     string
 	by     *Visitor
 	cancel context.CancelFunc
-	done   chan struct{}
-	ended  time.Time // set before done is closed, like err
+	done   atomic.Bool
+	ended  time.Time // set before done, like err
 	err    error
 }
 
-func (a *action) isDone() bool {
-	select {
-	case <-a.done:
-		return true
-	default:
-		return false
-	}
-}
+func (a *action) isDone() bool { return a.done.Load() }
 
 func (as *actions) find(is func(*action) bool) *action {
 	as.mu.Lock()
@@ -153,13 +147,13 @@ func (as *actions) start(by *Visitor, c remote.Client, what status.Action, previ
 		as.all = slices.Delete(as.all, i, i+1)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &action{Action: what, Preview: preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel, done: make(chan struct{})}
+	a := &action{Action: what, Preview: preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel}
 	as.all = append(as.all, a)
 	as.workers.Go(func() {
 		defer cancel()
 		a.err = c.Do(ctx, what, preview, by.User)
 		a.ended = time.Now()
-		close(a.done)
+		a.done.Store(true)
 	})
 	return a, nil
 }

@@ -178,7 +178,7 @@ func (p *Page) withLogin(handle func(http.ResponseWriter, *visit)) http.HandlerF
 			p.loads.serve(w, v, handle)
 		case r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == "cross-site" && r.Header.Get("Sec-Fetch-Dest") == "document":
 			// A link in a chat or a mail comes without the cookie. If the page loads itself again, the browser sends it.
-			p.writeNotice(w, http.StatusUnauthorized, notice{Title: "One moment", Reload: true})
+			writeNotice(w, notice{Title: "One moment", Reload: true})
 		default:
 			p.askForLogin(w, sentence(err.Error()))
 		}
@@ -213,5 +213,5 @@ func (q *quota) serve(w http.ResponseWriter, v *visit, handle func(http.Response
 }
 
 func (p *Page) askForLogin(w http.ResponseWriter, why string) {
-	p.writeNotice(w, http.StatusUnauthorized, notice{Title: "Log in", Lines: []string{why, p.loginHelp}})
+	writeNotice(w, notice{Title: "Log in", Lines: []string{why, p.loginHelp}})
 }

@@ -155,10 +155,10 @@ type notice struct {
 	Reload bool
 }
 
-func (p *Page) writeNotice(w http.ResponseWriter, code int, n notice) {
+func writeNotice(w http.ResponseWriter, n notice) {
 	body, _ := render("notice", n) // this template can't fail
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(code)
+	w.WriteHeader(http.StatusUnauthorized)
 	_, _ = w.Write(body)
 }
 

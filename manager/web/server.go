@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 )
@@ -72,8 +73,7 @@ func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // anybody can cause a failed TLS handshake
 		ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
 	}
-	var serving sync.WaitGroup
-	serving.Go(func() {
+	served := async.Go(func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			log.Warn("the HTTP server has stopped", "err", err)
 		}
@@ -85,7 +85,7 @@ func Serve(l net.Listener, h http.Handler, log *slog.Logger) (stop func()) {
 		defer cancel()
 		_ = server.Shutdown(ctx)
 		conns.cutAll()
-		serving.Wait()
+		<-served
 	}
 }
 

@@ -3,10 +3,10 @@ package doctor
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/node"
 )
@@ -28,20 +28,14 @@ const examineMax = 5 * time.Second
 func Examine(ctx context.Context, call Call, nodes []node.Name) []Answer {
 	ctx, cancel := context.WithTimeout(ctx, examineMax)
 	defer cancel()
-	answers := make([]Answer, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() {
-			a := Answer{Node: n}
-			var m checkup.Machine
-			if a.Err = call(ctx, n, service.Request{Verb: service.VerbStatus, Examine: service.ExamineMachine}, &m); a.Err == nil {
-				m.Node, a.Machine = n, &m
-			}
-			answers[i] = a
-		})
-	}
-	all.Wait()
-	return answers
+	return async.Map(nodes, func(n node.Name) Answer {
+		var m checkup.Machine
+		if err := call(ctx, n, service.Request{Verb: service.VerbStatus, Examine: service.ExamineMachine}, &m); err != nil {
+			return Answer{Node: n, Err: err}
+		}
+		m.Node = n
+		return Answer{Node: n, Machine: &m}
+	})
 }
 
 // Unexamined says why there are no facts about the node's machine.

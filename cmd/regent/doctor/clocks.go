@@ -3,11 +3,11 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -49,22 +49,17 @@ func readClocks(ctx context.Context, call Call, nodes []node.Name) [][]checkup.S
 	const readings = 16
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	samples := make([][]checkup.Sample, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() {
-			for range readings {
-				s := checkup.Sample{Sent: samehost.Boottime()}
-				if call(ctx, n, service.Request{Verb: service.VerbStatus, Examine: service.ExamineClock}, &s.Clock) != nil {
-					return
-				}
-				s.Received = samehost.Boottime()
-				samples[i] = append(samples[i], s)
+	return async.Map(nodes, func(n node.Name) (samples []checkup.Sample) {
+		for range readings {
+			s := checkup.Sample{Sent: samehost.Boottime()}
+			if call(ctx, n, service.Request{Verb: service.VerbStatus, Examine: service.ExamineClock}, &s.Clock) != nil {
+				break
 			}
-		})
-	}
-	all.Wait()
-	return samples
+			s.Received = samehost.Boottime()
+			samples = append(samples, s)
+		}
+		return samples
+	})
 }
 
 func clockRates(s checkup.Spread, nodes int, measured time.Duration) Check {

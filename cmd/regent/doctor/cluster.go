@@ -8,13 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -241,8 +241,7 @@ func apps(d *status.Document) (checks []Check) {
 
 // isReportedDown reports whether the check of the nodes names this node already.
 func isReportedDown(d *status.Document, name node.Name) bool {
-	return slices.Contains(d.Quorum.Down(), name) ||
-		slices.ContainsFunc(d.Nodes, func(n status.Node) bool { return n.Name == name && n.State == status.NodeDown })
+	return slices.Contains(d.Quorum.Down(), name) || d.FindNode(name).State == status.NodeDown
 }
 
 func standbyHint(d *status.Document, app policy.App, c status.Candidate) string {
@@ -305,18 +304,14 @@ func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask fun
 	}
 	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
-	incomplete := make([]string, len(voters))
-	var asked sync.WaitGroup
-	for i, n := range slices.Sorted(slices.Values(voters)) {
-		asked.Go(func() {
-			if own, err := ask(ctx, n); err != nil {
-				incomplete[i] = fmt.Sprintf("%s does not answer", n)
-			} else if own.Quorum.Behind != "" {
-				incomplete[i] = fmt.Sprintf("%s: %s", n, own.Quorum.Behind)
-			}
-		})
-	}
-	asked.Wait()
+	incomplete := async.Map(slices.Sorted(slices.Values(voters)), func(n node.Name) string {
+		if own, err := ask(ctx, n); err != nil {
+			return fmt.Sprintf("%s does not answer", n)
+		} else if own.Quorum.Behind != "" {
+			return fmt.Sprintf("%s: %s", n, own.Quorum.Behind)
+		}
+		return ""
+	})
 	incomplete = slices.DeleteFunc(incomplete, func(why string) bool { return why == "" })
 	if len(incomplete) > 0 {
 		return []Check{warning("copies", hintCopies, "incomplete: %s", strings.Join(incomplete, "; "))}

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Config checks the configuration of a node. The node's name may be empty. The voters of a running
@@ -46,13 +46,7 @@ func Config(c *config.Config, self node.Name, external bool, running []config.Ad
 	return append(checks, ok("voters", "%s", names(voters)))
 }
 
-func names(nodes []node.Name) string {
-	var all []string
-	for _, n := range nodes {
-		all = append(all, string(n))
-	}
-	return strings.Join(all, ", ")
-}
+func names(nodes []node.Name) string { return status.Join(nodes, ", ") }
 
 // dialMax is the timeout for one port.
 const dialMax = time.Second
@@ -60,22 +54,13 @@ const dialMax = time.Second
 // Ports checks that the ports of the other voters answer, and that the given node's ports are free. If
 // that node already runs on this machine (runsHere), its ports must answer instead.
 func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, runsHere bool) []Check {
-	checks := make([]Check, len(addresses))
-	var wg sync.WaitGroup
-	for i, a := range addresses {
-		if !slices.Contains(voters, a.Node) {
-			continue
+	ofVoters := slices.DeleteFunc(slices.Clone(addresses), func(a config.Address) bool { return !slices.Contains(voters, a.Node) })
+	return async.Map(ofVoters, func(a config.Address) Check {
+		if a.Node == self && !runsHere {
+			return checkOwnPorts(a)
 		}
-		wg.Go(func() {
-			if a.Node == self && !runsHere {
-				checks[i] = checkOwnPorts(a)
-			} else {
-				checks[i] = checkPeerPorts(ctx, a)
-			}
-		})
-	}
-	wg.Wait()
-	return slices.DeleteFunc(checks, func(c Check) bool { return c.Name == "" })
+		return checkPeerPorts(ctx, a)
+	})
 }
 
 func checkOwnPorts(a config.Address) Check {

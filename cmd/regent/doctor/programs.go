@@ -23,11 +23,11 @@ func programs(d *status.Document, m *checkup.Machine) (checks []Check) {
 		return []Check{failed(name, "look for a mount that hangs. On "+host+", run: dmesg", "the disk with the programs does not answer")}
 	}
 	for _, p := range m.Programs {
-		i := slices.IndexFunc(d.Apps, func(a status.App) bool { return a.Name == p.App })
-		if i < 0 || !d.Apps[i].Local() && !slices.Contains(slices.Concat(d.Apps[i].Nodes...), m.Node) {
+		a := d.FindApp(p.App)
+		if a == nil || !a.Local() && !slices.Contains(slices.Concat(a.Nodes...), m.Node) {
 			continue
 		}
-		a, c := &d.Apps[i], brokenProgram(name, host, p)
+		c := brokenProgram(name, host, p)
 		if permitted, known := a.Permitted[m.Node]; known && !permitted || a.Local() && !slices.Contains(a.StartedOn, m.Node) {
 			c.Result = Warning // the node does not need the program now
 		}

@@ -44,6 +44,17 @@ func (t *target) addToHistory(ctx context.Context, n node.Name, command string) 
 	}
 }
 
+// runWithStatus is like run, and also gives do() the status of the cluster.
+func (t *target) runWithStatus(do func(context.Context, *client, *status.Document) error) error {
+	return t.run(forRequests, func(ctx context.Context, c *client) error {
+		doc, err := c.status(ctx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, c, doc)
+	})
+}
+
 // status returns the status of the cluster from the first node that answers.
 func (c *client) status(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)

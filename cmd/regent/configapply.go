@@ -50,7 +50,9 @@ Stop an app before you remove it from "distributed". This command never changes 
 			if len(cfg.Specs) == 0 {
 				return usage("config apply", "%s has no distributed apps", strings.Join(files, " and "))
 			}
-			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.applyConfig(ctx, f.node, cfg) })
+			return f.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+				return c.applyConfig(ctx, doc, f.node, cfg)
+			})
 		},
 	}
 	addJSONFlag(cmd)
@@ -59,11 +61,7 @@ Stop an app before you remove it from "distributed". This command never changes 
 }
 
 // applyConfig sends the specification to node n. If n is empty, it takes the first node that answers.
-func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Config) error {
-	doc, err := c.status(ctx)
-	if err != nil {
-		return err
-	}
+func (c *client) applyConfig(ctx context.Context, doc *status.Document, n node.Name, cfg *config.Config) (err error) {
 	request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
 	// An older node, which names no voters in its status, needs the default voters too.
 	if doc.Quorum.Mode == status.Embedded && (len(cfg.Servers) > 0 || len(doc.Quorum.Voters) == 0) {
@@ -95,17 +93,14 @@ func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Confi
 
 // warnOfUnknownNodes names the listed nodes that have never joined. Such a node is either about to boot, or a typo.
 func (c *client) warnOfUnknownNodes(doc *status.Document, cfg *config.Config) {
-	var known []node.Name
-	for _, n := range doc.Nodes {
-		known = append(known, n.Name)
-	}
+	known := namesOf(doc.Nodes)
 	for _, n := range cfg.DistributedNodes() {
-		if !slices.Contains(known, n) {
+		if !slices.Contains(known, string(n)) {
 			hint := "if the node is new, start it. Otherwise correct the file, and apply it again"
-			if similar := config.MostSimilar(string(n), strings.Fields(status.Join(known, " "))); similar != "" {
+			if similar := config.MostSimilar(string(n), known); similar != "" {
 				hint = "did you mean " + similar + "? Then correct the file, and apply it again. If the node is new, start it"
 			}
-			printError(c.command.ErrOrStderr(), "warning: "+string(n)+" has never joined this cluster, so it can't take an app over yet", hint)
+			c.warn(string(n)+" has never joined this cluster, so it can't take an app over yet", hint)
 		}
 	}
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -118,9 +117,8 @@ type client struct {
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
 
-	missingHistory atomic.Pointer[audit.Missing] // what the last result of historyByTime may lack; nil: nothing
-	onRefused      atomic.Pointer[context.CancelCauseFunc]
-	onEachRefusal  atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace
+	onRefused     atomic.Pointer[context.CancelCauseFunc]
+	onEachRefusal atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace
 }
 
 // cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login. The caller must defer

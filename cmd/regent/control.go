@@ -58,7 +58,7 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	case a.Local():
 		return failure("takeover", "%s is a local app, so it can't move", a.Name)
 	case !doc.Quorum.OK, a.State == status.AppStopped:
-		return refusalBecause(doc, a, "takeover", doc.Explain(a).Now)
+		return notRunningError(doc, a, "takeover")
 	case next == "":
 		return failure("takeover", "no other node can run %s", a.Name).withHint("to see why, run: regent why " + string(a.Name))
 	}
@@ -68,10 +68,10 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	return printf(c.command, "%s taken over by %s\n", a.Name, next)
 }
 
-// refusalBecause returns the error of a command that needs a running app. The hint says why the app does
+// notRunningError returns the error of a command that needs a running app. The hint says why the app does
 // not run, and what helps.
-func refusalBecause(doc *status.Document, a *status.App, command, problem string) error {
-	err := failure(command, "%s", problem).withHint(doc.Explain(a).Rule)
+func notRunningError(doc *status.Document, a *status.App, command string) error {
+	err := failure(command, "%s", doc.Explain(a).Now).withHint(doc.Explain(a).Rule)
 	if !doc.Quorum.OK {
 		err.Code = exitNoCluster
 	}

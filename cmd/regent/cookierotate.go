@@ -132,7 +132,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	var down []node.Name
 	for _, n := range doc.Nodes {
 		switch {
-		case n.State == status.NodeUp, n.State == status.NodeSyncing, slices.Contains(up, n.Name):
+		case n.State.Alive(), slices.Contains(up, n.Name):
 			up = append(up, n.Name)
 		case n.State == status.NodeLeft && n.Hidden: // a hidden node that has left is not expected to return
 		case !slices.Contains(r.without, string(n.Name)):
@@ -179,11 +179,8 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 			return err
 		}
 	case now != states[step]:
-		return &ExitError{
-			Code: exitFailed, What: fmt.Sprintf("cookie on %s", n),
-			Err:  fmt.Errorf("the node uses %s, but this rotation expects other cookies", strings.Join(now.Accepted(), " and accepts ")),
-			Hint: fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy the cookie file from a node", from, to),
-		}
+		hint := fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy the cookie file from a node", from, to)
+		return failure("cookie on "+string(n), "the node uses %s, but this rotation expects other cookies", strings.Join(now.Accepted(), " and accepts ")).withHint(hint)
 	}
 	return ask(states[step+1])
 }

@@ -124,7 +124,7 @@ func (c *client) checkNode(ctx context.Context, n node.Name) ([]doctor.Check, er
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(doc.Quorum.Voters, n) && !slices.ContainsFunc(doc.Nodes, func(known status.Node) bool { return known.Name == n }) {
+		if !slices.Contains(doc.Quorum.Voters, n) && doc.FindNode(n).Name == "" {
 			return nil, failure("doctor", "there is no node %s", n).withHint("to list the nodes, run: regent nodes --all")
 		}
 	}
@@ -214,12 +214,12 @@ func (f *doctorFlags) checkCookie() doctor.Check {
 }
 
 func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
-	dir := f.node.DataDir
-	if dir == "" {
-		var err error
-		if dir, err = manager.DefaultDataDir(self); err != nil {
-			return failedCheck("data directory", err, "name a directory with --data")
-		}
+	if f.node.DataDir != "" {
+		return doctor.DataDir(f.node.DataDir)
+	}
+	dir, err := manager.DefaultDataDir(self)
+	if err != nil {
+		return failedCheck("data directory", err, "name a directory with --data")
 	}
 	return doctor.DataDir(dir)
 }
@@ -330,12 +330,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 
 // nodesThatAreUp returns the nodes that should answer a request, sorted.
 func nodesThatAreUp(d *status.Document) []node.Name {
-	up := append([]node.Name{d.Node}, d.Quorum.Up...)
-	for _, n := range d.Nodes {
-		if n.State.Alive() {
-			up = append(up, n.Name)
-		}
-	}
+	up := slices.Concat([]node.Name{d.Node}, d.Quorum.Up, answeringNodes(d))
 	return slices.Compact(slices.Sorted(slices.Values(up)))
 }
 

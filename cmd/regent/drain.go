@@ -38,7 +38,7 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 				return err
 			}
 			if dryRun {
-				return t.run(forRequests, func(ctx context.Context, c *client) error { return c.printDrainPlan(ctx, r) })
+				return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error { return printDrainPlan(cmd, doc, r) })
 			}
 			return t.giveOrder(r, func(before, after *status.Document) error {
 				return printf(cmd, "%s", drainedText(before, after, r.Node))
@@ -54,11 +54,7 @@ If no other node can run one of the apps, the command changes nothing, unless yo
 	return cmd
 }
 
-func (c *client) printDrainPlan(ctx context.Context, r service.Request) error {
-	doc, err := c.status(ctx)
-	if err != nil {
-		return err
-	}
+func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request) error {
 	if !slices.ContainsFunc(doc.KnownNodes(), func(n status.Node) bool { return n.Name == r.Node }) {
 		return fmt.Errorf("there is no node %q: %w", r.Node, service.ErrNoNode)
 	}
@@ -66,7 +62,7 @@ func (c *client) printDrainPlan(ctx context.Context, r service.Request) error {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
 	steps, cause := doc.DrainSteps(r.Node, r.Force)
-	err = printf(c.command, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
+	err := printf(cmd, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
@@ -112,10 +108,8 @@ func quorumWarning(doc *status.Document, n node.Name) string {
 }
 
 func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {
-	silent := func(n status.Node) bool {
-		return n.Name == name && (n.State == status.NodeSuspect || n.State == status.NodeDown)
-	}
-	return slices.ContainsFunc(doc.Nodes, silent) && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Local() })
+	state := doc.FindNode(name).State
+	return (state == status.NodeSuspect || state == status.NodeDown) && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Local() })
 }
 
 func newUndrain() *cobra.Command {

@@ -222,7 +222,5 @@ func awaitPeer(ctx context.Context, n evalNode, peer node.Name) error {
 }
 
 func seesNode(s *machine.Status, peer node.Name) bool {
-	return s.Node == peer || slices.ContainsFunc(s.Nodes, func(n status.Node) bool {
-		return n.Name == peer && (n.State == status.NodeUp || n.State == status.NodeSyncing)
-	})
+	return s.Node == peer || slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.Name == peer && n.State.Alive() })
 }

@@ -45,14 +45,14 @@ be missing.`,
 				if follow {
 					return c.followEvents(ctx, filter, show)
 				}
-				events, err := c.historyByTime(ctx, filter)
+				events, missing, err := c.historyByTime(ctx, filter)
 				if err == nil && len(events) == 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "regent: no event matches")
 				}
 				for _, e := range events {
 					err = cmp.Or(err, show(e))
 				}
-				c.warnMissing(c.missingHistory.Load()) // last, so that it does not scroll away
+				c.warnMissing(missing) // last, so that it does not scroll away
 				return err
 			})
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // This file answers a wrong command, flag or node name with the right one.
@@ -179,16 +180,20 @@ func (t *target) suggestNode(ctx context.Context, args []string, err error) {
 	if err != nil {
 		return
 	}
-	var known []string
-	for _, n := range doc.KnownNodes() {
-		known = append(known, string(n.Name))
-	}
+	known := namesOf(doc.KnownNodes())
 	for _, name := range typed {
 		if similar := similarNodes(name, known); len(similar) > 0 {
 			e.Hint = "did you mean " + strings.Join(similar, " or ") + "? To list the nodes, run: regent nodes"
 			return
 		}
 	}
+}
+
+func namesOf(nodes []status.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, string(n.Name))
+	}
+	return names
 }
 
 // typedNodes returns the words of a command line that should be names of nodes.

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -124,7 +124,7 @@ func (r *logReader) excludes(n node.Name) bool { return r.only != "" && n != r.o
 // chooseNodes returns the nodes to ask, and warns about those that are down. It includes nodes outside
 // the app's list, because the list may have changed.
 func (r *logReader) chooseNodes(doc *status.Document) (names []node.Name, _ error) {
-	if r.only != "" && !slices.ContainsFunc(doc.Nodes, func(n status.Node) bool { return n.Name == r.only }) {
+	if r.only != "" && doc.FindNode(r.only).Name == "" {
 		return nil, requestError(r.only, service.VerbLogs, service.ErrNoNode)
 	}
 	for _, n := range doc.Nodes {
@@ -142,13 +142,11 @@ func (r *logReader) chooseNodes(doc *status.Document) (names []node.Name, _ erro
 // round prints the new lines that the nodes have now.
 func (r *logReader) round(ctx context.Context, names []node.Name) error {
 	var logs []*nodeLog
-	var asking sync.WaitGroup
 	for _, n := range names {
 		l := cmp.Or(r.nodes[n], &nodeLog{name: n})
 		r.nodes[n], logs = l, append(logs, l)
-		asking.Go(func() { r.fetch(ctx, l); l.end = l.page.End })
 	}
-	asking.Wait()
+	async.Each(logs, func(_ int, l *nodeLog) { r.fetch(ctx, l); l.end = l.page.End })
 	out := bufio.NewWriter(r.command.OutOrStdout())
 	show := logPrinter(out, r.command)
 	var tail []policy.Line

@@ -26,14 +26,11 @@ func (c *client) warnOfOlderNodes() {
 
 // nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on
 // all nodes that are not hidden.
-func nodesToStart(doc *status.Document, a *status.App) (nodes []node.Name) {
+func nodesToStart(doc *status.Document, a *status.App) []node.Name {
 	listed := slices.Concat(a.Nodes...)
-	for _, n := range doc.Nodes {
-		if n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden) {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
+	return doc.NodesWhere(func(n status.Node) bool {
+		return n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden)
+	})
 }
 
 func (c *client) startOnEach(ctx context.Context, nodes []node.Name, r service.Request) error {

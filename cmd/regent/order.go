@@ -41,11 +41,7 @@ func (c *client) order(ctx context.Context, doc *status.Document, r service.Requ
 
 // giveOrder connects, and sends an order. It calls show() with the status from before and from after the order.
 func (t *target) giveOrder(r service.Request, show func(before, after *status.Document) error) error {
-	return t.run(forRequests, func(ctx context.Context, c *client) error {
-		before, err := c.status(ctx)
-		if err != nil {
-			return err
-		}
+	return t.runWithStatus(func(ctx context.Context, c *client, before *status.Document) error {
 		after, err := c.order(ctx, before, r)
 		if err != nil {
 			return err

@@ -33,11 +33,7 @@ The command changes nothing.`,
 			if err != nil {
 				return err
 			}
-			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				doc, err := c.status(ctx)
-				if err != nil {
-					return err
-				}
+			return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error {
 				if err := checkNodesExist(doc, down); err != nil {
 					return err
 				}
@@ -70,10 +66,7 @@ func parseNodeList(flag string, names []string) (nodes []node.Name, _ error) {
 
 // checkNodesExist refuses a misspelled node. A forecast would say that nothing happens without that node.
 func checkNodesExist(d *status.Document, nodes []node.Name) error {
-	var known []string
-	for _, n := range d.KnownNodes() {
-		known = append(known, string(n.Name))
-	}
+	known := namesOf(d.KnownNodes())
 	for _, n := range nodes {
 		if slices.Contains(known, string(n)) {
 			continue

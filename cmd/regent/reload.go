@@ -180,13 +180,8 @@ func (f *reloadFlags) nodes(ctx context.Context, c *client) (nodes []node.Name, 
 	return answeringNodes(doc), nil
 }
 
-func answeringNodes(doc *status.Document) (nodes []node.Name) {
-	for _, n := range doc.Nodes {
-		if n.State == status.NodeUp || n.State == status.NodeSyncing {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
+func answeringNodes(doc *status.Document) []node.Name {
+	return doc.NodesWhere(func(n status.Node) bool { return n.State.Alive() })
 }
 
 // planReloads asks the nodes what a reload would do. It changes nothing.
@@ -294,15 +289,8 @@ func confirmRestart(cmd *cobra.Command) error {
 // applyReloads begins with the nodes that restart an app. If the new command fails there, the standbys
 // still have the old one.
 func (c *client) applyReloads(ctx context.Context, plans []nodePlan) error {
-	var order, standbys []nodePlan
-	for _, p := range plans {
-		if p.restarts() {
-			order = append(order, p)
-		} else {
-			standbys = append(standbys, p)
-		}
-	}
-	order = append(order, standbys...)
+	restarting := slices.DeleteFunc(slices.Clone(plans), func(p nodePlan) bool { return !p.restarts() })
+	order := append(restarting, slices.DeleteFunc(plans, nodePlan.restarts)...)
 	for i, p := range order {
 		var done service.ReloadReply
 		err := c.ask(ctx, p.node, service.Request{Verb: service.VerbReload, Plan: p.Plan}, &done)

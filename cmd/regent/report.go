@@ -210,7 +210,7 @@ func (c *client) addNodes(ctx context.Context, a *support.Archive, doc *status.D
 
 // addHistory adds the events, and why each app runs where it does. The status may be nil.
 func (c *client) addHistory(ctx context.Context, a *support.Archive, doc *status.Document) {
-	events, err := c.historyByTime(ctx, kv.EventFilter{})
+	events, missing, err := c.historyByTime(ctx, kv.EventFilter{})
 	if events = support.Events(events); err != nil {
 		a.Lacks("events", err)
 	} else {
@@ -222,7 +222,7 @@ func (c *client) addHistory(ctx context.Context, a *support.Archive, doc *status
 		a.Add("events.txt", text.String())
 		a.Add("events.jsonl", lines.String())
 	}
-	if missing := c.missingHistory.Load(); missing != nil {
+	if missing != nil {
 		a.Lacks("some events", errors.New(missing.Text))
 	}
 	if doc == nil {

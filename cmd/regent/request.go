@@ -71,13 +71,12 @@ func (f *requestFlags) sendOr(r *service.Request, doneText string, inCluster app
 // warnIfUnlisted warns that a start on node n will never run the app there. Erlang accepts such a start, so it is no error.
 func (c *client) warnIfUnlisted(ctx context.Context, n node.Name, app policy.App) {
 	doc, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax)
-	if doc == nil {
+	a := doc.FindApp(app)
+	if a == nil {
 		return // the start reports the cause
 	}
-	for _, a := range doc.Apps {
-		if listed := slices.Concat(a.Nodes...); a.Name == app && !a.Local() && !slices.Contains(listed, n) {
-			warnf(c.command, "%s is not in the list of %s, so the app will never run there. %s", n, app, config.SuggestNode(n, listed))
-		}
+	if listed := slices.Concat(a.Nodes...); !a.Local() && !slices.Contains(listed, n) {
+		warnf(c.command, "%s is not in the list of %s, so the app will never run there. %s", n, app, config.SuggestNode(n, listed))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -34,12 +33,9 @@ The copies of a local app restart one after the other. If one fails, the rest ke
 }
 
 func (c *client) restart(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	nodes := a.RunningOn
-	if a.Node != "" {
-		nodes = []node.Name{a.Node}
-	}
+	nodes := a.Hosts()
 	if len(nodes) == 0 {
-		return refusalBecause(doc, a, "restart", doc.Explain(a).Now)
+		return notRunningError(doc, a, "restart")
 	}
 	for _, n := range nodes {
 		if err := c.ask(ctx, n, r, nil); err != nil {

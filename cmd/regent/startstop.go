@@ -110,9 +110,8 @@ func startedText(doc *status.Document, app *status.App) string {
 }
 
 func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	inCluster := r
-	inCluster.Cluster = true
-	switch _, err := c.order(ctx, doc, inCluster); {
+	r.Cluster = true
+	switch _, err := c.order(ctx, doc, r); {
 	case isOlderNode(err):
 		c.warnOfOlderNodes()
 		return c.stopOnEach(ctx, doc, a)

@@ -50,7 +50,7 @@ With --check, the command prints only what is wrong. Its exit code is then:
 		RunE: func(*cobra.Command, []string) error {
 			switch {
 			case check:
-				return t.run(forRequests, func(ctx context.Context, c *client) error { return c.checkStatus(ctx) })
+				return t.run(forRequests, checkStatus)
 			case watch && interval <= 0:
 				return usage("--interval", "must be longer than 0")
 			case watch:
@@ -148,7 +148,7 @@ func (c *client) statusOrRefusal(ctx context.Context) (_ *status.Document, err e
 }
 
 // checkStatus prints what is wrong with the cluster. The exit code says how bad it is.
-func (c *client) checkStatus(ctx context.Context) error {
+func checkStatus(ctx context.Context, c *client) error {
 	d, err := c.statusOrRefusal(ctx)
 	if err != nil {
 		return err

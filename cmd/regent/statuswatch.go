@@ -58,7 +58,7 @@ func (c *client) pollLastEvents(ctx context.Context, interval time.Duration, las
 	for ok := true; ok; ok = bus.Sleep(ctx, max(interval, time.Second)) {
 		events, _, err := c.remote().History().Newest(ctx, filter, 0, 10*watchedEvents)
 		if events = audit.Timeline(events); err != nil {
-			events, _ = c.historyByTime(ctx, filter) // also works without a quorum
+			events, _, _ = c.historyByTime(ctx, filter) // also works without a quorum
 		}
 		if events = events[max(len(events)-watchedEvents, 0):]; len(events) > 0 { // otherwise the status shows an outage
 			last.Store(&events)

@@ -54,14 +54,13 @@ func (c *client) storedHistory(ctx context.Context, f kv.EventFilter) (events []
 	return events, err
 }
 
-// historyByTime returns the history as people read it: see audit.Timeline. It sets c.missingHistory.
-func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, error) {
+// historyByTime is like history, but returns the events as people read them: see audit.Timeline.
+func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, *audit.Missing, error) {
 	events, missing, err := c.history(ctx, f)
-	c.missingHistory.Store(missing)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return audit.Timeline(events), nil
+	return audit.Timeline(events), missing, nil
 }
 
 // retry calls try() again while the store is unavailable, for at most service.QuorumMax. The error

@@ -126,9 +126,9 @@ func (c *client) changeVoters(ctx context.Context, r service.Request) error {
 	if err != nil {
 		return err
 	}
-	if 2*len(quorum.Up) <= len(quorum.Voters) && !quorum.OK {
+	if len(quorum.Up) < quorum.Needed() && !quorum.OK {
 		return &ExitError{
-			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(len(quorum.Voters)/2+1, "voter"), voters.List(quorum.Down())),
+			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(quorum.Needed(), "voter"), voters.List(quorum.Down())),
 			Hint: "start a voter that is down. If they are lost for good, run: regent recover",
 		}
 	}
@@ -212,18 +212,14 @@ func votersText(r voters.Report, doc *status.Document) string {
 	case len(r.Want) > 0:
 		lines = append(lines, fmt.Sprintf("The voters are changing to %s: %s.", voters.List(r.Want), oneLine(r.Step)))
 	case len(down) > 0:
-		var list strings.Builder
-		list.WriteString(voters.Command(up))
-		for i := range down {
-			list.WriteString(" " + string(slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[i]))
-		}
+		successors := slices.Concat(r.Spares, slices.Repeat([]node.Name{"NEW"}, len(down)))[:len(down)]
 		for _, note := range r.Notes {
 			lines = append(lines, oneLine(note))
 		}
 		if len(r.Notes) == 0 && r.AfterMS >= 0 {
 			lines = append(lines, fmt.Sprintf("A spare replaces a voter that has been down for %v.", after))
 		}
-		lines = append(lines, fmt.Sprintf("To replace %s now, run: %s", voters.List(down), list.String()))
+		lines = append(lines, fmt.Sprintf("To replace %s now, run: %s %s", voters.List(down), voters.Command(up), status.Join(successors, " ")))
 	case len(r.Spares) > 0:
 		lines = append(lines, "Spares: "+voters.List(r.Spares))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,8 +117,8 @@ func (t *target) startWaiter(cmd *cobra.Command, args []string) {
 		return errOut.Write(p)
 	}))
 	w.target, w.args = t, args
-	name, notices, endless := title(cmd), cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
-	w.stop = async.Start(ctx, func(ctx context.Context) { w.watch(ctx, notices, name, endless) })
+	notices, endless := cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
+	w.stop = async.Start(ctx, func(ctx context.Context) { w.watch(ctx, notices, endless) })
 }
 
 func runsUntilInterrupted(cmd *cobra.Command) bool {
@@ -129,7 +130,7 @@ func runsUntilInterrupted(cmd *cobra.Command) bool {
 // timesInText matches times and durations. A reason is not new if only these have changed.
 var timesInText = regexp.MustCompile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h))+\b`)
 
-func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endless bool) {
+func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 	var lastReason, lastHint string
 	var wasConnected bool
 	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
@@ -181,10 +182,8 @@ func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 	case !c.nc.IsConnected():
 		return "NATS: the connection was lost, and the command connects again. Check that the nodes run"
 	}
-	if len(nodes) > 0 {
-		if silent := c.silentNodes(ctx, nodes); len(silent) > 0 {
-			return status.Join(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
-		}
+	if silent := c.silentNodes(ctx, nodes); len(silent) > 0 {
+		return status.Join(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
 	}
 	asked := slices.Concat(nodes, c.remote().NearNodes())
 	if len(asked) == 0 {
@@ -200,12 +199,7 @@ func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 // subject returns what the command waits for, from its steps or else from its first argument.
 func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app policy.App) {
 	for _, s := range steps {
-		if s.text != "" {
-			what = s.text
-		}
-		if s.app != "" {
-			app = s.app
-		}
+		what, app = cmp.Or(s.text, what), cmp.Or(s.app, app)
 		if s.node != "" && !slices.Contains(nodes, s.node) {
 			nodes = append(nodes, s.node)
 		}

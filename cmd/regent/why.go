@@ -62,12 +62,12 @@ With --without, the command says what would happen to the app if those nodes wen
 				why := doc.Explain(a)
 				ctx, cancel := context.WithTimeout(ctx, historyMax)
 				defer cancel()
-				events, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true, LastMove: true})
+				events, missing, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true, LastMove: true})
 				if err != nil {
 					defer t.warn("the history has not answered in time, so the last move is missing", "run: regent events --app "+string(app))
 				}
 				why.AddLastMove(events)
-				why.Missing = c.missingHistory.Load()
+				why.Missing = missing
 				defer c.warnMissing(why.Missing)
 				return printResult(cmd, why, why.Text())
 			})

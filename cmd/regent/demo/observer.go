@@ -117,13 +117,8 @@ func (d *demo) status() (doc status.Document, err error) {
 	return doc, err
 }
 
-func nodesIn(doc status.Document, state status.NodeState) (names []node.Name) {
-	for _, n := range doc.Nodes {
-		if n.State == state {
-			names = append(names, n.Name)
-		}
-	}
-	return names
+func nodesIn(doc status.Document, state status.NodeState) []node.Name {
+	return doc.NodesWhere(func(n status.Node) bool { return n.State == state })
 }
 
 // record has the fields of the app's record that the demo needs.

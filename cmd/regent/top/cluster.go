@@ -14,7 +14,6 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/regent/regent/manager/remote"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -65,16 +64,12 @@ func (r Remote) why(ctx context.Context, p remote.Picture, a *status.App) []stri
 func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) (lines []string) {
 	tail.Update(ctx, r.Client, p.Document, a, true)
 	for _, l := range tail.Lines {
-		lines = append(lines, logLine(l))
+		lines = append(lines, fmt.Sprintf("%s %s %s", l.Time.Local().Format(time.TimeOnly), l.Node, l.Text))
 	}
 	if len(lines) == 0 {
 		lines = []string{"the nodes that answer have no lines of this app"}
 	}
 	return append(lines, tail.Warnings...)
-}
-
-func logLine(l policy.Line) string {
-	return fmt.Sprintf("%s %s %s", l.Time.Local().Format(time.TimeOnly), l.Node, l.Text)
 }
 
 func (r Remote) do(ctx context.Context, a status.Action, seen status.Preview) error {

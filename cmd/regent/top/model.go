@@ -100,7 +100,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.KeyPressMsg:
 		cmd = m.press(msg)
 	}
-	m.keepSelection()
+	m.move(0) // keeps the selection on a row that exists
 	return m, cmd
 }
 
@@ -131,8 +131,6 @@ func step[T any, N comparable](list []T, name func(T) N, current N, n int) (none
 	i := max(slices.IndexFunc(list, func(item T) bool { return name(item) == current }), 0)
 	return name(list[min(max(i+n, 0), len(list)-1)])
 }
-
-func (m *model) keepSelection() { m.move(0) }
 
 func (m *model) move(n int) {
 	switch m.screen {

@@ -254,7 +254,7 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		return cmp.Or(os.WriteFile(file, make([]byte, startSize), 0o600), os.Remove(file))
 	})
 	commands := a.commands()
-	timeout := time.After(time.Second) // a program may be on a mount that hangs
+	deadline := time.Now().Add(time.Second) // a program may be on a mount that hangs
 	for i, app := range apps {
 		def, configured := a.defs.Config.App(app.App)
 		if configured {
@@ -266,15 +266,11 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		if !ok {
 			continue
 		}
-		result := make(chan error, 1)
-		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), checkCleanup(*def), checkDisk()) }()
-		select {
-		case err := <-result:
-			if err != nil {
-				apps[i].Broken, apps[i].Rechecked = err.Error(), false
-			}
-		case <-timeout:
+		check := func() error { return cmp.Or(c.Check(), a.checkLimits(app.App), checkCleanup(*def), checkDisk()) }
+		if err := samehost.AwaitDisk(time.Until(deadline), check); errors.Is(err, samehost.ErrDiskHangs) {
 			return
+		} else if err != nil {
+			apps[i].Broken, apps[i].Rechecked = err.Error(), false
 		}
 	}
 }

@@ -2,6 +2,7 @@ package floatingip
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -183,9 +185,7 @@ func (a *address) release() {
 // RemoveLeftovers removes the addresses of nodes that have died on this machine. They are silent already, but
 // programs on this machine could not reach the next holder until they expire.
 func RemoveLeftovers() {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	done := async.Go(func() {
 		all, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
 		for _, left := range all {
 			if ip, _ := netip.AddrFromSlice(left.IP); isFloating(left) {
@@ -195,11 +195,8 @@ func RemoveLeftovers() {
 				}
 			}
 		}
-	}()
-	select {
-	case <-done:
-	case <-time.After(100 * time.Millisecond): // a failover may wait for this function
-	}
+	})
+	async.ReceiveWithin(context.Background(), done, 100*time.Millisecond) // a failover may wait for this function
 }
 
 // Check returns why this node could not hold the address now. It does not ask the network.

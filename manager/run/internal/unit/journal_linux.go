@@ -37,15 +37,13 @@ func followJournal(name string) (end func()) {
 		}
 	}
 	following, cancel := context.WithCancel(context.Background())
-	reading, done := context.WithCancel(context.Background())
-	go func() {
-		defer done()
+	done := async.Go(func() {
 		read(following, "--follow", "--no-tail")
 		read(following, "--follow", "--no-tail") // the stop signal goes to the whole process group, and has ended the first one
 		read(context.Background())
-	}()
+	})
 	return func() {
 		cancel()
-		async.Sleep(reading, time.Second)
+		async.ReceiveWithin(context.Background(), done, time.Second)
 	}
 }

@@ -5,6 +5,7 @@ package install
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/regent/regent/tests/internal/rig"
@@ -145,7 +146,8 @@ func TestUnitsThatRun(t *testing.T) {
 	const apps = `db: {unit: db.service, stop: {timeout: %s}}
 		web: {unit: web.service, after: [db], with: [cache]}
 		cache: {unit: cache.service, ready: {exec: [touch, /tmp/cache]}}`
-	m := alone(t, fmt.Sprintf(apps, "1s"), "cache.service\n"+sleeper,
+	m := alone(t, fmt.Sprintf(apps, "1s"),
+		"cache.service\n[Service]\nTimeoutStopSec=infinity\nExecStart=/bin/sh -c '(trap \"\" TERM; exec sleep infinity) & wait'",
 		"db.service\n"+sleeper+"ExecStop=/bin/sh -c 'sleep 1; echo the last words; until test -e /tmp/saved; do sleep 0.2; done; touch /tmp/clean'")
 	m.run(t, "sudo tee /lib/systemd/system/web.service", "[Service]\nRestart=always\nExecStartPre=/bin/test -e /tmp/cache\nExecStart=/bin/tail -f /dev/null\n")
 	m.asRoot(t, "systemctl start regent")
@@ -167,10 +169,17 @@ func TestUnitsThatRun(t *testing.T) {
 	m.awaits(t, "ls /tmp", "clean")
 
 	t.Log("with the restored drop-in, systemd does not restart the unit after a kill")
-	m.asRoot(t, "systemctl is-active web\n"+noRestart+"kill -9 "+theNode)
+	node := m.asRoot(t, noRestart+"systemctl is-active --quiet web; systemctl stop --no-block cache; echo "+theNode)
+	m.awaits(t, "sudo systemctl show cache -p MainPID", "MainPID=0")
+	m.signal(t, syscall.SIGSTOP)
+	m.asRoot(t, "kill -9 "+node+"; while test -e /sys/fs/cgroup/regent.slice/*/cache.service; do sleep 0.05; done")
+	m.signal(t, syscall.SIGCONT)
 	m.awaits(t, "sudo systemctl show web --value -p ActiveState", "failed")
 	m.fails(t, "sudo systemctl start web; sudo systemctl is-active web", "")
 	if m.has("tail") {
 		t.Error("the unit runs without its node")
 	}
+
+	t.Log("a unit starts again, though systemd has missed the end of its last process")
+	m.asRoot(t, restart+"; regent start db; regent start web; systemctl is-active cache")
 }

@@ -87,6 +87,16 @@ func (s service) installGate() (state, error) {
 	return st, cmp.Or(err, st.refusal(s.name))
 }
 
+// stopped reports whether the unit has stopped, and helps if its stop is stuck. A seal can remove the cgroup before systemd has
+// seen it empty. systemd then waits for the whole TimeoutStopSec, unless a reload finds an empty cgroup.
+func (s service) stopped(st state) bool {
+	if st.active == "deactivating" && disk.Missing(st.cgroup) {
+		samehost.Unit(s.name).Unseal()
+		_, _ = os.MkdirAll(st.cgroup, 0o755), s.ReloadContext(s.ctx)
+	}
+	return !st.busy && (st.active == "inactive" || st.active == "failed")
+}
+
 // adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
 func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran bool, _ error) {
 	var before state

@@ -48,13 +48,13 @@ func withService(ctx context.Context, name string, limit time.Duration, do func(
 
 // state is what systemd knows about a service.
 type state struct {
-	id, load, active, kind, result, successCodes string
-	busy                                         bool // a job waits or runs
-	gated                                        bool // the drop-in is in effect
-	outdated                                     bool // its files have changed since systemd has read them
-	mainPID, status                              int
-	sockets                                      []string
-	commands                                     [][]string // of ExecStart
+	id, load, active, kind, result, successCodes, cgroup string
+	busy                                                 bool // a job waits or runs
+	gated                                                bool // the drop-in is in effect
+	outdated                                             bool // its files have changed since systemd has read them
+	mainPID, status                                      int
+	sockets                                              []string
+	commands                                             [][]string // of ExecStart
 }
 
 func property[T any](all map[string]any, name string) T {
@@ -66,7 +66,7 @@ func (s service) state() (state, error) {
 	all, err := s.GetAllPropertiesContext(s.ctx, s.name)
 	text := func(name string) string { return property[string](all, name) }
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
-	st.mainPID, st.status = int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
+	st.cgroup, st.mainPID, st.status = "/sys/fs/cgroup"+text("ControlGroup"), int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
 	st.outdated, st.successCodes = property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
 	job := property[[]any](all, "Job")
 	st.busy = len(job) > 0 && job[0] != uint32(0)
@@ -78,8 +78,6 @@ func (s service) state() (state, error) {
 	}
 	return st, err
 }
-
-func (st state) stopped() bool { return !st.busy && (st.active == "inactive" || st.active == "failed") }
 
 // refusal returns why the unit can't be an app.
 func (st state) refusal(name string) error {
@@ -120,9 +118,9 @@ func (s service) stop() error {
 	for _, socket := range st.sockets { // it would accept connections that nobody serves
 		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
 	}
-	if err == nil && !st.stopped() {
+	if err == nil && !s.stopped(st) {
 		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil {
-			_, err = s.await(state.stopped)
+			_, err = s.await(s.stopped)
 		}
 	}
 	for _, name := range append(st.sockets, s.name) {

@@ -48,7 +48,7 @@ type conn struct {
 
 func (s *System) newConn(p *peer) *conn {
 	return &conn{
-		s: s, peer: p, dialed: make(chan struct{}),
+		s: s.root, peer: p, dialed: make(chan struct{}),
 		calls: map[Ref]*call{}, links: map[link]bool{}, groups: map[string][]uint64{},
 		monitors: map[Ref]monitor{}, monitored: map[Ref]*Self{}, scopes: map[uint64]*System{}, spawnedFor: map[uint64]bool{},
 	}

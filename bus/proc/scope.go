@@ -33,10 +33,16 @@ func (s *System) Scope(ctx context.Context) (scoped *System, wait func(limit con
 }
 
 func (s *System) newScope(ctx context.Context) *System {
+	outer := s
 	life, end := context.WithCancel(ctx)
 	s = &System{core: s.core, scope: scope{uint64(s.newRef()), life, end, new(sync.WaitGroup), make(chan struct{}), make(chan struct{})}}
 	s.anonymous, s.loopback.scopes[s.id] = &Self{s: s, ctx: s.ctx}, s
-	detach := context.AfterFunc(s.ctx, end)
+	if outer.life.Err() != nil {
+		end()
+	} else {
+		outer.running.Go(func() { <-s.goneHere })
+	}
+	detach := context.AfterFunc(outer.life, end)
 	s.work.Go(func() { <-life.Done(); detach(); s.endScope() })
 	return s
 }

@@ -146,3 +146,36 @@ func TestNoSpawnEscapesAScopeThatEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionOutlivesTheScopeThatHasDialedIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fabric) {
+		var others crew
+		n1, n2 := others.start(f)
+		ctx, end := context.WithCancel(t.Context())
+		scoped, wait := n1.Scope(ctx)
+		_ = scoped.Send(ctx, Name{"nobody", "n2@h"}, 1)
+		pid, _ := n2.Spawn(t.Context(), "n1@h", "work", nil)
+		end()
+		wait(t.Context())
+		others.expect(t, "after the end of an unrelated scope", 1)
+		if _, err := Apply[int](t.Context(), n2, "n1@h", FunctionEcho, 1); err != nil {
+			t.Error(err)
+		}
+		_ = n2.Exit(t.Context(), pid, Kill)
+		time.Sleep(2 * linger)
+	})
+}
+
+func TestInnerScopeEndsWithTheOuter(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fabric) {
+		var inside crew
+		n1, _ := inside.start(f)
+		ctx, end := context.WithCancel(t.Context())
+		outer, wait := n1.Scope(ctx)
+		inner, _ := outer.Scope(t.Context())
+		_, _ = inner.Go(inside.work)
+		end()
+		wait(t.Context())
+		inside.expect(t, "after the end of the outer scope", 0)
+	})
+}

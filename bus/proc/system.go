@@ -60,6 +60,7 @@ type System struct {
 
 // core is what a System shares with the results of its method Scope.
 type core struct {
+	root     *System // has no scope; it owns the connections, whoever dials them
 	opts     Options
 	codecs   map[string]Codec
 	tickTime atomic.Int64  // a time.Duration
@@ -118,7 +119,7 @@ func New(o Options) (*System, error) {
 	}}
 	s.SetTickTime(cmp.Or(max(o.TickTime, 0), 2*time.Second))
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
-	s.anonymous, s.life, s.running = &Self{s: s, ctx: s.ctx}, s.ctx, &s.work
+	s.root, s.anonymous, s.life, s.running = s, &Self{s: s, ctx: s.ctx}, s.ctx, &s.work
 	s.loopback = s.newConn(&peer{name: o.Node})
 	s.loopback.runID, s.loopback.state = o.RunID, connUp
 	s.addBuiltIns()

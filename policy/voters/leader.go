@@ -16,12 +16,22 @@ import (
 type Leadership struct {
 	Leader     node.Name
 	Arbiter    node.Name     // it may have a slow disk or link, so it leads only if no other voter can
+	Handovers  Handovers     // of this node
 	Led        time.Duration // for how long; 0: unknown
 	Followers  []Follower
 	Status     *machine.Status
 	Singletons []candidate.Stored
 	Fence      machine.Instant // when the node would have to kill its apps without pulses; 0: it has no lease
 }
+
+// Handovers limits how often the arbiter gives up the lead: four times in a row, and then once in handoverPause.
+// A voter of 0.1.0, or one whose file names another arbiter, hands the lead back each time.
+type Handovers struct{ paidAt machine.Instant }
+
+const handoverPause = 15 * time.Minute
+
+// Add counts one more.
+func (h *Handovers) Add(now machine.Instant) { h.paidAt = max(h.paidAt, now).Add(handoverPause) }
 
 // Follower is another voter, as the leader sees it.
 type Follower struct {
@@ -41,6 +51,9 @@ const (
 
 // ChangeLeader replaces a leader that owns apps, is the arbiter, or does not answer. Without a successor, any voter may lead.
 func (r Roster) ChangeLeader(l Leadership, lease policy.Lease, now machine.Instant) (_ LeaderChange, successor node.Name) {
+	if l.Arbiter == l.Status.Node && l.Handovers.paidAt.Sub(now) > 3*handoverPause {
+		l.Arbiter = ""
+	}
 	var fit []node.Name
 	for _, f := range l.Followers {
 		if l.Leader == l.Status.Node && f.Current && !f.Offline { // only the leader itself chooses a successor

@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -62,5 +63,32 @@ func TestWhenTheLeaderStepsDown(t *testing.T) {
 		if got, to := f.ChangeLeader(f.Leadership, lease, now); got != c.want || to != c.to {
 			t.Errorf("%s: %s %q, want %s %q", c.what, got, to, c.want, c.to)
 		}
+	}
+}
+
+// The other voter owns an app and knows of no arbiter, so it hands the lead back each time.
+func TestArbiterRarelyGivesUpALeadThatComesBack(t *testing.T) {
+	l := Leadership{
+		Leader: "c@c", Arbiter: "c@c", Led: time.Hour, Followers: []Follower{{Node: "a@a", Current: true}},
+		Status: &machine.Status{Node: "c@c", Apps: []status.App{{Node: "a@a"}}},
+	}
+	roster := founded("id", "a b c")
+	var times []time.Duration
+	for since := time.Duration(0); since < time.Hour; since += 10 * time.Second {
+		if change, _ := roster.ChangeLeader(l, lease, now.Add(since)); change != KeepLeader {
+			l.Handovers.Add(now.Add(since))
+			times = append(times, since)
+		}
+	}
+	if got, want := fmt.Sprint(times), "[0s 10s 20s 30s 15m0s 30m0s 45m0s]"; got != want {
+		t.Errorf("the arbiter hands over at %s, want %s", got, want)
+	}
+	l.Fence = now.Add(lease.Fence() / 4)
+	if change, to := roster.ChangeLeader(l, lease, now); change != LeaderStuck || to != "a@a" {
+		t.Errorf("a stuck arbiter: %s %q", change, to)
+	}
+	l.Arbiter, l.Fence, l.Status.Apps[0].Node = "a@a", 0, "c@c"
+	if change, _ := roster.ChangeLeader(l, lease, now); change != KeepLeader {
+		t.Errorf("a voter that has often handed over gives the lead to the arbiter: %s", change)
 	}
 }

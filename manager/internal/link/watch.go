@@ -32,6 +32,8 @@ type Watch struct {
 	Clock   agent.Clock
 	Lease   policy.Lease
 	Log     *slog.Logger
+
+	handovers voters.Handovers
 }
 
 // Server connects the node to another server whenever that helps, until ctx ends.
@@ -108,13 +110,13 @@ const (
 func (w *Watch) Leader(ctx context.Context) {
 	for bus.SleepToBeat(ctx, leaderEvery) {
 		if w.checkLeader(ctx) {
+			w.handovers.Add(w.Clock.Now())
 			agent.Sleep(ctx, leaderPause)
 		}
 	}
 }
 
-// checkLeader replaces a leader that owns apps or does
-// not answer. It returns true if it has changed something.
+// checkLeader does what voters.Roster.ChangeLeader says. It returns true if it has changed something.
 func (w *Watch) checkLeader(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, AskStoreMax)
 	defer cancel()
@@ -123,7 +125,7 @@ func (w *Watch) checkLeader(ctx context.Context) bool {
 		return false
 	}
 	b := w.Store.Opened()
-	l := voters.Leadership{Leader: node.Name(q.Leader), Arbiter: w.Roster.Config.Arbiter, Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
+	l := voters.Leadership{Leader: node.Name(q.Leader), Arbiter: w.Roster.Config.Arbiter, Handovers: w.handovers, Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
 	for _, p := range q.Peers {
 		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
 	}

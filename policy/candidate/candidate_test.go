@@ -181,7 +181,7 @@ func TestDescribe(t *testing.T) {
 }
 
 func TestWaitEndsOnlyAStandby(t *testing.T) {
-	const wait = 2 * time.Second
+	const wait = 3 * time.Second
 	killed := starts(Ended{Outcome: Killed}, Wrote{}, looked(Stored{Rev: 9, Record: owned(0).Record}))
 	for name, tt := range map[string]struct {
 		inputs []Input
@@ -194,13 +194,15 @@ func TestWaitEndsOnlyAStandby(t *testing.T) {
 		"it has lost its lease":  {killed, "job runs on b@x"},
 		"it runs":                {starts(), ""},
 	} {
-		m, _ := play(Job{Wait: wait}, tt.inputs...)
-		deadline := max(m.born, m.endedAt) + wait
+		m, _ := play(Job{Wait: wait, Waited: time.Second}, tt.inputs...)
+		deadline, want := m.born+wait-time.Second, End{Reason: Elsewhere, Text: "gave up after 3s as a standby: " + tt.want}
+		if name == "it has lost its lease" {
+			deadline, want = m.endedAt+wait, End{Reason: GaveUp, Text: "the command was killed, and this process " + want.Text}
+		}
 		if m.Step(Time{Boot: deadline - time.Millisecond, Wall: today}); m.ending != nil {
 			t.Errorf("%s: it ends too early: %v", name, m.ending)
 		}
 		m.Step(Time{Boot: deadline, Wall: today})
-		want := End{Reason: Elsewhere, Text: "gave up after 2s as a standby: " + tt.want}
 		if m.ended != (tt.want != "") || m.ended && *m.ending != want {
 			t.Errorf("%s: it ends with %v", name, m.ending)
 		}

@@ -12,7 +12,7 @@ type Job struct {
 	Retry  int           // with Once: how often other candidates repeat a failed run
 	Skip   bool          // end if another candidate runs the command, or has started it
 	Window time.Duration // how long before this candidate's start an earlier run still counts
-	Waited time.Duration // how long the process needed to connect; the window counts from before that
+	Waited time.Duration // how long the process needed to connect; Window and Wait count from before that
 	Wait   time.Duration // end after this time as a standby; 0: never
 
 	ReadsInput      bool // the first run uses up the input, so this candidate must not run the job again
@@ -86,8 +86,10 @@ func (m *Machine) failuresSoFar() int {
 
 // giveUpWaiting keeps the candidates of many ticks from piling up during an outage.
 func (m *Machine) giveUpWaiting() {
-	if why := m.waitIsOver(); why != "" {
-		m.endWith(End{Reason: Elsewhere, Text: fmt.Sprintf("gave up after %v as a standby: %s %s", m.Job.Wait.Round(time.Millisecond), m.Name, why)})
+	if why, wait := m.waitIsOver(), m.Job.Wait.Round(time.Millisecond); why != "" && m.endedAt == 0 {
+		m.endWith(End{Reason: Elsewhere, Text: fmt.Sprintf("gave up after %v as a standby: %s %s", wait, m.Name, why)})
+	} else if why != "" { // a script must not think that the command has not run here
+		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("the command was killed, and this process gave up after %v as a standby: %s %s", wait, m.Name, why)})
 	}
 	if limit := m.view.longest + skipPatience; m.Job.Skip && m.reached(m.born+limit) {
 		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s has not started: NATS has not confirmed a claim for %v", m.Name, limit), Hint: "run: regent status"})
@@ -97,7 +99,7 @@ func (m *Machine) giveUpWaiting() {
 // waitIsOver applies Job.Wait. Even the shortest wait gets a singleton that is free.
 func (m *Machine) waitIsOver() (why string) {
 	switch r, v := &m.request, &m.view; {
-	case m.Job.Wait == 0 || !m.reached(max(m.born, m.endedAt)+m.Job.Wait):
+	case m.Job.Wait == 0 || !m.reached(cmp.Or(m.endedAt, m.born-m.Job.Waited)+m.Job.Wait):
 	case r.failingSince != 0 && m.reached(r.failingSince+outageNotice), r.open && m.reached(r.sent.Boot+outageNotice):
 		return "can't start, because NATS does not answer"
 	case v.bucket == "" || m.reached(v.freeAt()):

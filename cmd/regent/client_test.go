@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -551,6 +552,35 @@ func TestCommandFindsClusterThroughNodeFile(t *testing.T) {
 	code, out, errOut := c.regent(t, "status")
 	if code != 0 || !strings.HasPrefix(out, "cluster default") || errOut != "regent: warning: the server gets no credentials: it does not ask for the cookie's key\n" {
 		t.Errorf("exit %d, %q, %q", code, out, errOut)
+	}
+}
+
+// A node in a container names a cookie file that only it can see.
+func TestCommandWithoutCookieSkipsANodeWhoseCookieItCannotSee(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	t.Setenv("NATS_URL", "")
+	url, cookie := c.url, filepath.Join(t.TempDir(), "cookie")
+	here := func(n node.Name, cookie string) {
+		remove, err := nodefile.Write(nodefile.File{Node: n, Cluster: defaultCluster, URL: url, Cookie: cookie})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(remove)
+	}
+	c.url = "" // only the node files have the URL
+	here("inside@lxw", cookie+".unseen")
+	if code, _, errOut := c.regent(t, "status"); code != exitNoCluster || !strings.Contains(errOut, "inside@lxw may run in a container") {
+		t.Errorf("only that node: exit %d, %q", code, errOut)
+	}
+	if err := os.WriteFile(cookie, []byte(testcookie.Of("client")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errOut := c.regent(t, "status", "--cookie-file", cookie); code != 0 {
+		t.Errorf("with a copy of the cookie: exit %d, %q", code, errOut)
+	}
+	here("node1@lxw", cookie)
+	if code, out, errOut := c.regent(t, "permit", "myapp", "true"); code != 0 || out != "myapp permitted at node1@lxw\n" {
+		t.Errorf("beside a usual node: exit %d, %q, %q", code, out, errOut)
 	}
 }
 

@@ -251,34 +251,33 @@ func (s cookieSource) absolutePath() string {
 	return filepath.Join(cmp.Or(dir, filepath.Dir(path)), filepath.Base(path))
 }
 
-func localNodes(cluster string) ([]node.Name, []string, error) {
-	return (&target{cluster: cluster}).findNodes()
-}
+// localNodes is like findNodes, but leaves the caller's target as it is.
+func localNodes(t target) ([]node.Name, []string, error) { return t.findNodes() }
 
 // findNodes returns the nodes of the cluster that run on this machine, or an error if there are none. A command
-// that names no server and has no cookie takes the cookie file of such a node.
+// that names no server and has no cookie takes the cookie file of such a node. It skips a node whose file it can't see.
 func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 	cluster, named := t.cluster, t.namedServer() != "" || t.context != ""
 	all, err := nodefile.List()
 	if !named {
 		all, err = nodefile.Find(cluster, t.cookie.absolutePath())
 	}
-	for _, f := range all {
-		if f.Cluster != cluster {
-			continue
-		}
-		local, urls = append(local, f.Node), append(urls, f.URL)
-		if _, noHome := t.cookie.path(); !named && t.cookie.File+os.Getenv("REGENT_COOKIE_FILE") == "" && (noHome != nil || t.cookie.missingFile() != "") {
-			t.cookie.File = f.Cookie
-		}
-	}
-	if len(local) > 0 {
-		return local, urls, nil
-	}
+	_, noHome := t.cookie.path()
+	borrows := !named && t.cookie.File+os.Getenv("REGENT_COOKIE_FILE") == "" && (noHome != nil || t.cookie.missingFile() != "")
 	hint := "start a node with: regent node --sname NAME --config FILE; or name a server of the cluster with --server URL"
+	for _, f := range slices.Backward(all) { // the first node decides the hint and the cookie
+		if f.Cluster != cluster {
+			hint = fmt.Sprintf("%s of cluster %q runs here: add --cluster %[2]s", f.Node, f.Cluster)
+		} else if _, unseen := os.Stat(f.Cookie); borrows && f.Cookie != "" && unseen != nil && !t.login.HasLogin() {
+			hint = fmt.Sprintf("%s may run in a container: its cookie %s is not here. To use that node, add --cookie-file with a copy", f.Node, f.Cookie)
+		} else if local, urls = slices.Insert(local, 0, f.Node), slices.Insert(urls, 0, f.URL); borrows {
+			t.cookie.File = cmp.Or(f.Cookie, t.cookie.File)
+		}
+	}
 	switch {
+	case len(local) > 0:
+		return local, urls, nil
 	case len(all) > 0:
-		hint = fmt.Sprintf("%s of cluster %q runs here: add --cluster %[2]s", all[0].Node, all[0].Cluster)
 	case nodefile.ServiceRuns() && os.Getuid() != 0:
 		hint = "systemd runs a node as root. Run the command with sudo, or use a login: --creds DIR"
 	case nodefile.ServiceRuns():
@@ -293,10 +292,10 @@ func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 func (c *client) dialLocal(ctx context.Context, urls []string, keys derivedKeys, user cred.User) error {
 	attempt, cancel := context.WithCancel(ctx)
 	changed := make(chan []string, 1)
-	finder := &target{cluster: c.cluster, cookie: c.cookie}
+	finder := *c.target
 	go func() {
 		for bus.Sleep(attempt, 100*time.Millisecond) {
-			if _, now, err := finder.findNodes(); err == nil && !slices.Equal(now, urls) {
+			if _, now, err := localNodes(finder); err == nil && !slices.Equal(now, urls) {
 				changed <- now
 				cancel()
 				return

@@ -227,7 +227,7 @@ func (f *credsCommand) findServers(ctx context.Context) (cred.Access, error) {
 		a, _, err := f.tryCookie(ctx, checked.URLs())
 		return a, err
 	}
-	_, urls, err := localNodes(f.cluster)
+	_, urls, err := localNodes(target{cluster: f.cluster, cookie: f.cookie})
 	if err != nil {
 		return cred.Access{}, err
 	}

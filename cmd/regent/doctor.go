@@ -169,7 +169,7 @@ func (f *doctorFlags) checkAll() ([]doctor.Check, error) {
 // findOwnServer makes the command use the node's own server if that node runs but has no node file here.
 // That happens if the node runs as another user, or has a private /tmp.
 func (f *doctorFlags) findOwnServer(ctx context.Context, self node.Name) {
-	if _, _, err := localNodes(f.cluster); err == nil || f.namedServer() != "" || f.context != "" {
+	if _, _, err := localNodes(f.target); err == nil || f.namedServer() != "" || f.context != "" {
 		return
 	}
 	addresses, _ := f.node.Config.PortMap(self, manager.ResolveHost) // checkConfig reports the error

@@ -19,7 +19,7 @@ func FuzzRead(f *testing.F) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := read(path); err == nil && (got.Node == "" || got.URL == "" || got.PID <= 0) {
+		if got, ok := read(path); ok && (got.Node == "" || got.URL == "" || got.PID <= 0) {
 			t.Errorf("%s: %+v", text, got)
 		}
 	})

@@ -190,37 +190,26 @@ func list(dir string) ([]File, error) {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
 	var files []File
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || !strings.HasSuffix(e.Name(), suffix) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		f, err := read(path)
-		switch {
-		case err != nil: // removed just now, or not a node file
+		switch f, ok := read(path); {
+		case !ok: // removed just now, or not a node file
 		case !alive(f):
 			_ = os.Remove(path) // another command may have removed it
 		default:
 			files = append(files, f)
 		}
 	}
-	return files, nil
+	return files, err
 }
 
-func read(path string) (File, error) {
-	body, err := os.ReadFile(path)
-	if err != nil {
-		return File{}, err
-	}
-	f, ok := decode(body)
-	if !ok {
-		return File{}, fmt.Errorf("%s is not a node file", path)
-	}
-	return f, nil
+func read(path string) (f File, ok bool) {
+	body, _ := os.ReadFile(path) // decode refuses an empty body
+	return decode(body)
 }
 
 func decode(body []byte) (f File, ok bool) {

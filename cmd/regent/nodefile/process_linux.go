@@ -16,10 +16,7 @@ func private(info fs.FileInfo) bool {
 }
 
 func startTime(pid int) uint64 {
-	p, err := samehost.Find(pid)
-	if err != nil {
-		return 0
-	}
+	p, _ := samehost.Find(pid) // 0 after an error
 	return p.StartTime
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/cmd/regent/doctor"
+	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -76,6 +77,7 @@ type setup struct {
 	dir, file, env, data string // paths
 	systemd              bool
 	sudo, dirFlag        string // for the commands that the user should run
+	state                string // of the cluster, as last seen
 }
 
 func (s *setup) bindDir(cmd *cobra.Command) *cobra.Command {
@@ -173,36 +175,49 @@ func (s *setup) install(source string, i invitation) error {
 		return err
 	} else if _ = printf(s.command, "%s has the cookie and the configuration of %s\n", s.dir, s.self); s.systemd {
 		return s.startService(ctx)
-	} else if done, err := s.report(ctx); done { // the user has started the node
+	} else if done, err := s.await(ctx, s.findOwnNode); done { // the user has started the node
 		return err
 	}
 	program, _ := os.Executable()
-	return printf(s.command, "There is no systemd service for it. Let a supervisor run and restart this line:\n  %s%s\nThen, for each other machine:\n  %s\nTo see the cluster, run:\n  %[1]sregent status --cookie-file %[4]s\n",
-		s.sudo, shellWords([]string{program, "node", name[0], name[1], "--config", s.file, "--cookie-file", s.cookie.File, "--data", s.data}), s.inviteLine("HOST"), doctor.ShellWord(s.cookie.File))
+	return printf(s.command, "The node does not run, and has no systemd service. Let a supervisor run and restart this line:\n  %s%s\nThen, for each machine that has not joined:\n  %s\nTo see the cluster, run:\n  %s\n",
+		s.sudo, shellWords([]string{program, "node", name[0], name[1], "--config", s.file, "--cookie-file", s.cookie.File, "--data", s.data}), s.inviteLine("HOST"), s.line("status"))
+}
+
+// line returns a command for the user. Commands find only the cookie of the service by themselves.
+func (s *setup) line(args ...string) string {
+	if s.cookie.File != serviceCookie {
+		args = append(args, "--cookie-file", s.cookie.File)
+	}
+	return s.sudo + "regent " + shellWords(args)
 }
 
 func (s *setup) inviteLine(host string) string {
 	return fmt.Sprintf("%sregent invite%s | ssh %s %[1]sregent join%[2]s", s.sudo, s.dirFlag, host)
 }
 
-var onlyComments = regexp.MustCompile(`^(\s|#.*)*$`) // like the file of the packages
+// isSample reports whether a file is the untouched packaging/cluster.yaml.
+func isSample(file []byte) bool {
+	return fmt.Sprintf("%.8x", sha256.Sum256(file)) == "5db6ef26a545ba86"
+}
 
 // keepNew drops the files that are installed already. It fails if the machine belongs to another cluster.
 func (s *setup) keepNew(files map[string][]byte) error {
 	belongs := func(path, has string) error {
 		return failure(title(s.command), "this machine already belongs to a cluster: %s has %s. Nothing was changed", path, has).
-			withHint("to change settings, edit " + s.file + ". To leave the cluster for good, stop the node, and delete " + s.dir + " and " + s.data)
+			withHint("to change settings, edit " + s.file + ". To change the cluster, see docs/install.md, How do I remove regent?")
 	}
 	for _, path := range []string{s.cookie.File, s.file, s.env} {
 		old, err := os.ReadFile(path)
 		switch text, wanted := files[path]; {
-		case !wanted, errors.Is(err, os.ErrNotExist), err == nil && path != s.cookie.File && onlyComments.Match(old):
+		case !wanted, errors.Is(err, os.ErrNotExist), err == nil && path == s.file && isSample(old):
 		case err != nil:
 			return err
 		case text == nil, bytes.Equal(bytes.TrimSpace(old), bytes.TrimSpace(text)), path == s.env && bytes.Contains(old, []byte(s.self)):
 			delete(files, path)
 		case path == s.env:
 			return failure(title(s.command), "%s does not name this node", path).withHint("edit that file. It needs " + string(text))
+		case s.cookie.missingFile() != "":
+			return failure(title(s.command), "%s exists, and has other contents. Nothing was changed", path).withHint("rename that file, and run this command again")
 		default:
 			return belongs(path, "other contents")
 		}
@@ -259,19 +274,42 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 // startService starts the node, and waits until it has joined or needs other machines.
 func (s *setup) startService(ctx context.Context) error {
 	_ = printf(s.command, "starting the service, and waiting for the node\n")
-	defer waitsFor(ctx, step{text: string(s.self) + " to join the cluster"})()
-	said, err := systemctl(ctx, "enable", "--now")
-	run, _ := systemctl(ctx, "show", "--value", "--property=InvocationID")
-	for now := run; err == nil && now == run && bus.Sleep(ctx, retryPause); now, _ = systemctl(ctx, "show", "--value", "--property=InvocationID") {
-		if done, err := s.report(ctx); done {
-			return err
-		}
-	}
-	if ctx.Err() != nil {
-		return failure(title(s.command), "the node has not joined yet, and keeps trying: %w", context.Cause(ctx)).withHint("see: sudo systemctl status regent")
+	defer waitsFor(ctx, step{text: "the service to start"})()
+	invocation := func() string { id, _ := systemctl(ctx, "show", "--value", "--property=InvocationID"); return id }
+	said, failed := systemctl(ctx, "enable", "--now")
+	run := invocation()
+	if done, err := s.await(ctx, func() bool { return failed == nil && invocation() == run }); done {
+		return err
 	}
 	log, _ := exec.Command("journalctl", "--output=cat", "--lines=2", "_SYSTEMD_INVOCATION_ID="+run).Output()
 	return failure(title(s.command), "the service has failed: %s", cmp.Or(string(log), said)).withHint("systemd keeps starting it. See: sudo journalctl -u regent")
+}
+
+// findOwnNode reports whether the node runs. The command then uses its server, whatever else runs here or $NATS_URL says.
+func (s *setup) findOwnNode() bool {
+	files, _ := nodefile.Find(s.cluster, s.cookie.absolutePath())
+	for _, f := range files {
+		if f.Cluster == s.cluster && f.Cookie == s.cookie.absolutePath() && (f.Node == s.self || s.systemd) {
+			s.self, s.server = f.Node, f.URL
+			return true
+		}
+	}
+	return false
+}
+
+// await waits until the node has joined or needs other machines. It returns false if the node does not run.
+func (s *setup) await(ctx context.Context, runs func() bool) (done bool, err error) {
+	defer waitsFor(ctx, step{text: string(s.self) + " to join the cluster"})()
+	for !done && runs() && bus.Sleep(ctx, retryPause) {
+		if s.findOwnNode() {
+			done, err = s.report(ctx)
+		}
+	}
+	if !done && ctx.Err() != nil {
+		_ = printf(s.command, "%s", s.state)
+		return true, failure(title(s.command), "the node has not joined yet, and keeps trying: %w", context.Cause(ctx)).withHint("read the node's log, and run: " + s.line("doctor"))
+	}
+	return done, err
 }
 
 // report prints the state of the cluster and the next commands, unless that state is about to change.
@@ -281,10 +319,12 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 		return false, nil
 	}
 	defer c.close()
-	d, err := c.status(ctx)
-	if err != nil || d.Node != s.self && !s.systemd {
+	d, err := c.svc.Status(ctx, s.self)
+	if err != nil {
 		return false, nil
 	}
+	d.Zone = time.Local
+	s.state = "\n" + statusText(d, paletteFor(s.command.OutOrStdout()))
 	var closed, next []string
 	q := d.Quorum
 	done = q.OK && q.Behind == "" && d.FindNode(d.Node).State == status.NodeUp || !q.OK && slices.Contains(q.Voters, d.Node) && len(q.Down()) > 0
@@ -298,15 +338,20 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 			next = append(next, s.inviteLine(a.Node.Host()))
 		}
 	}
+	for _, n := range d.WaitingFor {
+		if q.OK && slices.Contains(s.config.Sync.Mandatory, n) && !slices.Contains(q.Up, n) {
+			done, next = true, append(next, s.inviteLine(n.Host()))
+		}
+	}
 	for _, a := range d.Apps {
 		if q.OK && a.State == status.AppStopped && a.Order == nil {
-			next = append(next, s.sudo+"regent start "+string(a.Name))
+			next = append(next, s.line("start", string(a.Name)))
 		}
 	}
 	if done && len(closed) > 0 {
 		return true, failure(title(s.command), "a port is closed: %s", strings.Join(closed, "; ")).withHint(hintPorts)
 	} else if done {
-		err = printf(s.command, "\n%s\nNext, run:\n  %s\n", statusText(d, paletteFor(s.command.OutOrStdout())), cmp.Or(strings.Join(next, "\n  "), s.sudo+"regent doctor"))
+		err = printf(s.command, "%s\nNext, run:\n  %s\n", s.state, cmp.Or(strings.Join(next, "\n  "), s.line("doctor")))
 	}
 	return done, err
 }

@@ -79,7 +79,7 @@ func readToken(cmd *cobra.Command) (invitation, error) {
 		n, err := runInterruptibly(ctx, func() (int, error) { return cmd.InOrStdin().Read(chunk) })
 		input = append(input, chunk[:n]...)
 		ended := err != nil || len(input) > 2*config.SizeMax || bytes.ContainsAny(chunk[:n], "\x03\x04") // Ctrl-C, Ctrl-D
-		if ended || bytes.ContainsAny(chunk[:n], "\r\n") {
+		if ended || bytes.ContainsAny(chunk[:n], "\r\n") && len(bytes.TrimSpace(input)) > 0 {
 			if i, err := parseToken(input); err == nil || ended {
 				return i, err
 			}

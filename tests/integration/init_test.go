@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/creack/pty"
 
@@ -49,8 +51,10 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	cmd.Stdin = inner
 	paste := rig.Start(t, cmd)
 	paste.Says("Paste")
-	_, err = io.WriteString(terminal, strings.TrimSpace(token)+"\r")
-	rig.Check(t, err, inner.Close())
+	_, err = io.WriteString(terminal, "\r") // the user then fetches the token, which takes longer than a paste may pause
+	time.Sleep(2500 * time.Millisecond)
+	_, late := io.WriteString(terminal, strings.TrimSpace(token)+"\r")
+	rig.Check(t, err, late, inner.Close())
 	paste.Exits(0)
 	if shown, _ := io.ReadAll(terminal); len(shown) > 0 {
 		t.Errorf("the terminal shows %q", shown)
@@ -62,10 +66,56 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 		return out, strings.Contains(out, "quorum ok") && strings.Contains(out, "regent start myapp")
 	})
 	c.Must("start", "myapp", "--cookie-file", "own/cookie")
+	endsWith(t, b.join(token, "--node", "node2@lxw"), "as seen by node2@lxw", "regent doctor --cookie-file "+b.File("own/cookie"))
 	for _, name := range []string{"own/cookie", "own/cluster.yaml"} {
 		if info, err := os.Stat(c.File(name)); err != nil || info.Mode()&0o077 != 0 || c.Read(name) != a.Read(name) {
 			t.Errorf("%s differs, or others can read it: %v", name, err)
 		}
+	}
+}
+
+// endsWith checks that init or join has printed the state of the cluster, and then the next command.
+func endsWith(t *testing.T, r rig.Result, state, next string) {
+	t.Helper()
+	if before, after, _ := strings.Cut(r.Out, "Next, run:"); r.Code != 0 || !strings.Contains(before, state) || !strings.Contains(after, next) {
+		t.Fatalf("want %q and %q, got %+v", state, next, r)
+	}
+}
+
+// All nodes share one machine, and $NATS_URL names none of them. Each command must still report on its own node.
+func TestRepeatedJoinReportsOnItsOwnNode(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.Configure("cluster.yaml", `
+servers: [node1@lxw]
+sync: {mandatory: [node1@lxw, node2@lxw], timeout: infinity}
+distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw]}]`+sleeper, "node1@lxw")
+	repeat := func(state, next string, run func() rig.Result) {
+		t.Helper()
+		m.startAsTold(run().Out)
+		env, r := m.Env, rig.Result{}
+		m.Env = append(slices.Clone(env), "NATS_URL=no url")
+		rig.Await(t, "the node runs", func() bool { r = run(); return !strings.Contains(r.Out, "The node does not run") })
+		endsWith(t, r, state, next)
+		m.Env = env
+	}
+	repeat("as seen by node1@lxw", "| ssh lxw", func() rig.Result { return m.Run("init", "cluster.yaml", "--dir", "first", "--node", "node1@lxw") })
+	token := m.Must("invite", "--dir", "first")
+	repeat("as seen by node2@lxw", "regent start myapp --cookie-file "+m.File("own/cookie"), func() rig.Result { return m.join(token, "--node", "node2@lxw") })
+}
+
+func TestInitReplacesOnlyTheSample(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.Configure("one.yaml", "servers: [node1@lxw]", "node1@lxw")
+	sample, err := os.ReadFile("../../packaging/cluster.yaml")
+	rig.Check(t, err, os.Mkdir(m.File("own"), 0o700))
+	args := []string{"init", "one.yaml", "--dir", "own", "--node", "node1@lxw"}
+	m.Write("own/cluster.yaml", string(sample)+"# my notes\n")
+	m.Fails(1, []string{"has other contents", "rename that file"}, args...)
+	m.Write("own/cluster.yaml", string(sample))
+	if r := m.Run(args...); r.Code != 0 || m.Read("own/cluster.yaml") != m.Read("one.yaml") {
+		t.Errorf("isSample in cmd/regent needs the checksum of packaging/cluster.yaml: %+v", r)
 	}
 }
 

@@ -167,14 +167,12 @@ func (c *conn) onSpawn(s *System, f *frame) {
 	if !ok {
 		caller.fail(failNoFunction, Reason(f.name))
 		return
-	}
-	if err := s.checkRoom(); err != nil {
+	} else if err := s.checkRoom(); err != nil {
 		caller.fail(failExit, reasonOf(err))
 		return
 	}
 	if f.op == opApply {
-		p := s.start(function, f.payload, caller)
-		p.callers[caller] = true
+		s.start(function, f.payload, caller).callers[caller] = true
 		return
 	}
 	p := s.start(function, f.payload, returnAddress{})
@@ -229,14 +227,12 @@ func (p *Self) reply(caller returnAddress, v any, err error) {
 	if err == nil {
 		err = caller.conn.send(p.ctx, &f)
 	}
-	if err == nil {
-		return
+	text := reasonOf(err)
+	if _, exited := errors.AsType[*ExitError](err); exited {
+		p.s.locked(func() { caller.fail(failExit, text) })
+	} else if err != nil {
+		p.s.locked(func() { caller.fail(failError, text) })
 	}
-	why, text := failError, reasonOf(err)
-	if _, ok := errors.AsType[*ExitError](err); ok {
-		why = failExit
-	}
-	p.s.locked(func() { caller.fail(why, text) })
 }
 
 // failCall sends an error to a caller that still waits.

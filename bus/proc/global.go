@@ -160,8 +160,7 @@ func (s *System) WhereisGlobal(ctx context.Context, name string) (PID, error) {
 func (s *System) readGlobal(ctx context.Context, name string) (Holder, error) {
 	if err := CheckName(name); err != nil {
 		return Holder{}, err
-	}
-	if s.opts.Names == nil {
+	} else if s.opts.Names == nil {
 		return Holder{}, ErrNoNames
 	}
 	h, err := s.opts.Names.Read(ctx, name)

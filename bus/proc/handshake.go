@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -43,13 +44,11 @@ func (s *System) connect(ctx context.Context, n node.Name) (*conn, error) {
 	if !dialing {
 		return c, err
 	}
-	select {
-	case <-c.dialed:
-		s.locked(func() { err = c.err })
-		return c, err
-	case <-ctx.Done():
+	if !async.Receive(ctx, c.dialed) {
 		return nil, fmt.Errorf("%w: %s: %w", ErrNoConnection, n, context.Cause(ctx))
 	}
+	s.locked(func() { err = c.err })
+	return c, err
 }
 
 func (s *System) findOrDial(n node.Name) (*conn, error) {
@@ -98,12 +97,10 @@ func (c *conn) repeatHello(ctx context.Context, hello frame) error {
 		if transport.Absent(ctx, n) {
 			return fmt.Errorf("%s is down, or the name is wrong", n)
 		}
-		select {
-		case <-c.dialed:
+		if async.ReceiveWithin(ctx, c.dialed, helloEvery) {
 			return nil
-		case <-ctx.Done():
+		} else if ctx.Err() != nil {
 			return fmt.Errorf("%s does not answer", n)
-		case <-time.After(helloEvery):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 )
 
 // Message is a Msg, *Request, Down, ExitSignal, NodeUp, NodeDown, Joined or Left.
@@ -99,10 +100,7 @@ func (b *mailbox) put(m Message) (dropped []Message, crowded bool) {
 	b.lastID++
 	b.queue = append(b.queue, letter{m, b.lastID})
 	b.count, b.bytes = b.count+count, b.bytes+bytes
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	async.Offer(b.wake, struct{}{})
 	return dropped, b.crowded()
 }
 

@@ -33,8 +33,7 @@ const (
 )
 
 // Decode decodes the payload into v, which must be a pointer. Errors wrap ErrPayload.
-func (p Payload) Decode(v any) error {
-	var err error
+func (p Payload) Decode(v any) (err error) {
 	switch {
 	case p.Codec == CodecJSON:
 		err = json.Unmarshal(p.Data, v)

@@ -17,7 +17,7 @@ type scope struct {
 
 // Scope returns the same System, except that the processes that it starts end with ctx, with the reason Shutdown.
 // That covers Go, Spawn and Apply, and all that these processes start through their Self. After the end of ctx, these
-// calls fail with an *ExitError. A process on another node also ends when the connection to that node ends.
+// calls fail with an *ExitError. A process on another node also ends with its connection, and a scope with its parent.
 //
 // wait returns when ctx has ended, and the functions of all these processes have returned. It stops waiting for
 // another node when the connection or limit ends.
@@ -33,18 +33,17 @@ func (s *System) Scope(ctx context.Context) (scoped *System, wait func(limit con
 }
 
 func (s *System) newScope(ctx context.Context) *System {
-	outer := s
 	life, end := context.WithCancel(ctx)
-	s = &System{core: s.core, scope: scope{uint64(s.newRef()), life, end, new(sync.WaitGroup), make(chan struct{}), make(chan struct{})}}
-	s.anonymous, s.loopback.scopes[s.id] = &Self{s: s, ctx: s.ctx}, s
-	if outer.life.Err() != nil {
+	inner := &System{core: s.core, scope: scope{uint64(s.newRef()), life, end, new(sync.WaitGroup), make(chan struct{}), make(chan struct{})}}
+	inner.anonymous, s.loopback.scopes[inner.id] = &Self{s: inner, ctx: s.ctx}, inner
+	if s.life.Err() != nil {
 		end()
 	} else {
-		outer.running.Go(func() { <-s.goneHere })
+		s.running.Go(func() { <-inner.goneHere })
 	}
-	detach := context.AfterFunc(outer.life, end)
-	s.work.Go(func() { <-life.Done(); detach(); s.endScope() })
-	return s
+	detach := context.AfterFunc(s.life, end)
+	s.work.Go(func() { <-life.Done(); detach(); inner.endScope() })
+	return inner
 }
 
 // endScope ends the processes here, and then those on other nodes. It locks System.mu.

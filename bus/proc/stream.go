@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -94,9 +95,7 @@ func (s *stream) send(ctx context.Context, f *frame) error {
 		}
 		room := s.room
 		s.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
+		if !async.Receive(ctx, room) {
 			return context.Cause(ctx)
 		}
 		s.mu.Lock()

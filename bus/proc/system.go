@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -108,8 +109,7 @@ func New(o Options) (*System, error) {
 	}
 	if err = errors.Join(err, checkRunID(o.RunID)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	if o.Transport == nil {
+	} else if o.Transport == nil {
 		return nil, fmt.Errorf("%w: no transport", ErrOptions)
 	}
 	s := &System{core: &core{
@@ -146,25 +146,13 @@ func (s *System) Run(ctx context.Context) {
 		s.tick(time.Now())
 	}
 	s.locked(s.close)
-	done := make(chan struct{})
-	go func() {
-		s.work.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-time.After(2 * time.Second):
+	if !async.ReceiveWithin(context.Background(), async.Go(s.work.Wait), 2*time.Second) {
 		s.opts.Logger.Warn("some processes were told to end, but their functions have not returned")
 	}
 }
 
 // Start calls Run in the background. stop() ends Run and waits until Run has returned.
-func (s *System) Start() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { s.Run(ctx) })
-	return func() { cancel(); running.Wait() }
-}
+func (s *System) Start() (stop func()) { return async.Start(context.Background(), s.Run) }
 
 func (s *System) close() {
 	s.closed = true

@@ -121,9 +121,6 @@ func checkConfigs(files []string, merge, external bool) *configCheck {
 			c.add(file, false, err)
 			continue
 		}
-		for _, w := range cfg.Warnings {
-			c.add(file, true, w)
-		}
 		c.checkSingleFile(file, cfg)
 		c.compareOwn(files, loaded, file, cfg)
 		c.Rules, loaded[file] = cfg.Rules, cfg
@@ -152,8 +149,11 @@ func checkConfigs(files []string, merge, external bool) *configCheck {
 	return c
 }
 
-// checkSingleFile finds errors in one file that would keep a node from starting.
+// checkSingleFile adds the warnings of one file, and the errors that would keep a node from starting.
 func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
+	for _, w := range cfg.Warnings {
+		c.add(file, true, w)
+	}
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 && !c.external {
 		c.add(file, false, err)
 		c.Findings[len(c.Findings)-1].Hint += ". Is the arbiter in another file? Then check with --merge. For an external NATS, check with --external-nats"

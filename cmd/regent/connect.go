@@ -291,8 +291,7 @@ func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 // server when its own dies. The command then begins again with that server.
 func (c *client) dialLocal(ctx context.Context, urls []string, keys derivedKeys, user cred.User) error {
 	attempt, cancel := context.WithCancel(ctx)
-	changed := make(chan []string, 1)
-	finder := *c.target
+	changed, finder := make(chan []string, 1), *c.target
 	go func() {
 		for bus.Sleep(attempt, 100*time.Millisecond) {
 			if _, now, err := localNodes(finder); err == nil && !slices.Equal(now, urls) {

@@ -126,9 +126,6 @@ func (s *setup) load(name string, file []byte) (err error) {
 	}
 	var c configCheck
 	c.checkSingleFile(name, s.config)
-	for _, w := range s.config.Warnings {
-		c.add(name, true, w)
-	}
 	if fmt.Fprint(s.command.ErrOrStderr(), c.String()); c.errors > 0 {
 		return usage(title(s.command), "errors found: %d", c.errors)
 	} else if len(s.config.Nodes()) == 0 {
@@ -204,7 +201,7 @@ func isSample(file []byte) bool {
 func (s *setup) keepNew(files map[string][]byte) error {
 	belongs := func(path, has string) error {
 		return failure(title(s.command), "this machine already belongs to a cluster: %s has %s. Nothing was changed", path, has).
-			withHint("to change settings, edit " + s.file + ". To change the cluster, see docs/install.md, How do I remove regent?")
+			withHint("to change settings, edit " + s.file + ". To leave that cluster, see the end of docs/install.md")
 	}
 	for _, path := range []string{s.cookie.File, s.file, s.env} {
 		old, err := os.ReadFile(path)
@@ -287,14 +284,13 @@ func (s *setup) startService(ctx context.Context) error {
 
 // findOwnNode reports whether the node runs. The command then uses its server, whatever else runs here or $NATS_URL says.
 func (s *setup) findOwnNode() bool {
-	files, _ := nodefile.Find(s.cluster, s.cookie.absolutePath())
-	for _, f := range files {
-		if f.Cluster == s.cluster && f.Cookie == s.cookie.absolutePath() && (f.Node == s.self || s.systemd) {
-			s.self, s.server = f.Node, f.URL
-			return true
-		}
+	cookie := s.cookie.absolutePath()
+	files, _ := nodefile.Find(s.cluster, cookie)
+	i := slices.IndexFunc(files, func(f nodefile.File) bool { return f.Cookie == cookie && (f.Node == s.self || s.systemd) })
+	if i >= 0 {
+		s.self, s.cluster, s.server = files[i].Node, files[i].Cluster, files[i].URL
 	}
-	return false
+	return i >= 0
 }
 
 // await waits until the node has joined or needs other machines. It returns false if the node does not run.
@@ -323,10 +319,9 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 	if err != nil {
 		return false, nil
 	}
+	q, closed, next := d.Quorum, []string{}, []string{}
 	d.Zone = time.Local
 	s.state = "\n" + statusText(d, paletteFor(s.command.OutOrStdout()))
-	var closed, next []string
-	q := d.Quorum
 	done = q.OK && q.Behind == "" && d.FindNode(d.Node).State == status.NodeUp || !q.OK && slices.Contains(q.Voters, d.Node) && len(q.Down()) > 0
 	for _, a := range c.voterAddresses(ctx, q) {
 		a = s.config.Override(a)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"runtime/debug"
@@ -21,11 +22,8 @@ type version struct {
 
 func thisVersion() version { return versionOf(debug.ReadBuildInfo()) }
 
-func versionOf(info *debug.BuildInfo, ok bool) version {
-	v := version{Schema: 1, Version: release, Commit: "unknown", NATS: "unknown"}
-	if !ok {
-		return v
-	}
+func versionOf(info *debug.BuildInfo, _ bool) version {
+	v, info := version{Schema: 1, Version: release, Commit: "unknown", NATS: "unknown"}, cmp.Or(info, new(debug.BuildInfo))
 	if module := info.Main.Version; strings.HasPrefix(module, "v") { // "go install" records only this: a tag, or a date and a commit
 		v.Commit = regexp.MustCompile(`.*\d{14}-`).ReplaceAllString(module, "")
 	}
@@ -52,8 +50,7 @@ func newVersion() *cobra.Command {
 		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := thisVersion()
-			text := fmt.Sprintf("regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS)
-			return printResult(cmd, v, text)
+			return printResult(cmd, v, fmt.Sprintf("regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS))
 		},
 	}
 	addJSONFlag(cmd)

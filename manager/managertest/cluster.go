@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/agent"
@@ -107,13 +108,13 @@ func (c *Cluster) onThisMachine(cfg config.Config) *config.Config {
 func (c *Cluster) boot(names ...manager.NodeName) {
 	c.t.Helper()
 	c.t.Cleanup(func() {
-		var stopping sync.WaitGroup
-		for _, name := range names {
+		async.Each(names, func(_ int, name manager.NodeName) {
 			if m := c.nodes[name]; m != nil {
-				stopping.Go(func() { m.setCut(false); m.end(nil); <-m.ended.Done() })
+				m.setCut(false)
+				m.end(nil)
+				<-m.ended.Done()
 			}
-		}
-		stopping.Wait()
+		})
 	})
 	for _, name := range names {
 		c.run(name)
@@ -133,9 +134,7 @@ func (c *Cluster) run(name manager.NodeName) {
 	ended, exited := context.WithCancelCause(context.Background())
 	m.end, m.ended, c.nodes[name] = end, ended, m
 	go func() { exited(fmt.Errorf("%s has ended: %s", name, n.Run(ctx).Reason)) }()
-	select {
-	case <-n.Connected():
-	case <-ended.Done():
+	if !async.Receive(ended, n.Connected()) {
 		c.check(context.Cause(ended))
 	}
 }
@@ -220,8 +219,7 @@ func (c *Cluster) Revive(name manager.NodeName) {
 // Logger returns a logger that writes to the log of a test. It drops lines that come after the end of the test.
 func Logger(t testing.TB) *slog.Logger {
 	r, w := io.Pipe()
-	var copying sync.WaitGroup
-	copying.Go(func() { _, _ = io.Copy(t.Output(), r) })
-	t.Cleanup(func() { _ = w.Close(); copying.Wait() })
+	copied := async.Go(func() { _, _ = io.Copy(t.Output(), r) })
+	t.Cleanup(func() { _ = w.Close(); <-copied })
 	return slog.New(slog.NewTextHandler(w, nil))
 }

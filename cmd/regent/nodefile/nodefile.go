@@ -132,10 +132,9 @@ func Write(f File) (remove func(), err error) {
 	body, _ := json.Marshal(f) // text and numbers can always be encoded
 	if err = cmp.Or(os.MkdirAll(dir, 0o700), check(dir)); err == nil {
 		defer func() { _ = os.Remove(temp) }() // does nothing after the rename
-		err = os.WriteFile(temp, append(body, '\n'), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(temp, path)
+		if err = os.WriteFile(temp, append(body, '\n'), 0o600); err == nil {
+			err = os.Rename(temp, path)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write node file: %w", err)
@@ -150,51 +149,37 @@ func Write(f File) (remove func(), err error) {
 // check returns an error if another user could have written into the directory.
 func check(dir string) error {
 	info, err := os.Lstat(dir)
-	switch {
-	case err != nil:
-		return err
-	case !info.IsDir():
-		return fmt.Errorf("%w: %s is not a directory", ErrUnsafe, dir)
-	case !private(info):
-		return fmt.Errorf("%w: %s (mode %04o)", ErrUnsafe, dir, info.Mode().Perm())
+	if err == nil && (!info.IsDir() || !private(info)) {
+		return fmt.Errorf("%w: %s (%v)", ErrUnsafe, dir, info.Mode())
 	}
-	return nil
+	return err
 }
 
 // List returns the nodes that run on this machine as this user, sorted by cluster and name. It
 // removes files of ended processes. If other users can access a directory, the error wraps
 // ErrUnsafe, and List still returns the nodes from the other directory.
-func List() ([]File, error) {
-	var files []File
-	var errs []error
+func List() (files []File, failed error) {
 	for _, dir := range dirs() {
 		found, err := list(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("list nodes on this machine: %w", err))
+			failed = errors.Join(failed, fmt.Errorf("list nodes on this machine: %w", err))
 		}
 		files = append(files, found...)
 	}
-	return sorted(files), errors.Join(errs...)
+	return sorted(files), failed
 }
 
 func sorted(files []File) []File {
-	slices.SortFunc(files, func(a, b File) int {
-		return strings.Compare(a.Cluster+"."+string(a.Node), b.Cluster+"."+string(b.Node))
-	})
-	same := func(a, b File) bool { return a.Cluster == b.Cluster && a.Node == b.Node }
-	return slices.CompactFunc(files, same)
+	slices.SortFunc(files, func(a, b File) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Node, b.Node)) })
+	return slices.CompactFunc(files, func(a, b File) bool { return a.Cluster == b.Cluster && a.Node == b.Node })
 }
 
-func list(dir string) ([]File, error) {
+func list(dir string) (files []File, _ error) {
 	if err := check(dir); err != nil {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)
-	var files []File
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") || !strings.HasSuffix(e.Name(), suffix) {
-			continue
-		}
+	for _, e := range slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name()[0] == '.' || filepath.Ext(e.Name()) != suffix }) {
 		path := filepath.Join(dir, e.Name())
 		switch f, ok := read(path); {
 		case !ok: // removed just now, or not a node file

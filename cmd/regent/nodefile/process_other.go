@@ -22,10 +22,7 @@ func startTime(int) uint64 { return 0 }
 // systems need a signal.
 func alive(f File) bool {
 	p, err := os.FindProcess(f.PID)
-	if err != nil {
-		return false
-	}
-	return runtime.GOOS == "windows" || p.Signal(syscall.Signal(0)) == nil
+	return err == nil && (runtime.GOOS == "windows" || p.Signal(syscall.Signal(0)) == nil)
 }
 
 // Only Linux has abstract sockets.

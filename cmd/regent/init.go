@@ -310,11 +310,12 @@ func (s *setup) await(ctx context.Context, runs func() bool) (done bool, err err
 
 // report prints the state of the cluster and the next commands, unless that state is about to change.
 func (s *setup) report(ctx context.Context) (done bool, _ error) {
-	c, err := s.dial(ctx, forRequests)
+	c, err := s.dial(context.WithValue(ctx, waiterKey{}, new(waiter)), forRequests) // its notice would advise --server
 	if err != nil {
 		return false, nil
 	}
 	defer c.close()
+	waiterOf(ctx).connected(c)
 	d, err := c.svc.Status(ctx, s.self)
 	if err != nil {
 		return false, nil
@@ -324,9 +325,9 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 	s.state = "\n" + statusText(d, paletteFor(s.command.OutOrStdout()))
 	done = q.OK && q.Behind == "" && d.FindNode(d.Node).State == status.NodeUp || !q.OK && slices.Contains(q.Voters, d.Node) && len(q.Down()) > 0
 	for _, a := range c.voterAddresses(ctx, q) {
-		a = s.config.Override(a)
+		a, n := s.config.Override(a), d.FindNode(a.Node)
 		if check := doctor.Ports(ctx, []config.Address{a}, q.Voters, "", true); len(check) == 0 || check[0].Result == doctor.OK {
-			done = done && slices.Contains(q.Up, a.Node)
+			done = done && (slices.Contains(q.Up, a.Node) || n.Version != "" && !n.State.Alive()) // the ports of a frozen node answer too
 		} else if slices.Contains(q.Up, a.Node) || doctor.Listens(ctx, a.Client) {
 			closed = append(closed, fmt.Sprintf("%s runs, but %s", a.Node, check[0].Detail))
 		} else if !q.OK {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -25,13 +26,13 @@ func (m *host) join(input string, flags ...string) rig.Result {
 }
 
 // startAsTold runs the line that init or join has printed.
-func (m *host) startAsTold(out string) {
+func (m *host) startAsTold(out string) *rig.Process {
 	m.T.Helper()
 	line := regexp.MustCompile(`(?m)^  (/.* node .*)$`).FindStringSubmatch(out)
 	if line == nil {
 		m.T.Fatalf("no line to run in:\n%s", out)
 	}
-	rig.Start(m.T, m.Command("sh", "-c", "exec "+line[1]))
+	return rig.Start(m.T, m.Command("sh", "-c", "exec "+line[1]))
 }
 
 func TestInitAndJoinWithoutSystemd(t *testing.T) {
@@ -59,7 +60,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	if shown, _ := io.ReadAll(terminal); len(shown) > 0 {
 		t.Errorf("the terminal shows %q", shown)
 	}
-	c.startAsTold(paste.Stdout())
+	third := c.startAsTold(paste.Stdout())
 
 	rig.AwaitSeeing(t, "init names the next command", func() (string, bool) {
 		out := a.Run(initA...).Out
@@ -72,6 +73,14 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 			t.Errorf("%s differs, or others can read it: %v", name, err)
 		}
 	}
+
+	third.Signal(syscall.SIGSTOP) // its ports still answer
+	defer third.Kill()
+	rig.AwaitSeeing(t, "join does not wait for a frozen voter", func() (string, bool) {
+		r := b.join(token, "--node", "node2@lxw")
+		endsWith(t, r, "as seen by node2@lxw", "regent ")
+		return r.Out, strings.Contains(r.Out, "2 of 3 voters are up")
+	})
 }
 
 // endsWith checks that init or join has printed the state of the cluster, and then the next command.

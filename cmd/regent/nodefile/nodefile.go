@@ -55,8 +55,7 @@ func ServiceRuns() bool {
 
 // dirs returns the directories that can contain node files. Write uses the first one. List reads
 // all, because a service and a login shell often have different environments.
-func dirs() []string {
-	var all []string
+func dirs() (all []string) {
 	if run := os.Getenv("XDG_RUNTIME_DIR"); run != "" {
 		all = append(all, filepath.Join(run, "regent"))
 	}

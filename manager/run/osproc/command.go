@@ -60,18 +60,26 @@ func (c Command) Check() error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(call.path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // the app may have replaced it with a pipe since
-	if err != nil {
-		return nil // a program need not be readable
-	}
-	defer func() { _ = f.Close() }()
-	head, _ := io.ReadAll(io.LimitReader(f, 256))
-	if m := interpreter.FindSubmatch(head); m != nil {
-		if _, err := os.Stat(string(m[1])); err != nil {
+	if name, _ := interpreterOf(call.path); name != "" { // a program need not be readable
+		if _, err := os.Stat(name); err != nil {
 			return fmt.Errorf("%w of %q: %w", errInterpreter, call.path, err)
 		}
 	}
 	return nil
+}
+
+// interpreterOf returns "" unless the file is a script. It fails only if it can't open the file.
+func interpreterOf(path string) (string, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // the app may have replaced it with a pipe since
+	if err != nil {
+		return "", err
+	}
+	defer closeAll(f)
+	head, _ := io.ReadAll(io.LimitReader(f, 256))
+	if m := interpreter.FindSubmatch(head); m != nil {
+		return string(m[1]), nil
+	}
+	return "", nil
 }
 
 var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)

@@ -195,6 +195,9 @@ func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
 
 // execute makes an exec helper become the command.
 func (c *child) execute(call execCall) error {
+	if c.socket == nil {
+		return nil // the command runs already
+	}
 	defer closeAll(c.socket)
 	args, env := strings.Join(call.args, separator), strings.Join(call.env, separator)
 	ids, _ := json.Marshal(call.ids)

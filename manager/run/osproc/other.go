@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -30,8 +31,10 @@ func (*Pool) take(context.Context) *child { return nil }
 func (*Pool) takeSpare(context.Context) *child { return nil }
 
 func (*Pool) newChild(call execCall) (*child, error) {
-	return startChild(func(c *child, stdio []*os.File) error { return c.startDirectly(call, stdio) })
+	return startChild(func(c *child, stdio []*os.File) error { return c.startDirectly(call, stdio, groupAttr(call.ids)) })
 }
+
+func (*Runner) startInCgroup(*run.Instance, run.Start, execCall) (*child, func()) { return nil, nil }
 
 // execute does nothing: the command is running already.
 func (*child) execute(execCall) error { return nil }

@@ -5,7 +5,7 @@
 // the first. A process that leaves the group (setsid, as daemons do) ends with the app only if the
 // app has a cgroup.
 //
-// On Linux the group is recorded before the command is executed, so it never survives the node: see
+// On Linux the group or its cgroup is recorded before the command is executed, so it never survives the node: see
 // samehost/node_killed_linux.go. On other systems nothing kills the command when the node dies. On
 // Windows only the first process is known, and every stop is a kill.
 //
@@ -105,6 +105,13 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	}
 	c := p.helper
 	if p.helper = nil; c == nil {
+		c = r.Pool.takeSpare(i.Ending())
+	}
+	if c == nil {
+		if running, forget := r.startInCgroup(i, s, call); running != nil {
+			defer forget()
+			return r.supervise(i, s, running, call)
+		}
 		c = r.Pool.take(i.Ending())
 	}
 	if c != nil {

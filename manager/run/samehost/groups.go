@@ -43,6 +43,9 @@ type Group struct {
 	Local     bool   // the app is not distributed; the groups file keeps this only after MarkLocalApps
 }
 
+// NoPGID is the number of a Group that is only a cgroup. It is above every pid, so all versions of regent find no process group.
+const NoPGID = 1 << 30
+
 // The first line of a groups file names the node's process. Each further line says that a group
 // has started or is gone: + 4711 98765 web "/sys/fs/cgroup/regent-…/3".
 const (

@@ -30,8 +30,8 @@ import (
 // A node that hangs is killed before its lease ends: by the warden, or else by the kernel's
 // KillTimer. Then the same five defences apply.
 //
-// Before the node executes a command, it writes the process group to the groups file and sends it to
-// the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
+// Before the node executes a command, it writes the process group or its cgroup to the groups file, and sends
+// it to the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
 // other nodes can take over at once. Without a proof, the other nodes wait for the end of the lease.
 //
 // A proof also waits for the cleanups of the apps (cleanup_linux.go), and for their systemd units (slice.go).

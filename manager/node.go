@@ -363,7 +363,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
 	o.Alternate, o.AlternateFailed, o.Changes = n.conn.Alternate, n.conn.AlternateFailed, n.bus.Changes()
 	n.store = &link.Store{
-		NATS: n.conn.NATS(), Opts: o, Log: n.log, Roster: n.roster, Fatal: n.fail, Files: n.plan.spec.Specs, FirstFingerprints: n.cookies.FirstFingerprints,
+		NATS: n.conn.NATS(), Opts: o, Log: n.log, Roster: n.roster, Server: &n.server, Fatal: n.fail, Files: n.plan.spec.Specs, FirstFingerprints: n.cookies.FirstFingerprints,
 		Loaded: func() {
 			if n.logins.Wake(); n.voters != nil {
 				n.voters.Reread()

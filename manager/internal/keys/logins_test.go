@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/roster"
@@ -239,7 +240,8 @@ func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	cutOff, nc := openBucket(t, url, nats.SetCustomDialer(&c), nats.ReconnectWait(10*time.Millisecond), nats.MaxReconnects(-1))
 	two := loginListIn(t, t.TempDir(), cutOff)
 	store := &link.Store{
-		NATS: nc, Opts: storeOptions, Log: two.log, Roster: roster.New(roster.Settings{}), Loaded: two.Wake, Fatal: func(err error) { t.Error(err) },
+		NATS: nc, Opts: storeOptions, Log: two.log, Roster: roster.New(roster.Settings{}), Server: new(atomic.Pointer[embedded.Server]),
+		Loaded: two.Wake, Fatal: func(err error) { t.Error(err) },
 	}
 	ctx, end := context.WithCancel(t.Context())
 	var follows sync.WaitGroup

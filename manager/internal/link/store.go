@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/firstrelease"
@@ -39,6 +40,7 @@ type Store struct {
 	Fatal  func(error) // called if the bucket can never be opened
 	Loaded func()      // called when the whole bucket was read; changes before that may have been missed
 	Roster *roster.Roster
+	Server *atomic.Pointer[embedded.Server] // nil inside: this node is no voter
 
 	// These are needed for a bucket of the first release.
 	Files             []policy.Spec // from this node's files
@@ -138,11 +140,15 @@ func (s *Store) open(ctx context.Context, deliver func(policy.View)) error {
 	return nil
 }
 
-// awaitLeader spares the first request its whole timeout: a server without a leader answers nothing.
+// awaitLeader spares the first request its whole timeout: a server without a leader answers nothing. Neither does a server
+// whose stream another node is creating. So in a new cluster, the other voters let the leader's node go first.
 func (s *Store) awaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstLeaderMax)
 	defer cancel()
-	for !s.Opts.Current() && ctx.Err() == nil {
+	mayAsk := func(server *embedded.Server) bool {
+		return server == nil || server.Ready() && (server.Leader() == s.Opts.Node || server.StreamLeader(kv.HistoryStream(s.Opts.Cluster)) != "")
+	}
+	for !mayAsk(s.Server.Load()) && ctx.Err() == nil {
 		agent.Sleep(ctx, 5*time.Millisecond)
 	}
 }

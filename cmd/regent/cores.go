@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
 const (
-	busyPercent = 15              // of one core; an idle voter needs about 3
-	idleAfter   = 2 * time.Second // since the node was last busy
+	busyPercent = 15                   // of one core; an idle voter needs about 2
+	idleAfter   = 2 * time.Second      // since the node was last busy
+	idleSlack   = 2 * time.Millisecond // see samehost.SlowMonitor
 )
 
 // useOneCoreWhileIdle limits Go's scheduler to one core while the node has little to do, until ctx ends. With more
@@ -24,6 +26,7 @@ func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration) {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
+	defer samehost.SlowMonitor(0)
 	checkedAt, busyAt, limited := time.Now(), time.Now(), false
 	for bus.SleepToBeat(ctx, 250*time.Millisecond) {
 		before, now := used, time.Now()
@@ -33,8 +36,10 @@ func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration) {
 		idle := now.Sub(busyAt) >= idleAfter
 		if idle && !limited {
 			runtime.GOMAXPROCS(1)
+			samehost.SlowMonitor(idleSlack)
 		} else if !idle && limited {
 			runtime.SetDefaultGOMAXPROCS()
+			samehost.SlowMonitor(0)
 		}
 		checkedAt, limited = now, idle
 	}

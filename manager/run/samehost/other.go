@@ -29,6 +29,9 @@ func ReleaseProgramPages() {}
 // Protect does nothing.
 func Protect() {}
 
+// SlowMonitor does nothing.
+func SlowMonitor(time.Duration) {}
+
 // ProtectSession does nothing.
 func ProtectSession() {}
 

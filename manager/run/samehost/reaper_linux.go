@@ -3,6 +3,7 @@ package samehost
 import (
 	"os"
 	"os/signal"
+	"runtime"
 	"sync"
 	"time"
 
@@ -18,6 +19,9 @@ var (
 func OwnChild(start func() (pid int)) {
 	forking.RLock()
 	defer forking.RUnlock()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(usualSlack), 0, 0, 0) // a thread that the monitor has created has inherited its slack
 	if pid := start(); os.Getpid() == 1 {
 		ownChildren.Store(pid, nil)
 	}

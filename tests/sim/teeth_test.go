@@ -702,7 +702,7 @@ var packageTeeth = []tooth{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
 	{name: "reload: the files decide whether an app is local", pkg: "tests/machinetest", by: "TestReloadCannotMakeADistributedAppLocal", edits: []edit{
-		{inMachine + "reload.go", "ac.Spec, ac.Broken = a.Spec, a.Broken", "ac.Broken = a.Broken"},
+		{inMachine + "reload.go", "ac.Spec, ac.Broken, ac.Rechecked = a.Spec, a.Broken, a.Rechecked", "ac.Broken, ac.Rechecked = a.Broken, a.Rechecked"},
 	}},
 	{name: "reload: a new distributed app starts as a local one", pkg: "tests/machinetest", by: "TestReloadedDistributedAppWaitsForConfigApply", edits: []edit{
 		{inMachine + "reload.go", "case a.dropped && inFiles != nil:", "case false:"},

@@ -154,6 +154,7 @@ func (s *Server) Incomplete() (items []Item) {
 	if !s.Ready() || s.truncations.Load() > 0 {
 		return []Item{{}}
 	}
+	streams := s.details() // before the check, so that their messages are no part of an unfinished catch-up
 	for _, e := range s.nats.Healthz(&server.HealthzOptions{Details: true}).Errors {
 		items = append(items, Item{e.Account, e.Stream, e.Consumer})
 	}
@@ -162,9 +163,14 @@ func (s *Server) Incomplete() (items []Item) {
 	}
 	// When a stream grows from one copy to several, its old records are in no raft log. After a crash, nats-server cuts
 	// a copy back to its last snapshot. So a complete copy needs one, before a change of the voters relies on it.
-	for _, stream := range s.details() {
-		if !slices.Contains(items, Item{s.account(), stream.Name, ""}) {
-			_ = s.nats.JetStreamSnapshotStream(s.account(), stream.Name) // fails if the last one is current, or while a leader serves a catch-up
+	// One is enough: each locks the copy for four fsyncs, and the leader may ask ten times a second.
+	for _, stream := range streams {
+		member := natsd.Group(s.nats, stream.RaftGroup)
+		if done, _ := s.snapshotted.Load(stream.Name); done == member || stream.State.LastSeq == 0 || slices.Contains(items, Item{s.account(), stream.Name, ""}) {
+			continue
+		}
+		if s.nats.JetStreamSnapshotStream(s.account(), stream.Name) == nil { // fails if the last one is current, or while a leader serves a catch-up
+			s.snapshotted.Store(stream.Name, member)
 		}
 	}
 	return items

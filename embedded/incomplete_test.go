@@ -3,6 +3,8 @@
 package embedded_test
 
 import (
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/regent/regent/embedded"
@@ -31,6 +33,19 @@ func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
 		put(t, kv, "value")
 	}
 	embeddedtest.Eventually(t, "three complete copies", complete)
+
+	snapshots := func() []string {
+		servers[0].Incomplete()
+		files, _ := filepath.Glob(filepath.Join(options[0].DataDir, "jetstream/*/_js_/S-*/snapshots/*"))
+		return files
+	}
+	var first []string
+	embeddedtest.Eventually(t, "a complete copy gets a snapshot", func() bool { first = snapshots(); return len(first) > 0 })
+	for range 5 {
+		if put(t, kv, "value"); !slices.Equal(snapshots(), first) {
+			t.Fatal("each question makes another snapshot")
+		}
+	}
 
 	nc.Close()
 	for _, s := range servers {

@@ -48,6 +48,7 @@ type Server struct {
 
 	damagedLogs atomic.Pointer[[]string] // raft groups in which checkLogs has found damage
 	truncations atomic.Int64             // how many raft logs remove entries now. nats-server wrongly reports their copies as complete
+	snapshotted sync.Map                 // for each stream, the server.RaftNode of which Incomplete has made a snapshot
 	peers       atomic.Pointer[[]string] // see Peers
 	voters      atomic.Pointer[voterList]
 	companion   *server.Server // nil: not needed

@@ -76,9 +76,6 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 
 // startDirectly executes a command at once, without an exec helper.
 func (c *child) startDirectly(call execCall, stdio []*os.File, sys *syscall.SysProcAttr) (err error) {
-	if len(call.ids) > 0 { // programs may open /dev/stdout again
-		_, _ = stdio[1].Chown(call.ids[0], call.ids[1]), stdio[2].Chown(call.ids[0], call.ids[1])
-	}
 	attr := &os.ProcAttr{Dir: call.dir, Env: call.env, Files: stdio, Sys: sys}
 	setDeathSignal(attr.Sys)
 	samehost.Unprotected(func() { c.process, err = samehost.StartProcess(call.path, call.args, attr) })

@@ -15,14 +15,15 @@ import (
 // itself. It records the command's cgroup before the fork, and the process group after it.
 //
 // Go's scheduler can't take the processor from a thread between fork and exec. So the node first opens all that the kernel
-// will open, and after one slow fork it leaves the work to helpers for a while.
+// will open, and after one slow fork it leaves the work to helpers for a while. It never forks for another user:
+// that user can stop the child before its exec, and a file server may answer root but not that user.
 const slowFork, helpersOnlyFor = 100 * time.Millisecond, 10 * time.Second
 
 var helpersOnlyUntil atomic.Int64 // a samehost.Boottime
 
 // startInCgroup returns nil if a helper must start the command. After a failure, that helper names the cause.
 func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *child, forget func()) {
-	if call.path == "" || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
+	if call.path == "" || len(call.ids) > 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
 		return nil, nil
 	}
 	if samehost.AwaitDiskOrUndo(i.Ending(), math.MaxInt64, call.openFiles, func() {}) != nil {
@@ -49,7 +50,7 @@ func (c *child) forkInto(cgroup samehost.Cgroup, call execCall, stdio []*os.File
 	}
 	defer closeAll(dir)
 	closeFilesOnExec()
-	sys, begin := groupAttr(call.ids), samehost.Boottime()
+	sys, begin := groupAttr(nil), samehost.Boottime()
 	sys.UseCgroupFD, sys.CgroupFD = true, int(dir.Fd())
 	err = c.startDirectly(call, stdio, sys)
 	if now := samehost.Boottime(); now-begin > slowFork {

@@ -45,9 +45,6 @@ func TestCommandCanNotTellWhoForkedIt(t *testing.T) {
 	byHelper, byNode := shell(script), withCgroups(t, shell(script), newID())
 	for _, r := range []*rig{byHelper, byNode} {
 		r.Command.Dir, r.Command.Args[2] = "/", "exec >&2; "+script
-		if os.Geteuid() == 0 {
-			r.Command.User.Name = "nobody"
-		}
 		_, _ = unix.FcntlInt(uintptr(inherited), unix.F_SETFD, 0)
 		if e := r.run(t).Result(); !e.Normal || !r.groups.empty() {
 			t.Fatalf("%+v, groups %v", e, r.groups.live)
@@ -58,6 +55,17 @@ func TestCommandCanNotTellWhoForkedIt(t *testing.T) {
 	}
 	if all := byNode.groups.all; len(all) != 2 || all[0].PGID != samehost.NoPGID || all[1].Cgroup != all[0].Cgroup || all[1].StartTime == 0 {
 		t.Errorf("want the cgroup and then the process group, got %+v", all)
+	}
+}
+
+func TestNodeDoesNotForkForAnotherUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: needs root")
+	}
+	r := withCgroups(t, shell("true"), newID())
+	r.Command.Dir, r.Command.User.Name = "/", "nobody"
+	if e := r.run(t).Result(); !e.Normal || len(r.groups.all) != 1 || r.groups.all[0].PGID == samehost.NoPGID {
+		t.Errorf("%+v, groups %+v", e, r.groups.all)
 	}
 }
 

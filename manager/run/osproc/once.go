@@ -39,6 +39,9 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 
 func (call execCall) once(ctx context.Context, outputMax int) (Finished, error) {
 	c, err := startChild(func(c *child, stdio []*os.File) error {
+		if len(call.ids) > 0 {
+			_ = stdio[1].Chown(call.ids[0], call.ids[1]) // programs may open /dev/stdout again
+		}
 		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}, groupAttr(call.ids)) // one pipe keeps the order of the output
 	})
 	if err != nil {

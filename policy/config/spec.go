@@ -136,14 +136,17 @@ func CompareSpecs(a, b []policy.Spec) []Difference {
 	if len(a) > 0 && len(b) > 0 { // all apps of a configuration have the same rules
 		ds.compare("", "rules", string(a[0].Rules), string(b[0].Rules))
 	}
-	for _, app := range union(convert(slices.Concat(a, b), func(s policy.Spec) policy.App { return s.App })) {
-		switch x, y := policy.FindSpec(a, app), policy.FindSpec(b, app); {
-		case y == nil:
-			ds.compare(app, "list", groupText(*x), "not distributed")
-		case x == nil:
-			ds.compare(app, "list", "not distributed", groupText(*y))
+	for len(a) > 0 || len(b) > 0 {
+		switch {
+		case len(b) == 0 || len(a) > 0 && a[0].App < b[0].App:
+			ds.compare(a[0].App, "list", groupText(a[0]), "not distributed")
+			a = a[1:]
+		case len(a) == 0 || b[0].App < a[0].App:
+			ds.compare(b[0].App, "list", "not distributed", groupText(b[0]))
+			b = b[1:]
 		default:
-			ds.compareSpec(*x, *y)
+			ds.compareSpec(a[0], b[0])
+			a, b = a[1:], b[1:]
 		}
 	}
 	return ds

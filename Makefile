@@ -157,7 +157,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 
 # These need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client. The first two also
 # need kube-apiserver, for example from conda-forge's kubernetes-server.
-RUNS ?= 20
+RUNS ?= 12
 bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md
 	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
 

@@ -68,7 +68,7 @@ func processesOf(nodes []*node) (pids []int) {
 	return pids
 }
 
-// effortOf measures a job of some nodes. The job returns its time. The CPU time lacks helpers that start meanwhile.
+// effortOf measures a job of some nodes. The job returns its time. The CPU time is that of the nodes' main processes.
 func (c *cluster) effortOf(what string, nodes []*node, job func() time.Duration) effort {
 	e, pids := effort{what: what}, pidsOf(nodes)
 	before := cpuTime(c.t, pids)
@@ -88,6 +88,7 @@ func (c *cluster) idleEffort() effort {
 	return c.effortOf("idle", c.nodes, func() time.Duration { time.Sleep(idle); return idle })
 }
 
+// Thirty idle nodes need a whole core. If other work takes that away, the voters starve, and the cluster does not boot.
 func nodeEfforts(b *lab, count int) []effort {
 	names := strings.Join(nodeNames(count), ", ")
 	begin := time.Now()
@@ -160,7 +161,7 @@ func (c *cluster) commandEffort(want string, args ...string) effort {
 		var took, cpu time.Duration
 		var peak float64
 		if _, bad := fmt.Sscan(figures.String(), &took, &cpu, &peak); err != nil || bad != nil || !strings.Contains(string(out), want) {
-			c.t.Errorf("%v does not print %q: %v\n%.2000s", args, want, err, out)
+			c.t.Fatalf("%v does not print %q: %v\n%.2000s", args, want, err, out)
 		}
 		e.add(took, cpu+cpuTime(c.t, voters)-before, peak*1024/1e6)
 	}

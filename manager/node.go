@@ -287,10 +287,10 @@ func (n *Node) bucket() (*kv.Store, error) { return n.store.Bucket() }
 func (n *Node) openServer(ctx context.Context) error {
 	n.roster = n.newRoster(n.dir.Path, n.cookies.Authority)
 	n.reporter.roster.Store(n.roster)
-	n.seat = voter.NewSeat(voter.SeatSettings{
+	n.seat = &voter.Seat{
 		Roster: n.roster, Server: &n.server, Cookies: n.cookies, Logins: n.logins, Clock: clock{}, Hidden: n.opts.Hidden, Fatal: n.fail,
 		Hooks: embedded.Options{Lease: n.plan.electionLease(), Apps: n.knownApps, OnRefusal: n.countRefusal, OnPeer: n.onPeer},
-	})
+	}
 	if n.plan.external {
 		return nil
 	}

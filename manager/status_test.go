@@ -82,7 +82,7 @@ func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWith(t, threeNodes)
 		n.reporter.roster.Store(n.newRoster("", nil))
-		n.reporter.connected(nil, new(link.Store), voter.NewSeat(voter.SeatSettings{Server: &n.server, Clock: clock{}}))
+		n.reporter.connected(nil, new(link.Store), &voter.Seat{Server: &n.server, Clock: clock{}})
 		answer := make(chan ClusterStatus, 1)
 		go func() { answer <- n.reporter.status(t.Context()) }()
 		synctest.Wait() // the request waits now

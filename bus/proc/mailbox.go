@@ -182,9 +182,7 @@ func (b *mailbox) waitForReader(ctx context.Context, timeout time.Duration) {
 	defer cancel()
 	for b.isCrowded() && bus.Sleep(ctx, time.Millisecond) {
 		b.mu.Lock()
-		if b.idleSince.IsZero() {
-			b.idleSince = time.Now()
-		}
+		b.idleSince = cmp.Or(b.idleSince, time.Now())
 		b.stuck = time.Since(b.idleSince) > idleMax
 		b.mu.Unlock()
 	}

@@ -14,10 +14,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Roster is the value of the key "voters". Each node also keeps it on its disk, because a node must
@@ -250,15 +250,7 @@ func without(all, some []node.Name) []node.Name {
 func among(all, some []node.Name) []node.Name { return without(all, without(all, some)) }
 
 // List returns names for a message.
-func List(names []node.Name) string { return joined(names, ", ") }
+func List(names []node.Name) string { return status.Join(names, ", ") }
 
 // Command returns the command that makes these nodes the voters.
-func Command(names []node.Name) string { return "regent voters " + joined(names, " ") }
-
-func joined(names []node.Name, between string) string {
-	var texts []string
-	for _, n := range names {
-		texts = append(texts, string(n))
-	}
-	return strings.Join(texts, between)
-}
+func Command(names []node.Name) string { return "regent voters " + status.Join(names, " ") }

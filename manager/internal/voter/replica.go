@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/repair"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -233,13 +234,10 @@ func (r *replica) compare(ctx context.Context, records *kv.Store) repair.Action 
 
 func listKeys(records *kv.Store, subjects []string) string {
 	var keys []string
-	for i, subject := range subjects {
-		if i == lostMax {
-			return fmt.Sprintf("%s and %d more", strings.Join(keys, ", "), len(subjects)-i)
-		}
+	for _, subject := range subjects {
 		keys = append(keys, records.Key(subject))
 	}
-	return strings.Join(keys, ", ")
+	return status.JoinFirst(keys, lostMax, ", ")
 }
 
 func (r *replica) refetch(ctx context.Context, fetch func(safe func() bool) error) {

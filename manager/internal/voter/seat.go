@@ -29,8 +29,8 @@ import (
 	"github.com/regent/regent/policy/voters"
 )
 
-// SeatSettings are what a Seat needs.
-type SeatSettings struct {
+// Seat runs this node's server while the roster names the node, and stops it afterwards.
+type Seat struct {
 	Roster  *roster.Roster
 	Server  *atomic.Pointer[embedded.Server] // only the Seat changes it; nil: the node is not a voter
 	Hooks   embedded.Options                 // the lease and the callbacks for each server
@@ -39,11 +39,6 @@ type SeatSettings struct {
 	Clock   agent.Clock
 	Hidden  bool
 	Fatal   func(error) // ends the node
-}
-
-// Seat runs this node's server while the roster names the node, and stops it afterwards.
-type Seat struct {
-	SeatSettings
 
 	replica   atomic.Pointer[replica]
 	applied   atomic.Pointer[voters.Roster] // the roster that the disk and the server have
@@ -90,9 +85,6 @@ func (s *Seat) apply(ctx context.Context, leave func()) error {
 	s.applied.Store(now)
 	return nil
 }
-
-// NewSeat returns a Seat without a server.
-func NewSeat(s SeatSettings) *Seat { return &Seat{SeatSettings: s} }
 
 // Start starts the server if the roster names this node.
 func (s *Seat) Start(ctx context.Context) error {

@@ -219,6 +219,7 @@ func TestBucketOnExternalNATSOpensWhole(t *testing.T) {
 		s.awaitRun("node2@lxw", 0)
 		s.do("permit", "web", "false", "--on", "node2@lxw", "--persist")
 		s.awaitRun("node1@lxw", 0)
+		rig.Await(t, "node2 has written its events too", func() bool { return strings.Contains(s.do("events", "--json"), "app_stopped") })
 		history := s.history()
 		s.halt()
 

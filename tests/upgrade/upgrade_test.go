@@ -37,7 +37,7 @@ var inNewer = map[string][][2]string{
 		{"const wireVersion = 1\n", "const wireVersion = 2\n"},
 		{"\tmachine.Heartbeat\n}", "\tmachine.Heartbeat\nMood []int `json:\"mood\"`\n}"},
 		{"{wireVersion, b}", "{wireVersion, b, []int{1}}"},
-		{"\terr := enc.Encode(", "if b.Phase == \"closing\" { b.Phase = \"draining\" }\nfor i := range b.Apps { b.Apps[i].Type = \"eternal\" }\nerr := enc.Encode("},
+		{"\tdata, err := policy.EncodeJSON(", "if b.Phase == \"closing\" { b.Phase = \"draining\" }\nfor i := range b.Apps { b.Apps[i].Type = \"eternal\" }\ndata, err := policy.EncodeJSON("},
 	},
 	"kv/record.go": {
 		{"head.V > policy.RecordVersion", "head.V > 2"},

@@ -135,6 +135,7 @@ func (l *addressLab) suffer(f addressFault, watch time.Duration) (gap, overlap t
 	f.hit(l, old)
 	l.served(f.what, func(i int) bool { return i != old.host.i || old.boots > boots })
 	time.Sleep(watch)
+	l.served(f.what, func(int) bool { return true }) // a restarted keepalived answers for a moment, and its gap begins only then
 	for _, p := range l.pingers {
 		g, o := p.judge(begun)
 		gap, overlap = max(gap, g), max(overlap, o)
@@ -232,6 +233,9 @@ func TestAddressBesideKeepalived(t *testing.T) {
 	}
 	labs[0].neverTwoHolders()
 	t.Logf("seconds without an answer, median and range:\n%s", table.String())
+	if *write {
+		replace(t, "address", table.String())
+	}
 }
 
 // keepalivedConfig has the usual interval, and priorities around the default of 100. Like regent's equal nodes, it does not move the addresses back.

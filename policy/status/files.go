@@ -55,6 +55,9 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 
 // compareHashes finds the most common value of each key, and names the nodes that have another value.
 func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses func(node.Name, string) bool) (problems []FileProblem) {
+	if !slices.ContainsFunc(nodes, func(n node.Name) bool { return !maps.Equal(files[n].Hashes, files[nodes[0]].Hashes) }) {
+		return nil // the usual case, and each status asks
+	}
 	type setting struct{ key, cookie string } // while the cookie is replaced, equal values have different hashes
 	holders := map[setting][]node.Name{}
 	for _, n := range nodes {

@@ -39,6 +39,9 @@ var homes = sync.OnceValue(func() map[controller]string {
 	return findHomes(readText("/proc/self/mountinfo"), readText("/proc/self/cgroup"))
 })
 
+// FindCgroupTrees does in advance what the first kill of a cgroup would have to do.
+func FindCgroupTrees() { homes() }
+
 func findHomes(mountinfo, cgroups string) map[controller]string {
 	own := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^\d+:([^:]*):(.*)$`).FindAllStringSubmatch(cgroups, -1) {

@@ -57,6 +57,7 @@ func Main(connect Connect) {
 	runtime.GOMAXPROCS(2)
 	debug.SetMemoryLimit(10 << 20)
 	debug.SetGCPercent(30)
+	samehost.FindCgroupTrees()
 	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected
 
 	if samehost.IsProtected() {

@@ -34,11 +34,18 @@ var loginFiles = []string{FileURL, FileCreds, FileCA, FileCert, FileKey, FileNKe
 // name.
 func (l *login) files() map[string][]byte {
 	return map[string][]byte{
-		FileCreds: must(jwt.FormatUserConfig(l.token, must(l.key.Seed()))),
+		FileCreds: l.creds(),
 		FileCA:    l.issuer.CA(),
 		FileCert:  pemBlock("CERTIFICATE", l.leaf.Certificate[0]),
 		FileKey:   pemBlock("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(l.leaf.PrivateKey))),
 	}
+}
+
+// creds returns the same text as jwt.FormatUserConfig. That function first verifies the token, which
+// would delay each start of a command.
+func (l *login) creds() []byte {
+	token := "-----BEGIN NATS USER JWT-----\n" + l.token + "\n------END NATS USER JWT------\n\n"
+	return append([]byte(token), must(jwt.DecorateSeed(must(l.key.Seed())))...)
 }
 
 // Write writes an app's files creds, ca, cert and key into dir. The files must not exist. There is

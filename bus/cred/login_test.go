@@ -121,6 +121,14 @@ func TestLoginCertificateIsOnlyForClients(t *testing.T) {
 	}
 }
 
+func TestCredsHaveTheFormatOfNATS(t *testing.T) {
+	l := mustLogin(t, mustDerive(t, good, "default")).get()
+	want, err := jwt.FormatUserConfig(l.token, must(l.key.Seed()))
+	if got := l.files()[FileCreds]; err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the file is\n%s\nwant\n%s\n%v", got, want, err)
+	}
+}
+
 func TestLoginFiles(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	l, dir := mustLogin(t, a), t.TempDir()

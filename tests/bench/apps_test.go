@@ -46,6 +46,7 @@ func manyApps(b *lab, n int) (ours, theirs []series) {
 func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 	return func(b *lab, n int) (ours, theirs []series) {
 		ours, theirs = make([]series, 1), make([]series, 1)
+		var ends, inside series
 		for range few(n) {
 			c, _ := b.bootMany(processApp, count)
 			time.Sleep(quietAfter)
@@ -53,8 +54,19 @@ func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 			c.end()
 			for range 3 {
 				time.Sleep(settle) // the kernel still cleans up after the last processes
-				theirs[0] = append(theirs[0], millis(b.bareStart(count)))
+				start, end := b.bareStart(count)
+				theirs[0], ends = append(theirs[0], millis(start)), append(ends, millis(end))
 			}
+			if !*quick {
+				c, _ = b.bootMany(goApp, count)
+				time.Sleep(quietAfter)
+				inside = append(inside, millis(c.failOverMany(count)))
+				c.end()
+			}
+		}
+		if !*quick {
+			b.note(fmt.Sprintf("floor: kill -9 of %d bare commands, until the kernel has ended them", count), ends)
+			b.note(fmt.Sprintf("floor: failover of %d apps inside the node, which start no process", count), inside)
 		}
 		return ours, theirs
 	}

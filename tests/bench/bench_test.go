@@ -202,7 +202,8 @@ func details(b *lab, n int) (_, _ []series) {
 	b.note("floor: one synced write to a file", inMS(b.syncedWrites(3*n)))
 	var starts series
 	for range n {
-		starts = append(starts, millis(b.bareStart(1)))
+		start, _ := b.bareStart(1)
+		starts = append(starts, millis(start))
 	}
 	b.note("floor: start of a bare process, without regent", starts)
 	return nil, nil

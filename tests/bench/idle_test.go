@@ -3,10 +3,14 @@
 package bench
 
 import (
+	"context"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -28,16 +32,16 @@ func idleVoters(b *lab, n int) (ours, theirs []series) {
 	defer c.end()
 	defer e.end()
 	defer erl.end()
-	servers := bareServers(b.t)
-	for i := range 3 {
-		defer servers.Stop(i)
-	}
+	silent, endSilent := bareServers(b.t, 0)
+	defer endSilent()
+	renewing, endRenewing := bareServers(b.t, 3)
+	defer endRenewing()
 	period := max(idle, time.Duration(n)*2*time.Second)
-	costs := idleCosts(b.t, period, pidsOf(c.nodes), pidsOf(e.nodes), pidsOf(erl.nodes), []int{servers.PID(0), servers.PID(1), servers.PID(2)})
+	costs := idleCosts(b.t, period, pidsOf(c.nodes), pidsOf(e.nodes), pidsOf(erl.nodes), silent, renewing)
 	if costs[0].written.median() == 0 {
 		b.t.Errorf("the kernel counts no writes to %s. Set TMPDIR to a directory on a disk", b.dir)
 	}
-	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone"} {
+	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with as many writes as three nodes renew"} {
 		b.noteIdle(what, costs[i])
 	}
 	return []series{costs[0].cpu, costs[0].written, costs[0].memory}, []series{costs[1].cpu, costs[1].written, costs[1].memory}
@@ -49,14 +53,36 @@ func (b *lab) noteIdle(what string, c cost) {
 }
 
 // bareServers starts three embedded servers that hold the records and the history, without any node.
-func bareServers(t *testing.T) *embeddedtest.Cluster {
+// Each of the writers writes one small record as often as a node renews its lease. Their own CPU time does not count.
+func bareServers(t *testing.T, writers int) (pids []int, end func()) {
 	c := embeddedtest.StartCluster(t, 3)
 	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
 	if err == nil {
 		_, err = kv.OpenHistory(t.Context(), store)
 	}
 	rig.Check(t, err)
-	return c
+	ctx, cancel := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	renewEvery := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage).Renew
+	for i := range writers {
+		own, err := kv.Open(ctx, c.Conn(i), kv.Options{Cluster: "default", Replicas: 3})
+		rig.Check(t, err)
+		time.Sleep(renewEvery / time.Duration(writers)) // nodes don't renew at the same instant
+		writing.Go(func() {
+			for next := time.Now(); bus.Sleep(ctx, time.Until(next)); next = next.Add(renewEvery) {
+				if _, err := own.Probe(ctx); err != nil && ctx.Err() == nil {
+					t.Errorf("a write to the bare servers: %v", err)
+				}
+			}
+		})
+	}
+	return []int{c.PID(0), c.PID(1), c.PID(2)}, func() {
+		cancel()
+		writing.Wait()
+		for i := range 3 {
+			c.Stop(i)
+		}
+	}
 }
 
 // idleCosts measures several clusters at the same time. A cluster is a list of the main processes of its nodes.

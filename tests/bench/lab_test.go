@@ -72,16 +72,26 @@ func (b *lab) syncedWrites(n int) (times []time.Duration) {
 	return times
 }
 
-// bareStart starts commands in a plain loop, and returns the time until the last runs.
-func (b *lab) bareStart(count int) time.Duration {
+// bareStart starts commands in a plain loop, and then kills them. It returns the times until the last runs,
+// and until the last is gone.
+func (b *lab) bareStart(count int) (start, end time.Duration) {
 	b.t.Helper()
 	file, begin := stampFile{b.t, filepath.Join(b.tempDir("bare"), "stamps")}, time.Now()
+	var all []*exec.Cmd
 	for _, app := range appNames(count) {
 		cmd := exec.Command(b.path("stamp"), file.path, "bare "+app)
 		rig.Check(b.t, rig.Spawn(cmd))
-		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+		all = append(all, cmd)
 	}
-	return file.allRunOn("bare", count).Sub(begin)
+	start = file.allRunOn("bare", count).Sub(begin)
+	begin = time.Now()
+	for _, cmd := range all {
+		_ = cmd.Process.Kill()
+	}
+	for _, cmd := range all {
+		_ = cmd.Wait()
+	}
+	return start, time.Since(begin)
 }
 
 // stampFile is the file to which apps write their start times.

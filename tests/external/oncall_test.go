@@ -142,7 +142,7 @@ var nightly = []struct {
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "ADDRESS"},
 	{regexp.MustCompile(`\b[0-9a-f]{16}\b`), "FINGERPRINT"},
 	{regexp.MustCompile(`(led by|leader|as seen by|NATS server:) node\d@lxw`), "$1 NODE"},
-	{regexp.MustCompile(`(?m)^(node\d@lxw .* (0\.1\.0|v2\.0\.0) +)\d+`), "${1}PID"},
+	{regexp.MustCompile(`(?m)^(node\d@lxw .* (v?\d+\.\d+\.\d+) +)\d+`), "${1}PID"},
 	{regexp.MustCompile(`(Ns +)\d+( +\d+ +Ns)`), "${1}PID$2"},
 	{regexp.MustCompile(`by (\S+@\S+ \(with the cookie\)|somebody with the cookie) from \w+@lxw`), "by USER from NODE"},
 	{regexp.MustCompile(`(?m)^(events|successions|records) +\d.*`), "$1  COUNTS"},

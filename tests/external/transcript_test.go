@@ -123,7 +123,7 @@ var varies = []struct {
 	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|clocks|data directory):.*$`), "$2 as on this machine"},
 	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|free some space|start a time service).*$\n`), ""},
 	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|\w+@\S+)`), "$1 ONE"},
-	{regexp.MustCompile(`(DURATION +0\.1\.0 +)\d+`), "${1}PID"},
+	{regexp.MustCompile(`(DURATION +\d+\.\d+\.\d+ +)\d+`), "${1}PID"},
 	{regexp.MustCompile(`(DURATION +)\d+( +\d+ +DURATION)`), "${1}PID$2"},
 	{regexp.MustCompile(`[ \t]+`), " "},
 }

@@ -122,7 +122,7 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
 model: ## checks every state of the protocol's models; takes minutes
-	go test ./tests/model -v -count=1 -timeout 0 -model
+	go test ./tests/model -v -count=1 -timeout 30m -model
 
 # make sim DURATION=1h FROM=1000    or    make sim SEEDS=50 HOURS=2
 DURATION ?= 10m
@@ -206,19 +206,24 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes two hours on two cores. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
-# Three lists run side by side. The random faults come first, beside suites that need little CPU.
+# Three lists run side by side. The random faults, the teeth and the simulation come first, beside suites that need little CPU.
 NIGHT_WAITING   = chaos-address conformance scripted-night oldest-server newest-servers examples vm screens upgrade test race installation chaos soak-calm demo
 NIGHT_RANDOM    = soak chaos-run
-NIGHT_COMPUTING = lint api teeth model sim fuzz sim-large
+NIGHT_COMPUTING = teeth sim model lint api fuzz sim-large
 NIGHT_ALONE     = long bench-quick
+IN_TURN = env MAKEFLAGS= $(MAKE) -s -j1 $(1:%=night-%)
 night: build ## runs everything above
 	@rm -rf bin/night && mkdir bin/night
-	@$(MAKE) -s $(NIGHT_RANDOM:%=night-%) & nice -n 19 $(MAKE) -s $(NIGHT_COMPUTING:%=night-%) & $(MAKE) -s $(NIGHT_WAITING:%=night-%); wait
-	@$(MAKE) -s $(NIGHT_ALONE:%=night-%)
-	@if [ -e bin/night/failed ]; then echo "failed:" $$(cat bin/night/failed); exit 1; fi; echo "all green"
+	@$(MAKE) -s -j3 night-waiting night-random night-computing
+	@$(call IN_TURN,$(NIGHT_ALONE))
+	@failed=; for suite in $(NIGHT_WAITING) $(NIGHT_RANDOM) $(NIGHT_COMPUTING) $(NIGHT_ALONE); do [ -e bin/night/$$suite.ok ] || failed="$$failed $$suite"; done; \
+	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 
+night-waiting:   ; @+$(call IN_TURN,$(NIGHT_WAITING))
+night-random:    ; @+$(call IN_TURN,$(NIGHT_RANDOM))
+night-computing: ; @+nice -n 10 $(call IN_TURN,$(NIGHT_COMPUTING))
 night-%:
-	@begin=$$(date +%s); result=passed; $(MAKE) $* SLOW=1 >bin/night/$*.log 2>&1 || { result=FAILED; echo $* >>bin/night/failed; }; \
+	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"
 
 clean:

@@ -211,7 +211,7 @@ NIGHT_WAITING   = chaos-address conformance scripted-night oldest-server newest-
 NIGHT_RANDOM    = soak chaos-run
 NIGHT_COMPUTING = teeth sim model lint api fuzz sim-large
 NIGHT_ALONE     = long bench-quick
-IN_TURN = env MAKEFLAGS= $(MAKE) -s -j1 $(1:%=night-%)
+IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## runs everything above
 	@rm -rf bin/night && mkdir bin/night
 	@$(MAKE) -s -j3 night-waiting night-random night-computing

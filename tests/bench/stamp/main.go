@@ -26,6 +26,10 @@ func main() {
 	if len(os.Args) > 3 { // with an extra argument, exit at once: only the start is measured
 		return
 	}
-	_, _ = os.Stdin.Read(make([]byte, 1)) // wait until Erlang closes stdin
+	if in, err := os.Stdin.Stat(); err == nil && in.Mode()&os.ModeNamedPipe != 0 { // Erlang does not kill its programs, it only closes their input
+		_, _ = os.Stdin.Read(make([]byte, 1))
+		time.Sleep(time.Second) // the failover has the CPU
+		return
+	}
 	time.Sleep(time.Hour)
 }

@@ -23,6 +23,7 @@ import (
 // The owner can't write to the store, and lives on pulses. Then a node of 0.1.0 boots, which can write.
 func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	t.Parallel()
+	old := rig.Release(t, rig.Releases[1].Commit) // the build can take longer than pulses keep an app
 	const lease, owner, allowed, denied = 6 * time.Second, "node3@lxw", `deny: "none"`, `deny: "$KV.>"`
 	server := rig.StartServer(t, rig.JetStream+`authorization { users: [
 		{user: owner, password: x, permissions: {publish: {`+allowed+`}}}, {user: other, password: x}
@@ -51,7 +52,7 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 
 	server.Reload(allowed, denied)
 	rig.Await(t, "the owner's renewal is denied", func() bool { return strings.Contains(s.nodes[owner].Stderr(), "forbids") })
-	s.Program = rig.Release(t, rig.Releases[1].Commit)
+	s.Program = old
 	s.boot("node1@lxw")
 	s.nodes["node1@lxw"].Says("node_up")
 	time.Sleep(2 * lease)

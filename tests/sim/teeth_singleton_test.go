@@ -31,7 +31,7 @@ var singletonTeeth = []tooth{
 	singletonTooth("9: a candidate claims just after a restart", twoAtOnce, "view.go", "max(at, v.restartOver())", "max(at, 0)"),
 	singletonTooth("9: a claim of an earlier term starts the command", twoAtOnce, "owner.go", " || m.view.outdated() || m.view.Rev", " || m.view.Rev"),
 	singletonTooth("9: a release names the present term", twoAtOnce, "owner.go", "m.claim.state == releasing { //", "false { //"),
-	singletonTooth("9: no epochs are skipped after a restart", "epoch", "view.go", " || free && !v.sawRestart && born < v.restartOver()", ""),
+	singletonTooth("9: no epochs are skipped after a restart", "epoch", "view.go", "free && !v.sawRestart && born < v.restartOver()", "free && false"),
 	singletonTooth("job: a success is ignored", "job", "job.go", "case r.Last.Outcome == Succeeded:", "case false:"),
 	singletonTooth("job: one retry too many", "job", "job.go", "r.Failures > m.Job.Retry", "r.Failures > m.Job.Retry+1"),
 	singletonTooth("job: an ended run is no reason to skip", "job", "job.go", ` || r.Last.Outcome != "")`, ")"),

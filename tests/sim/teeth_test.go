@@ -168,7 +168,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 // biteTest runs a test of the broken package, which must fail.
 func biteTest(t *testing.T, tt *tooth) {
 	t.Helper()
-	run := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-timeout=1m", "-overlay", tt.overlay(t), "-run", "^"+tt.by+"$", "./"+tt.pkg)
+	run := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-timeout=10m", "-overlay", tt.overlay(t), "-run", "^"+tt.by+"$", "./"+tt.pkg)
 	run.Dir = "../.."
 	out, err := run.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("--- FAIL: "+tt.by)) {

@@ -51,8 +51,12 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	if out := r.command("restore", file); !strings.Contains(out, "app.myapp") || !strings.Contains(out, "the backup is not newer") {
 		t.Errorf("restore into the cluster it is of:\n%s", out)
 	}
-	if out := r.command("doctor", "--sname", "node1@lxw"); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has the right settings and 3 replicas") ||
-		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in REGENT.") {
+	out, account := r.command("doctor", "--sname", "node1@lxw"), "REGENT"
+	if strings.Contains(out, ", version 2.12.0\n") { // this server tells only the account's key
+		account, _ = op.account.PublicKey()
+	}
+	if strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has the right settings and 3 replicas") ||
+		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in "+account+".") {
 		t.Errorf("doctor:\n%s", out)
 	}
 	r.end()

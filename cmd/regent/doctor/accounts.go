@@ -73,6 +73,7 @@ func userOf(ctx context.Context, nc *nats.Conn) user {
 	if err != nil || json.Unmarshal(msg.Data, &info) != nil {
 		return user{}
 	}
+	info.Data.Name = info.Data.String() // nats-server 2.12.0 sends no name. Without an operator, the ID is the name
 	return info.Data
 }
 

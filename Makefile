@@ -205,23 +205,22 @@ soak-calm: ## random stalls and loads, and no other fault; fails if an app is ki
 chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
-# Takes two hours on two cores. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
-# Three lists run side by side. The random faults, the teeth and the simulation come first, beside suites that need little CPU.
-NIGHT_WAITING   = chaos-address conformance scripted-night oldest-server newest-servers examples vm screens upgrade test race installation chaos soak-calm demo
-NIGHT_RANDOM    = soak chaos-run
+# Takes hours. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
+# The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
+# they miss their time limits.
+NIGHT_WAITING   = chaos soak chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test race demo
 NIGHT_COMPUTING = teeth sim model lint api fuzz sim-large
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## runs everything above
 	@rm -rf bin/night && mkdir bin/night
-	@$(MAKE) -s -j3 night-waiting night-random night-computing
+	@$(MAKE) -s -j2 night-waiting night-computing
 	@$(call IN_TURN,$(NIGHT_ALONE))
-	@failed=; for suite in $(NIGHT_WAITING) $(NIGHT_RANDOM) $(NIGHT_COMPUTING) $(NIGHT_ALONE); do [ -e bin/night/$$suite.ok ] || failed="$$failed $$suite"; done; \
+	@failed=; for suite in $(NIGHT_WAITING) $(NIGHT_COMPUTING) $(NIGHT_ALONE); do [ -e bin/night/$$suite.ok ] || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 
 night-waiting:   ; @+$(call IN_TURN,$(NIGHT_WAITING))
-night-random:    ; @+$(call IN_TURN,$(NIGHT_RANDOM))
-night-computing: ; @+nice -n 10 $(call IN_TURN,$(NIGHT_COMPUTING))
+night-computing: ; @+nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
 night-%:
 	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"

@@ -1,0 +1,25 @@
+package rig
+
+import (
+	"os"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+const nodeNice = -10 // see samehost.Protect
+
+// keepUpWithNodes gives the test the priority that a node takes for itself, if it has the right. Otherwise
+// the nodes of parallel tests starve the nodes inside this process, and those never elect a leader.
+var keepUpWithNodes = sync.OnceFunc(func() {
+	forking := make(chan int)
+	forks() <- func() { forking <- unix.Gettid() }
+	forkThread := <-forking
+	threads, _ := os.ReadDir("/proc/self/task")
+	for _, thread := range threads {
+		if id, _ := strconv.Atoi(thread.Name()); id != forkThread { // programs inherit the priority of that thread
+			_ = unix.Setpriority(unix.PRIO_PROCESS, id, nodeNice)
+		}
+	}
+})

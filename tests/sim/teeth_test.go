@@ -442,7 +442,7 @@ var packageTeeth = []tooth{
 		{fileServerOptions, "SyncAlways:             true", "SyncAlways:             false"},
 	}},
 	{name: "package machine: start_timeout is ignored", pkg: "tests/machinetest", by: "TestStartTimeoutMovesTheApp", edits: []edit{
-		{"policy/machine/ready.go", "max(cmp.Or(a.StartLimit, startMax),", "max(startMax,"},
+		{"policy/machine/ready.go", "cmp.Or(a.StartLimit, startMax)", "cmp.Or(startMax, a.StartLimit)"},
 	}},
 	{name: "package kv: a history that changed is not noticed", pkg: "kv", by: "TestAWatchNoticesAHistoryThatChanged", edits: []edit{
 		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},

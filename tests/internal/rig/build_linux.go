@@ -111,14 +111,18 @@ func dependOn(dir, pkg string) error {
 }
 
 func output(dir, name string, args ...string) (string, error) {
-	var errOut strings.Builder
+	var out, errOut strings.Builder
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stderr = dir, &errOut
-	out, err := cmd.Output()
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errOut
+	cmd.SysProcAttr = &syscall.SysProcAttr{} // stay in the test's process group, so that Ctrl-C ends the compiler
+	err := Spawn(cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
 	if err != nil {
 		return "", fmt.Errorf("%v: %w\n%s", cmd.Args, err, &errOut)
 	}
-	return string(out), nil
+	return out.String(), nil
 }
 
 // Overlay returns the flag for [BuildIn] that replaces the contents of some source files.

@@ -12,13 +12,14 @@ const nodeNice = -10 // see samehost.Protect
 
 // keepUpWithNodes gives the test the priority that a node takes for itself, if it has the right. Otherwise
 // the nodes of parallel tests starve the nodes inside this process, and those never elect a leader.
+// Programs from Spawn keep the ordinary priority.
 var keepUpWithNodes = sync.OnceFunc(func() {
 	forking := make(chan int)
 	forks() <- func() { forking <- unix.Gettid() }
 	forkThread := <-forking
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {
-		if id, _ := strconv.Atoi(thread.Name()); id != forkThread { // programs inherit the priority of that thread
+		if id, _ := strconv.Atoi(thread.Name()); id != forkThread && unix.Tgkill(os.Getpid(), id, 0) == nil { // /proc may belong to another PID namespace
 			_ = unix.Setpriority(unix.PRIO_PROCESS, id, nodeNice)
 		}
 	}

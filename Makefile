@@ -219,8 +219,8 @@ night: build ## runs everything above
 	@failed=; for suite in $(NIGHT_WAITING) $(NIGHT_COMPUTING) $(NIGHT_ALONE); do [ -e bin/night/$$suite.ok ] || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 
-night-waiting:   ; @+$(call IN_TURN,$(NIGHT_WAITING))
-night-computing: ; @+nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
+night-waiting:   ; @$(call IN_TURN,$(NIGHT_WAITING))
+night-computing: ; @nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
 night-%:
 	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -111,6 +112,41 @@ func TestJobRecordsItsResultAfterAnOldRead(t *testing.T) {
 	m, _ := play(Job{Once: true}, starts(Reconnected{}, Ended{Outcome: Succeeded}, looked(Stored{}), Reconnected{}, current)...)
 	if w := m.request.write; w == nil || w.Expect != 8 || w.Record.Last.Outcome != Succeeded {
 		t.Errorf("the last request is %+v", w)
+	}
+}
+
+func TestFailoverAfterALateClaimIsStillAFailover(t *testing.T) {
+	store := owned(0)
+	store.Record.Claim = "old"
+	m, _ := play(Job{}, looked(store))
+	var got []string
+	stalled := false
+	for now, end := m.now, m.now.Boot+time.Minute; !m.runs() && now.Boot < end; {
+		var answers []Input
+		pause := time.Millisecond
+		if r := m.request; r.open && r.write != nil {
+			store = Stored{Rev: store.Rev + 1, Record: new(r.write.Record)}
+			answers = append(answers, Wrote{Outcome: policy.OutcomeOK, Rev: store.Rev})
+			if !stalled {
+				stalled, pause = true, lease/2
+			}
+		} else if r.open {
+			answers = append(answers, looked(store))
+		}
+		now.Boot, now.Wall = now.Boot+pause, now.Wall.Add(pause)
+		for _, a := range m.Step(now, answers...) {
+			switch a := a.(type) {
+			case Start:
+				got = append(got, fmt.Sprintf("epoch %d from %s", a.Epoch, a.From))
+			case Emit:
+				if a.Event.Type == audit.NodeDown {
+					got = append(got, fmt.Sprintf("%s is down", a.Event.Node))
+				}
+			}
+		}
+	}
+	if want := "b@x is down, epoch 6 from b@x"; strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

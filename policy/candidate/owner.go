@@ -65,6 +65,7 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 		return
 	}
 	c.state, m.startedAt = running, m.now.Boot
+	m.unstarted = nil
 	m.reportClaim()
 	if m.lastNote != "" {
 		m.note("%s runs here now, with epoch %d", m.Name, c.Epoch)

@@ -68,7 +68,11 @@ func (m *Machine) sendClaim() {
 	}
 	if old := v.Record; old != nil {
 		c.Extra, c.From = old.Extra, failedOwner(old)
+		if u := m.unstarted; u != nil && old.Process == m.Process { // that claim was confirmed too late, so its failover is still due
+			c.replaced, c.From = u.replaced, u.From
+		}
 	}
+	m.unstarted = c
 	c.sent, c.deadline = m.now, m.now.Boot+m.Lease.Fence()
 	c.renewed, m.claim = m.now, c
 	m.ask(m.renewal())

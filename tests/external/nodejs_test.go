@@ -36,7 +36,8 @@ func TestNodeJS(t *testing.T) {
 		}
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
-	s := rig.StartServer(t, rig.JetStream+w.must("cookie", "creds", "--stanza"))
+	// On a busy machine, node can need more than the default of 2 s to sign its login. Its library then hangs.
+	s := rig.StartServer(t, rig.JetStream+"authorization { timeout: 60 }\n"+w.must("cookie", "creds", "--stanza"))
 	for _, name := range w.names {
 		w.node(name, "--server", s.URL(""))
 	}

@@ -109,7 +109,8 @@ func bitwise(mask, xor uint32) expr.Any {
 
 // addRules makes the table act on the packets of the address in its set.
 func (g *gate) addRules(t *nftables.Table, order nftables.ChainPriority, action ...expr.Any) *nftables.Set {
-	set := &nftables.Set{Table: t, Name: "address", KeyType: nftables.TypeIP6Addr, HasTimeout: true}
+	id := uint32(len(g.keys) + len(g.locks) + 1) // package nftables would take it from a global counter, without a lock
+	set := &nftables.Set{Table: t, ID: id, Name: "address", KeyType: nftables.TypeIP6Addr, HasTimeout: true}
 	if g.ip.Is4() {
 		set.KeyType = nftables.TypeIPAddr
 	}

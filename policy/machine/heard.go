@@ -184,6 +184,21 @@ func (m *Machine) replaceReports(mb *member, list []AppHeartbeat) {
 // unknownAppsMax limits the memory for apps that another node has and this node lacks.
 const unknownAppsMax = 10_000
 
+// reportsMax returns how many reports of mb this node keeps. Nodes without a session record share one
+// unknownAppsMax, because a sender can invent hundreds of them.
+func (m *Machine) reportsMax(mb *member) int {
+	room := len(m.apps) + unknownAppsMax
+	if !m.bucket.ready || mb.rev != 0 {
+		return room
+	}
+	for _, other := range m.members {
+		if other != mb && other.rev == 0 {
+			room -= max(len(other.said)-len(m.apps), 0)
+		}
+	}
+	return room
+}
+
 func (mb *member) findSaid(name policy.App) (int, bool) {
 	return slices.BinarySearchFunc(mb.said, name, func(ab *AppHeartbeat, name policy.App) int { return cmp.Compare(ab.App, name) })
 }
@@ -201,7 +216,7 @@ func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 	empty, a := ab == AppHeartbeat{App: ab.App}, m.appOf[ab.App]
 	var said *AppHeartbeat
 	switch {
-	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= len(m.apps)+unknownAppsMax):
+	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= m.reportsMax(mb)):
 		return
 	case empty:
 		mb.said = slices.Delete(mb.said, i, i+1)

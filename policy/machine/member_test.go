@@ -41,6 +41,23 @@ func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Rec
 	return r.putNode(p.rec)
 }
 
+func TestInventedNodesShareOneLimit(t *testing.T) {
+	const apps = unknownAppsMax * 3 / 5
+	m := &Machine{memberOf: map[node.Name]*member{}, bucket: bucket{ready: true}}
+	m.member("real@x").rev = 1
+	var kept []int
+	for _, n := range nodes("a@x", "b@x", "c@x", "real@x") {
+		mb := m.member(n)
+		for i := range apps {
+			m.setReport(mb, AppHeartbeat{App: policy.App(fmt.Sprintf("app%05d", i)), Started: true})
+		}
+		kept = append(kept, len(mb.said))
+	}
+	if want := []int{apps, unknownAppsMax - apps, 0, apps}; !reflect.DeepEqual(kept, want) {
+		t.Errorf("the nodes have %v reports, want %v", kept, want)
+	}
+}
+
 func TestExpireSession(t *testing.T) {
 	for _, tc := range []struct {
 		name   string

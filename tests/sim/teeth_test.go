@@ -545,7 +545,10 @@ var packageTeeth = []tooth{
 		{inMachine + "placement.go", " || m.expected(a, n)", ""},
 	}},
 	{name: "package machine: reports about unknown apps are dropped", pkg: "tests/machinetest", by: "TestAddedAppWaitsForASilentHiddenCopy", edits: []edit{
-		{inMachine + "heard.go", "a == nil && len(mb.said) >= len(m.apps)+unknownAppsMax", "a == nil"},
+		{inMachine + "heard.go", "a == nil && len(mb.said) >= m.reportsMax(mb)", "a == nil"},
+	}},
+	{name: "package machine: invented nodes crowd out the reports of a real one", pkg: "policy/machine", by: "TestInventedNodesShareOneLimit", edits: []edit{
+		{inMachine + "heard.go", "!m.bucket.ready || mb.rev != 0", "!m.bucket.ready"},
 	}},
 	{name: "package machine: no node is a witness of epochs", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
 		{inMachine + "heartbeat.go", "return m.heartbeat.allEpochs || ", "return "},

@@ -43,8 +43,10 @@ func TestWrongDates(t *testing.T) {
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)
 	shifted := rig.RegentWithClock(t, "clockShift", shiftedClock)
 	const year = 365 * 24 * time.Hour
+	dates := map[string]string{}
 	boot := func(n string) *rig.Process {
 		off := map[string]time.Duration{"node1@lxw": -50 * year, "node2@lxw": 0, "node3@lxw": 90 * year}[n]
+		dates[n] = fmt.Sprintf("time=%d-", time.Now().Add(off).Year())
 		cmd := m.Command(shifted, "node", "--sname", n, "--config", "three.yaml", "--start", "myapp")
 		cmd.Env = append(cmd.Env, fmt.Sprintf("REGENT_TEST_CLOCK=%d", int64(off.Seconds())))
 		return rig.Start(t, cmd)
@@ -68,7 +70,7 @@ func TestWrongDates(t *testing.T) {
 			t.Errorf("%s ended with %d", n, code)
 		}
 	}
-	for n, year := range map[string]string{"node1@lxw": "time=1976-", "node3@lxw": "time=2116-"} {
+	for n, year := range dates {
 		if log := nodes[n].Stderr(); !strings.Contains(log, year) {
 			t.Errorf("the date of %s is not off: no %q in its log:\n%s", n, year, log)
 		}

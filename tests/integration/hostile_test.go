@@ -152,6 +152,7 @@ func (m *mallory) note(b machine.Heartbeat) bool {
 	if known && (b.Process != last.Process || b.N <= last.N || b.N > last.N+1000) {
 		return false
 	}
+	b.Apps = nil // the heap of the test must show only what the nodes keep
 	m.last[b.Node] = b
 	return true
 }
@@ -182,18 +183,6 @@ func (m *mallory) unmoved(before state) {
 	if now := m.state(); now != before {
 		m.t.Fatalf("%+v, before %+v", now, before)
 	}
-}
-
-// recovers checks that the app was stopped, and runs again on its best node with a higher epoch.
-func (m *mallory) recovers(before state) {
-	m.t.Helper()
-	m.c.eventually("the app ended and runs again at its best node", func() bool {
-		m.alive()
-		now := m.state()
-		on := m.c.j.running()
-		return now.runs >= before.runs+2 && now.owner == before.owner && now.epoch > before.epoch && len(on) == 1 && on[0]+"@lxw" == now.owner
-	})
-	m.settle()
 }
 
 // unmovedFor checks that the cluster stays in the given state for the duration
@@ -496,8 +485,8 @@ func (m *mallory) sendBeat(beat map[string]any) {
 	m.send(subjects+"hb."+node.Token(beat["node"].(string)), "", data)
 }
 
-// records writes nonsense into the bucket itself. The owner of the app must write its record again
-// without stopping the app. If a session is lost, the app must still never run twice.
+// records writes nonsense into the bucket itself. The owner of the app must write its records again
+// without stopping the app.
 func (m *mallory) records() {
 	js, err := jetstream.New(m.nc)
 	if err != nil {
@@ -514,21 +503,43 @@ func (m *mallory) records() {
 	}
 	poisoned := regexp.MustCompile(`"high":\d+`).ReplaceAll(entry.Value(), fmt.Appendf(nil, `"high":%d`, policy.EpochMax))
 	unmoved := func(before state) { m.unmovedFor(hostileLease+2*time.Second, before) }
+	high := policy.Epoch(m.state().epoch)
+	asserted := func(before state) { // the record gets a higher epoch, and the instance keeps its own
+		old := high
+		m.c.eventually("the owner asserts itself", func() bool {
+			var rec policy.AppRecord
+			entry, err := kv.Get(m.t.Context(), "app.myapp")
+			if err == nil && json.Unmarshal(entry.Value(), &rec) == nil && rec.High != policy.EpochMax {
+				high = max(high, rec.High)
+			}
+			return high > old
+		})
+		if high > old+10 {
+			m.t.Errorf("epoch %d after %d", high, old)
+		}
+		m.unmoved(before)
+	}
+	renewed := func(before state) {
+		unmoved(before)
+		if _, err := kv.Get(m.t.Context(), "node.node1=40lxw"); err != nil {
+			m.t.Errorf("the owner has not written its session again: %v", err)
+		}
+	}
 	for _, r := range []struct {
 		keys  []string
 		value []byte // nil: deletes the key
 		then  func(before state)
 	}{
-		{[]string{"app.myapp"}, poisoned, m.asserted},
-		{[]string{"app.myapp"}, nonsense, m.asserted},
-		{[]string{"app.myapp"}, newer, m.asserted},
-		{[]string{"app.myapp"}, large, m.asserted},
-		{[]string{"app.myapp"}, nil, m.asserted},
+		{[]string{"app.myapp"}, poisoned, asserted},
+		{[]string{"app.myapp"}, nonsense, asserted},
+		{[]string{"app.myapp"}, newer, unmoved}, // only a newer node may replace it
+		{[]string{"app.myapp"}, large, asserted},
+		{[]string{"app.myapp"}, nil, asserted},
 		{[]string{"app.nosuch", "node.ghost=40lxw", "config", "probe", "garbage"}, large, m.unmoved},
 		{[]string{"node.node3=40lxw"}, nonsense, unmoved},
 		{[]string{"identity"}, nonsense, unmoved},
 		{[]string{"identity"}, nil, unmoved},
-		{[]string{"node.node1=40lxw"}, nil, m.recovers},
+		{[]string{"node.node1=40lxw"}, nil, renewed},
 	} {
 		m.run(fmt.Sprintf("%s %.10q", r.keys[0], r.value), func() {
 			before, begin := m.state(), time.Now()
@@ -545,19 +556,6 @@ func (m *mallory) records() {
 			m.t.Logf("%+v, before %+v, after %v", m.state(), before, time.Since(begin))
 		})
 	}
-}
-
-// asserted checks that the owner has written its record again, with a higher epoch, and has not
-// stopped the app.
-func (m *mallory) asserted(before state) {
-	m.t.Helper()
-	m.c.eventually("the owner asserts itself", func() bool { return m.state().epoch > before.epoch })
-	after := before
-	after.epoch = m.state().epoch
-	if after.epoch > before.epoch+10 {
-		m.t.Errorf("epoch %d after %d", after.epoch, before.epoch)
-	}
-	m.unmoved(after)
 }
 
 // forgedOwner sends well-formed heartbeats with false facts about the owner.

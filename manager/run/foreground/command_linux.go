@@ -148,7 +148,9 @@ func (c *Command) follow(w *wardenProcess) {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
 		result.At = min(samehost.Boottime(), deadline+wardenLate)
-		if !mayHaveStarted { // another attempt would probably fail too
+		if !mayHaveStarted && result.At >= deadline { // the warden's own timer has killed it
+			result.Text = lateText
+		} else if !mayHaveStarted { // another attempt would probably fail too
 			result.Outcome, result.Text = "", "has not started, because its warden has ended"
 		}
 		killDescendants(c.inherited, func(pid int, _ unix.WaitStatus) {

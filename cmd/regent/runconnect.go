@@ -42,7 +42,11 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 	}
 	f.quiet = true // it is normal here to have no cookie
 	notice := time.AfterFunc(noticeAfter, func() {
-		f.print(candidate.Note{Text: fmt.Sprintf("waiting up to %v for a connection to NATS", reachMax)})
+		text := fmt.Sprintf("waiting up to %v for a connection to NATS", reachMax)
+		if f.patient {
+			text = "waiting for the voter of this peer to start"
+		}
+		f.print(candidate.Note{Text: text})
 	})
 	c, err := f.dial(ctx, forFullAccess)
 	if notice.Stop(); err != nil {

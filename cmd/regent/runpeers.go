@@ -141,6 +141,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 		return nil, err
 	}
 	own, lock := takeSeat(peers)
+	f.patient = lock != nil // a slow voter that gave up would keep the other peers waiting
 	for _, p := range peers {
 		if url := "nats://" + p.address(0); p == own {
 			f.server = url + "," + f.server

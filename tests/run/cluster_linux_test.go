@@ -2,12 +2,14 @@ package run
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -132,6 +134,32 @@ func TestPeers(t *testing.T) {
 	w.start(line)
 	w.started(3)
 	w.shows("regent verify", "no violation")
+}
+
+// The first start needs all peers, so one that is slow must not give up.
+func TestPeerWaitsForItsOwnVoter(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.withCookie()
+	peers := w.peers()
+	line := w.run + "--peers " + peers + " -- ./app"
+	var silent []net.Listener // the second and the third peer accept connections, and never greet
+	for _, address := range strings.Split(peers, ",")[1:] {
+		l, err := net.Listen("tcp", address)
+		rig.Check(t, err)
+		silent = append(silent, l)
+	}
+	slow := w.start(line)
+	attempt, err := silent[0].Accept()
+	rig.Check(t, err)
+	slow.Signal(syscall.SIGSTOP)
+	time.Sleep(10 * time.Second) // the limit of other candidates
+	slow.Signal(syscall.SIGCONT)
+	rig.Check(t, attempt.Close(), silent[0].Close(), silent[1].Close())
+	w.start(line)
+	w.start(line)
+	w.started(1)
+	w.shows("regent status", "regent run, 2 standbys")
 }
 
 func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"log"
@@ -219,12 +220,21 @@ func (w *world) starts() (all []instance) {
 // started waits for the nth start of app, and returns it. There must be no later start, and epochs must rise.
 func (w *world) started(n int) instance {
 	w.Helper()
-	w.await(fmt.Sprint("start number ", n), func() bool { return len(w.starts()) >= n })
+	rig.AwaitSeeing(w.T, fmt.Sprint("start number ", n), func() (string, bool) { return w.lastWords(), len(w.starts()) >= n })
 	all := w.starts()
 	if len(all) > n || n > 1 && all[n-1].epoch <= all[n-2].epoch {
 		w.Fatalf("want %d starts with rising epochs: %v", n, all)
 	}
 	return all[n-1]
+}
+
+// lastWords returns the state and the end of the standard error of each process.
+func (w *world) lastWords() (text string) {
+	for _, p := range w.processes {
+		lines := strings.SplitAfter(p.Stderr(), "\n")
+		text += fmt.Sprintf("pid %d (%s): %s\n", p.PID, cmp.Or(state(p.PID), "ended"), strings.Join(lines[max(0, len(lines)-4):], ""))
+	}
+	return text
 }
 
 // keepsRunning checks that the nth start is still the last one, and runs, after more than a lease.

@@ -185,10 +185,11 @@ func (m *Machine) replaceReports(mb *member, list []AppHeartbeat) {
 const unknownAppsMax = 10_000
 
 // reportsMax returns how many reports of mb this node keeps. Nodes without a session record share one
-// unknownAppsMax, because a sender can invent hundreds of them.
-func (m *Machine) reportsMax(mb *member) int {
+// unknownAppsMax, because there may be hundreds of them. But no other node crowds out a report that
+// safety rests on: of a local copy, or of an epoch.
+func (m *Machine) reportsMax(mb *member, ab AppHeartbeat) int {
 	room := len(m.apps) + unknownAppsMax
-	if !m.bucket.ready || mb.rev != 0 {
+	if !m.bucket.ready || mb.rev != 0 || ab.Running || ab.Epoch != 0 {
 		return room
 	}
 	for _, other := range m.members {
@@ -216,7 +217,7 @@ func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 	empty, a := ab == AppHeartbeat{App: ab.App}, m.appOf[ab.App]
 	var said *AppHeartbeat
 	switch {
-	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= m.reportsMax(mb)):
+	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= m.reportsMax(mb, ab)):
 		return
 	case empty:
 		mb.said = slices.Delete(mb.said, i, i+1)

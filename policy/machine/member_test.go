@@ -56,6 +56,12 @@ func TestInventedNodesShareOneLimit(t *testing.T) {
 	if want := []int{apps, unknownAppsMax - apps, 0, apps}; !reflect.DeepEqual(kept, want) {
 		t.Errorf("the nodes have %v reports, want %v", kept, want)
 	}
+	hidden := m.member("hidden@x")
+	for _, said := range []AppHeartbeat{{App: "local", Running: true}, {App: "former", Epoch: 7}} {
+		if m.setReport(hidden, said); hidden.saidAbout(said.App) != said {
+			t.Errorf("the other nodes have crowded out %+v", said)
+		}
+	}
 }
 
 func TestExpireSession(t *testing.T) {

@@ -545,10 +545,13 @@ var packageTeeth = []tooth{
 		{inMachine + "placement.go", " || m.expected(a, n)", ""},
 	}},
 	{name: "package machine: reports about unknown apps are dropped", pkg: "tests/machinetest", by: "TestAddedAppWaitsForASilentHiddenCopy", edits: []edit{
-		{inMachine + "heard.go", "a == nil && len(mb.said) >= m.reportsMax(mb)", "a == nil"},
+		{inMachine + "heard.go", "a == nil && len(mb.said) >= m.reportsMax(mb, ab)", "a == nil"},
 	}},
 	{name: "package machine: invented nodes crowd out the reports of a real one", pkg: "policy/machine", by: "TestInventedNodesShareOneLimit", edits: []edit{
 		{inMachine + "heard.go", "!m.bucket.ready || mb.rev != 0", "!m.bucket.ready"},
+	}},
+	{name: "package machine: invented nodes crowd out a hidden node's copy", pkg: "policy/machine", by: "TestInventedNodesShareOneLimit", edits: []edit{
+		{inMachine + "heard.go", " || ab.Running || ab.Epoch != 0", " || ab.Epoch != 0"},
 	}},
 	{name: "package machine: no node is a witness of epochs", pkg: "tests/machinetest", by: "TestUnlistedNodeProtectsTheEpoch", edits: []edit{
 		{inMachine + "heartbeat.go", "return m.heartbeat.allEpochs || ", "return "},

@@ -36,7 +36,7 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 		return 0, policy.OutcomeUnknown, err
 	}
 	switch key, other := w.Record.Key.String(), s.through(w.Alt); {
-	case other.nc != s.records.nc:
+	case other.alternate:
 		if w.Record.App != nil { // hundreds of single claims would delay the renewals of all nodes
 			if !s.batcher.awaitTurn(ctx) {
 				return 0, policy.OutcomeUnknown, wrap(ErrNoAnswer, "write %s", key)
@@ -107,13 +107,14 @@ func (s *Store) through(alt bool) stream {
 	via := s.records
 	if alt && s.opts.Alternate != nil {
 		via.nc = cmp.Or(s.opts.Alternate(), via.nc)
+		via.alternate = via.nc != s.records.nc
 	}
 	return via
 }
 
 // noteFailure lets the next request try a third server. The other server may have the same fault as the usual one.
 func (s *Store) noteFailure(via stream, err error) {
-	if err != nil && via.nc != s.records.nc && s.opts.AlternateFailed != nil {
+	if err != nil && via.alternate && s.opts.AlternateFailed != nil {
 		s.opts.AlternateFailed(via.nc)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/candidate"
 )
 
 func appWrite(app policy.App, epoch policy.Epoch, expect policy.Revision, id string) policy.Write {
@@ -117,6 +118,27 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 				t.Errorf("%s, write %d: %v at %d, %v; stored at %d", app, i, outcome, rev, err, stored.Rev)
 			}
 		}
+	}
+}
+
+// Callers give up when their connection is closed. But an alternate connection closes whenever its server is lost.
+func TestClosedAlternateIsOnlyAnOutage(t *testing.T) {
+	t.Parallel()
+	servers := []*server.Server{startServer(t, func(*server.Options) {})}
+	usual, alternate := connect(t, servers), connect(t, servers)
+	open(t, usual)
+	s := kv.Assume(usual, kv.Options{Cluster: "test", Alternate: func() *nats.Conn { return alternate }})
+	alternate.Close()
+	_, _, wrote := s.WriteSingleton(t.Context(), candidate.Write{Record: candidate.Record{Name: "job"}, Alt: true})
+	_, looked := s.Look(t.Context(), "job", candidate.Look{Alt: true})
+	for _, err := range []error{wrote, looked} {
+		if !errors.Is(err, kv.ErrDisconnected) || errors.Is(err, nats.ErrConnectionClosed) {
+			t.Errorf("through the closed alternate: %v", err)
+		}
+	}
+	usual.Close()
+	if _, err := s.Look(t.Context(), "job", candidate.Look{}); !errors.Is(err, nats.ErrConnectionClosed) {
+		t.Errorf("through the closed main connection: %v", err)
 	}
 }
 

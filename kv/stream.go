@@ -24,6 +24,7 @@ type stream struct {
 	api  string // "$JS.API", or the prefix of a domain
 
 	attempt, attemptMax time.Duration // see Options
+	alternate           bool          // nc closes when its server is lost, and another connection replaces it
 }
 
 // request sends msg and decodes the answer into resp, which may be nil. It returns errNoSubscriber
@@ -41,6 +42,8 @@ func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, errNoSubsc
 	}
 	class := ErrDisconnected
 	switch last := s.nc.LastError(); {
+	case s.alternate && errors.Is(err, nats.ErrConnectionClosed):
+		return ErrDisconnected
 	case errors.Is(err, nats.ErrNoResponders):
 		class = errNoSubscriber
 	case errors.Is(err, nats.ErrMaxPayload):

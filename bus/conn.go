@@ -144,12 +144,10 @@ func (c *Conn) connect(ctx context.Context) error {
 // Sleep waits for the duration d. It returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool { return async.Sleep(ctx, d) }
 
-var born = time.Now()
-
 // SleepToBeat is for work that repeats every period. It sleeps until the next multiple of the period. So all such work
 // of a process wakes at the same moments, which costs far less than waking for each.
 func SleepToBeat(ctx context.Context, period time.Duration) bool {
-	return Sleep(ctx, period-time.Since(born)%period)
+	return Sleep(ctx, async.UntilBeat(period))
 }
 
 // tryEachServer stops at the first success. If all servers fail, it returns the first refusal, or else

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -18,9 +18,10 @@ const (
 
 // useOneCoreWhileIdle limits Go's scheduler to one core while the node has little to do, until ctx ends. With more
 // cores, each message wakes a second thread that finds no work. That costs an idle node a sixth of its CPU time.
+// A value from rush ends the limit at once.
 //
 // The limit affects the whole process. So package manager must not set it for a program that embeds a node.
-func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration) {
+func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration, rush <-chan struct{}) {
 	used := cpuTime()
 	if used == 0 || os.Getenv("GOMAXPROCS") != "" {
 		return
@@ -28,9 +29,13 @@ func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration) {
 	defer runtime.SetDefaultGOMAXPROCS()
 	defer samehost.SlowMonitor(0)
 	checkedAt, busyAt, limited := time.Now(), time.Now(), false
-	for bus.SleepToBeat(ctx, 250*time.Millisecond) {
+	for {
+		rushed := async.ReceiveWithin(ctx, rush, async.UntilBeat(250*time.Millisecond))
+		if ctx.Err() != nil {
+			return
+		}
 		before, now := used, time.Now()
-		if used = cpuTime(); used-before > now.Sub(checkedAt)*busyPercent/100 {
+		if used = cpuTime(); rushed || used-before > now.Sub(checkedAt)*busyPercent/100 {
 			busyAt = now
 		}
 		idle := now.Sub(busyAt) >= idleAfter

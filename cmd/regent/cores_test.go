@@ -17,7 +17,8 @@ func TestNodeUsesOneCoreOnlyWhileIdle(t *testing.T) {
 		t.Setenv("GOMAXPROCS", setting)
 		synctest.Test(t, func(t *testing.T) {
 			var used atomic.Int64
-			go useOneCoreWhileIdle(t.Context(), func() time.Duration { return time.Duration(used.Add(1)) })
+			rush := make(chan struct{}, 1)
+			go useOneCoreWhileIdle(t.Context(), func() time.Duration { return time.Duration(used.Add(1)) }, rush)
 			for i, phase := range []struct {
 				lasts          time.Duration
 				percent, cores int
@@ -29,6 +30,10 @@ func TestNodeUsesOneCoreOnlyWhileIdle(t *testing.T) {
 				if got := runtime.GOMAXPROCS(0); got != phase.cores {
 					t.Errorf("GOMAXPROCS=%q, phase %d: %d cores, want %d", setting, i, got, phase.cores)
 				}
+			}
+			rush <- struct{}{}
+			if synctest.Wait(); runtime.GOMAXPROCS(0) != all {
+				t.Errorf("GOMAXPROCS=%q: %d cores in a rush, want %d", setting, runtime.GOMAXPROCS(0), all)
 			}
 		})
 		if got := runtime.GOMAXPROCS(0); got != all {

@@ -41,6 +41,11 @@ func Closed(c <-chan struct{}) bool {
 // Sleep waits for the duration d. It returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool { return Receive(ctx, time.After(d)) }
 
+var born = time.Now()
+
+// UntilBeat returns the time until the next multiple of the period, counted from the start of the process.
+func UntilBeat(period time.Duration) time.Duration { return period - time.Since(born)%period }
+
 // Send puts a value into a channel. It returns false if ctx ends first.
 func Send[T any](ctx context.Context, to chan<- T, value T) bool {
 	select {
@@ -58,6 +63,9 @@ func Offer[T any](to chan<- T, value T) {
 	default:
 	}
 }
+
+// Rush gets a value when this process begins to start several commands. The program may then stop saving CPU time.
+var Rush = make(chan struct{}, 1)
 
 // Go calls work() in a goroutine. The result is closed when that goroutine ends.
 func Go(work func()) <-chan struct{} {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -105,9 +106,8 @@ func (p *Pool) keepOneReady(ctx context.Context) {
 			resumeStart()
 			pause, resumeStart = p.offer(ctx, c)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
+		for async.Sleep(ctx, pause) && p.waiting.Load() > 0 && len(turns) == cap(turns) { // many starts need the CPU more than a spare helper
+			pause = refillPause
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -28,6 +29,7 @@ func (r *Runner) Prepare(ctx context.Context, s run.Start) {
 	defer close(handOver)
 	p := &preparation{helper: r.Pool.takeSpare(ctx)}
 	if p.helper == nil {
+		async.Offer(async.Rush, struct{}{})
 		return
 	}
 	p.helper.group.App = s.App

@@ -53,7 +53,8 @@ type Options struct {
 	Cluster string  // default: DefaultCluster
 	Config  *Config // as at the start; see Node.Reload
 	// ReadConfig reads the node's files again, for "regent reload". The node also calls it about once a second, to show
-	// in the status that the files have changed. Calls may overlap. nil: only Node.Reload changes the configuration.
+	// in the status that the files have changed; every 10 s while Config.Files are on disk and untouched.
+	// Calls may overlap. nil: only Node.Reload changes the configuration.
 	ReadConfig func() (*Config, error)
 	Cookie     Cookie
 	Also       Cookie // a second cookie that the node accepts while the cookie is being replaced

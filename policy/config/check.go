@@ -17,6 +17,7 @@ type positions struct {
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
 
 	hosts       map[string]Position
+	files       []string
 	erlangFiles []string
 }
 

@@ -62,6 +62,9 @@ func LoadWithParams(read Reader, files []string, params []Param) (*Config, error
 	return l.config, nil
 }
 
+// Files returns the names of the files that Load has read, also of included ones.
+func (c *Config) Files() []string { return slices.Clone(c.at.files) }
+
 // Param is a key on the command line of erl: -kernel KEY TERM.
 type Param struct {
 	section string
@@ -118,7 +121,7 @@ func (n notFound) Unwrap() error { return fs.ErrNotExist }
 
 // file decodes one file. The last argument lists the files that include it, outermost first.
 func (l *loader) file(name string, src []byte, parents []string) {
-	l.files = append(l.files, name)
+	l.files, l.config.at.files = append(l.files, name), append(l.config.at.files, name)
 	l.size += len(src)
 	switch plain := tree.PlainText(src); {
 	case l.size > SizeMax:

@@ -243,16 +243,31 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 	}
 }
 
+// untouchedEvery is how often the node reads files that look as before, and that it agrees with.
+const untouchedEvery = 10 * time.Second
+
+// stampOf changes when somebody edits a file of c, or when the cookie changes. It is empty if c has no files on disk.
+func stampOf(c *config.Config, cookie string) (stamp string) {
+	for _, name := range c.Files() {
+		if info, err := os.Stat(name); err == nil {
+			stamp += fmt.Sprintln(name, info.Size(), info.Mode(), info.ModTime().UnixNano(), cookie)
+		}
+	}
+	return stamp
+}
+
 // WatchFiles keeps the state machine informed about the files on disk, until ctx ends.
 func (r *Reloader) WatchFiles(ctx context.Context) {
-	var next time.Time
+	var next, trusted time.Time
 	var shown []status.FileProblem
+	var seen string
 	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = time.Second {
 		begun, used, problems := time.Now(), r.Agent.Config(), r.Agent.Status().Files
-		if begun.Before(next) && reflect.DeepEqual(problems, shown) { // a new problem may come from an outdated look at the files
+		stamp := stampOf(used, r.Roster.Keys.Get().Fingerprint())
+		if (begun.Before(next) || begun.Before(trusted) && stamp == seen) && reflect.DeepEqual(problems, shown) { // a new problem may come from an outdated look at the files
 			continue
 		}
-		shown = problems
+		shown, seen, trusted = problems, stamp, begun
 		var files *config.Config
 		var err error
 		if r.ReadConfig != nil {
@@ -265,6 +280,9 @@ func (r *Reloader) WatchFiles(ctx context.Context) {
 		}
 		r.mu.Unlock()
 		next = begun.Add(min(200*time.Since(begun), time.Minute)) // large files take long
+		if stamp != "" && description.Files.State == "" && len(problems) == 0 {
+			trusted = begun.Add(untouchedEvery)
+		}
 	}
 }
 

@@ -140,13 +140,16 @@ func (w *Watch) checkLeader(ctx context.Context) bool {
 	return err == nil
 }
 
+// probeAgain is the pause after all voters have accepted the node. The handshakes of many waiting nodes would slow the voters down.
+const probeAgain = 10 * time.Second
+
 // ProbeVoters finds out why the node gets no session. It returns an error if the other voters refuse
 // this node's cookie, or if another node listens at a voter's address. Otherwise it returns nil when
 // the node has a session.
 func (w *Watch) ProbeVoters(ctx context.Context) error {
 	var refusedSince time.Time
-	for agent.Sleep(ctx, time.Second) && w.Agent.Status().Session == "" {
-		var accepted, refused atomic.Bool
+	for pause := time.Second; agent.Sleep(ctx, pause) && w.Agent.Status().Session == ""; {
+		var accepted, refused, failed atomic.Bool
 		var wrongName atomic.Pointer[error]
 		round, cancel := context.WithTimeout(ctx, 3*time.Second)
 		async.Each(w.Roster.Peers(w.Roster.Get()), func(_ int, v embedded.Peer) {
@@ -162,9 +165,14 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 			case err == nil:
 				wrongName.Store(new(fmt.Errorf("the node at %s is %s, but %w to %s", v.ClusterAddr, name, ErrWrongPort, v.Name)))
 				cancel()
+			default:
+				failed.Store(true)
 			}
 		})
 		cancel()
+		if pause = time.Second; accepted.Load() && !refused.Load() && !failed.Load() {
+			pause = probeAgain
+		}
 		switch {
 		case wrongName.Load() != nil:
 			return *wrongName.Load()

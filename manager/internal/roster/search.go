@@ -167,7 +167,7 @@ func (r *Roster) KeepSearching(ctx context.Context, troubled func() bool, fatal 
 	var searched time.Time
 	for warned := false; ; {
 		wait := searchEvery
-		if !r.Get().Fixed() {
+		if !r.Get().Fixed() && r.Seated() { // each search costs the voters a TLS handshake, and there may be hundreds of other nodes
 			wait /= 4
 		}
 		if !bus.SleepToBeat(ctx, wait) {

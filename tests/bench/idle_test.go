@@ -4,9 +4,12 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
@@ -41,7 +44,7 @@ func idleVoters(b *lab, n int) (ours, theirs []series) {
 	if costs[0].written.median() == 0 {
 		b.t.Errorf("the kernel counts no writes to %s. Set TMPDIR to a directory on a disk", b.dir)
 	}
-	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with as many writes as three nodes renew"} {
+	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with the renewals and heartbeats of three nodes"} {
 		b.noteIdle(what, costs[i])
 	}
 	return []series{costs[0].cpu, costs[0].written, costs[0].memory}, []series{costs[1].cpu, costs[1].written, costs[1].memory}
@@ -53,7 +56,8 @@ func (b *lab) noteIdle(what string, c cost) {
 }
 
 // bareServers starts three embedded servers that hold the records and the history, without any node.
-// Each of the writers writes one small record as often as a node renews its lease. Their own CPU time does not count.
+// Each of the writers writes a small record as often as a node renews its lease, sends a small message as often as
+// a node's heartbeat, and receives both from all writers. The writers' own CPU time does not count.
 func bareServers(t *testing.T, writers int) (pids []int, end func()) {
 	c := embeddedtest.StartCluster(t, 3)
 	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
@@ -63,18 +67,25 @@ func bareServers(t *testing.T, writers int) (pids []int, end func()) {
 	rig.Check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var writing sync.WaitGroup
-	renewEvery := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage).Renew
-	for i := range writers {
-		own, err := kv.Open(ctx, c.Conn(i), kv.Options{Cluster: "default", Replicas: 3})
-		rig.Check(t, err)
-		time.Sleep(renewEvery / time.Duration(writers)) // nodes don't renew at the same instant
+	lease := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
+	repeat := func(every time.Duration, do func() error) {
 		writing.Go(func() {
-			for next := time.Now(); bus.Sleep(ctx, time.Until(next)); next = next.Add(renewEvery) {
-				if _, err := own.Probe(ctx); err != nil && ctx.Err() == nil {
-					t.Errorf("a write to the bare servers: %v", err)
+			for next := time.Now(); bus.Sleep(ctx, time.Until(next)); next = next.Add(every) {
+				if err := do(); err != nil && ctx.Err() == nil {
+					t.Errorf("a client of the bare servers: %v", err)
 				}
 			}
 		})
+	}
+	for i := range writers {
+		nc := c.Conn(i)
+		own, err := kv.Open(ctx, nc, kv.Options{Cluster: "default", Replicas: 3})
+		_, noChanges := nc.Subscribe("regent.default.kv.>", func(*nats.Msg) {})
+		_, noBeats := nc.Subscribe("regent.default.hb.*", func(*nats.Msg) {})
+		rig.Check(t, err, noChanges, noBeats)
+		time.Sleep(lease.Renew / time.Duration(writers)) // nodes don't renew at the same instant
+		repeat(lease.Renew, func() error { _, err := own.Probe(ctx); return err })
+		repeat(lease.Heartbeat, func() error { return nc.Publish(fmt.Sprint("regent.default.hb.", i), make([]byte, 150)) })
 	}
 	return []int{c.PID(0), c.PID(1), c.PID(2)}, func() {
 		cancel()

@@ -46,7 +46,7 @@ func manyApps(b *lab, n int) (ours, theirs []series) {
 func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 	return func(b *lab, n int) (ours, theirs []series) {
 		ours, theirs = make([]series, 1), make([]series, 1)
-		var ends, inside series
+		var inside series
 		for range few(n) {
 			c, _ := b.bootMany(processApp, count)
 			time.Sleep(quietAfter)
@@ -54,8 +54,7 @@ func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 			c.end()
 			for range 3 {
 				time.Sleep(settle) // the kernel still cleans up after the last processes
-				start, end := b.bareStart(count)
-				theirs[0], ends = append(theirs[0], millis(start)), append(ends, millis(end))
+				theirs[0] = append(theirs[0], millis(b.bareStart(count)))
 			}
 			if !*quick {
 				c, _ = b.bootMany(goApp, count)
@@ -65,7 +64,9 @@ func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 			}
 		}
 		if !*quick {
-			b.note(fmt.Sprintf("floor: kill -9 of %d bare commands, until the kernel has ended them", count), ends)
+			plain, withLogins := b.leastFailovers(count, 2*few(n))
+			b.note(fmt.Sprintf("floor: a loop without a node kills %d commands, then claims, starts and records each", count), plain)
+			b.note(fmt.Sprintf("floor: the same for %d commands with their login files", count), withLogins)
 			b.note(fmt.Sprintf("floor: failover of %d apps inside the node, which start no process", count), inside)
 		}
 		return ours, theirs

@@ -202,7 +202,7 @@ func details(b *lab, n int) (_, _ []series) {
 	b.note("floor: one synced write to a file", inMS(b.syncedWrites(3*n)))
 	var starts series
 	for range n {
-		start, _ := b.bareStart(1)
+		start := b.bareStart(1)
 		starts = append(starts, millis(start))
 	}
 	b.note("floor: start of a bare process, without regent", starts)

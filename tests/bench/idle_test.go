@@ -59,7 +59,7 @@ func (b *lab) noteIdle(what string, c cost) {
 // Each of the writers writes a small record as often as a node renews its lease, sends a small message as often as
 // a node's heartbeat, and receives both from all writers. The writers' own CPU time does not count.
 func bareServers(t *testing.T, writers int) (pids []int, end func()) {
-	c := embeddedtest.StartCluster(t, 3)
+	c := embeddedtest.StartCluster(t, 3, embeddedtest.Idle)
 	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
 	if err == nil {
 		_, err = kv.OpenHistory(t.Context(), store)

@@ -72,9 +72,8 @@ func (b *lab) syncedWrites(n int) (times []time.Duration) {
 	return times
 }
 
-// bareStart starts commands in a plain loop, and then kills them. It returns the times until the last runs,
-// and until the last is gone.
-func (b *lab) bareStart(count int) (start, end time.Duration) {
+// bareStart starts commands in a plain loop, and then kills them. It returns the time until the last runs.
+func (b *lab) bareStart(count int) time.Duration {
 	b.t.Helper()
 	file, begin := stampFile{b.t, filepath.Join(b.tempDir("bare"), "stamps")}, time.Now()
 	var all []*exec.Cmd
@@ -83,15 +82,14 @@ func (b *lab) bareStart(count int) (start, end time.Duration) {
 		rig.Check(b.t, rig.Spawn(cmd))
 		all = append(all, cmd)
 	}
-	start = file.allRunOn("bare", count).Sub(begin)
-	begin = time.Now()
+	start := file.allRunOn("bare", count).Sub(begin)
 	for _, cmd := range all {
 		_ = cmd.Process.Kill()
 	}
 	for _, cmd := range all {
 		_ = cmd.Wait()
 	}
-	return start, time.Since(begin)
+	return start
 }
 
 // stampFile is the file to which apps write their start times.

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
 // memberEnv is the environment variable that turns a process into a server. It holds a
@@ -32,6 +34,7 @@ type memberConfig struct {
 	Voters        []embedded.Peer
 	Lease         time.Duration
 	Files         uint64 // limit on open files; 0 keeps the test's limit
+	Idle          bool
 }
 
 // A member runs the test binary itself. So tests that kill servers need no extra build step.
@@ -56,6 +59,10 @@ func member(text string) error {
 	s, err := c.start()
 	if err != nil {
 		return err
+	}
+	if c.Idle {
+		runtime.GOMAXPROCS(1)
+		samehost.SlowMonitor(2 * time.Millisecond)
 	}
 	fmt.Println(sayReady)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')

@@ -120,7 +120,7 @@ func TestFailoverAfterALateClaimIsStillAFailover(t *testing.T) {
 	store.Record.Claim = "old"
 	m, _ := play(Job{}, looked(store))
 	var got []string
-	stalled := false
+	stalled, another := false, false
 	for now, end := m.now, m.now.Boot+time.Minute; !m.runs() && now.Boot < end; {
 		var answers []Input
 		pause := time.Millisecond
@@ -129,6 +129,10 @@ func TestFailoverAfterALateClaimIsStillAFailover(t *testing.T) {
 			answers = append(answers, Wrote{Outcome: policy.OutcomeOK, Rev: store.Rev})
 			if !stalled {
 				stalled, pause = true, lease/2
+			} else if !another { // only the record tells the next candidate
+				another, answers = true, nil
+				m, _ = play(Job{}, looked(store))
+				now = m.now
 			}
 		} else if r.open {
 			answers = append(answers, looked(store))

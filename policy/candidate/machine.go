@@ -28,7 +28,6 @@ type Machine struct {
 	view      view
 	request   request
 	claim     *claim        // nil: a standby
-	unstarted *claim        // the last claim, until it starts the command
 	startedAt time.Duration // of the last run
 	endedAt   time.Duration // the same
 	rivals    rivals

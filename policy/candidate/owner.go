@@ -65,7 +65,6 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 		return
 	}
 	c.state, m.startedAt = running, m.now.Boot
-	m.unstarted = nil
 	m.reportClaim()
 	if m.lastNote != "" {
 		m.note("%s runs here now, with epoch %d", m.Name, c.Epoch)
@@ -153,6 +152,9 @@ func (m *Machine) commandEnded(e Ended) {
 // release gives up the claim. Nothing of it may run.
 func (m *Machine) release(result Result) {
 	c := m.claim
+	if c.state == unconfirmed { // the next claim reports the death
+		c.Death = m.replacedDeath()
+	}
 	c.state, c.result, c.giveUpAt = releasing, result, m.releaseDeadline()
 	if c.unrecorded = m.Job.Once && result.Outcome.finishesJob(); c.unrecorded && !m.stopping {
 		c.giveUpAt = m.now.Boot + recordMax
@@ -187,24 +189,32 @@ func (m *Machine) dropClaim() {
 	}
 }
 
+// replacedDeath returns the death that has made room for the claim, if there is one.
+func (m *Machine) replacedDeath() policy.Death {
+	switch c, old := m.claim, m.claim.replaced; {
+	case c.From == "":
+		return policy.Death{}
+	case old.Owner == "":
+		return old.Death
+	default:
+		return policy.Death{
+			Session: policy.Session(old.Claim), Process: old.Process, Proof: policy.ProofLease,
+			By: m.Self, At: c.sent.Wall, Clock: m.Clock, Mono: c.sent.Boot,
+		}
+	}
+}
+
 // reportClaim writes the events of a start. They are the same as those of a node, so that "regent verify" can check them.
 func (m *Machine) reportClaim() {
 	c := m.claim
 	claimed := audit.Event{Type: audit.Claimed, From: c.From, Sent: c.sent.Boot}
-	if old := c.replaced; old != nil && c.From != "" {
-		death := old.Death
-		if old.Owner != "" {
-			death = policy.Death{
-				Session: policy.Session(old.Claim), Process: old.Process, Proof: policy.ProofLease,
-				By: m.Self, At: c.sent.Wall, Clock: m.Clock, Mono: c.sent.Boot,
-			}
+	if death := m.replacedDeath(); death.Session != "" {
+		for _, e := range audit.ReportDeath(c.From, death) {
+			m.do(Emit{e})
 		}
-		if death.Session != "" {
-			for _, e := range audit.ReportDeath(c.From, death) {
-				m.do(Emit{e})
-			}
-		}
-		claimed.Replaces = policy.Session(old.Claim)
+		claimed.Replaces = death.Session
+	} else if c.From != "" {
+		claimed.Replaces = policy.Session(c.replaced.Claim)
 	}
 	m.emit(claimed, m.now.Boot)
 	if c.From != "" {

@@ -39,7 +39,7 @@ type Record struct {
 	// The remaining fields are for display only.
 	From     node.Name    `json:"from,omitempty"` // the owner before a failover
 	Standbys []Standby    `json:"standbys,omitempty"`
-	Death    policy.Death `json:"death,omitzero"` // set by the warden of a candidate that has died
+	Death    policy.Death `json:"death,omitzero"` // of the last owner, until a start reports it
 
 	Extra policy.Extra `json:"-"`
 }

@@ -68,11 +68,7 @@ func (m *Machine) sendClaim() {
 	}
 	if old := v.Record; old != nil {
 		c.Extra, c.From = old.Extra, failedOwner(old)
-		if u := m.unstarted; u != nil && old.Process == m.Process { // that claim was confirmed too late, so its failover is still due
-			c.replaced, c.From = u.replaced, u.From
-		}
 	}
-	m.unstarted = c
 	c.sent, c.deadline = m.now, m.now.Boot+m.Lease.Fence()
 	c.renewed, m.claim = m.now, c
 	m.ask(m.renewal())
@@ -80,8 +76,11 @@ func (m *Machine) sendClaim() {
 
 // failedOwner returns the candidate that has lost the record, or "" if the last run has ended in order.
 func failedOwner(r *Record) node.Name {
-	if r.Last.Outcome == Killed {
+	switch {
+	case r.Last.Outcome == Killed:
 		return r.Last.Node
+	case r.Owner == "" && r.Last.Outcome == "": // that claim has started nothing, so its failover is still due
+		return r.From
 	}
 	return r.Owner
 }

@@ -55,10 +55,12 @@ type wardenProcess struct {
 	socket  *os.File
 }
 
-func (w *wardenProcess) kill() {
+// kill reports whether the warden had ended by itself.
+func (w *wardenProcess) kill() (exited bool) {
 	_ = w.process.Kill()
-	_, _ = w.process.Wait()
+	state, err := w.process.Wait()
 	_ = w.socket.Close()
+	return err != nil || state.Sys().(syscall.WaitStatus).Signal() != unix.SIGKILL
 }
 
 // New starts no process. An idle warden would cost each standby 10 MB.
@@ -139,7 +141,7 @@ func (c *Command) follow(w *wardenProcess) {
 			time.AfterFunc(lockAfter, samehost.LockMemory)
 		}
 	}
-	w.kill()
+	exited := w.kill()
 	c.mu.Lock()
 	c.warden = nil
 	tell, deadline := c.tell, c.deadline
@@ -148,10 +150,11 @@ func (c *Command) follow(w *wardenProcess) {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
 		result.At = min(samehost.Boottime(), deadline+wardenLate)
-		if !mayHaveStarted && result.At >= deadline { // the warden's own timer has killed it
-			result.Text = lateText
-		} else if !mayHaveStarted { // another attempt would probably fail too
-			result.Outcome, result.Text = "", "has not started, because its warden has ended"
+		if !mayHaveStarted {
+			result.Text = "has not started, because its warden has ended"
+		}
+		if !mayHaveStarted && exited { // another attempt would probably fail too. But after a stall, the warden's own timer kills it
+			result.Outcome = ""
 		}
 		killDescendants(c.inherited, func(pid int, _ unix.WaitStatus) {
 			if i := slices.Index(c.inherited, pid); i >= 0 {
@@ -180,13 +183,15 @@ func (c *Command) suspendBoth() {
 	c.Signal(unix.SIGCONT)
 }
 
-// send needs the lock. It ignores errors: follow notices a warden that is gone.
-func (c *Command) send(m message) {
-	if w := c.warden; w != nil {
-		_ = w.socket.SetWriteDeadline(time.Now().Add(time.Second))
-		_ = w.process.Signal(unix.SIGCONT) // somebody may have stopped the warden
-		_ = json.NewEncoder(w.socket).Encode(m)
+// send needs the lock. Most callers ignore errors: follow notices a warden that is gone.
+func (c *Command) send(m message) (sent bool) {
+	w := c.warden
+	if w == nil {
+		return false
 	}
+	_ = w.process.Signal(unix.SIGCONT) // somebody may have stopped the warden
+	_ = w.socket.SetWriteDeadline(time.Now().Add(time.Second))
+	return json.NewEncoder(w.socket).Encode(m) == nil
 }
 
 // Start implements campaign.Work.
@@ -204,9 +209,11 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 	}
 	c.warden, c.prepared, c.tell, c.deadline = c.prepared, nil, tell, deadline
 	go c.follow(c.warden)
-	c.send(message{Deadline: deadline, Start: &start{
+	if !c.send(message{Deadline: deadline, Start: &start{
 		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), IsJob: c.IsJob, OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
-	}})
+	}}) {
+		_ = c.warden.process.Kill() // it has no timer yet
+	}
 }
 
 // SetDeadline implements campaign.Work.

@@ -27,6 +27,7 @@ func TestStartAfterTheLeaseIsNoFailure(t *testing.T) {
 	for _, late := range []time.Duration{0, wardenLate, 10 * wardenLate} {
 		told := make(chan candidate.Input, 2)
 		c.Start(candidate.Start{}, samehost.Boottime()-late, func(in candidate.Input) { told <- in })
+		c.SetDeadline(samehost.Boottime() + time.Hour) // the candidate renews, but the warden reads that too late
 		if got, _ := (<-told).(candidate.Ended); got.Outcome != candidate.Killed {
 			t.Errorf("%v after the deadline: got %+v, want the outcome %s", late, got, candidate.Killed)
 		}

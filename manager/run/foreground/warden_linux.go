@@ -175,7 +175,7 @@ func (w *warden) setDeadline(deadline time.Duration) {
 
 func (w *warden) startCommand() (_ Result, started bool) {
 	if samehost.Boottime() >= w.next() { // the candidate was frozen after its claim
-		return Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: lateText, At: w.next()}}, false
+		return Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "has not started, because the lease has ended", At: w.next()}}, false
 	}
 	env := os.Environ()
 	for _, v := range convert[string](w.Env) {
@@ -262,10 +262,7 @@ func (w *warden) supervise() (_ Result, alive bool) {
 // restMayEnd reports whether the other processes of the group get time to handle their SIGTERM.
 func (w *warden) restMayEnd() bool { return w.gotTerm && unix.Kill(-w.pid, 0) == nil }
 
-const (
-	lostText = "was killed, because the lease has ended"
-	lateText = "has not started, because the lease has ended"
-)
+const lostText = "was killed, because the lease has ended"
 
 func (w *warden) apply(m message) {
 	switch {

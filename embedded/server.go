@@ -128,7 +128,7 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 
-	ready := s.log.failure() == nil && s.nats.ReadyForConnections(startMax)
+	ready := s.log.failure() == nil && (s.nats.ReadyForConnections(startMax) || s.nats.ReadyForConnections(time.Second)) // a stall may use up the first limit
 	switch fatal := s.log.failure(); {
 	case fatal != nil:
 		return fmt.Errorf("start server: %w", fatal)

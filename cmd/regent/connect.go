@@ -42,7 +42,6 @@ type target struct {
 	cookie  cookieSource
 	timeout time.Duration // for the whole command; 0: no limit
 	quiet   bool          // print no warnings about the connection
-	patient bool          // connect as long as it takes
 	needs   access.Role   // if set, the command needs this role with these arguments, and not the one in leastRole
 
 	// readLogin sets these fields.
@@ -178,11 +177,8 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if t.login.Proxy == "" && anyResolves(ctx, cmp.Or(t.login.Server, strings.Join(localURLs, ","))) {
 		began = time.Now() // a slow DNS must not use up the time
 	}
-	if !t.patient {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, began.Add(reachMax))
-		defer cancel()
-	}
+	ctx, cancel := context.WithDeadline(ctx, began.Add(reachMax))
+	defer cancel()
 	switch {
 	case t.login.Server != "":
 		err = c.dialServers(ctx, t.login, keys, user)

@@ -47,6 +47,7 @@ type runFlags struct {
 	onLost   string
 	job      candidate.Job
 	silent   bool
+	seated   atomic.Bool                  // this process is one of the peers, though its voter may not run yet
 	voter    atomic.Pointer[manager.Node] // set while this process is one of the peers
 }
 

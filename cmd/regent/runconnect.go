@@ -43,12 +43,15 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 	f.quiet = true // it is normal here to have no cookie
 	notice := time.AfterFunc(noticeAfter, func() {
 		text := fmt.Sprintf("waiting up to %v for a connection to NATS", reachMax)
-		if f.patient {
+		if f.seated.Load() {
 			text = "waiting for the voter of this peer to start"
 		}
 		f.print(candidate.Note{Text: text})
 	})
 	c, err := f.dial(ctx, forFullAccess)
+	for errors.Is(err, bus.ErrUnreachable) && f.seated.Load() && ctx.Err() == nil { // a slow voter that gave up would keep the other peers waiting
+		c, err = f.dial(ctx, forFullAccess)
+	}
 	if notice.Stop(); err != nil {
 		stopVoter()
 		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {

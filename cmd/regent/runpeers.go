@@ -141,7 +141,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 		return nil, err
 	}
 	own, lock := takeSeat(peers)
-	f.patient = lock != nil // a slow voter that gave up would keep the other peers waiting
+	f.seated.Store(lock != nil)
 	for _, p := range peers {
 		if url := "nats://" + p.address(0); p == own {
 			f.server = url + "," + f.server
@@ -157,6 +157,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 				return
 			}
 		}
+		f.seated.Store(true)
 		defer func() { _ = lock.Close() }()
 		if exit := f.runAsPeer(ctx, &voter, own, fail); exit.Code != exitOK {
 			fail(campaign.Failure{Reason: candidate.GaveUp, Text: "--peers: " + exit.Reason, Hint: exit.Hint})
@@ -191,10 +192,7 @@ func (f *runFlags) watchQuorum(ctx context.Context, n *manager.Node, fail contex
 	began, patience, hadQuorum := time.Now(), max(f.job.Window, peersMax), false
 	for last := ""; bus.SleepToBeat(ctx, 3*time.Second); {
 		doc, err := n.Status(ctx)
-		if err != nil || ctx.Err() != nil {
-			continue
-		}
-		if problem := doc.Quorum.Problem(); problem != last {
+		if problem := doc.Quorum.Problem(); err == nil && ctx.Err() == nil && problem != last {
 			if last = problem; problem != "" {
 				f.print(candidate.Note{Text: "--peers: " + problem, Warning: true})
 			}

@@ -150,6 +150,7 @@ func TestPeerWaitsForItsOwnVoter(t *testing.T) {
 		silent = append(silent, l)
 	}
 	slow := w.start(line)
+	rig.Check(t, silent[0].(*net.TCPListener).SetDeadline(time.Now().Add(rig.Patience)))
 	attempt, err := silent[0].Accept()
 	rig.Check(t, err)
 	slow.Signal(syscall.SIGSTOP)

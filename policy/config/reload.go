@@ -113,7 +113,7 @@ func (c *Config) cleanupsFit(l policy.Lease) bool {
 func (node Running) plan(files *Config, keepCleanups bool) Reload {
 	next := *node.Config
 	next.Rules, next.Specs, next.Env, next.Apps = files.Rules, files.Specs, files.Env, nil
-	next.Permissions = maps.Clone(next.Permissions)
+	next.Permissions, next.at.files = maps.Clone(next.Permissions), files.at.files
 	r := Reload{Config: &next}
 	names := convert(slices.Concat(node.Config.Apps, files.Apps), func(a App) policy.App { return a.Name })
 	for _, name := range union(names) {

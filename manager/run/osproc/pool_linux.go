@@ -107,6 +107,7 @@ func (p *Pool) keepOneReady(ctx context.Context) {
 			pause, resumeStart = p.offer(ctx, c)
 		}
 		for async.Sleep(ctx, pause) && p.waiting.Load() > 0 && len(turns) == cap(turns) { // many starts need the CPU more than a spare helper
+			resumeStart()
 			pause = refillPause
 		}
 	}

@@ -131,6 +131,9 @@ func (m *Machine) renewal() *Record {
 func (m *Machine) commandEnded(e Ended) {
 	m.reportEnd(e)
 	m.endedAt = m.now.Boot
+	if e.Outcome == "" {
+		m.claim.From = "" // the next claim must not report that failover again
+	}
 	switch {
 	case e.Outcome != Killed:
 		m.endWith(End{Reason: Finished})

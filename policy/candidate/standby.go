@@ -79,7 +79,7 @@ func failedOwner(r *Record) node.Name {
 	switch {
 	case r.Last.Outcome == Killed:
 		return r.Last.Node
-	case r.Owner == "" && r.Last.Outcome == "": // that claim has started nothing, so its failover is still due
+	case r.Owner == "" && r.Last.Outcome == "": // that claim was never confirmed, so its failover is still due
 		return r.From
 	}
 	return r.Owner

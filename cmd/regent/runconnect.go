@@ -48,8 +48,9 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		}
 		f.print(candidate.Note{Text: text})
 	})
+	began := time.Now()
 	c, err := f.dial(ctx, forFullAccess)
-	for errors.Is(err, bus.ErrUnreachable) && f.seated.Load() && ctx.Err() == nil { // a slow voter that gave up would keep the other peers waiting
+	for errors.Is(err, bus.ErrUnreachable) && ctx.Err() == nil && f.waitsForVoter(time.Since(began)) {
 		c, err = f.dial(ctx, forFullAccess)
 	}
 	if notice.Stop(); err != nil {

@@ -186,13 +186,24 @@ func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fa
 	return n.Run(ctx)
 }
 
+// jobPatience is how long a job waits for its peers.
+func (f *runFlags) jobPatience() time.Duration { return max(f.job.Window, peersMax) }
+
+// waitsForVoter reports whether a peer without a connection keeps trying. If it gave up, the other peers would wait for its voter.
+func (f *runFlags) waitsForVoter(waited time.Duration) bool {
+	return f.seated.Load() && (!f.job.Once || waited < f.jobPatience())
+}
+
 // watchQuorum warns of a lost quorum. It ends a job that has never seen a quorum when its window is over: the other
 // peers may have finished the job, and then never come back.
 func (f *runFlags) watchQuorum(ctx context.Context, n *manager.Node, fail context.CancelCauseFunc) {
-	began, patience, hadQuorum := time.Now(), max(f.job.Window, peersMax), false
+	began, patience, hadQuorum := time.Now(), f.jobPatience(), false
 	for last := ""; bus.SleepToBeat(ctx, 3*time.Second); {
 		doc, err := n.Status(ctx)
-		if problem := doc.Quorum.Problem(); err == nil && ctx.Err() == nil && problem != last {
+		if err != nil || ctx.Err() != nil {
+			continue
+		}
+		if problem := doc.Quorum.Problem(); problem != last {
 			if last = problem; problem != "" {
 				f.print(candidate.Note{Text: "--peers: " + problem, Warning: true})
 			}

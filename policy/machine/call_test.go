@@ -188,6 +188,19 @@ func TestTakeoverCommand(t *testing.T) {
 			t.Errorf("reads = %v", r.reads)
 		}
 	})
+	t.Run("a node that boots waits for its first look at the store", func(t *testing.T) {
+		r := bareRig(t)
+		r.unheard = true
+		r.put(ownedBy(r.join(n1), 4))
+		r.step(Viewed{View: policy.View{Lost: "no answer"}})
+		r.call(VerbStart, func(c *Command) { c.AtBoot = true })
+		r.call(VerbTakeover, second)
+		r.pending()
+		r.unheard = false
+		r.snapshot()
+		r.ok(r.write(OpRegister))
+		r.write(OpAsk)
+	})
 	t.Run("the store is lost during the read", func(t *testing.T) {
 		r := behind(t)
 		r.call(VerbTakeover, second)

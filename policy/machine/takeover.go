@@ -41,9 +41,9 @@ func (m *Machine) commandTakeover(a *app, c *call) *Refusal {
 	if !a.listed(m.cfg.Self) {
 		return refuse(RefuseNotRunning, "%s is not in the list of %s", m.cfg.Self, a.App)
 	}
-	if !runsSomewhere(a) && a.damaged == "" && m.bucket.lost == "" {
+	if !runsSomewhere(a) && a.damaged == "" && (m.bucket.lost == "" || !m.bucket.ready) {
 		c.deferred = true
-		if a.req == nil {
+		if a.req == nil && m.bucket.lost == "" {
 			m.reread(&a.record)
 		}
 		return nil
@@ -83,7 +83,7 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 
 func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 	if c.deferred {
-		if a.req != nil && m.bucket.lost == "" {
+		if !m.bucket.ready || a.req != nil && m.bucket.lost == "" { // a node that boots knows nothing yet
 			return false, nil
 		}
 		c.deferred = false

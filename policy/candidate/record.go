@@ -36,7 +36,7 @@ type Record struct {
 	Window   policy.Duration `json:"window,omitempty"`   // Job.Window of the last claim
 	Failures int             `json:"failures,omitempty"` // failed runs of a job in a row
 
-	// The remaining fields are for display only.
+	// The remaining fields give no right to run. They are for people, the events and the start type.
 	From     node.Name    `json:"from,omitempty"` // the owner before a failover
 	Standbys []Standby    `json:"standbys,omitempty"`
 	Death    policy.Death `json:"death,omitzero"` // of the last owner, until a start reports it

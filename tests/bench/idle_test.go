@@ -3,17 +3,10 @@
 package bench
 
 import (
-	"context"
-	"fmt"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -35,16 +28,18 @@ func idleVoters(b *lab, n int) (ours, theirs []series) {
 	defer c.end()
 	defer e.end()
 	defer erl.end()
-	silent, endSilent := bareServers(b.t, 0)
+	silent, endSilent := bareServers(b.t, embeddedtest.Idle)
 	defer endSilent()
-	renewing, endRenewing := bareServers(b.t, 3)
+	renewing, endRenewing := bareServers(b.t, embeddedtest.Idle, embeddedtest.Talking)
 	defer endRenewing()
 	period := max(idle, time.Duration(n)*2*time.Second)
 	costs := idleCosts(b.t, period, pidsOf(c.nodes), pidsOf(e.nodes), pidsOf(erl.nodes), silent, renewing)
 	if costs[0].written.median() == 0 {
 		b.t.Errorf("the kernel counts no writes to %s. Set TMPDIR to a directory on a disk", b.dir)
+	} else if costs[4].written.median() < 10*costs[3].written.median()+0.1 {
+		b.t.Error("the clients of the bare servers write nothing")
 	}
-	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with the renewals and heartbeats of three nodes"} {
+	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with a client that only renews and sends heartbeats"} {
 		b.noteIdle(what, costs[i])
 	}
 	return []series{costs[0].cpu, costs[0].written, costs[0].memory}, []series{costs[1].cpu, costs[1].written, costs[1].memory}
@@ -56,40 +51,14 @@ func (b *lab) noteIdle(what string, c cost) {
 }
 
 // bareServers starts three embedded servers that hold the records and the history, without any node.
-// Each of the writers writes a small record as often as a node renews its lease, sends a small message as often as
-// a node's heartbeat, and receives both from all writers. The writers' own CPU time does not count.
-func bareServers(t *testing.T, writers int) (pids []int, end func()) {
-	c := embeddedtest.StartCluster(t, 3, embeddedtest.Idle)
-	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: "default", Replicas: 3})
+func bareServers(t *testing.T, options ...embeddedtest.Option) (pids []int, end func()) {
+	c := embeddedtest.StartCluster(t, 3, options...)
+	store, err := kv.Open(t.Context(), c.Client(), kv.Options{Cluster: embeddedtest.ClusterName, Replicas: 3})
 	if err == nil {
 		_, err = kv.OpenHistory(t.Context(), store)
 	}
 	rig.Check(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	var writing sync.WaitGroup
-	lease := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
-	repeat := func(every time.Duration, do func() error) {
-		writing.Go(func() {
-			for next := time.Now(); bus.Sleep(ctx, time.Until(next)); next = next.Add(every) {
-				if err := do(); err != nil && ctx.Err() == nil {
-					t.Errorf("a client of the bare servers: %v", err)
-				}
-			}
-		})
-	}
-	for i := range writers {
-		nc := c.Conn(i)
-		own, err := kv.Open(ctx, nc, kv.Options{Cluster: "default", Replicas: 3})
-		_, noChanges := nc.Subscribe("regent.default.kv.>", func(*nats.Msg) {})
-		_, noBeats := nc.Subscribe("regent.default.hb.*", func(*nats.Msg) {})
-		rig.Check(t, err, noChanges, noBeats)
-		time.Sleep(lease.Renew / time.Duration(writers)) // nodes don't renew at the same instant
-		repeat(lease.Renew, func() error { _, err := own.Probe(ctx); return err })
-		repeat(lease.Heartbeat, func() error { return nc.Publish(fmt.Sprint("regent.default.hb.", i), make([]byte, 150)) })
-	}
 	return []int{c.PID(0), c.PID(1), c.PID(2)}, func() {
-		cancel()
-		writing.Wait()
 		for i := range 3 {
 			c.Stop(i)
 		}

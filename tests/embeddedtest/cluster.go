@@ -61,9 +61,6 @@ type Option func(*memberConfig)
 // nats-server's default timers.
 func LongLease(c *memberConfig) { c.Lease = time.Minute }
 
-// Idle gives each member the settings with which an idle node saves CPU time: one core, and a slow monitor thread.
-func Idle(c *memberConfig) { c.Idle = true }
-
 // Files limits each member to n open files, connections included.
 func Files(n uint64) Option { return func(c *memberConfig) { c.Files = n } }
 

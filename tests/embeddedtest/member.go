@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
 	"time"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/manager/run/samehost"
 )
 
 // memberEnv is the environment variable that turns a process into a server. It holds a
@@ -34,7 +32,7 @@ type memberConfig struct {
 	Voters        []embedded.Peer
 	Lease         time.Duration
 	Files         uint64 // limit on open files; 0 keeps the test's limit
-	Idle          bool
+	Idle, Talking bool
 }
 
 // A member runs the test binary itself. So tests that kill servers need no extra build step.
@@ -61,8 +59,12 @@ func member(text string) error {
 		return err
 	}
 	if c.Idle {
-		runtime.GOMAXPROCS(1)
-		samehost.SlowMonitor(2 * time.Millisecond)
+		saveCPU()
+	}
+	if c.Talking {
+		if err := startTalking(s, c.Name); err != nil {
+			return err
+		}
 	}
 	fmt.Println(sayReady)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')

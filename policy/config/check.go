@@ -165,6 +165,20 @@ func (d *decoder) warnAboutNoEffect(c *Config) {
 	}
 }
 
+func (d *decoder) warnAboutEndingNodes(c *Config) {
+	for _, a := range c.Apps {
+		setting := "on_crash_loop: end_node"
+		if a.Type == policy.Permanent && !a.CrashLoopGiven {
+			setting = "type: permanent"
+		} else if a.OnCrashLoop != policy.CrashEndNode {
+			continue
+		}
+		w := d.warnf(d.entryAt[entryID{"apps", string(a.Name)}],
+			"%s has %s, so its crashes end the node and all its apps. The cluster can lose its quorum", a.Name, setting)
+		w.Hint = "to move only this app, set on_crash_loop: next_node"
+	}
+}
+
 // CheckNode checks whether a node can use this configuration. Its name must be short or long like
 // the others, and a hidden node must not be in distributed. The error is a Diagnostic.
 func (c *Config) CheckNode(self node.Name, hidden bool) error {

@@ -54,7 +54,14 @@ func (c *Config) keys() []key {
 	return []key{
 		{"rules", oneOf(&c.Rules, policy.ErlangRules, policy.RegentRules),
 			"Chooses some [defaults of apps](#rules)."},
-		{"sync", block(c.syncKeys()), ""},
+		{"sync", block([]key{
+			{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
+				"A starting node waits for these nodes, and exits if one is missing."},
+			{"optional", nodeList(&c.Sync.Optional, &c.at.optional),
+				"A starting node waits for these too, but continues without them."},
+			{"timeout", timeout(&c.Sync.Timeout, time.Millisecond),
+				"How long a starting node waits. By default it does not wait."},
+		}), ""},
 		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
 			"The apps that run on one node at a time."},
 		{"permissions", permissions(&c.Permissions),
@@ -88,17 +95,6 @@ func (c *Config) keys() []key {
 
 // inKernel are the keys that Erlang has in OTP's section kernel.
 var inKernel = []string{"sync", "distributed", "permissions", "net_ticktime"}
-
-func (c *Config) syncKeys() []key {
-	return []key{
-		{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
-			"A starting node waits for these nodes, and exits if one is missing."},
-		{"optional", nodeList(&c.Sync.Optional, &c.at.optional),
-			"A starting node waits for these too, but continues without them."},
-		{"timeout", timeout(&c.Sync.Timeout, time.Millisecond),
-			"How long a starting node waits. By default it does not wait."},
-	}
-}
 
 // distributedKeys returns the keys of an entry of "distributed".
 func distributedKeys(s *policy.Spec) []key {
@@ -207,7 +203,12 @@ func (a *App) keys() []key {
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory, if not the node's."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
-		{"limits", block(limitKeys(&a.Limits)), ""},
+		{"limits", block([]key{
+			{"memory", byteCount(&a.Limits.Memory, 8<<20), "The app is killed if it needs more [memory](apps.md#how-do-i-limit-an-app)."},
+			{"cpu", processors(&a.Limits.CPU), "How many processors the app may keep busy, such as `0.5`."},
+			{"files", optionalInteger(&a.Limits.Files, 16, 1<<30), "How many files each process of the app may have open."},
+			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "How many processes and threads the app may have."},
+		}), ""},
 		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](recipes.md#where-does-my-app-keep-its-state). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
@@ -216,11 +217,21 @@ func (a *App) keys() []key {
 		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes."},
 		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts the app")), "This check finds an app that hangs."},
 		{"eligible", appCheck(&a.Checks.Eligible, "", retries(&a.Checks.Eligible, "the owner hands the app over")), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) takes no app."},
-		{"stop", inline(a.Stop.keys()), ""},
+		{"stop", inline([]key{
+			{"signal", signal(&a.Stop.Signal), "Asks the app to stop."},
+			{"timeout", duration(&a.Stop.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
+		}), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
-		{"restart", inline(restartKeys(&a.Restart)), ""},
+		{"restart", inline([]key{
+			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
+			{"within", duration(&a.Restart.Within, time.Millisecond), "The period for `restart.max`. Pauses, waiting for `ready`, and hangs don't count."},
+			{"backoff", duration(&a.Restart.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
+		}), ""},
 		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#when-may-an-app-with-after-start), on any node."},
-		{"logs", inline(a.Logs.keys()), ""},
+		{"logs", inline([]key{
+			{"size", byteCount(&a.Logs.Size, 1<<10), "The size of one [log file](apps.md#where-is-an-apps-output)."},
+			{"files", integer(&a.Logs.Files, 1, 100), "How many log files each node keeps, including the current one."},
+		}), ""},
 		{"included_applications", includedApps(a),
 			"Apps whose [start phases](erlang.md#start-types-and-phases) run with those of this app."},
 	}, a.specKeys()...)
@@ -255,24 +266,10 @@ type Logs struct {
 	Files int
 }
 
-func (l *Logs) keys() []key {
-	return []key{
-		{"size", byteCount(&l.Size, 1<<10), "The size of one [log file](apps.md#where-is-an-apps-output)."},
-		{"files", integer(&l.Files, 1, 100), "How many log files each node keeps, including the current one."},
-	}
-}
-
 // Stop says how to stop an app.
 type Stop struct {
 	Signal  string // without "SIG"
 	Timeout time.Duration
-}
-
-func (s *Stop) keys() []key {
-	return []key{
-		{"signal", signal(&s.Signal), "Asks the app to stop."},
-		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
-	}
 }
 
 func (c *Cleanup) keys() []key {
@@ -283,19 +280,11 @@ func (c *Cleanup) keys() []key {
 	}
 }
 
-func limitKeys(l *policy.Limits) []key {
-	return []key{
-		{"memory", byteCount(&l.Memory, 8<<20), "The app is killed if it needs more [memory](apps.md#how-do-i-limit-an-app)."},
-		{"cpu", processors(&l.CPU), "How many processors the app may keep busy, such as `0.5`."},
-		{"files", optionalInteger(&l.Files, 16, 1<<30), "How many files each process of the app may have open."},
-		{"tasks", optionalInteger(&l.Tasks, 1, 1<<22), "How many processes and threads the app may have."},
-	}
-}
-
-func restartKeys(r *policy.Restart) []key {
-	return []key{
-		{"max", integer(&r.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
-		{"within", duration(&r.Within, time.Millisecond), "The period for `restart.max`. Pauses, waiting for `ready`, and hangs don't count."},
-		{"backoff", duration(&r.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
-	}
+func failback(f *policy.Failback) field {
+	return block([]key{
+		{"delay", duration((*time.Duration)(&f.Delay), 0), "The app [moves back](apps.md#when-does-an-app-move-back) when the better node has been up for this long."},
+		{"healthy_for", duration((*time.Duration)(&f.HealthyFor), 0), "The better node must have had a good connection for this long."},
+		{"window", window(&f.Window), "The app moves back only in this part of the day, such as `02:00-05:00`. The times are UTC."},
+		{"max_per_hour", optionalInteger(&f.MaxPerHour, 1, policy.FailbacksMax), "The app moves back at most so often in an hour."},
+	}).printIfUnset(func() bool { return *f == policy.Failback{} }, "")
 }

@@ -285,3 +285,30 @@ func signal(dst *string) field {
 	f := oneOf(dst, "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "ABRT", "ALRM", "PIPE", "WINCH", "KILL")
 	return f.before(func(_ *decoder, v *tree.Value) { v.Text = strings.TrimPrefix(v.Text, "SIG") })
 }
+
+func window(dst *policy.Window) field {
+	return bind(dst, "string", quoteIfSet, func(d *decoder, v tree.Value, _ string) policy.Window {
+		text := d.text(v, "a part of the day such as 02:00-05:00")
+		w, err := policy.ParseWindow(text)
+		if err != nil && text != "" {
+			d.errorf(v.At, "%v", err)
+		}
+		return w
+	})
+}
+
+// crashLoop returns the field for "on_crash_loop". The default is printed as a YAML comment, because an
+// explicit value would override the app's type.
+func crashLoop(a *App) field {
+	f := oneOf(&a.OnCrashLoop, policy.CrashNextNode, policy.CrashStop, policy.CrashEndNode)
+	f.print = func() string {
+		switch {
+		case a.CrashLoopGiven:
+			return string(a.OnCrashLoop)
+		case a.Type == policy.Permanent || a.Type == policy.Transient:
+			return "# " + string(policy.CrashEndNode)
+		}
+		return "# " + string(a.OnCrashLoop)
+	}
+	return f.before(func(*decoder, *tree.Value) { a.CrashLoopGiven = true })
+}

@@ -22,7 +22,7 @@ func cleanup(c *Cleanup) field {
 	f := inline(c.keys())
 	readMapping := f.read
 	f.read = func(d *decoder, v tree.Value, what string) {
-		if v.Kind == tree.Map || slices.ContainsFunc(v.Items, func(item tree.Value) bool { return item.IsPair() }) {
+		if v.IsMapping() {
 			readMapping(d, v, what)
 		} else {
 			command(&c.Command).read(d, v, what)

@@ -83,11 +83,6 @@ func appName(dst *policy.App) field {
 	return bind(dst, "app", quoteIfSet, func(d *decoder, v tree.Value, _ string) policy.App { return d.app(v) })
 }
 
-// anything returns the field for a value of any type. The variable holds it as JSON.
-func anything(dst *string) field {
-	return bind(dst, "anything", plain, func(d *decoder, v tree.Value, what string) string { return d.arguments(what, v) })
-}
-
 func boolean(dst *bool) field {
 	return bind(dst, "`true`, `false`", strconv.FormatBool, (*decoder).bool)
 }

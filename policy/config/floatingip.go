@@ -2,7 +2,6 @@ package config
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
@@ -15,13 +14,10 @@ type FloatingIP struct {
 }
 
 // Defined reports whether the files say what to run. Otherwise a Go program must register the app.
-func (a App) Defined() bool { return len(a.Command) > 0 || a.Unit != "" || len(a.FloatingIPs) > 0 }
+func (a App) Defined() bool { return a.HasProcesses() || len(a.FloatingIPs) > 0 }
 
 // floatingIPs returns the field for one entry or a list. An entry is an address, or a mapping.
 func floatingIPs(dst *[]FloatingIP) field {
-	isMapping := func(v tree.Value) bool {
-		return v.Kind == tree.Map || slices.ContainsFunc(v.Items, tree.Value.IsPair)
-	}
 	format := func(ip FloatingIP) string {
 		if ip.Interface == "" {
 			return quote(ip.Address.String())
@@ -31,11 +27,11 @@ func floatingIPs(dst *[]FloatingIP) field {
 	f := bind(dst, "address, or a list", func(ips []FloatingIP) string { return "[" + join(ips, format) + "]" },
 		func(d *decoder, v tree.Value, what string) []FloatingIP {
 			items := []tree.Value{v}
-			if v.IsList() && !isMapping(v) {
+			if v.IsList() && !v.IsMapping() {
 				items = d.list(v, what)
 			}
 			return convert(items, func(item tree.Value) (ip FloatingIP) {
-				if isMapping(item) {
+				if item.IsMapping() {
 					d.object(item, what, what+".", ip.keys())
 				} else {
 					ip.Address = d.ipAddress(item, what)

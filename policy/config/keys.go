@@ -210,7 +210,7 @@ func (a *App) keys() []key {
 			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "How many processes and threads the app may have."},
 		}), ""},
 		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](recipes.md#where-does-my-app-keep-its-state). By default it does."},
-		{"args", anything(&a.Args), "The app gets this value as JSON."},
+		{"args", bind(&a.Args, "anything", plain, (*decoder).arguments), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
 		{"ready", appCheck(&a.Checks.Ready, "READY=1"), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},

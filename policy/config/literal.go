@@ -49,7 +49,7 @@ func (d *decoder) number(v tree.Value) tree.Value {
 }
 
 // arguments returns the JSON for "args" or for a start phase.
-func (d *decoder) arguments(what string, v tree.Value) string {
+func (d *decoder) arguments(v tree.Value, what string) string {
 	d.findStrays(what, tree.Pair{Value: v})
 	v.Walk(d.warnAboutNumber)
 	v.Walk(func(_ string, list tree.Value) {

@@ -5,7 +5,6 @@ package config
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -18,8 +17,7 @@ func (c *Config) IsUnlisted(self node.Name) bool {
 
 // SuggestNode returns a sentence with the listed node that was probably meant, or else with the listed nodes.
 func SuggestNode(name node.Name, listed []node.Name) string {
-	user := func(n node.Name) string { return strings.TrimSuffix(string(n), "@"+n.Host()) }
-	near := slices.DeleteFunc(slices.Clone(listed), func(n node.Name) bool { return user(n) != user(name) })
+	near := slices.DeleteFunc(slices.Clone(listed), func(n node.Name) bool { return n.Base() != name.Base() })
 	if len(near) == 0 {
 		near = slices.DeleteFunc(slices.Clone(listed), func(n node.Name) bool { return n.Host() != name.Host() })
 	}

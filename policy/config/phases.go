@@ -55,9 +55,9 @@ func (d *decoder) phases(v tree.Value, _ string) []policy.Phase {
 	for _, item := range items {
 		name, args := item, ""
 		if item.IsPair() {
-			name, args = item.Items[0], d.arguments("start_phases", item.Items[1])
+			name, args = item.Items[0], d.arguments(item.Items[1], "start_phases")
 		} else if len(item.Pairs) == 1 {
-			name, args = item.Pairs[0].Key, d.arguments("start_phases", item.Pairs[0].Value)
+			name, args = item.Pairs[0].Key, d.arguments(item.Pairs[0].Value, "start_phases")
 		}
 		phase := policy.Phase{Name: d.text(name, "the name of a start phase"), Args: args}
 		if slices.ContainsFunc(phases, func(p policy.Phase) bool { return p.Name == phase.Name }) {

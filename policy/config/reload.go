@@ -89,7 +89,7 @@ func PlanReload(node Running, files *Config) Reload {
 		}
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], wanted[key])}
 		if key == "addresses" { // all entries would fill the screen
-			c.Detail = "the entry of " + join(differingAddresses(node.Config, files), plain)
+			c.Detail = "the entry of " + join(differing(node.Config.Addresses, files.Addresses), plain)
 		}
 		if after[key] != wanted[key] {
 			c.Effect, c.Advice = NotApplied, Advice(key)
@@ -100,11 +100,6 @@ func PlanReload(node Running, files *Config) Reload {
 }
 
 func (c *Config) listedVoters() []node.Name { return union(c.Servers, []node.Name{c.Arbiter}) }
-
-// differingAddresses returns the nodes whose entries in the key "addresses" differ.
-func differingAddresses(a, b *Config) []node.Name {
-	return slices.DeleteFunc(union(sortedKeys(a.Addresses), sortedKeys(b.Addresses)), func(n node.Name) bool { return a.Addresses[n] == b.Addresses[n] })
-}
 
 func (c *Config) cleanupsFit(l policy.Lease) bool {
 	return c.longestCleanup() <= l.Cleanup && c.CleanupLaunch() <= l.Launch

@@ -15,8 +15,10 @@ import (
 type Settings map[string]string
 
 // Differing returns the keys whose values differ, sorted.
-func (s Settings) Differing(other Settings) []string {
-	return slices.DeleteFunc(union(sortedKeys(s), sortedKeys(other)), func(key string) bool { return s[key] == other[key] })
+func (s Settings) Differing(other Settings) []string { return differing(s, other) }
+
+func differing[K ~string, V comparable](a, b map[K]V) []K {
+	return slices.DeleteFunc(union(sortedKeys(a), sortedKeys(b)), func(key K) bool { return a[key] == b[key] })
 }
 
 // Hashed returns the settings with a hash in place of each value.

@@ -208,9 +208,6 @@ func environments(env map[string]map[string]string) field {
 	return f
 }
 
-// anApp is how error messages refer to an app's mapping.
-const anApp = "the app"
-
 // apps returns a field that only remembers its values. decoder.finish reads them, because the defaults
 // of an app depend on the key "rules", which a later file can set.
 func apps(dst *[]App) field {
@@ -234,7 +231,7 @@ func appEntries(dst *map[policy.App]App) field {
 	}
 	return entries(dst, "APP", create, func(a *App) field {
 		f := block(a.keys())
-		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, anApp, "", f.keys) }
+		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, "the app", "", f.keys) }
 		return f
 	})
 }

@@ -7,6 +7,7 @@ package tree
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -107,6 +108,9 @@ func (v Value) IsList() bool { return v.Kind == List || v.Erlang && v.Kind == St
 
 // IsPair reports whether v is a tuple with two elements.
 func (v Value) IsPair() bool { return v.Kind == Tuple && len(v.Items) == 2 }
+
+// IsMapping reports whether v is a map, or has Erlang pairs as its elements.
+func (v Value) IsMapping() bool { return v.Kind == Map || slices.ContainsFunc(v.Items, Value.IsPair) }
 
 // Walk calls visit for v and for each value and key in it. A value in a mapping or in an Erlang pair comes with its key.
 func (v Value) Walk(visit func(key string, inner Value)) { v.walk("", visit) }

@@ -42,11 +42,10 @@ func (s *yamlSource) document() (*yaml.Node, error) {
 		return nil, err
 	}
 	documents = slices.DeleteFunc(documents, func(d yaml.Node) bool { return isOmitted(d.Content[0]) })
-	switch len(documents) {
-	case 0:
+	switch {
+	case len(documents) == 0:
 		return &yaml.Node{Kind: yaml.MappingNode, Line: 1, Column: 1}, nil
-	case 1:
-	default:
+	case len(documents) > 1:
 		fail(s.at(documents[1].Content[0]), "second YAML document, expected one")
 	}
 	return documents[0].Content[0], nil

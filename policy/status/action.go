@@ -308,18 +308,13 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 
 // orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.
 func (a *App) orEquals(chosen, leaving node.Name) string {
-	var others []node.Name
 	equals := a.Nodes[a.rank(chosen)]
-	for _, c := range a.Candidates {
-		if c.isReady() && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node) {
-			others = append(others, c.Node)
-		}
+	others := a.nodesWhere(func(c Candidate) bool {
+		return c.isReady() && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node)
+	})
+	all := sorted(append(others, chosen))
+	if len(all) <= 2 {
+		return Join(all, " or ")
 	}
-	switch len(others) {
-	case 0:
-		return string(chosen)
-	case 1:
-		return fmt.Sprintf("%s or %s", min(chosen, others[0]), max(chosen, others[0]))
-	}
-	return "one of " + listOf(sorted(append(others, chosen)))
+	return "one of " + listOf(all)
 }

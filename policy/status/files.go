@@ -99,12 +99,10 @@ func (d *Document) FailsWithOtherSettings(a *App) (nodes []node.Name) {
 	if !slices.ContainsFunc(d.Files, func(p FileProblem) bool { return slices.Contains(p.Keys, "apps."+string(a.Name)) }) {
 		return nil
 	}
-	for _, c := range a.Candidates {
+	nodes = a.nodesWhere(func(c Candidate) bool {
 		endedThere := a.Cause == CauseEnded && a.LastExit != nil && a.LastExit.Node == c.Node
-		if c.Standing == StandingFailed || d.Lacks(a) && (c.Standing == StandingRuns || c.Node == a.Node && a.State == AppStarting || endedThere) {
-			nodes = append(nodes, c.Node)
-		}
-	}
+		return c.Standing == StandingFailed || d.Lacks(a) && (c.Standing == StandingRuns || c.Node == a.Node && a.State == AppStarting || endedThere)
+	})
 	return append(nodes, a.DownOn...)
 }
 

@@ -199,13 +199,17 @@ func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
 
 // choose returns the node that would get the app. It skips the nodes in without, and those that counts() rejects.
 func (a *App) choose(load map[node.Name]int, without []node.Name, counts func(Candidate) bool) node.Name {
-	var able []node.Name
+	return (&policy.Spec{Groups: a.Nodes}).Choose(except(a.nodesWhere(counts), without), load, "")
+}
+
+// nodesWhere returns the nodes of the candidates that fit, best first.
+func (a *App) nodesWhere(fits func(Candidate) bool) (nodes []node.Name) {
 	for _, c := range a.Candidates {
-		if counts(c) {
-			able = append(able, c.Node)
+		if fits(c) {
+			nodes = append(nodes, c.Node)
 		}
 	}
-	return (&policy.Spec{Groups: a.Nodes}).Choose(except(able, without), load, "")
+	return nodes
 }
 
 // obstacles says in parentheses why each remaining node of the app's list can't run the app.

@@ -98,11 +98,3 @@ func (d *Document) OrderLines() (lines []string) {
 	}
 	return lines
 }
-
-// drainedNode returns the best node that a drain keeps from running the app, or "".
-func (a *App) drainedNode() node.Name {
-	if i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Standing == StandingDrained }); i >= 0 {
-		return a.Candidates[i].Node
-	}
-	return ""
-}

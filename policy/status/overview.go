@@ -23,8 +23,7 @@ type Headline struct {
 
 // Headline sums the cluster up. It agrees with Check, but also counts files that differ, and each concern about an app.
 func (d *Document) Headline() Headline {
-	verdict := d.Check()
-	h := Headline{Facts: d.facts(), Problems: verdict.Reasons}
+	h := Headline{Facts: d.facts(), Problems: d.Check().Reasons}
 	for _, p := range d.Files {
 		if !p.RestartFails { // Check has the others
 			h.Problems = append(h.Problems, OneLine(p.Text+". "+p.Hint))
@@ -175,7 +174,7 @@ func (d *Document) concern(a *App) string {
 		return fmt.Sprintf("%s runs, but has needed %s since it last ran well. See: regent logs %[1]s", a.Name, Counted(a.Restarts, "restart"))
 	case !a.Local() && len(d.lacksDependencies(a)) > 0:
 		return fmt.Sprintf("%s can't fail over, because %s does not run. See: regent why %[2]s", a.Name, d.lacksDependencies(a)[0])
-	case a.lacksStandby():
+	case len(a.Candidates) > 1 && len(a.UnableStandbys()) == len(a.Candidates)-1:
 		return fmt.Sprintf("%s can't fail over, because no other node can run it. See: regent why %[1]s", a.Name)
 	}
 	return ""
@@ -189,11 +188,6 @@ func (d *Document) lacksDependencies(a *App) (apps []policy.App) {
 		}
 	}
 	return apps
-}
-
-// lacksStandby reports whether the app has standbys, and none of them could take over.
-func (a *App) lacksStandby() bool {
-	return len(a.Candidates) > 1 && len(a.UnableStandbys()) == len(a.Candidates)-1
 }
 
 func (d *Document) seats(a *App, next node.Name) (seats []Seat) {

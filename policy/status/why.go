@@ -276,6 +276,7 @@ func WaitsForLocalCopy(n node.Name) string {
 // rule says why the app runs on its node or does not run, and which command changes that.
 func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause].text, "unknown")
+	drained := a.nodesWhere(func(c Candidate) bool { return c.Standing == StandingDrained })
 	switch {
 	case d.isDoomed(a):
 		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
@@ -289,8 +290,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, OneLine(strings.Join(d.Waiting, "; ")))
 	case a.orderRule(d) != "":
 		return OneLine(a.orderRule(d))
-	case a.Cause == CauseNobody && a.drainedNode() != "":
-		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, a.drainedNode())
+	case a.Cause == CauseNobody && len(drained) > 0:
+		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
 	case a.Cause == CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.Cause == CauseStuck:

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -109,11 +110,8 @@ func (w *warden) run() error {
 		w.watch(w.Watched)
 		result, alive = w.supervise()
 		if w.IsJob && result.Outcome == candidate.Failed && !result.Terminated {
-			select { // at a shutdown all processes get SIGTERM, and the command may be the first
-			case <-terms:
-				result.Terminated = true
-			case <-time.After(shutdownGrace):
-			}
+			// At a shutdown all processes get SIGTERM, and the command may be the first.
+			result.Terminated = async.ReceiveWithin(context.Background(), terms, shutdownGrace)
 		}
 	}
 	alive = alive && json.NewEncoder(w.socket).Encode(report{Result: &result}) == nil

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -95,9 +96,7 @@ func (e *execChecks) probe(ctx context.Context, args []string) error {
 	untilKill, kill := context.WithCancel(context.Background())
 	defer kill()
 	result := make(chan error, 1)
-	select {
-	case <-ctx.Done():
-	case e.busy <- struct{}{}:
+	if async.Send(ctx, e.busy, struct{}{}) {
 		go func() { result <- e.runOnce(untilKill, args); <-e.busy }()
 	}
 	select {

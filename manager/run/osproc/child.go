@@ -3,6 +3,7 @@ package osproc
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -160,22 +162,16 @@ func (r *pipeReader) Read(p []byte) (int, error) {
 // readOutput calls read() for both output streams. Call drain() when the group is gone. It waits
 // briefly for the remaining output, and returns even if read() blocks.
 func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func()) {
-	done := make(chan struct{})
-	go func() {
-		var readers sync.WaitGroup
-		readers.Go(func() { read(c.errTail.of(c.stderr), true) })
+	done := async.Go(func() {
+		stderrRead := async.Go(func() { read(c.errTail.of(c.stderr), true) })
 		read(c.outTail.of(c.stdout), false)
-		readers.Wait()
+		<-stderrRead
 		closeAll(c.stdout, c.stderr)
-		close(done)
-	}()
+	})
 	return func() {
 		_ = c.stdout.SetReadDeadline(time.Now().Add(drainGrace))
 		_ = c.stderr.SetReadDeadline(time.Now().Add(drainGrace))
-		select {
-		case <-done:
-		case <-time.After(drainMax):
-		}
+		async.ReceiveWithin(context.Background(), done, drainMax)
 	}
 }
 

@@ -2,11 +2,13 @@ package osproc
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -53,17 +55,12 @@ func (l Limits) apply(c *child, call *execCall) error {
 // watchLimits kills the whole instance when it is out of memory. The kernel kills only the largest
 // process, and the rest of the app would look healthy.
 func (c *child) watchLimits() {
-	for {
-		select {
-		case <-c.killed: // every child is killed before its instance ends
-			c.limiter.LiftCPULimit()
-			return
-		case <-time.After(500 * time.Millisecond):
-			if c.limiter.OutOfMemory() {
-				c.kill()
-			}
+	for !async.ReceiveWithin(context.Background(), c.killed, 500*time.Millisecond) { // every child is killed before its instance ends
+		if c.limiter.OutOfMemory() {
+			c.kill()
 		}
 	}
+	c.limiter.LiftCPULimit()
 }
 
 // explain marks the result as a crash if the app ran out of memory. It does so even after exit status 0,

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/run/samehost"
@@ -116,10 +117,7 @@ func (n *notifySocket) read(i *run.Instance) {
 			} else if line == "WATCHDOG=trigger" {
 				i.MarkUnhealthy("the app has sent " + line)
 			}
-			select {
-			case n.received[line] <- struct{}{}:
-			default:
-			}
+			async.Offer(n.received[line], struct{}{})
 			if lines++; lines%100 == 0 {
 				time.Sleep(floodPause)
 			}
@@ -130,11 +128,9 @@ func (n *notifySocket) read(i *run.Instance) {
 // expect returns a probe that passes if the message has come since the last attempt.
 func (n *notifySocket) expect(message string) run.Probe {
 	return func(ctx context.Context) error {
-		select {
-		case <-n.received[message]:
-			return nil
-		case <-ctx.Done():
+		if !async.Receive(ctx, n.received[message]) {
 			return errors.New("the app has not sent " + message)
 		}
+		return nil
 	}
 }

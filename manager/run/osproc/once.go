@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // Finished is the result of [Once].
@@ -55,9 +57,7 @@ func (call execCall) once(ctx context.Context, outputMax int) (Finished, error) 
 		more, _ := io.Copy(io.Discard, stdout)                            // a full pipe would block the program
 		read <- Finished{Output: strings.ToValidUTF8(string(output), "\uFFFD"), Truncated: more > 0}
 	}()
-	select {
-	case <-c.exited:
-	case <-ctx.Done():
+	if !async.Receive(ctx, c.exited) {
 		err = context.Cause(ctx)
 	}
 	c.kill()

@@ -63,11 +63,7 @@ func (p *Pool) Close() {
 func (p *Pool) take(ctx context.Context) *child {
 	select {
 	case o := <-p.ready:
-		select {
-		case <-o.replaced:
-		case <-ctx.Done():
-		case <-time.After(replacementMax):
-		}
+		async.ReceiveWithin(ctx, o.replaced, replacementMax)
 		return o.helper
 	default:
 		return nil

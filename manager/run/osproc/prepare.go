@@ -33,14 +33,9 @@ func (r *Runner) Prepare(ctx context.Context, s run.Start) {
 		return
 	}
 	p.helper.group.App = s.App
-	if r.record(ctx, p.helper) == nil && r.prepareLogin(ctx, s, p) == nil {
-		select {
-		case handOver <- p:
-			return
-		case <-ctx.Done():
-		}
+	if r.record(ctx, p.helper) != nil || r.prepareLogin(ctx, s, p) != nil || !async.Send(ctx, handOver, p) {
+		r.discard(p)
 	}
-	r.discard(p)
 }
 
 // takePreparation waits for the result of Prepare. Without a result it returns an empty preparation.

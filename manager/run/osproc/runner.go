@@ -27,6 +27,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -135,12 +136,8 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	defer func() {
 		drain()
 		cause := context.Cause(i.Ending())
-		ordered := errors.Is(cause, run.ErrStopped)
-		select {
-		case <-i.Started():
-			ordered = ordered || errors.Is(cause, run.ErrFenced)
-		default: // a kill may mean that the start took too long
-		}
+		// Before the start is complete, a kill may mean that the start took too long.
+		ordered := errors.Is(cause, run.ErrStopped) || errors.Is(cause, run.ErrFenced) && async.Closed(i.Started())
 		if !ordered {
 			exit.LastLines = c.lastLines()
 		}
@@ -153,10 +150,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 		c.killAndReap()
 		return run.Result{}, err
 	}
-	select {
-	case <-c.exited:
-	case <-i.Ending().Done():
-	}
+	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
 	stopped := i.Ending().Err() != nil
 	if stopped {
@@ -199,9 +193,7 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 
 func awaitTurn(i *run.Instance) error {
-	select {
-	case turns <- struct{}{}:
-	case <-i.Ending().Done():
+	if !async.Send(i.Ending(), turns, struct{}{}) {
 		return i.Ending().Err()
 	}
 	go func() {

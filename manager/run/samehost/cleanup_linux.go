@@ -14,12 +14,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
 )
@@ -326,25 +326,21 @@ func awaitsCleanup(groupsFile string) bool {
 }
 
 func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, awaitApp func(app policy.App, inNode bool) bool) {
-	var all sync.WaitGroup
-	for _, f := range files {
-		all.Go(func() {
-			var order CleanupOrder
-			_ = f.Read(&order) // Run reports a damaged file
-			AwaitEnd(groupsFile, order.After, order.Wait)
-			if !awaitApp(f.app(), order.InNode) {
-				return
-			}
-			var lines []string // one entry in the log is enough
-			err := f.Run(CleanupOptions{Output: func(line string) { lines = append(lines, line) }})
-			if err != nil {
-				log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
-			} else {
-				log.Info("the cleanup is done", "app", string(f.app()), "output", strings.Join(lines, "\n"))
-			}
-		})
-	}
-	all.Wait()
+	async.Each(files, func(_ int, f CleanupFile) {
+		var order CleanupOrder
+		_ = f.Read(&order) // Run reports a damaged file
+		AwaitEnd(groupsFile, order.After, order.Wait)
+		if !awaitApp(f.app(), order.InNode) {
+			return
+		}
+		var lines []string // one entry in the log is enough
+		err := f.Run(CleanupOptions{Output: func(line string) { lines = append(lines, line) }})
+		if err != nil {
+			log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
+		} else {
+			log.Info("the cleanup is done", "app", string(f.app()), "output", strings.Join(lines, "\n"))
+		}
+	})
 }
 
 // EnableCleanups notes in the groups file that apps have cleanups. Call it before the first Add. Older

@@ -3,6 +3,7 @@ package warden
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -42,7 +44,7 @@ type Client struct {
 	watchdog *feeder       // nil: none
 	wake     chan struct{} // there is something to send
 	closing  chan struct{}
-	ended    chan struct{} // closed when the last warden is gone
+	ended    <-chan struct{} // closed when the last warden is gone
 
 	mu        sync.Mutex
 	live      map[samehost.Group]func() // the function tells Add that a warden knows the group
@@ -79,9 +81,9 @@ func Start(o Options) (*Client, error) {
 	}
 	c := &Client{
 		opts: o, watchdog: watchdog, live: map[samehost.Group]func(){}, downSince: time.Now(),
-		wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
+		wake: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
-	go c.keepRunning()
+	c.ended = async.Go(c.keepRunning)
 	return c, nil
 }
 
@@ -116,9 +118,7 @@ func (c *Client) Add(g samehost.Group) error {
 			wait -= time.Since(c.downSince)
 		}
 	})
-	select {
-	case <-known:
-	case <-time.After(wait):
+	if !async.ReceiveWithin(context.Background(), known, wait) {
 		if c.opts.Required {
 			return fmt.Errorf("%w within %v, and one is required", ErrNone, c.opts.Renew)
 		}
@@ -179,10 +179,7 @@ func (c *Client) change(edit func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	edit()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	async.Offer(c.wake, struct{}{})
 }
 
 func (c *Client) nextUpdate() update {
@@ -201,7 +198,6 @@ func (c *Client) nextUpdate() update {
 // keepRunning replaces each warden that ends or does not answer.
 func (c *Client) keepRunning() {
 	const pauseMin, pauseMax = 50 * time.Millisecond, 2 * time.Second
-	defer close(c.ended)
 	var failures atomic.Int32 // in a row
 	const failuresMax = 3
 	for pause := pauseMin; ; pause = min(max(2*pause, pauseMin), pauseMax) {
@@ -213,10 +209,8 @@ func (c *Client) keepRunning() {
 		})
 		err := c.runWarden()
 		steady.Stop()
-		select {
-		case <-c.closing:
+		if async.Closed(c.closing) {
 			return
-		default:
 		}
 		c.change(func() { c.downSince = cmp.Or(c.downSince, time.Now()) })
 		c.opts.Log.Error("the warden has ended: the node starts another one", "cause", err)
@@ -226,10 +220,8 @@ func (c *Client) keepRunning() {
 		if time.Since(begin) > pauseMax {
 			pause = 0
 		}
-		select {
-		case <-c.closing:
+		if async.ReceiveWithin(context.Background(), c.closing, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -32,13 +32,10 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 	}
 	commands := &execChecks{runner: r, instance: i.Ending(), start: s, recordAs: s.App, login: login, id: id, busy: make(chan struct{}, 1)}
 	probe := func(c policy.Check, message string) run.Probe {
-		switch {
-		case c.Notify:
+		if c.Notify {
 			return socket.expect(message)
-		case len(c.Exec) > 0:
-			return func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
 		}
-		return r.networkProbe(c)
+		return commands.probeOf(c)
 	}
 	i.Watch(checks, probe(checks.Ready, messageReady), probe(checks.Health, messageAlive))
 	return func() {
@@ -52,19 +49,21 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 // no app's name, so that a check on a hung mount holds up no cleanup.
 func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report func(error)) {
 	id, noUser := unlessEnded(ctx, r.Command.User.lookup)
-	probe, commands := r.networkProbe(c), &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: make(chan struct{}, 1)}
+	commands := &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: make(chan struct{}, 1)}
+	probe := commands.probeOf(c)
 	if len(c.Exec) > 0 && noUser != nil {
 		probe = func(context.Context) error { return noUser }
-	} else if len(c.Exec) > 0 {
-		probe = func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
 	}
 	run.Attempts(ctx, c, probe)(func(err error) bool { report(err); return true })
 	_ = samehost.AwaitDisk(time.Second, func() error { commands.busy <- struct{}{}; return nil }) // the last attempt is being killed
 }
 
-func (r *Runner) networkProbe(c policy.Check) run.Probe {
+func (e *execChecks) probeOf(c policy.Check) run.Probe {
+	if len(c.Exec) > 0 {
+		return func(ctx context.Context) error { return e.probe(ctx, c.Exec) }
+	}
 	if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
-		c.CAFile = filepath.Join(r.Command.Dir, c.CAFile)
+		c.CAFile = filepath.Join(e.runner.Command.Dir, c.CAFile)
 	}
 	return run.NetworkProbe(c)
 }

@@ -92,7 +92,7 @@ type execCall struct {
 	dir  string
 	ids  []int // IDs of the user, the main group and further groups; empty: keep the node's user
 
-	limits *helperLimits // nil: none
+	limits helperLimits
 }
 
 // resolve finds the program and builds the environment. It looks for common mistakes before a process
@@ -115,10 +115,8 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 	if os.Geteuid() == 0 {
 		call.ids = id.ids
 	}
-	for _, text := range slices.Concat(call.args, call.env) {
-		if strings.Contains(text, "\x00") { // system calls can't pass a zero byte
-			return execCall{}, fmt.Errorf("command: an argument or a variable has a zero byte: %w", syscall.EINVAL)
-		}
+	if strings.Contains(strings.Join(slices.Concat(call.args, call.env), ""), "\x00") { // system calls can't pass a zero byte
+		return execCall{}, fmt.Errorf("command: an argument or a variable has a zero byte: %w", syscall.EINVAL)
 	}
 	var err error
 	call.path, err = lookPath(c.Args[0], c.Dir, env["PATH"])

@@ -2,6 +2,7 @@ package osproc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"path/filepath"
@@ -49,11 +50,8 @@ func (c Command) environment(nodeEnv []string, s run.Start, login NATS) variable
 	if dir, err := filepath.Abs(c.Dir); c.Dir != "" && err == nil {
 		vars["PWD"] = dir
 	}
-	for name, value := range c.Env {
-		if !strings.HasPrefix(name, cookiePrefix) {
-			vars[name] = value
-		}
-	}
+	maps.Copy(vars, c.Env)
+	maps.DeleteFunc(vars, func(name, _ string) bool { return strings.HasPrefix(name, cookiePrefix) })
 	if s.StartType == policy.StartNormal {
 		s.From = ""
 	}
@@ -93,12 +91,9 @@ func (vars variables) list() []string {
 
 // argsText returns the start arguments as JSON on one line, or null if there are none.
 func argsText(args json.RawMessage) string {
-	if len(args) == 0 {
-		return "null"
-	}
 	var b bytes.Buffer
 	if err := json.Compact(&b, args); err != nil {
-		return string(args)
+		return cmp.Or(string(args), "null")
 	}
 	return b.String()
 }

@@ -33,10 +33,7 @@ func checkFilesLimit(files int) error {
 
 // set applies the limits on tasks and open files. The exec helper calls it before changing to the app's
 // user. An error is a syscall.Errno.
-func (l *helperLimits) set() error {
-	if l == nil {
-		return nil
-	}
+func (l helperLimits) set() error {
 	if l.Tasks > 0 {
 		reserveThreads()
 		if err := os.WriteFile(l.TasksFile, fmt.Append(nil, l.Tasks), 0); err != nil {

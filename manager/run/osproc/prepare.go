@@ -12,10 +12,11 @@ import (
 
 // preparation has the parts of a start that don't need the right to run the app. Each part may be missing.
 type preparation struct {
-	hasLogin bool // id and login are set
-	id       identity
-	login    loginFiles
-	helper   *child // its group is recorded
+	hasLogin    bool // id and login are set
+	id          identity
+	login       NATS
+	removeLogin func() // nil: there are no files
+	helper      *child // its group is recorded
 }
 
 // Prepare implements run.Preparer. It does nothing unless the pool can spare a helper. That limits the work
@@ -60,7 +61,7 @@ func (r *Runner) prepareLogin(ctx context.Context, s run.Start, p *preparation) 
 		return fmt.Errorf("app %q can't start on this node: %w", s.App, err)
 	}
 	if r.NATS != nil {
-		p.login, err = r.writeLogin(ctx, s, p.id)
+		p.login, p.removeLogin, err = r.writeLogin(ctx, s, p.id)
 	}
 	p.hasLogin = err == nil
 	return err
@@ -93,7 +94,7 @@ func (r *Runner) discard(p *preparation) {
 		closeAll(c.stdout, c.stderr)
 		r.Groups.Remove(c.group)
 	}
-	if p.login.remove != nil {
-		p.login.remove()
+	if p.removeLogin != nil {
+		p.removeLogin()
 	}
 }

@@ -92,11 +92,11 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := r.prepareLogin(i.Ending(), s, p); err != nil {
 		return run.Result{}, err
 	}
-	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.resolve(s, p.login.NATS, p.id) })
+	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.resolve(s, p.login, p.id) })
 	if err != nil {
 		return run.Result{}, err
 	}
-	endChecks, err := r.startChecks(i, s, p.login.NATS, p.id, &call)
+	endChecks, err := r.startChecks(i, s, p.login, p.id, &call)
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -216,13 +216,6 @@ func unlessEnded[T any](ctx context.Context, read func() (T, error)) (none T, _ 
 	return result, nil
 }
 
-// loginFiles is the NATS login of one instance on the disk.
-type loginFiles struct {
-	NATS
-
-	remove func()
-}
-
 // filesMax limits the time to write an instance's login files or its cleanup file. If the disk hangs,
 // the start fails, and another node can start the app.
 const filesMax = 5 * time.Second
@@ -231,27 +224,28 @@ const filesMax = 5 * time.Second
 func removeFiles(dir string) { samehost.Tidying.Do(func() { _ = os.RemoveAll(dir) }) }
 
 // writeLogin writes the NATS login files of an instance. It gives up after filesMax, or when ctx ends.
-func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {
+func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (_ NATS, remove func(), _ error) {
 	var dir string
+	var login NATS
 	inUse, release := context.WithCancel(context.Background())
-	login := loginFiles{remove: func() {
+	undo := func() {
 		release()
 		removeFiles(dir)
-	}}
+	}
 	write := func() (err error) {
 		if dir, err = os.MkdirTemp(r.Files, "start-"); err != nil { // mode 0700
 			return fmt.Errorf("write the app's files: %w", err)
 		}
-		if login.NATS, err = r.NATS(inUse, s, dir); err != nil {
+		if login, err = r.NATS(inUse, s, dir); err != nil {
 			return err
 		}
 		return id.own(dir)
 	}
-	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, login.remove); err != nil {
+	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, undo); err != nil {
 		release() // a renewal of the login must not wait for this write
-		return loginFiles{}, err
+		return NATS{}, nil, err
 	}
-	return login, nil
+	return login, undo, nil
 }
 
 // lineMax is the length in bytes at which a line is cut into several. Otherwise output without

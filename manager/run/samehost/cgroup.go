@@ -44,6 +44,16 @@ func readText(path string) string {
 	return strings.TrimSpace(string(content))
 }
 
+// readPIDs returns the processes that a file of the kernel lists.
+func readPIDs(path string) (pids []int) {
+	for word := range strings.FieldsSeq(readText(path)) {
+		if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
 var cgroupCount atomic.Uint64
 
 // NewChild creates the cgroup for one instance.
@@ -86,21 +96,15 @@ func (c Cgroup) killEach() {
 	_ = writeValue(c.file("cgroup.freeze"), 1)
 	_ = filepath.WalkDir(string(c), func(path string, _ fs.DirEntry, _ error) error {
 		if filepath.Base(path) == "cgroup.procs" {
-			for word := range strings.FieldsSeq(readText(path)) {
-				if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
-					killProcess(pid)
+			for _, pid := range readPIDs(path) {
+				if p, err := os.FindProcess(pid); err == nil {
+					_, _ = p.Kill(), p.Release()
 				}
 			}
 		}
 		return nil
 	})
 	_ = writeValue(c.file("cgroup.freeze"), 0)
-}
-
-func killProcess(pid int) {
-	if p, err := os.FindProcess(pid); err == nil {
-		_, _ = p.Kill(), p.Release()
-	}
 }
 
 // Add moves a process into the cgroup.

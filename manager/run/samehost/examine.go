@@ -12,7 +12,7 @@ import (
 
 // System describes this machine.
 func System() checkup.System {
-	return checkup.System{OS: runtime.GOOS, Arch: runtime.GOARCH, Kernel: kernelRelease(), CPUs: runtime.NumCPU()}
+	return checkup.System{OS: runtime.GOOS, Arch: runtime.GOARCH, Kernel: readText("/proc/sys/kernel/osrelease"), CPUs: runtime.NumCPU()}
 }
 
 // ExamineDisk measures the disk of a directory, and writes a small file there. Only a write shows a

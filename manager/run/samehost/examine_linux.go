@@ -22,5 +22,3 @@ func diskSpace(dir string) (free, total uint64) {
 	}
 	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
 }
-
-func kernelRelease() string { return readText("/proc/sys/kernel/osrelease") }

@@ -252,11 +252,8 @@ func readGroupsFile(path string) (groupsFile, error) {
 	}
 	defer func() { _ = file.Close() }()
 	content, err := io.ReadAll(io.LimitReader(file, sizeMax+1))
-	if err != nil {
-		return fail(err)
-	}
-	f, err := parseGroupsFile(string(content))
-	if err != nil {
+	f, damaged := parseGroupsFile(string(content))
+	if err := cmp.Or(err, damaged); err != nil {
 		return fail(err)
 	}
 	for _, g := range f.groups {

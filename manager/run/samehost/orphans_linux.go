@@ -5,10 +5,9 @@ package samehost
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,14 +21,9 @@ func AdoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 func Children(parent int) (pids []int) {
 	lists, _ := filepath.Glob("/proc/" + strconv.Itoa(parent) + "/task/*/children")
 	for _, list := range lists {
-		text, _ := os.ReadFile(list)
-		for word := range strings.FieldsSeq(string(text)) {
-			if pid, _ := strconv.Atoi(word); pid > 1 {
-				pids = append(pids, pid)
-			}
-		}
+		pids = append(pids, readPIDs(list)...)
 	}
-	return pids
+	return slices.DeleteFunc(pids, func(pid int) bool { return pid == 1 }) // for kill(2), -1 means all processes
 }
 
 // KillTrees kills these processes, their descendants, and the groups that they lead. It may miss a process that

@@ -44,14 +44,20 @@ func Protection() *checkup.Protection { return nil }
 // Unprotected calls start().
 func Unprotected(start func()) { start() }
 
-// OwnChild calls start().
-func OwnChild(start func() (pid int)) { start() }
+func StartProcess(path string, args []string, attr *os.ProcAttr) (*os.Process, error) {
+	return os.StartProcess(path, args, attr)
+}
 
 // ReapOrphans does nothing.
 func ReapOrphans() {}
 
 // ClockID returns "": each process has its own clock.
 func ClockID() string { return "" }
+
+// ClockSlew returns nil: only Linux says how the time service changes the speed of the clock.
+func ClockSlew() *float64 { return nil }
+
+func diskSpace(string) (free, total uint64) { return 0, 0 }
 
 // Process has no start time on this system.
 type Process struct {

@@ -27,6 +27,17 @@ func OwnChild(start func() (pid int)) {
 	}
 }
 
+// StartProcess is os.StartProcess inside OwnChild.
+func StartProcess(path string, args []string, attr *os.ProcAttr) (p *os.Process, err error) {
+	OwnChild(func() int {
+		if p, err = os.StartProcess(path, args, attr); err != nil {
+			return 0
+		}
+		return p.Pid
+	})
+	return p, err
+}
+
 // ReapOrphans removes the zombies of orphans from now on, if this is the first process of a container. The
 // program must start all its children inside OwnChild.
 func ReapOrphans() {

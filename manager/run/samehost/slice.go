@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -36,11 +35,7 @@ func (u Unit) cgroups() (all []Cgroup) {
 // Processes returns the processes in the slice.
 func (u Unit) Processes() (pids []int) {
 	for _, c := range u.cgroups() {
-		for word := range strings.FieldsSeq(readText(c.file("cgroup.procs"))) {
-			if pid, _ := strconv.Atoi(word); pid > 0 {
-				pids = append(pids, pid)
-			}
-		}
+		pids = append(pids, readPIDs(c.file("cgroup.procs"))...)
 	}
 	return pids
 }

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -55,11 +57,7 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 
 // EndChecks ends the checks. Call it as soon as the app has ended, so that no check mistakes the exit for
 // a hang.
-func (i *Instance) EndChecks() {
-	if i.endChecks != nil {
-		i.endChecks()
-	}
-}
+func (i *Instance) EndChecks() { i.endChecks() }
 
 // Ready reports whether the start is complete, and the instance has not begun to end.
 func (i *Instance) Ready() bool {
@@ -200,6 +198,44 @@ func NetworkProbe(c policy.Check) Probe {
 		}
 		return err
 	}
+}
+
+// trustOf returns a function that says which certificates an https check accepts. The function reads the file each
+// time, so a new CA needs no restart. A disk that hangs blocks only one thread, and not the end of the instance.
+func trustOf(c policy.Check) func(context.Context) (*tls.Config, error) {
+	var read chan error // nil: no read is under way
+	var roots *x509.CertPool
+	return func(ctx context.Context) (*tls.Config, error) {
+		if c.CAFile == "" {
+			return &tls.Config{InsecureSkipVerify: c.SkipVerify}, nil
+		}
+		if read == nil {
+			read, roots = make(chan error, 1), x509.NewCertPool()
+			go func() { read <- readCA(c.CAFile, roots) }()
+		}
+		select {
+		case err := <-read:
+			read = nil
+			return &tls.Config{RootCAs: roots}, err
+		case <-ctx.Done():
+			return nil, errors.New("the disk of ca_file does not answer")
+		}
+	}
+}
+
+func readCA(path string, roots *x509.CertPool) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("ca_file: %w", err)
+	}
+	defer func() { _ = file.Close() }()
+	const bytesMax = 4 << 20 // a wrong path must not fill the node's memory
+	if text, err := io.ReadAll(io.LimitReader(file, bytesMax)); err != nil {
+		return fmt.Errorf("ca_file: %w", err)
+	} else if !roots.AppendCertsFromPEM(text) {
+		return fmt.Errorf("ca_file: %s has no certificate in PEM format", path)
+	}
+	return nil
 }
 
 func connect(ctx context.Context, address string) error {

@@ -100,8 +100,8 @@ type Instance struct {
 	endStop  context.CancelFunc
 
 	executed    chan struct{}
-	awaitsReady bool   // the channel "started" is closed only when the ready check passes
-	endChecks   func() // nil: there are no checks
+	awaitsReady bool // the channel "started" is closed only when the ready check passes
+	endChecks   func()
 	conditions  chan policy.Condition
 	condition   policy.Condition // guarded by mu
 
@@ -179,6 +179,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.stopping, i.endStop = context.WithCancel(context.Background())
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
+	i.endChecks = func() {}
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {

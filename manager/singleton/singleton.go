@@ -29,6 +29,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -82,11 +83,14 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 			log.Info(n.Text)
 		}
 	}
-	f, err := newFunction(ctx, fn, config, log)
-	if err != nil {
+	kill, noKill := samehost.NewKillTimer()
+	defer kill.Close()
+	wake, noWake := samehost.NewWakeTimer()
+	defer wake.Close()
+	if err := errors.Join(noKill, noWake); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
-	defer f.close()
+	f := &function{ctx: ctx, fn: fn, config: config, log: log, kill: kill, wake: wake}
 	untilReturn, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go leaveSilentServers(untilReturn, nc, max(config.Lease.TTL/10, time.Second))

@@ -42,9 +42,9 @@ type Command struct {
 	inherited []int // children from before the exec of this program, such as the logger of a shell
 
 	mu       sync.Mutex
-	warden   *wardenProcess        // nil while the command does not run
-	prepared *wardenProcess        // waits for the next Start
-	tell     func(candidate.Input) // nil while the command does not run
+	warden   *wardenProcess // nil while the command does not run
+	prepared *wardenProcess // waits for the next Start
+	running  bool           // from Start until nothing of the command is left
 	deadline time.Duration
 	stopping bool // a signal has ended the standby, so nothing may start
 	last     Result
@@ -121,7 +121,7 @@ func (c *Command) prepare() error {
 }
 
 // follow waits until a warden and its command are gone, and reports the end. Each warden starts one command.
-func (c *Command) follow(w *wardenProcess) {
+func (c *Command) follow(w *wardenProcess, tell func(candidate.Input)) {
 	var result *Result
 	mayHaveStarted := false
 	for in := json.NewDecoder(w.socket); result == nil; {
@@ -134,9 +134,6 @@ func (c *Command) follow(w *wardenProcess) {
 		}
 		mayHaveStarted = mayHaveStarted || r.Starts
 		if r.StartedAt != 0 {
-			c.mu.Lock()
-			tell := c.tell
-			c.mu.Unlock()
 			tell(candidate.Started{At: r.StartedAt})
 			time.AfterFunc(lockAfter, samehost.LockMemory)
 		}
@@ -144,7 +141,7 @@ func (c *Command) follow(w *wardenProcess) {
 	exited := w.kill()
 	c.mu.Lock()
 	c.warden = nil
-	tell, deadline := c.tell, c.deadline
+	deadline := c.deadline
 	c.mu.Unlock()
 	if result == nil {
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
@@ -163,7 +160,7 @@ func (c *Command) follow(w *wardenProcess) {
 		})
 	}
 	c.mu.Lock()
-	c.tell, c.last = nil, *result
+	c.running, c.last = false, *result
 	c.mu.Unlock()
 	tell(result.Ended)
 }
@@ -207,8 +204,8 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 		go tell(c.last.Ended)
 		return
 	}
-	c.warden, c.prepared, c.tell, c.deadline = c.prepared, nil, tell, deadline
-	go c.follow(c.warden)
+	c.warden, c.prepared, c.running, c.deadline = c.prepared, nil, true, deadline
+	go c.follow(c.warden, tell)
 	if !c.send(message{Deadline: deadline, Start: &start{
 		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), IsJob: c.IsJob, OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
 	}}) {
@@ -220,7 +217,7 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 func (c *Command) SetDeadline(deadline time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.tell != nil {
+	if c.running {
 		c.deadline = deadline
 		c.send(message{Deadline: deadline})
 	}
@@ -230,7 +227,7 @@ func (c *Command) SetDeadline(deadline time.Duration) {
 func (c *Command) LoginChanged() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.tell != nil {
+	if c.running {
 		c.send(message{Watched: c.Watched()})
 	}
 }
@@ -240,12 +237,12 @@ func (c *Command) LoginChanged() {
 func (c *Command) Signal(signal syscall.Signal) (running bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.tell != nil {
+	if c.running {
 		c.send(message{Signal: signal})
 	} else if Ends(signal) {
 		c.stopping = true
 	}
-	return c.tell != nil
+	return c.running
 }
 
 // Last returns how the last command has ended.

@@ -1,6 +1,7 @@
 package warden
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -232,10 +233,7 @@ func (w *warden) killAndCertify() error {
 	cause, begin, groups := "the node has died", time.Now(), w.known.Groups()
 	var shortage policy.Shortage
 	if w.known.DeadlinePassed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
-		shortage = policy.ShortOfProcessor
-		if found := w.shortage.Load(); found != nil {
-			shortage = *found
-		}
+		shortage = *cmp.Or(w.shortage.Load(), new(policy.ShortOfProcessor))
 		cause = "the lease of the node has ended: " + shortage.Explain()
 	}
 	cleanedUp := sync.OnceValue(func() bool {

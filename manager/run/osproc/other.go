@@ -17,13 +17,10 @@ func Main() {}
 // Pool keeps no processes on this system: each start makes its own.
 type Pool struct{}
 
-// NewPool returns nil.
 func NewPool(int, string, func() samehost.Cgroup) *Pool { return nil }
 
-// Grow does nothing.
 func (*Pool) Grow(int) {}
 
-// Close does nothing.
 func (*Pool) Close() {}
 
 func (*Pool) take(context.Context) *child { return nil }

@@ -23,32 +23,24 @@ func Boottime() time.Duration { return time.Since(processStart) }
 // CPUTime returns 0: the time is unknown.
 func CPUTime() time.Duration { return 0 }
 
-// ReleaseProgramPages does nothing.
 func ReleaseProgramPages() {}
 
-// Protect does nothing.
 func Protect() {}
 
-// SlowMonitor does nothing.
 func SlowMonitor(time.Duration) {}
 
-// ProtectSession does nothing.
 func ProtectSession() {}
 
-// LockMemory does nothing.
 func LockMemory() {}
 
-// Protection returns nil.
 func Protection() *checkup.Protection { return nil }
 
-// Unprotected calls start().
 func Unprotected(start func()) { start() }
 
 func StartProcess(path string, args []string, attr *os.ProcAttr) (*os.Process, error) {
 	return os.StartProcess(path, args, attr)
 }
 
-// ReapOrphans does nothing.
 func ReapOrphans() {}
 
 // ClockID returns "": each process has its own clock.
@@ -68,7 +60,6 @@ type Process struct {
 // Self returns this process.
 func Self() (Process, error) { return Process{PID: os.Getpid()}, nil }
 
-// Host always fails.
 func Host() (policy.Host, error) {
 	return policy.Host{}, fmt.Errorf("%w on %s", ErrNoProof, runtime.GOOS)
 }
@@ -79,10 +70,8 @@ type Prover struct {
 	Log      *slog.Logger
 }
 
-// Prove returns false.
 func (*Prover) Prove(policy.SessionRecord) bool { return false }
 
-// KillEarlierRuns kills nothing.
 func KillEarlierRuns(string, string, *slog.Logger) error { return nil }
 
 // Survivor returns 0: this system does not show which processes are alive.
@@ -91,16 +80,12 @@ func (Group) Survivor() int { return 0 }
 // KillTimer does not exist on this system.
 type KillTimer struct{}
 
-// NewKillTimer always fails.
 func NewKillTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
 
-// NewWakeTimer always fails.
 func NewWakeTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
 
-// Arm does nothing.
 func (*KillTimer) Arm(time.Duration) error { return nil }
 
-// Close does nothing.
 func (*KillTimer) Close() {}
 
 // Shortage is unknown here.
@@ -113,5 +98,4 @@ func CleanUpEarlierRuns(string, *slog.Logger) {}
 
 func awaitsCleanup(string) bool { return false }
 
-// EnableCleanups always fails.
 func (*Groups) EnableCleanups() error { return errors.ErrUnsupported }

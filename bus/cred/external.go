@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/nats-io/jwt/v2"
+
 	"github.com/regent/regent/policy/access"
 )
 
@@ -40,9 +42,9 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	for _, o := range sharedSubjects(access.Admin, a.cluster, jsAPI) {
 		answers := ""
 		if o.answers != "" {
-			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.answerWindow())
+			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.window)
 		}
-		line("      { %s: %q%s }", o.exportType(), o.subject, answers)
+		line("      { %s: %q%s }", o.kind, o.subject, answers)
 	}
 	line("    ]\n  }")
 	for _, r := range access.Roles {
@@ -53,13 +55,13 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 		line("    imports: [")
 		for _, o := range sharedSubjects(r, a.cluster, jsAPI) {
 			more := ", share: true" // the server tells the nodes who sends a request
-			if o.stream {
+			if o.kind == jwt.Stream {
 				more = ""
 			}
 			if o.local != "" {
 				more += fmt.Sprintf(", to: %q", o.local)
 			}
-			line("      { %s: { account: %s, subject: %q }%s }", o.exportType(), nodes, o.subject, more)
+			line("      { %s: { account: %s, subject: %q }%s }", o.kind, nodes, o.subject, more)
 		}
 		line("    ]\n  }")
 	}

@@ -23,8 +23,12 @@ const RoleDomain = "regent"
 type sharedSubject struct {
 	subject string           // in the cluster's account
 	local   string           // in the role's account; empty: same as subject
-	stream  bool             // true: people subscribe to it; false: they send requests
+	kind    jwt.ExportType   // Stream: people subscribe to it; Service: they send requests
 	answers jwt.ResponseType // number of answers to one request
+
+	// window is how long a server remembers where to send further answers to a request. The default
+	// is two minutes. With thousands of requests a second that would fill the memory.
+	window time.Duration
 }
 
 // everyKey is the wildcard for the user's key at the end of a request subject. Users may use only their
@@ -36,37 +40,21 @@ func sharedSubjects(r access.Role, cluster, jsAPI string) []sharedSubject {
 	bucket, subjects := "regent_"+cluster, "regent."+cluster
 	var all []sharedSubject
 	for _, verb := range r.Verbs() {
-		all = append(all, sharedSubject{subject: subjects + ".api.*." + verb + everyKey})
+		all = append(all, sharedSubject{subject: subjects + ".api.*." + verb + everyKey, kind: jwt.Service})
 	}
 	all = append(all,
-		sharedSubject{subject: subjects + ".node.*.ping"},
-		sharedSubject{subject: "$SRV.INFO.regent", answers: jwt.ResponseTypeStream},
-		sharedSubject{subject: subjects + ".event.>", stream: true},
+		sharedSubject{subject: subjects + ".node.*.ping", kind: jwt.Service},
+		sharedSubject{subject: "$SRV.INFO.regent", kind: jwt.Service, answers: jwt.ResponseTypeStream, window: 3 * time.Second},
+		sharedSubject{subject: subjects + ".event.>", kind: jwt.Stream},
 	)
 	reads := []string{"STREAM.MSG.GET." + bucket + "_events", "STREAM.INFO." + bucket + "_events", "STREAM.INFO.KV_" + bucket}
 	if r == access.Admin || r == access.Holder { // needed by "regent verify"
 		reads = append(reads, "STREAM.MSG.GET.KV_"+bucket)
 	}
 	for _, read := range reads {
-		all = append(all, sharedSubject{subject: jsAPI + "." + read, local: "$JS." + RoleDomain + ".API." + read})
+		all = append(all, sharedSubject{subject: jsAPI + "." + read, local: "$JS." + RoleDomain + ".API." + read, kind: jwt.Service})
 	}
 	return all
-}
-
-func (o sharedSubject) exportType() jwt.ExportType {
-	if o.stream {
-		return jwt.Stream
-	}
-	return jwt.Service
-}
-
-// answerWindow is how long a server remembers where to send further answers to a request. The default
-// is two minutes. With thousands of requests a second that would fill the memory.
-func (o sharedSubject) answerWindow() time.Duration {
-	if o.answers == jwt.ResponseTypeStream {
-		return 3 * time.Second
-	}
-	return 0
 }
 
 // exports are the subjects that the cluster's account offers to the accounts of the roles. No other
@@ -74,7 +62,7 @@ func (o sharedSubject) answerWindow() time.Duration {
 func exports(cluster string) jwt.Exports {
 	var all jwt.Exports
 	for _, o := range sharedSubjects(access.Holder, cluster, defaultAPI) {
-		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.exportType(), ResponseType: o.answers, ResponseThreshold: o.answerWindow()})
+		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.kind, ResponseType: o.answers, ResponseThreshold: o.window})
 	}
 	return all
 }
@@ -99,7 +87,7 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
 		claims.Imports.Add(&jwt.Import{
 			Name: o.subject, Subject: jwt.Subject(o.subject), LocalSubject: jwt.RenamingSubject(o.local),
-			Account: a.identity.Cluster, Type: o.exportType(), Share: !o.stream, // Share: the server tells the nodes who sends a request
+			Account: a.identity.Cluster, Type: o.kind, Share: o.kind == jwt.Service, // Share: the server tells the nodes who sends a request
 		})
 	}
 	for _, key := range revoked {
@@ -117,7 +105,7 @@ func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.Sub.Allow.Add("_INBOX.>")
 	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
 	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
-		if o.stream {
+		if o.kind == jwt.Stream {
 			claims.Sub.Allow.Add(o.subject)
 		} else {
 			subject := cmp.Or(o.local, o.subject)

@@ -48,7 +48,6 @@ the list of logins, stops, drains, pauses, and the settings that all nodes share
 secrets, no history, and no data of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
-		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				t.addToHistory(ctx, "", "backup")
@@ -125,7 +124,6 @@ The command never undoes a newer change:
   - Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run
   regent restore cluster.json`,
-		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, err := readBackup(args[0], cmd.InOrStdin())
 			if err != nil {

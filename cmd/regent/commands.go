@@ -12,6 +12,7 @@ import (
 //     newTakeover (control.go) sends a request to a node, newApps (status.go) prints a part of the
 //     status, and newBackup (backup.go) reads the store. They all connect with target.run and
 //     print with printResult. Return errors: exit.go adds the command's name and the exit code.
+//     Its Use line names the arguments: see argumentsOf.
 //     Its Annotations are reads(ROLE) or changes(ROLE); without them it needs the cookie, and changes something.
 //  2. Add the function to a section below.
 //  3. Generate the reference: go test ./cmd/regent -run TestReferenceIsCurrent -rewrite
@@ -57,8 +58,19 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newInit(), newInvite(), newJoin(), newDoctor(), newReport(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newRelease(), newVersion())
 	root.AddCommand(newDemoApp())
-	addExitCodes(root)
+	finish(root)
 	return root
+}
+
+// finish makes cmd and its subcommands check their arguments. It also lets them return plain errors: such an
+// error gets an exit code and the name of the command.
+func finish(cmd *cobra.Command) {
+	run := cmd.RunE
+	cmd.Args = argumentsOf(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return withExitCode(title(cmd), run(cmd, args)) }
+	for _, sub := range cmd.Commands() {
+		finish(sub)
+	}
 }
 
 // The annotations of a command.

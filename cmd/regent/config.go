@@ -16,15 +16,13 @@ import (
 )
 
 func newConfig() *cobra.Command {
-	cmd := group(&cobra.Command{
+	return group(&cobra.Command{
 		Use:   "config",
 		Short: "Check, show or apply configuration files",
 		Example: `  regent config check node1.config node2.config node3.config
   regent config show cluster.yaml
   regent config apply cluster.yaml`,
-	})
-	cmd.AddCommand(newConfigCheck(), newConfigShow(), newConfigApply())
-	return cmd
+	}, newConfigCheck(), newConfigShow(), newConfigApply())
 }
 
 func newConfigCheck() *cobra.Command {
@@ -47,7 +45,6 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check node1.config node2.config node3.config
   regent config check --merge node1.config apps.config
   regent config check cluster.yaml --external-nats --json`,
-		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files, merge, external), nil })
 			if err == nil {

@@ -38,7 +38,6 @@ Stop an app before you remove it from "distributed". This command never changes 
 "servers" names other voters, the exit code is 6. To change them, run: regent voters NODE...`,
 		Example: `  regent config apply cluster.yaml
   regent config apply node1.config apps.config --json`,
-		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			cfg, err := loadFiles(cmd.Context(), files)
 			if err := cmp.Or(err, checkFlag("--on", f.node, node.Parse)); err != nil {

@@ -42,7 +42,6 @@ The app stays there until you move it again or the node goes down. The app also 
 it is started again on the best node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp
   regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
-		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE:    f.sendOr(&r, "taken over by", (*client).moveToNextBest),
 	}
@@ -94,7 +93,6 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 		Example: `  regent permit myapp false --on node1@lxw
   regent permit myapp true --on node1@lxw
   regent permit myapp false --on node3@lxw --persist`,
-		Args:    arguments("APP", "true or false"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, ok := map[string]string{"true": "%s permitted at", "false": "%s not permitted at"}[args[1]]

@@ -10,7 +10,7 @@ import (
 )
 
 func newCookie() *cobra.Command {
-	cmd := group(&cobra.Command{
+	return group(&cobra.Command{
 		Use:   "cookie",
 		Short: "Manage the cluster's secret, and logins for people",
 		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it controls the
@@ -19,9 +19,7 @@ certificates from it.`,
 		Example: `  regent cookie init
   regent cookie show
   regent cookie creds --context regent`,
-	})
-	cmd.AddCommand(newCookieInit(), newCookieShow(), newCookieRotate(), newCookieCreds(), newCookieLogins(), newCookieRevoke())
-	return cmd
+	}, newCookieInit(), newCookieShow(), newCookieRotate(), newCookieCreds(), newCookieLogins(), newCookieRevoke())
 }
 
 func newCookieInit() *cobra.Command {
@@ -31,7 +29,6 @@ func newCookieInit() *cobra.Command {
 		Short: "Make the cookie file, with 256 random bits and mode 0400",
 		Example: `  regent cookie init
   regent cookie init --cookie-file /etc/regent/cookie`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return initCookie(cmd, s) },
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)
@@ -68,7 +65,6 @@ func newCookieShow() *cobra.Command {
 same cookie. The fingerprint also depends on --cluster.`,
 		Example: `  regent cookie show
   regent cookie show --json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s.Insecure = true // a weak cookie may be shown too
 			path, noPath := s.path()

@@ -64,7 +64,6 @@ If the cluster uses an external NATS:
   regent cookie creds --context myapp --app myapp && nats --context myapp stream ls
   regent cookie creds --dir ./creds --server tls://node1.example:4222
   regent cookie creds --stanza --cluster prod`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.execute(cmd) },
 	}
 	f.command = cmd

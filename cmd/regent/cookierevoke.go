@@ -36,7 +36,6 @@ On an external NATS the nodes refuse all requests of these logins at once. The c
 which keys to remove from the configuration of the servers. Until you remove the keys, the
 logins can still read the cluster's history. An admin can also still read the records.`,
 		Example: `  regent cookie revoke alice`,
-		Args:    arguments("NAME"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error { return c.revoke(ctx, args[0]) })
 		},
@@ -80,7 +79,6 @@ func newCookieLogins() *cobra.Command {
 		Annotations: reads(onlyCookie),
 		Short:       "List who has a login, and with which role",
 		Example:     `  regent cookie logins`,
-		Args:        arguments(),
 		RunE:        func(*cobra.Command, []string) error { return t.run(forRequests, listLogins) },
 	}
 	addJSONFlag(cmd)

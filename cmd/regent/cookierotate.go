@@ -49,7 +49,6 @@ Remove the old key at the end.`,
 		Example: `  regent cookie init --cookie-file ~/.regent.cookie.next    # and copy it to all machines
   regent cookie rotate
   mv -f ~/.regent.cookie.next ~/.regent.cookie              # on all machines`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			if err := r.prepare(); err != nil {
 				return err

@@ -23,7 +23,6 @@ The demo uses free ports and a temporary directory, and does not touch your conf
 leaves no process and no file behind.`,
 		Example: `  regent demo
   regent demo --fast`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return demo.Run(cmd.Context(), cmd.OutOrStdout(), fast) },
 	}
 	cmd.Flags().BoolVar(&fast, "fast", false, "use a shorter failover timeout")
@@ -37,7 +36,6 @@ func newDemoApp() *cobra.Command {
 		Short:   "The app of the demo: it writes its starts and stops into a log",
 		Example: `  regent demo-app myapp.log`,
 		Hidden:  true,
-		Args:    arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return demo.App(cmd.Context(), args[0])
 		},

@@ -62,7 +62,6 @@ The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
   regent doctor --on node2@b
   regent doctor --config cluster.yaml --sname node1
   regent doctor --server nats://nats.example:4222 --creds node.creds --json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			checks, err := f.check()
 			if err != nil {

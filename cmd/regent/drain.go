@@ -31,7 +31,6 @@ The node stays drained, even if it restarts, until you run "regent undrain" or -
 If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
 		Example: `  regent drain node1@lxw --dry-run
   regent drain node1@lxw --for 2h --reason "new disk"`,
-		Args:    arguments("NODE"),
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := setDuration(cmd, &r, duration); err != nil {
@@ -122,7 +121,6 @@ func newUndrain() *cobra.Command {
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
 earlier in the app's list, as it does when a node returns.`,
 		Example: `  regent undrain node1@lxw`,
-		Args:    arguments("NODE"),
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.giveOrder(r, func(doc, _ *status.Document) error {
@@ -150,7 +148,6 @@ If the node boots again, the status lists it again.
 
 A voter must be replaced first. See: regent voters --help`,
 		Example: `  regent forget node4@lxw`,
-		Args:    arguments("NODE"),
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.giveOrder(r, func(doc, _ *status.Document) error {

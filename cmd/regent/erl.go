@@ -33,6 +33,7 @@ and the emulator's flags, which begin with a plus. These are ignored with a warn
 		Example: `  regent erl -sname node1@lxw -config node1 -config apps -eval "application:start(myapp)"
   regent erl -sname node2 -config node2 --data /var/lib/regent
   regent erl -noshell -sname node3@lxw -config node3 -kernel sync_nodes_timeout 30000`,
+		Args:               cobra.ArbitraryArgs,
 		DisableFlagParsing: true, // flags of erl have one dash, which cobra can't parse
 		RunE: func(cmd *cobra.Command, args []string) error {
 			line, err := parseErl(args)

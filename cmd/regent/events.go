@@ -34,7 +34,6 @@ Without a quorum, the events come from the files of the nodes that are up. A war
 be missing.`,
 		Example: `  regent events --since 1h --app myapp
   regent events --follow --json`,
-		Args: arguments(),
 		PreRunE: func(*cobra.Command, []string) error {
 			filter.Since = since.ago()
 			return cmp.Or(checkFlag("--app", filter.App, policy.ParseApp), checkFlag("--node", filter.Node, node.Parse))

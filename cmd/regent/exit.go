@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/spf13/cobra"
-
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
@@ -56,16 +54,6 @@ func failure(what, format string, args ...any) *ExitError {
 func (e *ExitError) withHint(hint string) *ExitError {
 	e.Hint = hint
 	return e
-}
-
-// addExitCodes lets cmd and its subcommands return plain errors. Such an error gets an exit code and
-// the name of the command.
-func addExitCodes(cmd *cobra.Command) {
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return withExitCode(title(cmd), run(cmd, args)) }
-	for _, sub := range cmd.Commands() {
-		addExitCodes(sub)
-	}
 }
 
 // withExitCode adds an exit code to an error that has none: exitUsage for an error in a configuration

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,8 @@ import (
 )
 
 // group returns a command that only has subcommands. Without a subcommand it prints its help.
-func group(cmd *cobra.Command) *cobra.Command {
+func group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
+	cmd.AddCommand(subcommands...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.Annotations = map[string]string{isGroup: "yes"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -40,17 +42,22 @@ func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
 	return err.withHint(cmp.Or(err.Hint, "see "+cmd.CommandPath()+" --help"))
 }
 
-// arguments requires one argument for each name. A last name of "..." allows further arguments.
-func arguments(names ...string) cobra.PositionalArgs {
-	allowMore := slices.Contains(names, "...")
-	if allowMore {
-		names = names[:len(names)-1]
+// flagsInUse matches the end of a usage line, from its first flag on.
+var flagsInUse = regexp.MustCompile(` [\[(]?-.*`)
+
+// argumentsOf returns the check of a command's arguments. Unless Args is set, the words of the usage line
+// decide: APP is required, [APP] is optional, and FILE… or [ARG...] may be repeated.
+func argumentsOf(cmd *cobra.Command) cobra.PositionalArgs {
+	if cmd.Args != nil {
+		return cmd.Args
 	}
+	use := flagsInUse.ReplaceAllString(cmd.Use, "")
+	names, allowMore := strings.Fields(use)[1:], strings.ContainsAny(use, "….")
 	return func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) < len(names):
-			return withHelp(cmd, usage(title(cmd), "%s is missing", names[len(args)]))
-		case len(args) > len(names) && !allowMore:
+		switch n := len(args); {
+		case n < len(names) && !strings.HasPrefix(names[n], "["):
+			return withHelp(cmd, usage(title(cmd), "%s is missing", strings.NewReplacer("…", "", "|", " or ").Replace(names[n])))
+		case n > len(names) && !allowMore:
 			return unexpectedArgument(cmd, args, len(names))
 		}
 		return nil
@@ -60,7 +67,7 @@ func arguments(names ...string) cobra.PositionalArgs {
 // markFlagsExclusive makes it a usage error to combine these flags. Cobra's message for that is hard to
 // read.
 func markFlagsExclusive(cmd *cobra.Command, flags ...string) {
-	cmd.Args = cobra.MatchAll(cmd.Args, func(cmd *cobra.Command, _ []string) error {
+	cmd.Args = cobra.MatchAll(argumentsOf(cmd), func(cmd *cobra.Command, _ []string) error {
 		given := slices.DeleteFunc(slices.Clone(flags), func(name string) bool { return !cmd.Flags().Changed(name) })
 		if len(given) > 1 {
 			return withHelp(cmd, usage(title(cmd), "use either --%s or --%s, not both", given[0], given[1]))
@@ -115,14 +122,4 @@ func (d days) ago() time.Time {
 		return time.Time{}
 	}
 	return time.Now().Add(-time.Duration(d))
-}
-
-// optionalArgument accepts one argument or none.
-func optionalArgument(name string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return nil
-		}
-		return arguments(name)(cmd, args)
-	}
 }

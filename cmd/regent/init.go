@@ -36,7 +36,6 @@ func newInit() *cobra.Command {
 		Long: `Checks FILE, installs it with a new cookie, and starts the service. Without systemd, it prints
 the line to run. It overwrites nothing, so you can repeat it.`,
 		Example: `  regent init cluster.yaml`,
-		Args:    arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := runInterruptibly(cmd.Context(), func() ([]byte, error) { return manager.ReadConfigFile(args[0]) })
 			if err != nil {

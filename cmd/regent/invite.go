@@ -25,7 +25,6 @@ func newInvite() *cobra.Command {
 		Long: `Prints one line with this machine's cookie and configuration file, for "regent join".
 The token is as secret as the cookie, and is valid until you replace the cookie.`,
 		Example: `  regent invite | ssh b sudo regent join`,
-		Args:    arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cookie, noCookie := os.ReadFile(s.cookie.File)
 			file, noFile := os.ReadFile(s.file)

@@ -33,7 +33,6 @@ func newLogs() *cobra.Command {
 the output of its own instances. The lines of a node that is down are missing until it is up again.`,
 		Example: `  regent logs myapp --tail 20 --follow
   regent logs myapp --since 1h --node node1@lxw --json`,
-		Args: arguments("APP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			app, err := policy.ParseApp(args[0])
 			if err != nil {

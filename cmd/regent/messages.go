@@ -27,7 +27,6 @@ func newPing() *cobra.Command {
 		Long: `Sends a message to a node and waits for the answer. Prints pong and the response time.
 The exit code is 1 if the node is down or does not answer.`,
 		Example: `  regent ping node2@lxw`,
-		Args:    arguments("NODE"),
 	})
 }
 
@@ -49,7 +48,6 @@ Every node has these functions:
   regent rpc node2@lxw echo '{"a": 1}'
   regent rpc node2@lxw inbox
   regent rpc node2@lxw exec -- df -h /`,
-		Args: arguments("NODE", "NAME", "..."),
 	})
 }
 
@@ -60,7 +58,6 @@ func newSpawn() *cobra.Command {
 		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
 function ends. The arguments are those of "regent rpc".`,
 		Example: `  regent spawn node2@lxw echo hello`,
-		Args:    arguments("NODE", "NAME", "..."),
 	})
 }
 
@@ -72,7 +69,6 @@ func newSend() *cobra.Command {
 Otherwise it is sent as text. Every node has a process named "inbox", which keeps the last
 thousand messages. To see them, run: regent rpc NODE inbox`,
 		Example: `  regent send node2@lxw/inbox hello`,
-		Args:    arguments("NODE/NAME", "MSG"),
 	})
 }
 

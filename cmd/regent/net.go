@@ -11,7 +11,7 @@ import (
 )
 
 func newNet() *cobra.Command {
-	cmd := group(&cobra.Command{
+	return group(&cobra.Command{
 		Use:   "net",
 		Short: "Choose which nodes exchange messages (Erlang: net_kernel)",
 		Long: `Connects or disconnects two nodes. The processes of connected nodes can exchange messages.
@@ -19,8 +19,7 @@ These commands don't change where apps run, and failover still works.`,
 		Example: `  regent net connect node3@lxw --on node1@lxw
   regent net disconnect node3@lxw --on node1@lxw
   regent net allow node2@lxw --on node1@lxw`,
-	})
-	cmd.AddCommand(
+	},
 		newNetSubcommand(service.VerbAllow, "allowed on", "Add NODE to a node's list of allowed nodes",
 			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
 one entry, the node connects only with nodes in the list. Open connections stay. To empty
@@ -31,7 +30,6 @@ the list, restart the node.`),
 			`Ends the connection with NODE. Links, monitors and calls between the two nodes end with the
 reason "noconnection". The next message connects the nodes again.`),
 	)
-	return cmd
 }
 
 func newNetSubcommand(verb, done, short, long string) *cobra.Command {
@@ -42,7 +40,6 @@ func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 		Short:       short,
 		Long:        long,
 		Example:     "  regent net " + verb + " node2@lxw --on node1@lxw",
-		Args:        arguments("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := node.Parse(args[0])
 			if err != nil {

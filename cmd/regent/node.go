@@ -49,7 +49,6 @@ Exit codes:
   8  a permanent app ended`,
 		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
   regent node --name db1@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.bind(cmd.Flags())

@@ -53,6 +53,7 @@ By default, these events are sent:
 		Example: `  regent notify --webhook https://chat.example/hooks/oncall
   regent notify --webhook https://chat.example/hooks/oncall --format mattermost --test
   regent notify --events failover,node_down -- ./page-me.sh`,
+		Args: cobra.ArbitraryArgs,
 		RunE: f.execute,
 	}
 	fs := cmd.Flags()

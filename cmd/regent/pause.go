@@ -30,7 +30,6 @@ A pause never lets an app run twice: a node that loses its lease still kills its
 commands still move apps, and an app that crashes still restarts on its node.`,
 		Example: `  regent pause --for 30m --reason "network maintenance"
   regent pause myapp`,
-		Args:    optionalArgument("APP"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := setDuration(cmd, &r, duration); err != nil {
@@ -62,7 +61,6 @@ func newResume() *cobra.Command {
 had to wait. If a move is still needed, it happens now.`,
 		Example: `  regent resume
   regent resume myapp`,
-		Args:    optionalArgument("APP"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.giveOrder(r, func(before, after *status.Document) error {

@@ -27,7 +27,6 @@ down. It also shows which apps no node could run, and whether the quorum would b
 The command changes nothing.`,
 		Example: `  regent plan --down node1@lxw
   regent plan --down node1@lxw,node2@lxw --json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			down, err := parseNodeList("--down", names)
 			if err != nil {

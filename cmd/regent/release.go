@@ -21,6 +21,7 @@ First stop the app, remove it from the configuration, and reload. Then run the c
 The unit stays stopped. If it is enabled, the next boot starts it.`,
 		Example: `  regent release nginx.service
   regent release --all`,
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, units []string) error {
 			if all == (len(units) > 0) {
 				return usage("release", "name a unit, or use --all")

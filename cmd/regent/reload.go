@@ -52,7 +52,6 @@ file has an error.`,
 		Example: `  regent reload --all --dry-run
   regent reload --all
   regent reload --on node2@lxw --yes`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			if err := checkFlag("--on", f.node, node.Parse); err != nil {
 				return err

@@ -32,7 +32,6 @@ func newRemsh() *cobra.Command {
 The arguments are those of "regent rpc". Put a word with spaces into single quotes. At a
 terminal, the arrow keys show earlier lines, and Tab completes names.`,
 		Example: `  regent remsh node2@lxw`,
-		Args:    arguments("NODE"),
 	})
 }
 

@@ -43,6 +43,7 @@ If no node runs on this machine, name the configuration with --config.
 ` + strings.TrimSpace(support.LeftOut),
 		Example: `  regent report
   regent report /tmp/night.tar.gz --config cluster.yaml`,
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return withHelp(cmd, usage("report", "expected at most one FILE"))

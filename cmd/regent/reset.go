@@ -27,7 +27,6 @@ it failed there, it moves back. A stopped app stays stopped.
 If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
 		Example: `  regent reset myapp
   regent reset myapp --on node2@lxw`,
-		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE:    f.sendOr(&r, "reset at", (*client).resetAll),
 	}

@@ -23,7 +23,6 @@ The epoch stays.
 The copies of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp
   regent restart logger --on node2@lxw`,
-		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE:    f.sendOr(&r, "restarted on", (*client).restart),
 	}

@@ -78,6 +78,7 @@ The exit code is that of the command, or:
   regent run migrate --once --server nats://nats.example:4222 -- ./migrate.sh
   regent run backup-job --or-skip -- ./backup.sh --all
   regent run bot --peers host1,host2,host3 -- ./bot`,
+		Args:                  cobra.ArbitraryArgs,
 		DisableFlagsInUseLine: true,
 		RunE:                  func(cmd *cobra.Command, args []string) error { return asRunFailure(f.execute(cmd, args)) },
 	}

@@ -36,7 +36,6 @@ If the app has the setting on_crash_loop, that setting decides instead.
   temporary  the node keeps running`,
 		Example: `  regent start myapp
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,
-		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE:    f.sendOr(&r, "started at", (*client).startInCluster),
 	}
@@ -61,7 +60,6 @@ With --on, the command acts on one node only, like application:stop in Erlang.
   - If the node is a standby, the app keeps running. This node does not take over until it restarts.`,
 		Example: `  regent stop myapp --reason "restoring its data"
   regent stop myapp --on node2@lxw`,
-		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE:    f.sendOr(&r, "stopped at", (*client).stopInCluster),
 	}

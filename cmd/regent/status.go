@@ -46,7 +46,6 @@ With --check, the command prints only what is wrong. Its exit code is then:
   regent status --watch
   regent status --check
   regent status --json | jq '.apps[] | select(.state != "running")'`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			switch {
 			case check:
@@ -77,7 +76,6 @@ func newApps() *cobra.Command {
 		Long:        "Lists the apps, and the node that runs each one.\n\n" + nodesColumnHelp,
 		Example: `  regent apps
   regent apps --json`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			return t.printStatus(func(d *status.Document, colours palette) (any, string) {
 				return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d, colours)
@@ -100,7 +98,6 @@ func newNodes() *cobra.Command {
 		Example: `  regent nodes
   regent nodes --all --json
   regent nodes --known`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			return t.printStatus(func(d *status.Document, colours palette) (any, string) {
 				nodes := visible(d.Nodes, hidden, all)

@@ -31,7 +31,6 @@ Keys:
 Before t and d change anything, they show what will happen, and ask.`,
 		Example: `  regent top
   NO_COLOR=1 regent top --creds ~/alice`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !isTerminal(cmd.OutOrStdout()) || os.Getenv("TERM") == "dumb" {
 				return usage("top", "this command needs a terminal").withHint("over ssh, add -t. For a script, run: regent status --watch")

@@ -54,7 +54,6 @@ link to that page, and exits.`,
 		Example: `  regent ui
   regent ui --creds ~/alice
   regent ui --on node1@lxw`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			if err := cmp.Or(checkFlag("--on", f.on, node.Parse), f.exposure.Check()); err != nil {
 				return usage("", "%w", err)

@@ -36,7 +36,6 @@ To compare events of two machines, the command uses their clocks. If the clocks 
 more than half a second, raise --skew.`,
 		Example: `  regent verify
   regent verify --since 24h --json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if skew < 0 {
 				return withHelp(cmd, usage("verify", "--skew can't be negative"))

@@ -47,7 +47,6 @@ func newVersion() *cobra.Command {
 		Short:       "Print the versions of regent and of its built-in NATS server",
 		Example: `  regent version
   regent version --json`,
-		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := thisVersion()
 			return printResult(cmd, v, fmt.Sprintf("regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS))

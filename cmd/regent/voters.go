@@ -39,7 +39,6 @@ cluster finishes the change. To undo a change that waits for a dead node, name t
 A majority of the voters must be up. If the majority is lost for good, run: regent recover`,
 		Example: `  regent voters
   regent voters node1@a node2@b node4@d`,
-		Args: arguments("..."),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			for _, arg := range args {
 				r.Voters = append(r.Voters, node.Name(arg))
@@ -242,7 +241,6 @@ The voters that are left may lack the latest changes to the records and to the d
 All apps start again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
 		Example: `  regent recover
   regent recover --yes`,
-		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
 				report, err := c.voterReport(ctx)

@@ -28,7 +28,6 @@ With --without, the command says what would happen to the app if those nodes wen
 		Example: `  regent why myapp
   regent why myapp --without node1@lxw
   regent why myapp --json`,
-		Args: arguments("APP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			app, err := policy.ParseApp(args[0])
 			if err != nil {

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,16 +15,16 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// readApp returns a PreRunE that puts the argument APP into a request. It also checks --type.
-func readApp(r *service.Request) func(*cobra.Command, []string) error {
+// readApp returns a PreRunE that reads the argument APP, if it is given.
+func readApp(app *policy.App) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) == 0 {
 			return nil
 		}
-		if r.App, err = policy.ParseApp(args[0]); err != nil {
+		if *app, err = policy.ParseApp(args[0]); err != nil {
 			return usage(title(cmd), "%w", err)
 		}
-		return checkFlag("--type", r.Type, policy.ParseRestartType)
+		return nil
 	}
 }
 
@@ -30,11 +32,9 @@ const typeHelp = "what happens when the app ends; `TYPE` is permanent, transient
 
 func newTakeover() *cobra.Command {
 	var f requestFlags
-	r := service.Request{Verb: service.VerbTakeover}
-	cmd := &cobra.Command{
-		Use:         "takeover APP [--to NODE]",
-		Annotations: changes(access.Operator),
-		Short:       "Move a running app to another node",
+	cmd := f.appCommand(service.VerbTakeover, "taken over by", (*client).moveToNextBest, &cobra.Command{
+		Use:   "takeover APP [--to NODE]",
+		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
 the app moves to the best of the other nodes that can run it.
 
@@ -42,11 +42,9 @@ The app stays there until you move it again or the node goes down. The app also 
 it is started again on the best node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp
   regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
-		PreRunE: readApp(&r),
-		RunE:    f.sendOr(&r, "taken over by", (*client).moveToNextBest),
-	}
+	})
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
-	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
+	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
 	f.target.bind(cmd)
 	return cmd
 }
@@ -93,7 +91,7 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 		Example: `  regent permit myapp false --on node1@lxw
   regent permit myapp true --on node1@lxw
   regent permit myapp false --on node3@lxw --persist`,
-		PreRunE: readApp(&r),
+		PreRunE: readApp(&r.App),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, ok := map[string]string{"true": "%s permitted at", "false": "%s not permitted at"}[args[1]]
 			if !ok {
@@ -114,4 +112,76 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 	cmd.Flags().BoolVar(&r.Persist, "persist", false, "keep this setting when the node restarts")
 	f.bind(cmd)
 	return cmd
+}
+
+func newRestart() *cobra.Command {
+	var f requestFlags
+	cmd := f.appCommand(service.VerbRestart, "restarted on", (*client).restart, &cobra.Command{
+		Use:   "restart APP",
+		Short: "Stop an app and start it again on the same node",
+		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
+The epoch stays.
+
+The copies of a local app restart one after the other. If one fails, the rest keep running.`,
+		Example: `  regent restart myapp
+  regent restart logger --on node2@lxw`,
+	})
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
+	f.target.bind(cmd)
+	return cmd
+}
+
+func (c *client) restart(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
+	nodes := a.Hosts()
+	if len(nodes) == 0 {
+		return notRunningError(doc, a, "restart")
+	}
+	for _, n := range nodes {
+		if err := c.ask(ctx, n, r, nil); err != nil {
+			return err
+		}
+		if err := printf(c.command, "%s restarted on %s\n", a.Name, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newReset() *cobra.Command {
+	var f requestFlags
+	cmd := f.appCommand(service.VerbReset, "reset at", (*client).resetAll, &cobra.Command{
+		Use:   "reset APP [--on NODE]",
+		Short: "Forget the crashes and failures of an app",
+		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
+
+An app that waits for its next attempt starts at once. If the app has left a better node because
+it failed there, it moves back. A stopped app stays stopped.
+
+If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
+		Example: `  regent reset myapp
+  regent reset myapp --on node2@lxw`,
+	})
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
+	f.target.bind(cmd)
+	return cmd
+}
+
+func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
+	nodes := nodesToStart(doc, a)
+	if len(nodes) == 0 {
+		return failure("reset "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
+	}
+	for _, n := range slices.Concat(a.Nodes...) {
+		if !slices.Contains(nodes, n) {
+			warnf(c.command, "%s is not up, so the app is not reset there", n)
+		}
+	}
+	done, err := c.askAll(ctx, nodes, r)
+	for _, n := range done {
+		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
+	}
+	if err == nil && a.State == status.AppStopped {
+		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s\n", r.App)
+	}
+	return err
 }

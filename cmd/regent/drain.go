@@ -19,6 +19,7 @@ func newDrain() *cobra.Command {
 	var duration days
 	var dryRun bool
 	r := service.Request{Verb: service.VerbDrain}
+	drain := t.giveOrder(&r, func(before, after *status.Document) string { return drainedText(before, after, r.Node) })
 	cmd := &cobra.Command{
 		Use:         "drain NODE",
 		Annotations: changes(access.Operator),
@@ -31,17 +32,12 @@ The node stays drained, even if it restarts, until you run "regent undrain" or -
 If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
 		Example: `  regent drain node1@lxw --dry-run
   regent drain node1@lxw --for 2h --reason "new disk"`,
-		PreRunE: readNode(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := setDuration(cmd, &r, duration); err != nil {
-				return err
-			}
+		PreRunE: cobra.MatchAll(readNode(&r), readDuration(&r, &duration)),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if dryRun {
 				return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error { return printDrainPlan(cmd, doc, r) })
 			}
-			return t.giveOrder(r, func(before, after *status.Document) error {
-				return printf(cmd, "%s", drainedText(before, after, r.Node))
-			})
+			return drain(cmd, args)
 		},
 	}
 	fs := cmd.Flags()
@@ -122,14 +118,12 @@ func newUndrain() *cobra.Command {
 earlier in the app's list, as it does when a node returns.`,
 		Example: `  regent undrain node1@lxw`,
 		PreRunE: readNode(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.giveOrder(r, func(doc, _ *status.Document) error {
-				if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
-					return printf(cmd, "%s was not drained: no change\n", r.Node)
-				}
-				return printf(cmd, "%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", r.Node)
-			})
-		},
+		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
+			if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
+				return fmt.Sprintf("%s was not drained: no change\n", r.Node)
+			}
+			return fmt.Sprintf("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", r.Node)
+		}),
 	}
 	t.bind(cmd)
 	return cmd
@@ -149,14 +143,12 @@ If the node boots again, the status lists it again.
 A voter must be replaced first. See: regent voters --help`,
 		Example: `  regent forget node4@lxw`,
 		PreRunE: readNode(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.giveOrder(r, func(doc, _ *status.Document) error {
-				if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {
-					warnf(cmd, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, r.Node)
-				}
-				return printf(cmd, "%s is forgotten\n", r.Node)
-			})
-		},
+		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
+			if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {
+				warnf(t.command, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, r.Node)
+			}
+			return fmt.Sprintf("%s is forgotten\n", r.Node)
+		}),
 	}
 	t.bind(cmd)
 	return cmd

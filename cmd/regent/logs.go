@@ -22,6 +22,7 @@ import (
 
 func newLogs() *cobra.Command {
 	var t target
+	var app policy.App
 	var since days
 	var tail int
 	r := logReader{nodes: map[node.Name]*nodeLog{}}
@@ -33,11 +34,8 @@ func newLogs() *cobra.Command {
 the output of its own instances. The lines of a node that is down are missing until it is up again.`,
 		Example: `  regent logs myapp --tail 20 --follow
   regent logs myapp --since 1h --node node1@lxw --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			app, err := policy.ParseApp(args[0])
-			if err != nil {
-				return usage("logs", "%w", err)
-			}
+		PreRunE: readApp(&app),
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if tail < 0 {
 				return usage("--tail", "expected 0 or more lines, found %d", tail)
 			}

@@ -14,14 +14,15 @@ import (
 // During an upgrade, some nodes may not know the start and the stop of the whole cluster. The commands then
 // ask each node.
 
-// isOlderNode reports whether a valid order was refused because of an older node. That node calls the
-// order a bad request, and newer nodes name it.
-func isOlderNode(err error) bool {
-	return errors.Is(err, machine.RefuseOlder) || service.Code(err) == service.CodeBadRequest
-}
-
-func (c *client) warnOfOlderNodes() {
-	warnf(c.command, "some nodes run an older regent, so this command lasts only until they restart. After the upgrade, run it again")
+// orderInCluster starts or stops an app in the whole cluster. If an older node prevents that, it warns, and the
+// caller must ask each node. Such a node calls a valid order a bad request, and newer nodes name it.
+func (c *client) orderInCluster(ctx context.Context, doc *status.Document, r service.Request) (after *status.Document, older bool, err error) {
+	r.Cluster = true
+	after, err = c.order(ctx, doc, r)
+	if older = errors.Is(err, machine.RefuseOlder) || service.Code(err) == service.CodeBadRequest; older {
+		warnf(c.command, "some nodes run an older regent, so this command lasts only until they restart. After the upgrade, run it again")
+	}
+	return after, older, err
 }
 
 // nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on

@@ -39,15 +39,17 @@ func (c *client) order(ctx context.Context, doc *status.Document, r service.Requ
 	return after, nil
 }
 
-// giveOrder connects, and sends an order. It calls show() with the status from before and from after the order.
-func (t *target) giveOrder(r service.Request, show func(before, after *status.Document) error) error {
-	return t.runWithStatus(func(ctx context.Context, c *client, before *status.Document) error {
-		after, err := c.order(ctx, before, r)
-		if err != nil {
-			return err
-		}
-		return show(before, after)
-	})
+// giveOrder returns a RunE that sends an order, and prints text(). That gets the status from before and from after the order.
+func (t *target) giveOrder(r *service.Request, text func(before, after *status.Document) string) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		return t.runWithStatus(func(ctx context.Context, c *client, before *status.Document) error {
+			after, err := c.order(ctx, before, *r)
+			if err != nil {
+				return err
+			}
+			return printf(cmd, "%s", text(before, after))
+		})
+	}
 }
 
 // userName returns who runs this command, as USER@HOST. Nobody checks it.
@@ -72,10 +74,12 @@ func addReasonFlag(cmd *cobra.Command, r *service.Request) {
 	cmd.Flags().StringVar(&r.Reason, "reason", "", "tell the others why; status and why show this `TEXT`")
 }
 
-// setDuration puts the flag --for into a request.
-func setDuration(cmd *cobra.Command, r *service.Request, d days) error {
-	if r.ForMS = time.Duration(d).Milliseconds(); cmd.Flags().Changed("for") && r.ForMS <= 0 {
-		return usage("--for", "must be longer than 0")
+// readDuration returns a PreRunE that puts the flag --for into a request.
+func readDuration(r *service.Request, d *days) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		if r.ForMS = time.Duration(*d).Milliseconds(); cmd.Flags().Changed("for") && r.ForMS <= 0 {
+			return usage("--for", "must be longer than 0")
+		}
+		return nil
 	}
-	return nil
 }

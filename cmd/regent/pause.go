@@ -30,19 +30,14 @@ A pause never lets an app run twice: a node that loses its lease still kills its
 commands still move apps, and an app that crashes still restarts on its node.`,
 		Example: `  regent pause --for 30m --reason "network maintenance"
   regent pause myapp`,
-		PreRunE: readApp(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := setDuration(cmd, &r, duration); err != nil {
-				return err
+		PreRunE: cobra.MatchAll(readApp(&r.App), readDuration(&r, &duration)),
+		RunE: t.giveOrder(&r, func(_, after *status.Document) string {
+			text := fmt.Sprintf("paused for %v", time.Duration(duration))
+			if p := findPause(after, r.App); p != nil {
+				text = p.Sentence(time.Local)
 			}
-			return t.giveOrder(r, func(_, after *status.Document) error {
-				text := fmt.Sprintf("paused for %v", time.Duration(duration))
-				if p := findPause(after, r.App); p != nil {
-					text = p.Sentence(time.Local)
-				}
-				return printf(cmd, "%s\n", text)
-			})
-		},
+			return text + "\n"
+		}),
 	}
 	cmd.Flags().Var(&duration, "for", "end the pause by itself after `DUR`")
 	addReasonFlag(cmd, &r)
@@ -61,12 +56,10 @@ func newResume() *cobra.Command {
 had to wait. If a move is still needed, it happens now.`,
 		Example: `  regent resume
   regent resume myapp`,
-		PreRunE: readApp(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return t.giveOrder(r, func(before, after *status.Document) error {
-				return printf(cmd, "%s", resumedText(before, after, r.App))
-			})
-		},
+		PreRunE: readApp(&r.App),
+		RunE: t.giveOrder(&r, func(before, after *status.Document) string {
+			return resumedText(before, after, r.App)
+		}),
 	}
 	t.bind(cmd)
 	return cmd

@@ -154,15 +154,13 @@ func sideEffects(doc *status.Document, plans []nodePlan) (text string, moves boo
 }
 
 // nodes returns the nodes to reload.
-func (f *reloadFlags) nodes(ctx context.Context, c *client) (nodes []node.Name, err error) {
+func (f *reloadFlags) nodes(ctx context.Context, c *client) ([]node.Name, error) {
 	if !f.all {
-		if f.node == "" {
-			f.node, err = c.localNode()
-		}
+		n, err := c.nodeOrLocal(f.node)
 		if e, ok := errors.AsType[*ExitError](err); ok {
 			e.Hint = "run: regent reload --all, or choose a node with --on NODE"
 		}
-		return []node.Name{f.node}, err
+		return []node.Name{n}, err
 	}
 	doc, err := c.status(ctx)
 	if err != nil {

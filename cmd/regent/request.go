@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -19,7 +20,8 @@ import (
 // requestFlags are the flags of a command that sends a request to nodes.
 type requestFlags struct {
 	target
-	node node.Name // --on; empty: the node on this machine
+	node    node.Name       // --on; empty: the node on this machine
+	request service.Request // of an appCommand
 }
 
 func (f *requestFlags) bind(cmd *cobra.Command) {
@@ -33,10 +35,8 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 		return err
 	}
 	return f.run(forRequests, func(ctx context.Context, c *client) (err error) {
-		if f.node == "" {
-			if f.node, err = c.localNode(); err != nil {
-				return err
-			}
+		if f.node, err = c.nodeOrLocal(f.node); err != nil {
+			return err
 		}
 		if r.Verb == service.VerbStart {
 			c.warnIfUnlisted(ctx, f.node, r.App)
@@ -51,10 +51,16 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 // appAction carries out a request about an app in the whole cluster. It gets the status, and the app's entry in it.
 type appAction func(*client, context.Context, *status.Document, *status.App, service.Request) error
 
-// sendOr returns the RunE of a command about an app. If the user has chosen a node, that node gets the request,
-// and doneText follows the app's name. Otherwise the command calls inCluster().
-func (f *requestFlags) sendOr(r *service.Request, doneText string, inCluster appAction) func(*cobra.Command, []string) error {
-	return func(*cobra.Command, []string) error {
+// appCommand makes cmd send a request about the app in its argument. If the user has chosen a node, that node gets
+// the request, and doneText follows the app's name. Otherwise the command calls inCluster().
+func (f *requestFlags) appCommand(verb, doneText string, inCluster appAction, cmd *cobra.Command) *cobra.Command {
+	r := &f.request
+	r.Verb = verb
+	cmd.Annotations, cmd.PreRunE = changes(access.Operator), readApp(&r.App)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		if err := checkFlag("--type", r.Type, policy.ParseRestartType); err != nil {
+			return err
+		}
 		if f.node != "" {
 			return f.send(*r, string(r.App)+" "+doneText)
 		}
@@ -66,6 +72,7 @@ func (f *requestFlags) sendOr(r *service.Request, doneText string, inCluster app
 			return inCluster(c, ctx, doc, a, *r)
 		})
 	}
+	return cmd
 }
 
 // warnIfUnlisted warns that a start on node n will never run the app there. Erlang accepts such a start, so it is no error.
@@ -80,13 +87,15 @@ func (c *client) warnIfUnlisted(ctx context.Context, n node.Name, app policy.App
 	}
 }
 
-// localNode returns the only node on this machine.
-func (c *client) localNode() (node.Name, error) {
+// nodeOrLocal returns the chosen node. If that is empty, it returns the only node on this machine.
+func (c *client) nodeOrLocal(chosen node.Name) (node.Name, error) {
 	const hint = "choose a node with --on NODE"
-	switch len(c.local) {
-	case 0:
+	switch {
+	case chosen != "":
+		return chosen, nil
+	case len(c.local) == 0:
 		return "", usage(title(c.command), "no node of cluster %q runs on this machine as this user", c.cluster).withHint(hint)
-	case 1:
+	case len(c.local) == 1:
 		return c.local[0], nil
 	}
 	return "", usage(title(c.command), "several nodes run on this machine: %s", status.Join(c.local, ", ")).withHint(hint)

@@ -9,18 +9,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 func newStart() *cobra.Command {
 	var f requestFlags
-	r := service.Request{Verb: service.VerbStart}
-	cmd := &cobra.Command{
-		Use:         "start APP [--on NODE]",
-		Annotations: changes(access.Operator),
-		Short:       "Start an app",
+	cmd := f.appCommand(service.VerbStart, "started at", (*client).startInCluster, &cobra.Command{
+		Use:   "start APP [--on NODE]",
+		Short: "Start an app",
 		Long: `Starts an app in the cluster, and waits until it runs. The first node in the app's list runs the
 app, and the other nodes become standbys. The app stays started when nodes restart, until you
 run "regent stop".
@@ -36,21 +33,17 @@ If the app has the setting on_crash_loop, that setting decides instead.
   temporary  the node keeps running`,
 		Example: `  regent start myapp
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,
-		PreRunE: readApp(&r),
-		RunE:    f.sendOr(&r, "started at", (*client).startInCluster),
-	}
-	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
+	})
+	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
 	f.bindOnOrAll(cmd, "start")
 	return cmd
 }
 
 func newStop() *cobra.Command {
 	var f requestFlags
-	r := service.Request{Verb: service.VerbStop}
-	cmd := &cobra.Command{
-		Use:         "stop APP [--on NODE]",
-		Annotations: changes(access.Operator),
-		Short:       "Stop an app",
+	cmd := f.appCommand(service.VerbStop, "stopped at", (*client).stopInCluster, &cobra.Command{
+		Use:   "stop APP [--on NODE]",
+		Short: "Stop an app",
 		Long: `Stops an app in the cluster, and waits until its processes are gone. The app stays stopped until
 you run "regent start". A node that boots with --start does not start it.
 
@@ -60,10 +53,8 @@ With --on, the command acts on one node only, like application:stop in Erlang.
   - If the node is a standby, the app keeps running. This node does not take over until it restarts.`,
 		Example: `  regent stop myapp --reason "restoring its data"
   regent stop myapp --on node2@lxw`,
-		PreRunE: readApp(&r),
-		RunE:    f.sendOr(&r, "stopped at", (*client).stopInCluster),
-	}
-	addReasonFlag(cmd, &r)
+	})
+	addReasonFlag(cmd, &f.request)
 	f.bindOnOrAll(cmd, "stop")
 	markFlagsExclusive(cmd, "on", "reason")
 	return cmd
@@ -77,11 +68,8 @@ func (f *requestFlags) bindOnOrAll(cmd *cobra.Command, verb string) {
 }
 
 func (c *client) startInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	inCluster := r
-	inCluster.Cluster = true
-	after, err := c.order(ctx, doc, inCluster)
-	if isOlderNode(err) {
-		c.warnOfOlderNodes()
+	after, older, err := c.orderInCluster(ctx, doc, r)
+	if older {
 		err = c.startOnEach(ctx, nodesToStart(doc, a), r)
 		after, _ = c.status(ctx)
 	}
@@ -108,10 +96,8 @@ func startedText(doc *status.Document, app *status.App) string {
 }
 
 func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	r.Cluster = true
-	switch _, err := c.order(ctx, doc, r); {
-	case isOlderNode(err):
-		c.warnOfOlderNodes()
+	switch _, older, err := c.orderInCluster(ctx, doc, r); {
+	case older:
 		return c.stopOnEach(ctx, doc, a)
 	case err != nil:
 		return err

@@ -15,6 +15,7 @@ import (
 // newWhy fetches the status and the history. policy/status/why.go makes the answer from them.
 func newWhy() *cobra.Command {
 	var t target
+	var app policy.App
 	var names []string
 	cmd := &cobra.Command{
 		Use:         "why APP",
@@ -28,11 +29,8 @@ With --without, the command says what would happen to the app if those nodes wen
 		Example: `  regent why myapp
   regent why myapp --without node1@lxw
   regent why myapp --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			app, err := policy.ParseApp(args[0])
-			if err != nil {
-				return usage("why", "%w", err)
-			}
+		PreRunE: readApp(&app),
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var without []node.Name
 			if cmd.Flags().Changed("without") {
 				if without, err = parseNodeList("--without", names); err != nil {

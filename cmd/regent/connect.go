@@ -53,9 +53,7 @@ type target struct {
 
 func (t *target) bind(cmd *cobra.Command) {
 	cmd.PersistentPreRun = t.startWaiter
-	if cmd.Flags().Lookup("timeout") == nil {
-		cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
-	}
+	cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
 	t.bindLogin(cmd)
 }
 

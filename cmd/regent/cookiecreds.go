@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/status"
 )
 
 // credsCommand holds the flags and state of "regent cookie creds".
@@ -190,9 +191,8 @@ func (f *credsCommand) newLogin(a *cred.Authority) (*cred.Login, error) {
 	}
 	entry.Key = login.Key()
 	// The cluster can revoke only the logins that are in its list.
-	return login, f.run(forRequests, func(ctx context.Context, c *client) error {
-		_, _, err := c.askLogins(ctx, service.Request{Add: &entry})
-		return err
+	return login, f.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+		return c.ask(ctx, doc.Node, service.Request{Verb: service.VerbLogin, Add: &entry}, new(service.LoginReply))
 	})
 }
 

@@ -9,19 +9,16 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// askLogins reads or changes the list of logins at one node. It returns the list and the status.
-func (c *client) askLogins(ctx context.Context, r service.Request) (access.Logins, *status.Document, error) {
-	doc, err := c.status(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
+// askLogins reads or changes the list of logins at node n, and returns the list.
+func (c *client) askLogins(ctx context.Context, n node.Name, r service.Request) (access.Logins, error) {
 	r.Verb = service.VerbLogin
 	var reply service.LoginReply
-	err = c.ask(ctx, doc.Node, r, &reply)
-	return reply.Logins, doc, err
+	err := c.ask(ctx, n, r, &reply)
+	return reply.Logins, err
 }
 
 func newCookieRevoke() *cobra.Command {
@@ -37,7 +34,7 @@ which keys to remove from the configuration of the servers. Until you remove the
 logins can still read the cluster's history. An admin can also still read the records.`,
 		Example: `  regent cookie revoke alice`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return t.run(forRequests, func(ctx context.Context, c *client) error { return c.revoke(ctx, args[0]) })
+			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error { return c.revoke(ctx, doc, args[0]) })
 		},
 	}
 	t.bind(cmd)
@@ -45,8 +42,8 @@ logins can still read the cluster's history. An admin can also still read the re
 }
 
 // revoke changes the list of logins at one node, and then makes all other nodes read the list.
-func (c *client) revoke(ctx context.Context, name string) error {
-	all, doc, err := c.askLogins(ctx, service.Request{Revoke: name})
+func (c *client) revoke(ctx context.Context, doc *status.Document, name string) error {
+	all, err := c.askLogins(ctx, doc.Node, service.Request{Revoke: name})
 	if err != nil {
 		return err
 	}
@@ -79,15 +76,15 @@ func newCookieLogins() *cobra.Command {
 		Annotations: reads(onlyCookie),
 		Short:       "List who has a login, and with which role",
 		Example:     `  regent cookie logins`,
-		RunE:        func(*cobra.Command, []string) error { return t.run(forRequests, listLogins) },
+		RunE:        func(*cobra.Command, []string) error { return t.runWithStatus(listLogins) },
 	}
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
 }
 
-func listLogins(ctx context.Context, c *client) error {
-	all, doc, err := c.askLogins(ctx, service.Request{})
+func listLogins(ctx context.Context, c *client, doc *status.Document) error {
+	all, err := c.askLogins(ctx, doc.Node, service.Request{})
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -23,7 +24,7 @@ func erlOptions(t *testing.T, args ...string) (*nodeFlags, *erlLine) {
 		t.Fatalf("parseErl(%q): %v", args, exit)
 	}
 	o := &line.flags
-	if err := o.parse(io.Discard, io.Discard); err != nil {
+	if err := o.parse(io.Discard, &spool.Writer{To: io.Discard}); err != nil {
 		t.Fatalf("options of %q: %v", args, err)
 	}
 	return o, line

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
@@ -105,7 +106,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 const defaultCluster = manager.DefaultCluster
 
 // parse checks the flags and completes the Options, except for the configuration and the cookies.
-func (f *nodeFlags) parse(stdout, stderr io.Writer) error {
+func (f *nodeFlags) parse(stdout io.Writer, stderr *spool.Writer) error {
 	name, err := f.nodeName()
 	if err != nil {
 		return err
@@ -302,7 +303,7 @@ func fullHostname() (string, error) {
 	return "", fmt.Errorf("this machine has no full name (its name is %q): give NAME@HOST", host)
 }
 
-func (f *nodeFlags) logger(w io.Writer) (*slog.Logger, error) {
+func (f *nodeFlags) logger(w *spool.Writer) (*slog.Logger, error) {
 	levels := map[string]slog.Level{"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError}
 	level, ok := levels[f.logLevel]
 	options := &slog.HandlerOptions{Level: level}

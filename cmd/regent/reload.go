@@ -153,7 +153,6 @@ func sideEffects(doc *status.Document, plans []nodePlan) (text string, moves boo
 	return strings.Join(slices.Compact(lines), ""), moves
 }
 
-// nodes returns the nodes to reload.
 func (f *reloadFlags) nodes(ctx context.Context, c *client) ([]node.Name, error) {
 	if !f.all {
 		n, err := c.nodeOrLocal(f.node)

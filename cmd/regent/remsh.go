@@ -131,11 +131,9 @@ func completePrefix(s string, names []string) string {
 	if len(names) == 0 {
 		return s
 	}
-	common := names[0]
-	for _, n := range names[1:] {
-		for !strings.HasPrefix(n, common) {
-			common = common[:len(common)-1]
-		}
+	common, last := slices.Min(names), slices.Max(names)
+	for !strings.HasPrefix(last, common) {
+		common = common[:len(common)-1]
 	}
 	if len(names) == 1 {
 		common += " "

@@ -38,7 +38,6 @@ const (
 // windowDefault is a little shorter than the shortest interval of cron.
 const windowDefault = 50 * time.Second
 
-// runFlags are the flags of "regent run".
 type runFlags struct {
 	target
 	peers    []string

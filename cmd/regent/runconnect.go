@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
@@ -133,24 +134,17 @@ func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
 // refuseLocalApp refuses the name of an app that only the files of the nodes have. The candidate itself finds
 // distributed apps in the store.
 func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App, fail context.CancelCauseFunc) {
-	var asking sync.WaitGroup
-	asking.Go(func() {
+	awaitBriefly(func() {
 		doc, _ := s.remote().FirstStatus(ctx, s.remote().NearNodes(), compareMax)
 		if a := doc.FindApp(name); a != nil && a.Local() {
 			fail(campaign.Failure(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", "))))
 		}
 	})
-	awaitBriefly(&asking)
 }
 
-// awaitBriefly waits for checks that continue in the background if they are slow.
-func awaitBriefly(checks *sync.WaitGroup) {
-	done := make(chan struct{})
-	go func() { checks.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(quickCheck):
-	}
+// awaitBriefly waits for a check that continues in the background if it is slow.
+func awaitBriefly(check func()) {
+	async.ReceiveWithin(context.Background(), async.Go(check), quickCheck)
 }
 
 // lookForSecondCluster ends the candidate if its servers have different stores. It returns after a moment, and
@@ -163,7 +157,7 @@ func (s *runStore) lookForSecondCluster(ctx context.Context, fail context.Cancel
 			go s.compareWith(ctx, url, sync.OnceFunc(firstRound.Done), fail)
 		}
 	}
-	awaitBriefly(&firstRound)
+	awaitBriefly(firstRound.Wait)
 }
 
 func (s *runStore) compareWith(ctx context.Context, url string, compared func(), fail context.CancelCauseFunc) {

@@ -49,7 +49,7 @@ With --check, the command prints only what is wrong. Its exit code is then:
 		RunE: func(*cobra.Command, []string) error {
 			switch {
 			case check:
-				return t.run(forRequests, checkStatus)
+				return t.checkStatus()
 			case watch && interval <= 0:
 				return usage("--interval", "must be longer than 0")
 			case watch:
@@ -122,11 +122,8 @@ func visible(nodes []status.Node, hidden, all bool) []status.Node {
 	return slices.DeleteFunc(append([]status.Node{}, nodes...), func(n status.Node) bool { return !all && n.Hidden != hidden })
 }
 
-// statusFormat chooses what a command prints of the status.
-type statusFormat func(*status.Document, palette) (document any, text string)
-
-// printStatus prints a part of the status.
-func (t *target) printStatus(format statusFormat) error {
+// printStatus prints what format() chooses of the status.
+func (t *target) printStatus(format func(*status.Document, palette) (document any, text string)) error {
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
 		d, err := c.statusOrRefusal(ctx)
 		if err != nil {
@@ -145,17 +142,16 @@ func (c *client) statusOrRefusal(ctx context.Context) (_ *status.Document, err e
 }
 
 // checkStatus prints what is wrong with the cluster. The exit code says how bad it is.
-func checkStatus(ctx context.Context, c *client) error {
-	d, err := c.statusOrRefusal(ctx)
-	if err != nil {
-		return err
-	}
-	verdict := d.Check()
-	text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
-	err = printResult(c.command, struct {
-		*status.Document
-		Check status.Verdict `json:"check"`
-	}{d, verdict}, text)
+func (t *target) checkStatus() error {
+	var verdict status.Verdict
+	err := t.printStatus(func(d *status.Document, _ palette) (any, string) {
+		verdict = d.Check()
+		text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
+		return struct {
+			*status.Document
+			Check status.Verdict `json:"check"`
+		}{d, verdict}, text
+	})
 	switch {
 	case err != nil || verdict.Level == status.AllWell:
 		return err

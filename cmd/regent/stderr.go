@@ -23,9 +23,6 @@ func outliveOutput(cmd *cobra.Command) *spool.Writer {
 }
 
 // newLogger returns a logger for the standard error of a command.
-func newLogger[H slog.Handler](w io.Writer, newHandler func(io.Writer, *slog.HandlerOptions) H, o *slog.HandlerOptions) *slog.Logger {
-	if w, ok := w.(*spool.Writer); ok {
-		return w.Logger(slog.New(newHandler(w.To, o)))
-	}
-	return slog.New(newHandler(w, o))
+func newLogger[H slog.Handler](w *spool.Writer, newHandler func(io.Writer, *slog.HandlerOptions) H, o *slog.HandlerOptions) *slog.Logger {
+	return w.Logger(slog.New(newHandler(w.To, o)))
 }

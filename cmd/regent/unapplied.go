@@ -76,7 +76,8 @@ func joinSimilar(lines []string) (short []string) {
 func describedBy(cfg *config.Config, own config.Settings, p nodePlan, key string) string {
 	app := config.AppOf(key)
 	if app == "" {
-		if key == "sync" || key == "permissions" || own[key] == "" && key != "lease" && key != "kv_outage" || own[key] == "" && !hasCommands(cfg) {
+		hasCommands := slices.ContainsFunc(cfg.Apps, config.App.Defined)
+		if key == "sync" || key == "permissions" || own[key] == "" && key != "lease" && key != "kv_outage" || own[key] == "" && !hasCommands {
 			return "" // each node has its own, or the file has only the specification
 		}
 		return key
@@ -93,8 +94,4 @@ func describedBy(cfg *config.Config, own config.Settings, p nodePlan, key string
 		return command
 	}
 	return key
-}
-
-func hasCommands(cfg *config.Config) bool {
-	return slices.ContainsFunc(cfg.Apps, config.App.Defined)
 }

@@ -150,15 +150,6 @@ func (p *process) signal(s os.Signal) error {
 	return p.Process.Signal(s)
 }
 
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
-
 func (c *cluster) printLogs(out io.Writer) {
 	for _, n := range allNodes {
 		if text, err := os.ReadFile(c.path(n.Base() + ".log")); err == nil {

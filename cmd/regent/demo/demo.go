@@ -182,7 +182,7 @@ func (d *demo) stopNodes() {
 		d.check(p.signal(syscall.SIGTERM))
 	}
 	for n, p := range d.nodes {
-		d.await(15*time.Second, "all nodes end", func() error { return expect(p.ended(), "%s still runs", n) })
+		d.await(15*time.Second, "all nodes end", func() error { return expect(async.Closed(p.done), "%s still runs", n) })
 		d.require(p.ProcessState.Success(), "%s has ended: %s", n, p.ProcessState)
 	}
 	d.say("all nodes have ended with exit code 0")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -56,7 +57,7 @@ func (d *demo) pause() {
 	time.Sleep(20 * time.Millisecond)
 	d.check(d.ctx.Err())
 	for n, p := range d.nodes {
-		if p.ended() {
+		if async.Closed(p.done) {
 			d.require(p.signaled, "%s has ended: %s", n, p.ProcessState)
 		}
 	}

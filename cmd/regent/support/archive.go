@@ -39,7 +39,7 @@ type Archive struct {
 }
 
 func (a *Archive) clean(text string) string {
-	text = withoutLogins(text)
+	text = loginInURL.ReplaceAllLiteralString(text, "://"+Removed+"@")
 	for _, secret := range a.Secrets {
 		text = strings.ReplaceAll(text, secret, Removed)
 	}

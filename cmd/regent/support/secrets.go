@@ -178,13 +178,8 @@ func Positions(problems []config.Diagnostic) (clean config.Diagnostics) {
 	return clean
 }
 
+// loginInURL matches a user, a password or a token in a URL. Errors of connections have such URLs.
 var loginInURL = regexp.MustCompile(`://[^\s"]*@`)
-
-// withoutLogins removes users, passwords and tokens from all URLs in a text. Errors of connections have
-// such URLs.
-func withoutLogins(text string) string {
-	return loginInURL.ReplaceAllLiteralString(text, "://"+Removed+"@")
-}
 
 // LoginsIn returns the passwords and tokens in a list of server URLs, which need no scheme.
 func LoginsIn(urls string) (secrets []string) {

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -253,11 +254,7 @@ func (a *Agent) Stats() Stats {
 
 // Sleep is like time.Sleep, but returns false at once when ctx ends.
 func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+	return async.Sleep(ctx, d) && ctx.Err() == nil
 }
 
 // trySend sends v if that is possible without waiting.

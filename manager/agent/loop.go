@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -84,13 +85,11 @@ func (l *loop) run(outer context.Context) machine.ExitNode {
 	l.workers.Go(func() { l.runStateWriter(ctx) })
 	l.workers.Go(l.makeStatuses)
 	flushHistory := l.history.start(l.Append, l.Journal)
-	outboxEmpty, emptied := context.WithCancel(context.Background())
-	go func() {
-		defer emptied()
+	outboxEmpty := async.Go(func() {
 		for send := range l.outbox {
 			send()
 		}
-	}()
+	})
 
 	l.stepUntilExit(ctx)
 
@@ -105,7 +104,7 @@ func (l *loop) run(outer context.Context) machine.ExitNode {
 	flushHistory(!l.crashed())
 	cancel()
 	l.workers.Wait()
-	Sleep(outboxEmpty, flushMax)
+	async.ReceiveWithin(context.Background(), outboxEmpty, flushMax)
 	return *l.exit
 }
 

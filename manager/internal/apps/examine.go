@@ -1,9 +1,11 @@
 package apps
 
 import (
+	"context"
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/run"
@@ -44,20 +46,12 @@ func (e *Examiner) Examine() checkup.Machine {
 	}
 	var both sync.WaitGroup
 	fsync := examineMax / 5 // if the five syncs of SlowSync don't end in time
-	both.Go(func() {
-		if took, ok := e.fsync.do(func() time.Duration { return e.SlowSync(e.Dir, checkup.SyncFast) }); ok {
-			fsync = took
-		}
-	})
-	both.Go(func() {
-		if disk, ok := e.disk.do(func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }); ok {
-			m.Disk = disk
-		}
-	})
-	broken, ok := e.programs.do(e.brokenPrograms)
+	both.Go(func() { e.fsync.do(&fsync, func() time.Duration { return e.SlowSync(e.Dir, checkup.SyncFast) }) })
+	both.Go(func() { e.disk.do(&m.Disk, func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }) })
+	ok := e.programs.do(&m.Programs, e.brokenPrograms)
 	both.Wait()
 	m.Disk.SyncMS = fsync.Milliseconds()
-	m.Programs, m.ProgramsHang, m.Clock = append([]checkup.Program{}, broken...), !ok, e.ReadClock()
+	m.Programs, m.ProgramsHang, m.Clock = append([]checkup.Program{}, m.Programs...), !ok, e.ReadClock()
 	return m
 }
 
@@ -78,30 +72,22 @@ func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
 // often people ask.
 type sharedCall[T any] struct {
 	mu     sync.Mutex
-	done   chan struct{} // nil: no call runs
+	done   <-chan struct{} // closed when the latest call has returned
 	result *T
 }
 
-// do returns the result of f(), or false after examineMax.
-func (s *sharedCall[T]) do(f func() T) (none T, _ bool) {
+// do stores the result of f() in *to. If that takes longer than examineMax, do returns false and stores nothing.
+func (s *sharedCall[T]) do(to *T, f func() T) bool {
 	s.mu.Lock()
-	if s.done == nil {
-		s.done, s.result = make(chan struct{}), new(T)
-		go func() {
-			result := f()
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			*s.result = result
-			close(s.done)
-			s.done = nil
-		}()
+	if s.done == nil || async.Closed(s.done) {
+		result := new(T)
+		s.result, s.done = result, async.Go(func() { *result = f() })
 	}
 	done, result := s.done, s.result
 	s.mu.Unlock()
-	select {
-	case <-done:
-		return *result, true
-	case <-time.After(examineMax):
-		return none, false
+	inTime := async.ReceiveWithin(context.Background(), done, examineMax)
+	if inTime {
+		*to = *result
 	}
+	return inTime
 }

@@ -74,7 +74,7 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 		fallthrough
 	default:
 		a.started = false
-		if e.duringStart() {
+		if e.duringStart {
 			m.refuseCalls(a, VerbStart, &Refusal{RefuseFailed, e.text()})
 		}
 	}

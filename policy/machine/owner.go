@@ -90,7 +90,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	rec.From, rec.Since, rec.Unclean = m.cfg.Self, m.cfg.Wall(), m.uncleanNote(a)
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	switch {
-	case !end.stopped() && (end.duringStart() || end.followUp == tryNextNode):
+	case !end.stopped() && (end.duringStart || end.followUp == tryNextNode):
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.text())
 		if c.progress != startCompleted {
 			break // the next node inherits this claim's StartType
@@ -99,7 +99,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 		if a.tellsFailover() {
 			rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
 		}
-	case c.progress == startNotBegun || end.duringStart():
+	case c.progress == startNotBegun || end.duringStart:
 		// The app never ran here, so the next node inherits this claim's StartType.
 	case m.phase == PhaseClosing && a.tellsFailover():
 		rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
@@ -109,7 +109,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 		rec.StartType, rec.StartFrom = policy.StartNormal, ""
 	}
 	if m.endStops(a, end) && rec.First == policy.FirstNone {
-		if rec.Want, rec.Next = policy.WantStopped, (policy.Slot{}); !end.duringStart() {
+		if rec.Want, rec.Next = policy.WantStopped, (policy.Slot{}); !end.duringStart {
 			rec.Finished = rec.Owner.Epoch
 		}
 	}
@@ -182,7 +182,7 @@ func (m *Machine) markEnded(a *app) {
 		if m.hasEndedAnotherNode(rec) {
 			m.releaseInto(a, rec)
 		}
-		m.noteEnded(rec, end.duringStart(), end.text())
+		m.noteEnded(rec, end.duringStart, end.text())
 	})
 }
 

@@ -60,7 +60,7 @@ func (a *app) startTooLong(r *run) string {
 // timedOut returns the runEnd for a start that took too long. Normally the next node tries. But a restart
 // that exceeds StartLimit is treated like any other failed restart.
 func (a *app) timedOut(r *run, lastLines string) runEnd {
-	e := runEnd{kind: endStartFailed, followUp: tryNextNode, cause: status.ExitCause{Kind: status.ExitStartTimeout}, reason: a.startTooLong(r)}
+	e := runEnd{kind: endStartFailed, duringStart: true, followUp: tryNextNode, cause: status.ExitCause{Kind: status.ExitStartTimeout}, reason: a.startTooLong(r)}
 	if lastLines != "" {
 		e.reason += "; last lines: " + lastLines
 	}

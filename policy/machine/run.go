@@ -58,36 +58,29 @@ func (r *run) works() bool {
 
 // runEnd says how an instance has ended.
 type runEnd struct {
-	kind      endKind
-	status    int // see status.Exit
-	cause     status.ExitCause
-	reason    string // without the prefix crashLoop; see text
-	lastLines string // see StartFailed
-	followUp  followUp
-	doubt     doubt
-	of        *app // in the claim of a group's first app: the member that really ended; see endGroup
+	kind        endKind
+	duringStart bool // its start was not complete. That may go with any kind
+	status      int  // see status.Exit
+	cause       status.ExitCause
+	reason      string // without the prefix crashLoop; see text
+	lastLines   string // see StartFailed
+	followUp    followUp
+	doubt       doubt
+	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
 }
 
-// endKind says why an instance has ended. "Early" means before its start was complete.
+// endKind says why an instance has ended.
 type endKind int
 
 const (
-	endAbnormal      endKind = iota // the app exited with an error
-	endAbnormalEarly                // handled as an exit, not as a failed start
-	endNormal                       // the app exited without an error
-	endNormalEarly                  // handled as an exit, not as a failed start
-	endStopped                      // the node had ordered a stop, or was about to
-	endStoppedEarly
+	endAbnormal endKind = iota // the app exited with an error
+	endNormal                  // the app exited without an error
+	endStopped                 // the node had ordered a stop, or was about to
 	endStartFailed
 )
 
-func (e runEnd) stopped() bool { return e.kind == endStopped || e.kind == endStoppedEarly }
-func (e runEnd) normal() bool  { return e.kind == endNormal || e.kind == endNormalEarly }
-
-// duringStart reports whether the instance ended before its start was complete, for any reason.
-func (e runEnd) duringStart() bool {
-	return e.kind != endAbnormal && e.kind != endNormal && e.kind != endStopped
-}
+func (e runEnd) stopped() bool { return e.kind == endStopped }
+func (e runEnd) normal() bool  { return e.kind == endNormal }
 
 // couldNotStart reports whether the rules for a failed start apply.
 func (e runEnd) couldNotStart() bool { return e.kind == endStartFailed }
@@ -98,14 +91,6 @@ func (e runEnd) text() string {
 		return crashLoop + e.reason
 	}
 	return e.reason
-}
-
-func (e *runEnd) markStopped() {
-	if e.duringStart() {
-		e.kind = endStoppedEarly
-	} else {
-		e.kind = endStopped
-	}
 }
 
 // followUp says what follows the end of an instance.
@@ -260,14 +245,14 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{kind: endStartFailed, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines}
+	e := runEnd{kind: endStartFailed, duringStart: true, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines}
 	e.cause.NeverReady = in.NeverReady
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
 	if a := m.touchRun(in.Run); a != nil && in.NeverReady && !a.hasErlangDefaults() {
-		e.kind = endAbnormalEarly
+		e.kind = endAbnormal
 		if in.Status == 0 {
-			e.kind = endNormalEarly
+			e.kind = endNormal
 		}
 	}
 	m.runEnded(in.Run, e)
@@ -298,12 +283,12 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)
 	if r.stopping() || groupStops || pauses { // a member may end before its turn to stop
-		e.markStopped()
+		e.kind = endStopped
 	}
 	a.run = nil
 	a.endFailover()
 	m.markChanged()
-	if e.duringStart() {
+	if e.duringStart {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	} else if r.goneAt != 0 {
 		a.crashes.paused += m.now.Sub(r.goneAt) // otherwise slow cleanups would hide a crash loop
@@ -331,7 +316,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	switch {
 	case e.stopped():
 		m.emitRun(a, r, audit.AppStopped, e.text())
-	case e.duringStart():
+	case e.duringStart:
 		m.emitRun(a, r, audit.AppStartFailed, e.text())
 	default:
 		m.emitRun(a, r, audit.AppExited, e.text())

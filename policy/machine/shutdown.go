@@ -27,7 +27,7 @@ func (m *Machine) doubtEnd(a *app, e *runEnd) {
 	kind, usual := e.cause.Kind, e.status == 0 || e.status == bySIGTERM
 	switch {
 	case kind != status.ExitStatus && kind != status.ExitSignal && kind != status.ExitBackground:
-	case e.stopped() || e.followUp != noRestart || e.duringStart() && !usual: // an operator waits for the error of a start
+	case e.stopped() || e.followUp != noRestart || e.duringStart && !usual: // an operator waits for the error of a start
 	case m.endStops(a, *e), a.endsNode(*e) && (usual || a.rec != nil && m.hasEndedAnotherNode(a.rec)):
 		e.doubt = doubt{m.now.Add(shutdownGap), m.carriedOut(m.head(a))}
 	}
@@ -53,7 +53,7 @@ func (m *Machine) awaitsShutdown(a *app) bool {
 func (m *Machine) disregardEnd(a *app) {
 	if a.hasDoubtfulEnd() && m.now < a.claim.end.doubt.until {
 		end := *a.claim.end
-		end.markStopped()
-		end.doubt, a.claim.end = doubt{}, &end
+		end.kind, end.doubt = endStopped, doubt{}
+		a.claim.end = &end
 	}
 }

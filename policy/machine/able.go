@@ -94,25 +94,22 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	return "", ""
 }
 
-// candidate reports whether a node is in the app's list and could run the app now.
-func (m *Machine) candidate(a *app, n node.Name) bool {
-	why, _ := m.whyUnable(a, n)
-	return why == "" && a.listed(n)
+// isAble reports whether node n could run the app now, if the given reasons were ignored.
+func (m *Machine) isAble(a *app, n node.Name, ignore ...status.Standing) bool {
+	why, _ := m.whyUnable(a, n, ignore...)
+	return why == ""
 }
+
+// candidate reports whether a node is in the app's list and could run the app now.
+func (m *Machine) candidate(a *app, n node.Name) bool { return m.isAble(a, n) && a.listed(n) }
 
 // anyCandidate reports whether some node of the app's list could run it, if the given reasons were ignored.
 func (m *Machine) anyCandidate(a *app, ignore ...status.Standing) bool {
-	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
-		why, _ := m.whyUnable(a, n, ignore...)
-		return why == ""
-	})
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.isAble(a, n, ignore...) })
 }
 
 // runnable reports whether this node may run the app, with or without a session.
-func (m *Machine) runnable(a *app) bool {
-	why, _ := m.whyUnable(a, m.cfg.Self, status.StandingNoSession)
-	return why == ""
-}
+func (m *Machine) runnable(a *app) bool { return m.isAble(a, m.cfg.Self, status.StandingNoSession) }
 
 func (a *app) listed(n node.Name) bool {
 	if a.Spec == nil {

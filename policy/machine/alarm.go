@@ -127,7 +127,7 @@ func (a *app) isSecondInstance(mb *member, ab *AppHeartbeat) bool {
 // doubtSecondInstances asks for the full heartbeats that checkInstances needs.
 func (m *Machine) doubtSecondInstances(a *app) {
 	for mb, ab := range m.reporters(a) {
-		mb.doubted = mb.doubted || a.alarms.up && mb.isUp() && a.isSecondInstance(mb, ab)
+		mb.doubted = mb.doubted || a.alarms.up && a.isSecondInstance(mb, ab)
 	}
 }
 

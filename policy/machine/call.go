@@ -121,10 +121,7 @@ func (m *Machine) calls() []*call {
 
 // caller returns the oldest waiting call with this verb, or nil.
 func (s *record) caller(v Verb) *call {
-	if i := slices.IndexFunc(s.callers, func(c *call) bool { return c.Verb == v }); i >= 0 {
-		return s.callers[i]
-	}
-	return nil
+	return firstWhere(s.callers, func(c *call) bool { return c.Verb == v })
 }
 
 // remove takes the call from its list, and reports whether it was still waiting.

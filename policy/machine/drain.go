@@ -81,13 +81,7 @@ func (m *Machine) hasOtherNode(a *app, n node.Name) bool {
 	if a.Spec != nil {
 		nodes = a.Spec.Nodes()
 	}
-	return slices.ContainsFunc(nodes, func(other node.Name) bool {
-		if other == n || m.isDrained(other) {
-			return false
-		}
-		why, _ := m.whyUnable(a, other)
-		return why == ""
-	})
+	return slices.ContainsFunc(nodes, func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other) })
 }
 
 // isTiedToItsNode reports whether a pause or an infinite failover timeout keeps the app for a node that is down

@@ -59,9 +59,9 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 // highest returns the highest value of one field in heartbeats of live nodes. It ignores
 // impossible epochs: they were damaged on the way, or forged.
 func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high policy.Epoch) {
-	for mb, ab := range m.reporters(a) {
-		if e := of(ab); mb.isUp() && !e.Impossible(max(a.allotted, 1)) {
-			high = max(high, e)
+	for _, ab := range m.reporters(a) {
+		if e := of(ab); e > high && !e.Impossible(max(a.allotted, 1)) {
+			high = e
 		}
 	}
 	return high

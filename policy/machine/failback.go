@@ -92,12 +92,10 @@ func (m *Machine) askingNode(a *app) node.Name {
 // movingDependency returns an app that this app needs, and that is about to move back too; or nil. If both stopped
 // together, this app would be down until the other one runs again.
 func (m *Machine) movingDependency(a *app) *app {
-	for _, needed := range m.needs(a) {
-		if b := m.head(needed); b.Spec != nil && m.isRunning(b) && len(m.readyFailbackNodes(b)) > 0 && !m.mayWaitForEver(b) {
-			return needed
-		}
-	}
-	return nil
+	return firstWhere(m.needs(a), func(needed *app) bool {
+		b := m.head(needed)
+		return b.Spec != nil && m.isRunning(b) && len(m.readyFailbackNodes(b)) > 0 && !m.mayWaitForEver(b)
+	})
 }
 
 // movingDependant returns a moving app that needs this dependency, or nil. The dependency must not move back then,
@@ -236,8 +234,8 @@ func (m *Machine) announceFailback(a *app, verdict takeoverVerdict) {
 // nextFailback returns the earliest return that a node has announced. It is empty if there is none.
 func (m *Machine) nextFailback(a *app) status.Failback {
 	next := a.failback
-	for mb, ab := range m.reporters(a) {
-		if f := ab.Failback; mb.isUp() && f.At != 0 && (next.At == 0 || f.At < next.At) {
+	for _, ab := range m.reporters(a) {
+		if f := ab.Failback; f.At != 0 && (next.At == 0 || f.At < next.At) {
 			next = f
 		}
 	}

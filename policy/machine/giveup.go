@@ -3,7 +3,6 @@ package machine
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -137,12 +136,10 @@ func (m *Machine) awaitsPersist(c *call) bool {
 // apply handles a caller that has stopped waiting. The node undoes the command, unless the command is
 // already in the store or another caller waits for the same command.
 func (in Cancel) apply(m *Machine) {
-	calls := m.calls()
-	i := slices.IndexFunc(calls, func(c *call) bool { return c.ID == in.ID })
-	if i < 0 {
+	c := firstWhere(m.calls(), func(c *call) bool { return c.ID == in.ID })
+	if c == nil {
 		return
 	}
-	c := calls[i]
 	c.remove()
 	switch a := c.app; {
 	case len(c.unwritten) > 0:

@@ -153,17 +153,18 @@ func (a *app) reportBy(n node.Name) AppHeartbeat {
 	return AppHeartbeat{}
 }
 
-// reporters yields the other nodes that say something about the app, sorted by name. They may be down.
+// reporters yields the other nodes that are up and say something about the app, sorted by name.
 func (m *Machine) reporters(a *app) func(yield func(*member, *AppHeartbeat) bool) {
 	return func(yield func(*member, *AppHeartbeat) bool) {
 		for _, r := range a.reports {
-			if !yield(m.memberOf[r.node], r.AppHeartbeat) {
+			if mb := m.memberOf[r.node]; mb.isUp() && !yield(mb, r.AppHeartbeat) {
 				return
 			}
 		}
 	}
 }
 
+// anyReport also looks at the nodes that are down.
 func (m *Machine) anyReport(a *app, is func(*member, *AppHeartbeat) bool) bool {
 	return slices.ContainsFunc(a.reports, func(r nodeReport) bool { return is(m.memberOf[r.node], r.AppHeartbeat) })
 }
@@ -221,12 +222,9 @@ func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 		return
 	case empty:
 		mb.said = slices.Delete(mb.said, i, i+1)
-	case found:
-		said = new(ab)
-		mb.said[i] = said
 	default:
 		said = new(ab)
-		mb.said = slices.Insert(mb.said, i, said)
+		putSorted(&mb.said, said, func(ab *AppHeartbeat) policy.App { return ab.App })
 	}
 	if a != nil {
 		a.setReport(mb.name, said)
@@ -321,7 +319,7 @@ func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (n
 		nodes = append(nodes, m.cfg.Self)
 	}
 	for mb, ab := range m.reporters(a) {
-		if mb.isUp() && says(*ab) {
+		if says(*ab) {
 			nodes = append(nodes, mb.name)
 		}
 	}

@@ -297,6 +297,14 @@ func (m *Machine) basisPassed(at Instant) bool {
 	return m.now >= at
 }
 
+// firstWhere returns the first element that passes the filter, or nil.
+func firstWhere[T any](list []*T, is func(*T) bool) *T {
+	if i := slices.IndexFunc(list, is); i >= 0 {
+		return list[i]
+	}
+	return nil
+}
+
 // putSorted adds or replaces v in a list that is sorted by name. It reports whether the list changed.
 func putSorted[T comparable, N cmp.Ordered](list *[]T, v T, name func(T) N) bool {
 	i, found := slices.BinarySearchFunc(*list, v, func(a, b T) int { return cmp.Compare(name(a), name(b)) })

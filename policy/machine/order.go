@@ -231,9 +231,9 @@ func (m *Machine) decideOrders() {
 			continue
 		}
 		waits := func(c *call) bool { return len(c.unwritten) > 0 && c.unwritten[0] == r }
-		switch i := slices.IndexFunc(m.orderCalls, waits); {
-		case i >= 0:
-			m.writeOrderOf(m.orderCalls[i], r)
+		switch c := firstWhere(m.orderCalls, waits); {
+		case c != nil:
+			m.writeOrderOf(c, r)
 		case m.isLost(r):
 			m.put(&r.record, OpOrder, policy.Record{Order: r.last}, r.rev)
 		case m.hasExpired(r):

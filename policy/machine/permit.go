@@ -89,12 +89,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 
 // unstoredPermit returns the app, or a member of its group, whose permission is not stored yet; or nil.
 func (m *Machine) unstoredPermit(a *app) *app {
-	for _, b := range m.groupOrSelf(a) {
-		if b.persist != nil {
-			return b
-		}
-	}
-	return nil
+	return firstWhere(m.groupOrSelf(a), func(b *app) bool { return b.persist != nil })
 }
 
 func (m *Machine) giveUpPersist(a *app) {

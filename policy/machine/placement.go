@@ -159,8 +159,7 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 	if (r.phase == PhaseSyncing || r.Unable == status.StandingNoRecords || r.Unable == status.StandingUnchecked) && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
 		return false // n may wait for its barrier or for the store forever
 	}
-	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords, status.StandingUnchecked)
-	return why == ""
+	return m.isAble(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession, status.StandingNoRecords, status.StandingUnchecked)
 }
 
 // awaitsLeaseOfOthers reports whether this node has just got its lease, and an equal or better node is about to get one.
@@ -174,8 +173,7 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 		if !m.reportOf(a, n).hasSession { // a node that has just booted has not read the start commands yet
 			lacks = append(lacks, status.StandingUnstarted)
 		}
-		why, _ := m.whyUnable(a, n, lacks...)
-		return why == ""
+		return m.isAble(a, n, lacks...)
 	}
 	until := m.session.began.Add(m.cfg.Lease.TTL / 2)
 	return m.now < until && !a.rec.Owner.Empty() && slices.ContainsFunc(a.Spec.Nodes(), registers) && !m.passed(until)

@@ -145,7 +145,7 @@ func (m *Machine) runsUnderNewerRecord(a *app) (n node.Name, epoch policy.Epoch)
 		n = m.cfg.Self
 	}
 	for mb, ab := range m.reporters(a) {
-		if mb.isUp() && ab.Run != 0 {
+		if ab.Run != 0 {
 			n, epoch = mb.name, ab.Run
 		}
 	}

@@ -30,9 +30,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 	}
 	add(m.cfg.Self, m.crashReport(a), a.failed)
 	for mb, ab := range m.reporters(a) {
-		if mb.isUp() {
-			add(mb.name, ab.Crashes, ab.Error)
-		}
+		add(mb.name, ab.Crashes, ab.Error)
 	}
 	switch {
 	case s.State == status.AppStarting && crashed, s.Local() && s.State == status.AppStopped && crashed:
@@ -134,9 +132,7 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
 	}
 	for mb, ab := range m.reporters(a) {
-		if mb.isUp() {
-			add(mb.name, ab.Unable, ab.Error)
-		}
+		add(mb.name, ab.Unable, ab.Error)
 	}
 	if a.rec.IsBlocked() {
 		failures, awaited = []string{a.refuseByNote().Reason}, true

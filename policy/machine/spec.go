@@ -102,25 +102,17 @@ const digestHint = "to compare files, run: regent config check FILE...; to chang
 // decideDigest makes this node exit if it has no session yet and other nodes use another specification.
 func (m *Machine) decideDigest() {
 	s, rec := &m.spec, m.spec.stored()
+	// Ignore nodes whose digest is not the stored one: another version may compute another
+	// digest for the same specification.
+	usesStored := func(mb *member) bool { return mb.canOwn() && rec.Digest != "" && mb.heartbeat.Digest == rec.Digest }
 	switch {
 	case m.session.id != "" || m.cfg.Hidden || m.phase == PhaseClosing:
-		return
-	case rec == nil:
-		return // the cluster's specification is not read yet
+	case rec == nil: // the cluster's specification is not read yet
 	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
-		return
-	case rec.Applied && s.adopted > 0:
-		return // this node will adopt the stored specification
-	case !rec.Applied && m.mustWithdraw():
-		return // decideOwnSpec ends this node when it has a session
-	}
-	for _, mb := range m.members {
-		// Ignore nodes whose digest is not the stored one: another version may compute another
-		// digest for the same specification.
-		if d := mb.heartbeat.Digest; mb.canOwn() && d != "" && d != s.current.Digest && d == rec.Digest {
-			m.exit(exitDigest, "the specification differs from that of "+string(mb.name), digestHint)
-			return
-		}
+	case rec.Applied && s.adopted > 0: // this node will adopt the stored specification
+	case !rec.Applied && m.mustWithdraw(): // decideOwnSpec ends this node when it has a session
+	case m.anyMember(usesStored):
+		m.exit(exitDigest, "the specification differs from that of "+string(firstWhere(m.members, usesStored).name), digestHint)
 	}
 }
 

@@ -43,7 +43,7 @@ func (a *app) stuckPID() int {
 func (m *Machine) stuckProcess(a *app) (where node.Name, pid int) {
 	where, pid = m.cfg.Self, a.stuckPID()
 	for mb, ab := range m.reporters(a) {
-		if pid == 0 && mb.isUp() {
+		if pid == 0 {
 			where, pid = mb.name, ab.Stuck
 		}
 	}

@@ -175,13 +175,8 @@ func (m *Machine) turnToStart(a *app) bool {
 
 // missingMember returns an earlier member of the app's group that does not work, or nil.
 func (m *Machine) missingMember(a *app) *app {
-	for _, b := range m.group(a) {
-		if b == a {
-			break
-		}
-		if !b.run.works() {
-			return b
-		}
+	if b := firstWhere(m.group(a), func(b *app) bool { return b == a || !b.run.works() }); b != a {
+		return b
 	}
 	return nil
 }

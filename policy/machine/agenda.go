@@ -138,7 +138,7 @@ func (m *Machine) hasChanged(s policy.Slot) bool { return !s.Empty() && m.member
 // closeAgenda takes the apps at rest off the agenda. It runs after the last round of a step.
 func (m *Machine) closeAgenda() {
 	m.agenda.decided = append(m.agenda.decided, m.agenda.apps...)
-	busy := func(a *app) bool { return !m.atRest(a) }
+	busy := func(a *app) bool { return a.waits || !m.isSettled(a, false) }
 	notHeld := func(a *app) bool { return busy(a) && !m.isHeld(a) }
 	m.agenda.apps = slices.DeleteFunc(m.agenda.apps, func(a *app) bool {
 		if a.queue.skippable {
@@ -163,9 +163,6 @@ func (m *Machine) noteDecided(a *app) {
 	}
 }
 
-// atRest reports whether nothing is left to decide about the app. In doubt, it says no.
-func (m *Machine) atRest(a *app) bool { return !a.waits && m.isSettled(a, false) }
-
 // isHeld reports whether only a pause or the setting "failback" keeps the app from rest. The short wait for "eligible" does not count.
 func (m *Machine) isHeld(a *app) bool {
 	return a.Spec != nil && (m.pauseOf(a) != nil || a.failback.At != 0) && a.failback.Setting != status.WaitsForEligible && m.isSettled(a, true)
@@ -177,6 +174,7 @@ func (m *Machine) hasCommands(a *app) bool {
 		a.pending != nil || m.storesPermit(a) || m.announces(a) != (a.announced > 0)
 }
 
+// isSettled reports whether nothing is left to decide about the app. In doubt, it says no.
 func (m *Machine) isSettled(a *app, held bool) bool {
 	if a.queue.reason == forRoom || a.req != nil || m.hasCommands(a) {
 		return false

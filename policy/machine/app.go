@@ -100,7 +100,9 @@ func (m *Machine) decideApps() {
 	}
 	for _, a := range m.agenda.apps {
 		if m.staysQueued(a) {
-			m.skip(a)
+			if a.queue.reason == forBetterNode { // a decision would add the app to that node's load too
+				m.roundLoads()[a.queue.node]++
+			}
 			continue
 		}
 		dirty := m.dirty // find out whether this decision changes anything

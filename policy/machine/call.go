@@ -100,7 +100,8 @@ func (m *Machine) begin(c *call) *Refusal {
 		c.lastRun = m.runSeq
 		return m.commandRestart(a)
 	case VerbReset:
-		return m.resetGroup(a)
+		m.commandReset(a)
+		return nil
 	case VerbLoad:
 		return nil // an app in the configuration counts as loaded
 	}

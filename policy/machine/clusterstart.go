@@ -27,7 +27,7 @@ func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.
 
 // followOrder makes this node a standby of the app after a start, and stops the app here after a stop.
 func (m *Machine) followOrder(a *app) {
-	if i, found := m.findOrder(runKey(a)); found && m.orders[i].isUnknown() && m.mayHaveBeenStopped(a) {
+	if i, found := m.findOrder(policy.Key{Kind: policy.KeyRun, Name: string(a.App)}); found && m.orders[i].isUnknown() && m.mayHaveBeenStopped(a) {
 		m.assumeOrder(m.orders[i], policy.OrderStop)
 	}
 	o := m.runOrder(a)
@@ -46,8 +46,6 @@ func (m *Machine) followOrder(a *app) {
 		m.followStart(a, o)
 	}
 }
-
-func runKey(a *app) policy.Key { return policy.Key{Kind: policy.KeyRun, Name: string(a.App)} }
 
 // mayHaveBeenStopped reports whether the app's damaged order may be a stop. A local app has no record that tells.
 func (m *Machine) mayHaveBeenStopped(a *app) bool {

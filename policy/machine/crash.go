@@ -168,24 +168,16 @@ func (m *Machine) hasFollowerDown(a *app) bool {
 	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) })
 }
 
-// isHealthy reports whether the app is up, and its health check does not fail.
+// isHealthy reports whether an instance of the app has completed its start and still runs, and its health check does not fail.
 func (m *Machine) isHealthy(a *app) bool {
-	if !m.isUp(a) {
+	switch r := a.run; {
+	case r != nil:
+		return r.up && r.goneAt == 0 && r.condition.Check == ""
+	case !m.isRunning(a):
 		return false
 	}
-	_, condition := a.readiness()
-	if a.run == nil {
-		_, condition = m.readinessOn(a, a.rec.Owner.Node)
-	}
-	return condition.Check == ""
-}
-
-// isUp reports whether an instance of the app has completed its start and still runs.
-func (m *Machine) isUp(a *app) bool {
-	if a.run != nil {
-		return a.run.up && a.run.goneAt == 0
-	}
-	return m.isRunning(a) && m.reportOf(a, a.rec.Owner.Node).Run != 0
+	owner := m.reportOf(a, a.rec.Owner.Node)
+	return owner.Run != 0 && owner.Check == ""
 }
 
 // allFailed reports whether the app has failed on every node where it is started.

@@ -33,8 +33,6 @@ func (m *Machine) failbackNodes(a *app) (nodes []node.Name) {
 	})
 }
 
-func (m *Machine) mayTakeBack(a *app) bool { return slices.Contains(m.failbackNodes(a), m.cfg.Self) }
-
 // readyFailbackNodes returns those failbackNodes that nothing holds back. Another node counts as ready shortly before
 // its wait ends. So equal nodes that have returned together still share the apps.
 func (m *Machine) readyFailbackNodes(a *app) []node.Name {

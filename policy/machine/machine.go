@@ -175,6 +175,9 @@ type Machine struct {
 
 // New returns the machine of a new node process. The timeout of its barrier (see policy.Sync) starts now.
 func New(cfg Config, now Instant) *Machine {
+	if cfg.Shortage == nil {
+		cfg.Shortage = func() policy.Shortage { return "" }
+	}
 	m := &Machine{
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
 		longest:              max(cfg.Lease.TTL, cfg.Memory.Longest),

@@ -44,10 +44,3 @@ func (m *Machine) staysQueued(a *app) bool {
 	}
 	return !m.throttle.full()
 }
-
-// skip adds a skipped app to the load of its better node, as a decision would.
-func (m *Machine) skip(a *app) {
-	if a.queue.reason == forBetterNode {
-		m.roundLoads()[a.queue.node]++
-	}
-}

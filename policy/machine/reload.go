@@ -112,7 +112,9 @@ func (m *Machine) renew(a *app) {
 	if a.claim != nil {
 		a.claim.restart = 0
 	}
-	m.restartInPlace(a, "its configuration was reloaded")
+	if a.run != nil {
+		a.run.restart = "its configuration was reloaded"
+	}
 }
 
 // reloadResult reports whether the restarted apps run again. Only a failed start is an error: another

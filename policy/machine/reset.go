@@ -1,16 +1,17 @@
 package machine
 
-// commandReset forgets the app's crashes and failures on this node, and ends their pauses.
-func (m *Machine) commandReset(a *app) *Refusal {
-	if a.failed != "" {
-		a.allowReturn()
+// commandReset forgets the crashes and failures of the app's group on this node, and ends their pauses.
+func (m *Machine) commandReset(a *app) {
+	for _, b := range m.groupOrSelf(a) {
+		if b.failed != "" {
+			b.allowReturn()
+		}
+		b.crashes, b.failure, b.Broken = crashes{}, failure{recalled: true}, ""
+		b.restartAt, b.eligibility.damping, b.eligibility.leaveAt, b.eligibility.returnAt = 0, 0, 0, 0
+		if b.claim != nil {
+			b.claim.restart = 0
+		}
+		m.retryCleanup(b)
 	}
-	a.crashes, a.failure, a.Broken = crashes{}, failure{recalled: true}, ""
-	a.restartAt, a.eligibility.damping, a.eligibility.leaveAt, a.eligibility.returnAt = 0, 0, 0, 0
-	if a.claim != nil {
-		a.claim.restart = 0
-	}
-	m.retryCleanup(a)
 	m.markChanged()
-	return nil
 }

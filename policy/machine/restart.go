@@ -6,21 +6,13 @@ import (
 )
 
 // A restart stops an instance and starts it again on the same node. The node keeps its claim, so the
-// epoch stays, and no other node can take the app meanwhile.
-
-// restartInPlace restarts the app if it runs here. The later members of its group restart with it.
-func (m *Machine) restartInPlace(a *app, why string) {
-	if a.run != nil {
-		a.run.restart = why
-		m.markDirty()
-	}
-}
+// epoch stays, and no other node can take the app meanwhile. The later members of its group restart with it.
 
 func (m *Machine) commandRestart(a *app) *Refusal {
 	if a.run == nil || a.run.endsForGood() || a.run.goneAt != 0 {
 		return refuse(RefuseNotRunning, "%s does not run on %s. See: regent why %[1]s", a.App, m.cfg.Self)
 	}
-	m.restartInPlace(a, "restart by command")
+	a.run.restart = "restart by command"
 	return nil
 }
 

@@ -27,12 +27,16 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	m.addCrashes(a, &st)
 	m.addBlocked(a, &st)
 	m.showReadiness(a, &st)
-	m.showStuck(a, &st)
+	if where, pid := m.stuckProcess(a); pid != 0 {
+		st.State, st.Cause, st.Error = status.AppBlocked, status.CauseStuck, describeStuck(where, pid)
+	}
 	m.addAfter(a, &st)
 	m.showUnclean(a, &st)
 	m.addSince(a, &st)
 	st.PID = m.reportOf(a, st.Node).PID
-	a.showAwaitsApply(&st)
+	if a.awaitsApply {
+		st.Error = notAppliedYet
+	}
 	m.addOrders(a, &st)
 	st.Wanted, st.Ended, st.BlocksDrain = m.isWanted(a, &st), m.hasEndedByItself(a, &st), m.drainObstacles(a)
 	return &st
@@ -89,7 +93,10 @@ func (m *Machine) appStatus(a *app) status.App {
 		}
 	}
 	if a.newer {
-		m.newerStatus(a, &s)
+		s.Error = "its record was " + policy.ByNewer
+	}
+	if n, epoch := m.runsUnderNewerRecord(a); n != "" {
+		s.State, s.Node, s.Epoch = status.AppRunning, n, cmp.Or(epoch, s.Epoch)
 	}
 	s.Epoch = cmp.Or(m.givenEpoch(a, s.Node), s.Epoch)
 	return s
@@ -129,15 +136,6 @@ func (m *Machine) ownedState(a *app) status.AppState {
 		return status.AppStopping
 	}
 	return status.AppStarting
-}
-
-// newerStatus describes an app whose record a newer regent wrote, by what the nodes' heartbeats
-// say.
-func (m *Machine) newerStatus(a *app, s *status.App) {
-	s.Error = "its record was " + policy.ByNewer
-	if n, epoch := m.runsUnderNewerRecord(a); n != "" {
-		s.State, s.Node, s.Epoch = status.AppRunning, n, cmp.Or(epoch, s.Epoch)
-	}
 }
 
 // failures lists every node on which the app failed, with the reason.

@@ -91,13 +91,6 @@ func (m *Machine) showReadiness(a *app, s *status.App) {
 	}
 }
 
-// showStuck shows an app as blocked if one of its processes is stuck on any node.
-func (m *Machine) showStuck(a *app, s *status.App) {
-	if where, pid := m.stuckProcess(a); pid != 0 {
-		s.State, s.Cause, s.Error = status.AppBlocked, status.CauseStuck, describeStuck(where, pid)
-	}
-}
-
 // addAfter says in the status of an app that it waits for another one.
 func (m *Machine) addAfter(a *app, s *status.App) {
 	s.After = a.After
@@ -164,12 +157,6 @@ func (m *Machine) addSince(a *app, s *status.App) {
 			lost = min(lost, m.downSince(owner))
 		}
 		s.Since = max(s.Since, lost)
-	}
-}
-
-func (a *app) showAwaitsApply(s *status.App) {
-	if a.awaitsApply {
-		s.Error = notAppliedYet
 	}
 }
 

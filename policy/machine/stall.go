@@ -54,13 +54,6 @@ func (m *Machine) silentWitness() string {
 	return ""
 }
 
-func (m *Machine) shortage() policy.Shortage {
-	if m.cfg.Shortage == nil {
-		return ""
-	}
-	return m.cfg.Shortage()
-}
-
 // causeOfLoss says why the lease has run out. It begins with the word for the cause.
 func (m *Machine) causeOfLoss() string {
 	s, l := &m.session, m.cfg.Lease
@@ -72,10 +65,10 @@ func (m *Machine) causeOfLoss() string {
 	case s.bucketGone || m.bucket.maybeSetBack || s.pulses.refused == s.rev:
 		return "the store has lost records"
 	case m.freeze.to > s.deadline.Add(-l.Fence()/2) && frozen > l.Fence()/4:
-		return m.shortage().Explain()
+		return m.cfg.Shortage().Explain()
 	case s.pulses.count && silent == "":
 		return fmt.Sprintf("disk: the store has not answered for %v, although the network works. Check the disks of its servers", waited)
-	case m.shortage() == policy.ShortOfMemory:
+	case m.cfg.Shortage() == policy.ShortOfMemory:
 		return policy.ShortOfMemory.Explain()
 	case !heard:
 		return fmt.Sprintf("network: neither the store nor another node answers. The last renewal was %v ago", waited)

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -139,7 +140,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 	switch {
 	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a):
 		return hasNoRight
-	case !command && !m.mayTakeBack(a):
+	case !command && !slices.Contains(m.failbackNodes(a), m.cfg.Self):
 		return hasNoRight
 	case !command && m.failbackIsHeld(a):
 		return isHeldBack

@@ -95,14 +95,6 @@ func (m *Machine) commandFollower(a *app, c *call) *Refusal {
 	return refusal
 }
 
-// resetGroup resets the app and all other members of its group.
-func (m *Machine) resetGroup(a *app) (refusal *Refusal) {
-	for _, b := range m.groupOrSelf(a) {
-		refusal = cmp.Or(refusal, m.commandReset(b))
-	}
-	return refusal
-}
-
 // forbidGroup forbids a group on this node if a follower is forbidden here. That follower may have got
 // its permission before it joined the group.
 func (m *Machine) forbidGroup(a *app) {

@@ -17,9 +17,7 @@ func (m *Machine) decideBarrier() {
 	}
 	sync := m.cfg.Sync
 	switch mandatory := m.absent(sync.Mandatory); {
-	case len(m.missing()) == 0:
-		m.goUp()
-	case sync.Timeout == policy.Infinite || !m.passed(m.born.Add(time.Duration(sync.Timeout))):
+	case len(m.missing()) > 0 && (sync.Timeout == policy.Infinite || !m.passed(m.born.Add(time.Duration(sync.Timeout)))):
 	case len(mandatory) == 0:
 		m.goUp()
 	default:

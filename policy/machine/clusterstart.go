@@ -297,11 +297,10 @@ func (m *Machine) anyMayRun(a *app) bool {
 func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
 	var failure *Refusal
 	for _, n := range m.nodesThatAreUp() {
-		r, up := m.reportOf(a, n), false
+		r := m.reportOf(a, n)
+		up := r.Running && !r.Ending
 		if n == m.cfg.Self {
 			r.Crashes, up = m.crashReport(a), a.run.works()
-		} else {
-			up = r.Running && !r.Ending
 		}
 		switch why, text := m.whyUnable(a, n); {
 		case up:

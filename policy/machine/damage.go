@@ -142,16 +142,14 @@ func (m *Machine) leavesCreationToOther(a *app) bool {
 func (m *Machine) recreate(a *app) {
 	m.write(a, OpRecreate, func(rec *policy.AppRecord) {
 		a.allotted = max(a.allotted, max(a.seen, m.heardEpoch(a))+policy.EpochGap)
-		rec.High, rec.First, rec.Since = m.allotEpoch(a), policy.FirstGo, m.cfg.Wall()
-		last := a.last
-		switch {
-		case a.order == orderStop || !a.order.starts() && last != nil && last.Want == policy.WantStopped:
-			rec.Want, rec.First = policy.WantStopped, policy.FirstNone
-		case last != nil && a.Spec.Timeout == policy.Infinite && !a.order.starts() && a.listed(last.Owner.Node):
-			rec.First = policy.FirstNone
+		rec.High, rec.Since = m.allotEpoch(a), m.cfg.Wall()
+		switch last := a.last; {
+		case a.order.starts():
+			rec.First = policy.FirstGo // without this mark, the next node tries after a failure
+		case a.order == orderStop || last != nil && last.Want == policy.WantStopped:
+			rec.Want = policy.WantStopped
+		case last != nil && a.Spec.Timeout == policy.Infinite && a.listed(last.Owner.Node):
 			rec.Owner = policy.Slot{Node: last.Owner.Node, Session: last.Owner.Session} // a slot without SRev and Nonce gives no right to run the app
-		case !a.order.starts():
-			rec.First = policy.FirstNone // not a first start, so the next node tries after a failure
 		}
 	})
 }

@@ -209,17 +209,12 @@ const provePause = 50 * time.Millisecond
 
 // askProof checks whether the processes of a silent node on this machine are gone.
 func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
-	if mb != m.self && mb.isUp() && mb.process == rec.Process {
-		return
+	silent := mb == m.self || !mb.isUp() || mb.process != rec.Process
+	visible := m.cfg.Host != (policy.Host{}) && rec.Host == m.cfg.Host && rec.UID == m.cfg.UID
+	if silent && visible && mb.proving != rec.Process && m.passed(mb.proveAt) {
+		mb.proving = rec.Process
+		m.do(Prove{Record: *rec})
 	}
-	if m.cfg.Host == (policy.Host{}) || rec.Host != m.cfg.Host || rec.UID != m.cfg.UID || mb.proving == rec.Process {
-		return
-	}
-	if !m.passed(mb.proveAt) {
-		return
-	}
-	mb.proving = rec.Process
-	m.do(Prove{Record: *rec})
 }
 
 func (in Proved) apply(m *Machine) {

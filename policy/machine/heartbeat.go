@@ -287,15 +287,11 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 	ab.Unready, ab.Condition = a.readiness()
 	ab.Ending = m.isStoppingOn(a, m.cfg.Self)
-	if a.Spec != nil && a.run != nil {
-		ab.Run = a.run.claimed
-		if a.run.epoch != ab.Run {
-			ab.Given = a.run.epoch
+	if r := a.run; r != nil { // a local app has no epoch
+		ab.Run, ab.Stuck, ab.Began, ab.PID = r.claimed, r.stuckPID, r.beganWall, r.pid
+		if r.epoch != r.claimed {
+			ab.Given = r.epoch
 		}
-	}
-	ab.Stuck = a.stuckPID()
-	if a.run != nil {
-		ab.Began, ab.PID = a.run.beganWall, a.run.pid
 	}
 	ab.Crashes = m.crashReport(a)
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)

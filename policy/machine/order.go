@@ -128,7 +128,6 @@ func (m *Machine) assumeOrder(r *orderRecord, verb policy.OrderVerb) {
 		Reason: "the record of the last such command is damaged",
 	}
 	m.touchAll()
-	m.markDirty()
 }
 
 // commandOrder checks an operator's order, and queues it.
@@ -152,15 +151,12 @@ func (m *Machine) commandOrder(c *call) *Refusal {
 func (m *Machine) queueOrder(c *call, o policy.Order) {
 	o.Node, o.ID = m.cfg.Self, policy.Nonce(m.cfg.NewID())
 	c.orderCall, c.list = orderCall{order: o}, &m.orderCalls
-	keys := []policy.Key{o.Key()}
-	if c.app != nil {
-		keys = nil
+	if c.app == nil {
+		c.unwritten = []*orderRecord{m.orderRecord(o.Key())}
+	} else {
 		for _, b := range m.groupOrSelf(c.app) { // each member keeps the order if the group changes
-			keys = append(keys, policy.Key{Kind: o.Key().Kind, Name: string(b.App)})
+			c.unwritten = append(c.unwritten, m.orderRecord(policy.Key{Kind: o.Key().Kind, Name: string(b.App)}))
 		}
-	}
-	for _, k := range keys {
-		c.unwritten = append(c.unwritten, m.orderRecord(k))
 	}
 	m.markDirty()
 }

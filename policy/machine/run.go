@@ -228,7 +228,7 @@ func (m *Machine) killAs(state runState, a *app, why string) {
 
 func (in Started) apply(m *Machine) {
 	a := m.touchRun(in.Run)
-	if a == nil || a.run.id != in.Run || a.run.up {
+	if a == nil || a.run.up {
 		return
 	}
 	a.run.up, a.run.pid = true, in.PID
@@ -241,7 +241,6 @@ func (in Started) apply(m *Machine) {
 		a.claim.progress = startCompleted
 	}
 	m.emitRun(a, a.run, audit.AppStarted, "")
-	m.markDirty()
 }
 
 func (in StartFailed) apply(m *Machine) {

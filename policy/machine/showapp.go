@@ -108,11 +108,9 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 	switch {
 	case rec == nil && startedSomewhere:
 		return status.AppWaiting
-	case rec == nil:
-		return status.AppStopped
-	case rec.Want == policy.WantStopped && m.live(rec.Owner):
+	case a.isStopped() && m.live(rec.Owner):
 		return status.AppStopping
-	case rec.Want == policy.WantStopped:
+	case rec == nil || a.isStopped():
 		return status.AppStopped
 	case m.liveOwner(a) != "":
 		return m.ownedState(a)

@@ -151,12 +151,10 @@ func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 		return status.StandingBetter, ""
 	case owner != "" && !a.Spec.Better(owner, n):
 		return status.StandingOwner, ""
-	case owner != "":
+	case owner != "" || a.Spec.Better(chosenNode, n):
 		return status.StandingPriority, ""
 	case n == chosenNode:
 		return status.StandingChosen, ""
-	case a.Spec.Better(chosenNode, n):
-		return status.StandingPriority, ""
 	case load[chosenNode] < load[n]:
 		return status.StandingWeight, ""
 	}

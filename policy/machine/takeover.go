@@ -82,13 +82,13 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	return nil
 }
 
-func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
+func (m *Machine) takeoverResult(a *app, c *call) (done bool, refusal *Refusal) {
 	if c.deferred {
 		if !m.bucket.ready || a.req != nil && m.bucket.lost == "" { // a node that boots knows nothing yet
 			return false, nil
 		}
 		c.deferred = false
-		if refusal := m.beginTakeover(a, c); refusal != nil {
+		if refusal = m.beginTakeover(a, c); refusal != nil {
 			return true, refusal
 		}
 		m.markDirty()
@@ -100,24 +100,24 @@ func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 		if a.intent != nil && m.takesOver(a) {
 			m.undoIntent(a)
 		}
-		a.take = takeNone
-		return true, &Refusal{RefuseFailed, noStateFile}
+		refusal = &Refusal{RefuseFailed, noStateFile}
 	case a.isStopped():
-		a.take = takeNone // a later start must not continue this takeover
-		return true, &Refusal{RefuseStopped, string(a.App)}
-	case !m.owns(a) && m.refuseUnfit(a) != nil:
-		a.take = takeNone
-		return true, m.refuseUnfit(a)
-	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self)): // that has changed since the command
-		a.take = takeNone
-		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
-	case !m.owns(a) && m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):
-		a.take = takeNone
-		return true, m.refuseEarlyTakeover(a)
-	case a.take == takeNone && !m.owns(a) && m.isRunning(a):
-		return true, refuse(RefuseOvertaken, "%s runs on %s", a.App, a.rec.Owner.Node)
+		refusal = &Refusal{RefuseStopped, string(a.App)}
+	case m.owns(a):
+		return m.isRunning(a), nil
+	case m.refuseUnfit(a) != nil:
+		refusal = m.refuseUnfit(a)
+	case !a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self): // that has changed since the command
+		refusal = refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
+	case m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):
+		refusal = m.refuseEarlyTakeover(a)
+	case a.take == takeNone && m.isRunning(a):
+		refusal = refuse(RefuseOvertaken, "%s runs on %s", a.App, a.rec.Owner.Node)
+	default:
+		return false, nil
 	}
-	return m.owns(a) && m.isRunning(a), nil
+	a.take = takeNone // a later start must not continue this takeover
+	return true, refusal
 }
 
 // takeoverVerdict says whether this node should ask for an app that has a live owner, and if not, why not.

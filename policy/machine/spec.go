@@ -92,8 +92,11 @@ func (m *Machine) decideSpec() {
 	case rec != nil && (rec.Digest == s.current.Digest || rec.Applied):
 		m.adopt(rec)
 		m.decideChange()
-	default:
+	case !m.active():
+	case rec != nil:
 		m.decideOwnSpec(rec)
+	case !m.othersRememberSpec():
+		m.writeOwnSpec()
 	}
 }
 
@@ -122,26 +125,17 @@ func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
 }
 
-// decideOwnSpec writes this node's specification if there is no other, or if no live node uses the
-// other one. If a live node uses it, this node exits.
+// decideOwnSpec replaces the stored specification with this node's own, if no live node uses the stored
+// one. If a live node uses it, this node exits.
 func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
-	if !m.active() {
-		return
-	}
-	if rec != nil {
-		used, unheard := m.liveNodeUses(rec)
-		switch why := "the specification differs from that of " + string(rec.Node); {
-		case used && m.mustWithdraw():
-			m.beginClose(exitDigest, why)
-			m.closing.hint = digestHint
-		case used:
-			m.exit(exitDigest, why, digestHint)
-		}
-		if used || unheard {
-			return
-		}
-	}
-	if rec != nil || !m.othersRememberSpec() {
+	used, unheard := m.liveNodeUses(rec)
+	switch why := "the specification differs from that of " + string(rec.Node); {
+	case used && m.mustWithdraw():
+		m.beginClose(exitDigest, why)
+		m.closing.hint = digestHint
+	case used:
+		m.exit(exitDigest, why, digestHint)
+	case !unheard:
 		m.writeOwnSpec()
 	}
 }

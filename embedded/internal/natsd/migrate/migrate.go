@@ -121,7 +121,10 @@ func move(from, to string) error {
 		return err
 	}
 	// The two directories above may be new too.
-	if err := cmp.Or(disk.SyncDir(filepath.Dir(parent)), disk.SyncDir(filepath.Dir(filepath.Dir(parent))), os.Rename(from, to)); err != nil {
+	if err := cmp.Or(disk.SyncDir(filepath.Dir(parent)), disk.SyncDir(filepath.Dir(filepath.Dir(parent)))); err != nil {
+		return err
+	}
+	if err := os.Rename(from, to); err != nil {
 		return err
 	}
 	return cmp.Or(disk.SyncDir(parent), disk.SyncDir(filepath.Dir(from)))

@@ -65,7 +65,10 @@ func start(ctx context.Context, name string, env []string, stopTimeout time.Dura
 		key, value, _ := strings.Cut(v, "=")
 		fmt.Fprintf(&text, "%s=\"%s\"\n", url.QueryEscape(key), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value)) // systemd ignores odd names
 	}
-	if err := cmp.Or(os.WriteFile(variables.of(name), []byte(text.String()), 0o600), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil {
+	if err := os.WriteFile(variables.of(name), []byte(text.String()), 0o600); err != nil {
+		return nil, st, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		return nil, st, err
 	}
 	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(); return err })

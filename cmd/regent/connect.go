@@ -63,7 +63,7 @@ func (t *target) bindLogin(cmd *cobra.Command) {
 	fs.SortFlags = false
 	fs.StringVar(&t.server, "server", "", "`URL` of a NATS server of the cluster (default $NATS_URL, else a node on this machine)")
 	fs.StringVar(&t.context, "context", "", "take the server and the login from the nats CLI context `NAME`")
-	fs.StringVar(&t.cluster, "cluster", cmp.Or(os.Getenv("REGENT_CLUSTER"), defaultCluster), "`NAME` of the cluster; $REGENT_CLUSTER sets the default")
+	clusterFlag(fs, &t.cluster)
 	cookieFileFlag(fs, &t.cookie.File)
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
 }

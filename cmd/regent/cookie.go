@@ -84,7 +84,7 @@ same cookie. The fingerprint also depends on --cluster.`,
 		},
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)
-	cmd.Flags().StringVar(&cluster, "cluster", defaultCluster, "`NAME` of the cluster")
+	clusterFlag(cmd.Flags(), &cluster)
 	addJSONFlag(cmd)
 	return cmd
 }

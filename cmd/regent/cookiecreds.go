@@ -83,7 +83,7 @@ If the cluster uses an external NATS:
 	fs.StringVar(&f.files.CA, "tlsca", "", "`FILE` with the CA of an external server's certificate")
 	f.bindTransport(fs)
 	fs.StringVar(&f.domain, "js-domain", "", "with --stanza: JetStream `DOMAIN` of the bucket")
-	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
+	clusterFlag(fs, &f.cluster)
 	cookieFileFlag(fs, &f.cookie.File)
 	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
 	markFlagsExclusive(cmd, "dir", "context", "stanza")
@@ -157,7 +157,7 @@ func (f *credsCommand) write(ctx context.Context) (err error) {
 		}
 	}
 	err = printf(f.command, "wrote %s\n", cmp.Or(contextFile, dir))
-	if !servers.Embedded && f.role != "" {
+	if err == nil && !servers.Embedded && f.role != "" {
 		err = printf(f.command, "Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
 			cred.ExternalAccount(f.cluster, f.role), cred.ExternalUser(f.cluster, login.Key()), f.name)
 	}

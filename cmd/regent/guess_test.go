@@ -61,4 +61,9 @@ func TestClusterFromTheEnvironment(t *testing.T) {
 	if _, _, errOut := c.regent(t, "status", "--cluster", "blue"); !strings.Contains(errOut, `cluster "blue"`) {
 		t.Error(errOut)
 	}
+	for all := newRoot().Commands(); len(all) > 0; all = append(all[1:], all[0].Commands()...) {
+		if f := all[0].Flags().Lookup("cluster"); f != nil && (f.DefValue == "prod") == (all[0].Name() == "node") {
+			t.Errorf("%s uses the cluster %s", all[0].CommandPath(), f.DefValue)
+		}
+	}
 }

@@ -114,6 +114,10 @@ type cookieSource struct {
 // serviceCookie is the cookie of packaging/regent.service. Root uses this file if it exists.
 const serviceCookie = "/etc/regent/cookie"
 
+func clusterFlag(fs *pflag.FlagSet, name *string) {
+	fs.StringVar(name, "cluster", cmp.Or(os.Getenv("REGENT_CLUSTER"), defaultCluster), "`NAME` of the cluster; $REGENT_CLUSTER sets the default")
+}
+
 func cookieFileFlag(fs *pflag.FlagSet, file *string) {
 	fs.StringVar(file, "cookie-file", "", "cookie `FILE` (default $REGENT_COOKIE_FILE, else for root "+serviceCookie+" if it exists, else ~/.regent.cookie)")
 }

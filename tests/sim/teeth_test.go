@@ -123,7 +123,7 @@ func (tt *tooth) apply(root string) (map[string]string, error) {
 func bite(t *testing.T, tt *tooth) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "sim.test")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-overlay", tt.overlay(t), "-o", bin, ".")
+	build := tt.goTest(t, "-c", "-o", bin, ".")
 	if tt.singleton {
 		build.Dir = "singleton"
 	}
@@ -141,7 +141,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
-	run.Env = append(os.Environ(), "GOMAXPROCS=1")
+	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 	out, err := run.CombinedOutput()
 	m := caught.FindSubmatch(out)
 	breaks := func(rule string) bool {
@@ -168,12 +168,20 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 // biteTest runs a test of the broken package, which must fail.
 func biteTest(t *testing.T, tt *tooth) {
 	t.Helper()
-	run := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-timeout=10m", "-overlay", tt.overlay(t), "-run", "^"+tt.by+"$", "./"+tt.pkg)
+	run := tt.goTest(t, "-count=1", "-timeout=10m", "-run", "^"+tt.by+"$", "./"+tt.pkg)
 	run.Dir = "../.."
 	out, err := run.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("--- FAIL: "+tt.by)) {
 		t.Errorf("not noticed by %s: %v\n%.3000s", tt.by, err, out)
 	}
+}
+
+// goTest returns a "go test" for the broken source. Compiling takes most of a tooth's time, so it leaves out what it can.
+func (tt *tooth) goTest(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-vet=off", "-ldflags=-s -w", "-overlay", tt.overlay(t)}, args...)...)
+	cmd.Env = append(os.Environ(), "GOGC=400")
+	return cmd
 }
 
 // overlay writes the changed files and the file that lists them for go build -overlay.

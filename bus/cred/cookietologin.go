@@ -161,7 +161,8 @@ func (c *CurrentAuthority) login(u User, name string) []nats.Option {
 	leaf := func(a *Authority) (tls.Certificate, error) { return a.NewLeaf(name) }
 	token := func() (string, error) { return c.Get().UserJWT(u) }
 	sign := func(nonce []byte) ([]byte, error) { return c.Get().Sign(u, nonce) }
-	return []nats.Option{nats.Secure(c.TLSConfig(leaf, nil)), nats.UserJWT(token, sign)}
+	useToken := func(o *nats.Options) error { o.UserJWT, o.SignatureCB = token, sign; return nil } // nats.UserJWT would sign one more, as a test
+	return []nats.Option{nats.Secure(c.TLSConfig(leaf, nil)), useToken}
 }
 
 // CookieKey returns the current public key for an external NATS, and the function that signs with it.

@@ -2,6 +2,7 @@ package voters
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -48,6 +49,12 @@ const (
 	LeaderOwns  LeaderChange = "owns apps" // hand over only if the successor says that its copy is complete
 	LeaderStuck LeaderChange = "stuck"
 )
+
+// MayChangeLeader reports whether it is worth asking the leader about itself. If not, ChangeLeader would keep any leader.
+func (r Roster) MayChangeLeader(l Leadership, lease policy.Lease, now machine.Instant) bool {
+	self := l.Status.Node
+	return slices.Contains(r.Seated(), self) && l.owned()[self] > 0 || l.Fence != 0 && lease.LeaderStuck(l.Fence.Sub(now), math.MaxInt64)
+}
 
 // ChangeLeader replaces a leader that owns apps, is the arbiter, or does not answer. Without a successor, any voter may lead.
 func (r Roster) ChangeLeader(l Leadership, lease policy.Lease, now machine.Instant) (_ LeaderChange, successor node.Name) {

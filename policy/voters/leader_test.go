@@ -63,6 +63,9 @@ func TestWhenTheLeaderStepsDown(t *testing.T) {
 		if got, to := f.ChangeLeader(f.Leadership, lease, now); got != c.want || to != c.to {
 			t.Errorf("%s: %s %q, want %s %q", c.what, got, to, c.want, c.to)
 		}
+		if may := f.MayChangeLeader(f.Leadership, lease, now); !may && c.want != KeepLeader || may && c.what == "no session" {
+			t.Errorf("%s: the node asks the leader: %v", c.what, may)
+		}
 	}
 }
 

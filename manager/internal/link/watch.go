@@ -118,14 +118,21 @@ func (w *Watch) Leader(ctx context.Context) {
 
 // checkLeader does what voters.Roster.ChangeLeader says. It returns true if it has changed something.
 func (w *Watch) checkLeader(ctx context.Context) bool {
+	b, err := w.Store.Bucket()
+	if err != nil {
+		return false
+	}
+	l := voters.Leadership{Arbiter: w.Roster.Config.Arbiter, Handovers: w.handovers, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
+	if !w.Roster.Get().MayChangeLeader(l, w.Lease, w.Clock.Now()) {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, AskStoreMax)
 	defer cancel()
-	q, err := w.Store.Quorum(ctx)
+	q, err := b.Quorum(ctx)
 	if err != nil || !q.OK {
 		return false
 	}
-	b := w.Store.Opened()
-	l := voters.Leadership{Leader: node.Name(q.Leader), Arbiter: w.Roster.Config.Arbiter, Handovers: w.handovers, Led: q.Led, Status: w.Agent.Status(), Singletons: b.WatchedSingletons(), Fence: w.Agent.FenceByStore()}
+	l.Leader, l.Led, l.Status, l.Fence = node.Name(q.Leader), q.Led, w.Agent.Status(), w.Agent.FenceByStore()
 	for _, p := range q.Peers {
 		l.Followers = append(l.Followers, voters.Follower{Node: node.Name(p.Name), Current: p.Current, Offline: p.Offline})
 	}

@@ -112,7 +112,7 @@ func (v *Changes) Run(ctx context.Context) {
 		if server := v.Seat.Server.Load(); server != nil && v.Roster.Get().Fixed() {
 			v.unfinished.note(v.Roster.Log, "a step of the change of voters keeps failing", v.work(ctx, server), stepFailsMax)
 		}
-		wait := restEvery
+		wait := async.UntilBeat(restEvery)
 		if r := v.Roster.Get(); r.Changing() || !r.Fixed() {
 			wait = stepEvery
 		}

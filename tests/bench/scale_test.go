@@ -40,7 +40,7 @@ func TestScale(t *testing.T) {
 		unit    string
 		usual   int
 		measure func(b *lab, size int) []effort
-	}{{"nodes", 3, nodeEfforts}, {"commands", 30, commandEfforts}, {"events", 10_000, readerEfforts}} {
+	}{{"nodes", 3, repeated(nodeEfforts)}, {"commands", 30, repeated(commandEfforts)}, {"events", 10_000, readerEfforts}} {
 		rows := len(tab.rows)
 		t.Run(s.unit, func(t *testing.T) {
 			usual, large := s.measure(b.in(t), s.usual), s.measure(b.in(t), 10*s.usual)
@@ -56,6 +56,20 @@ func TestScale(t *testing.T) {
 	}
 	if complete {
 		tab.write(t)
+	}
+}
+
+// repeated measures a few clusters, one after the other, because a single boot or failover varies by a factor of two.
+func repeated(measure func(b *lab, size int) []effort) func(*lab, int) []effort {
+	return func(b *lab, size int) []effort {
+		all := measure(b, size)
+		for range few(*runs) - 1 {
+			for i, more := range measure(b, size) {
+				e := &all[i]
+				e.time, e.cpu, e.memory = append(e.time, more.time...), append(e.cpu, more.cpu...), append(e.memory, more.memory...)
+			}
+		}
+		return all
 	}
 }
 

@@ -51,9 +51,10 @@ const (
 )
 
 // MayChangeLeader reports whether it is worth asking the leader about itself. If not, ChangeLeader would keep any leader.
+// A renewal is overdue well before the leader counts as stuck, so the answer has time to arrive.
 func (r Roster) MayChangeLeader(l Leadership, lease policy.Lease, now machine.Instant) bool {
 	self := l.Status.Node
-	return slices.Contains(r.Seated(), self) && l.owned()[self] > 0 || l.Fence != 0 && lease.LeaderStuck(l.Fence.Sub(now), math.MaxInt64)
+	return slices.Contains(r.Seated(), self) && l.owned()[self] > 0 || l.Fence != 0 && lease.RenewalOverdue(l.Fence.Sub(now))
 }
 
 // ChangeLeader replaces a leader that owns apps, is the arbiter, or does not answer. Without a successor, any voter may lead.

@@ -69,6 +69,15 @@ func TestWhenTheLeaderStepsDown(t *testing.T) {
 	}
 }
 
+func TestNodeWithoutAppsAsksTheLeaderBeforeItCountsAsStuck(t *testing.T) {
+	for left, want := range map[time.Duration]bool{lease.Fence() - lease.Renew: false, lease.Fence()/3 + lease.Request: true} {
+		l := Leadership{Status: &machine.Status{Node: "a@a"}, Fence: now.Add(left)}
+		if got := founded("id", "a b c").MayChangeLeader(l, lease, now); got != want {
+			t.Errorf("with %v left, the node asks: %v", left, got)
+		}
+	}
+}
+
 // The other voter owns an app and knows of no arbiter, so it hands the lead back each time.
 func TestArbiterRarelyGivesUpALeadThatComesBack(t *testing.T) {
 	l := Leadership{

@@ -106,6 +106,14 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 			w := appWrite(app, 1, 0, fmt.Sprint(app, i))
 			w.Alt = true
 			rev, outcome, err := s.CAS(t.Context(), w)
+			if ways[1] == nil { // a write through one server leaves it to the caller to repeat a slow attempt
+				await(t, "the outcome of the write", func() bool {
+					if outcome == policy.OutcomeUnknown {
+						rev, outcome, err = s.CAS(t.Context(), w)
+					}
+					return outcome != policy.OutcomeUnknown
+				})
+			}
 			reader := kv.Assume(first, kv.Options{Cluster: "test"})
 			stored, unread := reader.Read(t.Context(), policy.AppKey(app))
 			await(t, "an answer to the read", func() bool {

@@ -31,6 +31,22 @@ type function struct {
 	warn, exit *time.Timer
 }
 
+func newFunction(ctx context.Context, fn func(context.Context, uint64) error, c candidate.Config, log *slog.Logger) (*function, error) {
+	kill, noKill := samehost.NewKillTimer()
+	wake, noWake := samehost.NewWakeTimer()
+	f := &function{ctx: ctx, fn: fn, config: c, log: log, kill: kill, wake: wake}
+	if err := errors.Join(noKill, noWake); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		f.close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *function) close() {
+	f.kill.Close()
+	f.wake.Close()
+}
+
 // Prepare implements campaign.Work. A function needs no preparation.
 func (*function) Prepare(bool) {}
 

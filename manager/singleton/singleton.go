@@ -29,7 +29,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -83,14 +82,11 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 			log.Info(n.Text)
 		}
 	}
-	kill, noKill := samehost.NewKillTimer()
-	defer kill.Close()
-	wake, noWake := samehost.NewWakeTimer()
-	defer wake.Close()
-	if err := errors.Join(noKill, noWake); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	f, err := newFunction(ctx, fn, config, log)
+	if err != nil {
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
-	f := &function{ctx: ctx, fn: fn, config: config, log: log, kill: kill, wake: wake}
+	defer f.close()
 	untilReturn, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go leaveSilentServers(untilReturn, nc, max(config.Lease.TTL/10, time.Second))

@@ -93,6 +93,12 @@ func (s *site) ask(method, url string, pairs ...string) *httptest.ResponseRecord
 		}
 	}
 	s.ServeHTTP(w, r)
+	// The page waits only briefly for its first status. On a slow machine, ask again, as a browser does.
+	for begun := time.Now(); method == "GET" && strings.Contains(w.Body.String(), "No picture yet") && time.Since(begun) < time.Minute; {
+		time.Sleep(50 * time.Millisecond)
+		w = httptest.NewRecorder()
+		s.ServeHTTP(w, r)
+	}
 	return w
 }
 

@@ -51,7 +51,8 @@ func (m *Machine) copyWith(apps []*app) *Machine {
 	p, wall := *m, m.cfg.Wall()
 	p.cfg.Wall = func() policy.Time { return wall }
 	p.self, p.members, p.orders, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.orders), apps
-	p.agenda.needed = nil // it points to the machine's own apps
+	p.agenda.needed = nil       // it points to the machine's own apps
+	p.runs = maps.Clone(m.runs) // so does this, but a status only counts them
 	p.memberOf = make(map[node.Name]*member, len(p.members))
 	for _, mb := range p.members {
 		p.memberOf[mb.name], mb.said = mb, nil // the machine changes that list in place

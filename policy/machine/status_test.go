@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // The function that StatusFunc returns must give the same status even after the state machine has
@@ -31,5 +35,24 @@ func TestStatusFuncIgnoresLaterChanges(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// Pulses keep a closing node's lease only while an app runs. So the time left in a stall depends on the runs.
+func TestStatusFuncIgnoresALaterExitDuringAStall(t *testing.T) {
+	r := newRig(t, config(func(c *Config) {
+		c.Lease, c.Disk, c.Voters = policy.NewLease(3*time.Second, time.Second), "disk", []node.Name{n2}
+	}))
+	run, _ := r.owns()
+	r.ownRenew = true
+	r.pass(r.lease().TTL)
+	r.call(VerbShutdown)
+	want, later := r.m.Status().Stall, r.m.StatusFunc()
+	r.step(Exited{Run: run})
+	if now := r.m.Status().Stall; want == nil || now != nil && *now == *want {
+		t.Fatalf("the exit must change the stall: it was %+v, and is %+v", want, now)
+	}
+	if got := later().Stall; *got != *want {
+		t.Errorf("the stall was %+v, and is now %+v", want, got)
 	}
 }

@@ -187,6 +187,8 @@ func TestPowerFailureLosesAClaim(t *testing.T) {
 			w.ownNATS(server.Options{JetStream: true, StoreDir: onDisk})
 			w.start(w.run + "-- ./app").says("NATS has restarted")
 			w.started(2)
+			// Others count the lease from when the server stored the new term. That can be as late as just before this claim.
+			time.Sleep(lease)
 			if said := w.must("regent run third --lease 4s -- true").Stderr(); strings.Contains(said, "Waiting") {
 				t.Errorf("another name waits again:\n%s", said)
 			}

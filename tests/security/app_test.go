@@ -2,6 +2,7 @@ package security
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -24,29 +25,28 @@ type attacker struct {
 	nc *nats.Conn
 }
 
-// tooEarly matches the errors of a leader that does not know all servers or the account yet. A server that
-// is just enabling the account removes its empty directory, and so may fail to create the first stream.
-var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039|error creating store for stream`)
+// tooEarly matches the errors during an election, and those of a leader that does not know all servers or the account yet.
+// A server that is just enabling the account removes its empty directory, and so may fail to create the first stream.
+var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":(10008|10039)|error creating store for stream`)
 
-// ask sends a request to JetStream, which must succeed.
-func (a attacker) ask(subject string, body any) *nats.Msg {
+// ask sends a request to JetStream, which must succeed. An election can lose the request, so it must be safe to repeat.
+func (a attacker) ask(subject string, body any) {
 	a.t.Helper()
 	raw, err := json.Marshal(body)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	m, err := a.nc.Request("$JS.API."+subject, raw, rig.Patience)
-	for deadline := time.Now().Add(rig.Patience); err == nil && tooEarly.Match(m.Data) && time.Now().Before(deadline); {
-		time.Sleep(100 * time.Millisecond)
-		m, err = a.nc.Request("$JS.API."+subject, raw, rig.Patience)
-	}
-	if err != nil {
-		a.t.Fatalf("%s: %v", subject, err)
-	}
+	m := a.until(subject, func(within time.Duration) (*nats.Msg, error) {
+		m, err := a.nc.Request("$JS.API."+subject, raw, 5*within) // all servers write a new stream to their disks
+		if err == nil && tooEarly.Match(m.Data) {
+			time.Sleep(100 * time.Millisecond)
+			return nil, errors.New(string(m.Data))
+		}
+		return m, err
+	})
 	if strings.Contains(string(m.Data), `"error":`) {
 		a.t.Fatalf("%s: %s", subject, m.Data)
 	}
-	return m
 }
 
 // send publishes a request with an arbitrary reply subject.

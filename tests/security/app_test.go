@@ -39,7 +39,6 @@ func (a attacker) ask(subject string, body any) {
 	m := a.until(subject, func(within time.Duration) (*nats.Msg, error) {
 		m, err := a.nc.Request("$JS.API."+subject, raw, 5*within) // all servers write a new stream to their disks
 		if err == nil && tooEarly.Match(m.Data) {
-			time.Sleep(100 * time.Millisecond)
 			return nil, errors.New(string(m.Data))
 		}
 		return m, err
@@ -63,7 +62,7 @@ type object = map[string]any
 // app's server may not know yet where to send requests for it.
 func (a attacker) until(what string, try func(within time.Duration) (*nats.Msg, error)) *nats.Msg {
 	a.t.Helper()
-	for deadline := time.Now().Add(rig.Patience); ; {
+	for deadline := time.Now().Add(rig.Patience); ; time.Sleep(100 * time.Millisecond) {
 		m, err := try(time.Second)
 		if err == nil {
 			return m
@@ -89,7 +88,7 @@ func (a attacker) stream(name string, more object) {
 
 func (a attacker) consumer(stream string, config object) {
 	a.t.Helper()
-	config["name"], config["deliver_policy"] = "c", "all"
+	config["name"], config["deliver_policy"], config["inactive_threshold"] = "c", "all", rig.Patience
 	a.ask("CONSUMER.CREATE."+stream+".c", object{"stream_name": stream, "config": config})
 }
 

@@ -204,17 +204,23 @@ func (in Certified) apply(m *Machine) {
 	}
 }
 
-// provePause is the pause between two checks of the processes of a node on this machine.
+// provePause is the pause between two checks of the processes of a node on this machine. If several nodes are silent, it grows
+// with their number. On an overloaded machine all nodes are silent, and their checks of each other would keep it overloaded.
 const provePause = 50 * time.Millisecond
 
 // askProof checks whether the processes of a silent node on this machine are gone.
 func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
-	silent := mb == m.self || !mb.isUp() || mb.process != rec.Process
-	visible := m.cfg.Host != (policy.Host{}) && rec.Host == m.cfg.Host && rec.UID == m.cfg.UID
-	if silent && visible && mb.proving != rec.Process && m.passed(mb.proveAt) {
+	if m.silentHere(mb) && mb.proving != rec.Process && m.passed(mb.proveAt) {
 		mb.proving = rec.Process
 		m.do(Prove{Record: *rec})
 	}
+}
+
+// silentHere reports whether a live session belongs to a silent process that this node can see.
+func (m *Machine) silentHere(mb *member) bool {
+	rec := mb.liveSession()
+	return rec != nil && (mb == m.self || !mb.isUp() || mb.process != rec.Process) &&
+		m.cfg.Host != (policy.Host{}) && rec.Host == m.cfg.Host && rec.UID == m.cfg.UID
 }
 
 func (in Proved) apply(m *Machine) {
@@ -224,6 +230,11 @@ func (in Proved) apply(m *Machine) {
 	}
 	mb.proving = ""
 	mb.proveAt = m.now.Add(provePause)
+	for _, other := range m.members {
+		if other != mb && m.silentHere(other) {
+			mb.proveAt = mb.proveAt.Add(provePause)
+		}
+	}
 	if in.Gone {
 		mb.proved = in.Process
 	}

@@ -2,7 +2,9 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -178,6 +180,24 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		}
 		r.pass(r.lease().TTL)
 		r.wantsState(OpExpire, c, policy.SessionExpired)
+	})
+	t.Run("many silent nodes cost as many checks as one", func(t *testing.T) {
+		r := newRig(t)
+		for i := range 10 {
+			r.frozen(node.Name(fmt.Sprintf("silent%d@x", i)), sameHost)
+		}
+		checks, answered := map[node.Name]int{}, 0
+		for range 1200 / 50 {
+			for ; answered < len(r.proves); answered++ {
+				rec := r.proves[answered].Record
+				checks[rec.Node]++
+				r.step(Proved{Node: rec.Node, Process: rec.Process})
+			}
+			r.pass(50 * time.Millisecond)
+		}
+		if len(checks) != 10 || slices.ContainsFunc(slices.Collect(maps.Values(checks)), func(n int) bool { return n != 3 }) {
+			t.Errorf("checks in 1.2 s: %v, want one at once and then one every 500 ms", checks)
+		}
 	})
 	for _, tc := range []struct {
 		name   string

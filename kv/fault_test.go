@@ -130,7 +130,7 @@ func checkRequests(t *testing.T, s *scripted, n int) {
 }
 
 // proxy forwards requests with the prefix FAKE to the JetStream API. It passes each answer through
-// change().
+// change(), and drops it if the result is nil.
 func proxy(t *testing.T, servers []*server.Server, change func(verb string, answer []byte) []byte) {
 	t.Helper()
 	nc := connect(t, servers)
@@ -144,7 +144,9 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 		if err != nil {
 			return // send no reply, so the store's request times out
 		}
-		_ = m.Respond(change(verb, answer.Data))
+		if changed := change(verb, answer.Data); changed != nil {
+			_ = m.Respond(changed)
+		}
 	})
 	if err != nil {
 		t.Fatal(err)

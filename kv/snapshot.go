@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -29,26 +30,43 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 	// Write first, to detect a leader that was cut off. Such a leader answers reads, but lacks this
 	// write.
 	probe, probeErr := s.Probe(ctx)
-	info, err := s.records.info(ctx, s.prefix+">")
-	if err != nil {
-		return nil, wrap(err, "read the records")
-	}
 	if probeErr != nil {
+		info, err := s.records.info(ctx, "")
+		if err != nil {
+			return nil, wrap(err, "read the records")
+		}
 		if err := s.checkSettings(info.Config); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
 		}
 		return nil, wrap(probeErr, "read the records")
 	}
+	// A leader that takes the write but answers no read may be busy with the snapshots of many nodes. It still works on
+	// the requests that they have given up. So the next snapshot waits longer for each answer.
+	via := s.records
+	via.attempt = max(via.attempt, time.Duration(s.patience.Swap(0)))
+	snap, err := s.readSnapshot(ctx, via, probe)
+	if errors.Is(err, ErrNoAnswer) {
+		s.patience.Store(int64(min(4*via.attempt, SlowLink)))
+	}
+	return snap, err
+}
+
+// readSnapshot fails if the server that answers lacks the write with the revision probe.
+func (s *Store) readSnapshot(ctx context.Context, via stream, probe policy.Revision) (*snapshot, error) {
+	info, err := via.info(ctx, s.prefix+">")
+	if err != nil {
+		return nil, wrap(err, "read the records")
+	}
 	snap := &snapshot{info.Created, policy.Revision(info.State.LastSeq), map[string]message{}}
 	if snap.seq < probe {
 		return nil, fmt.Errorf("snapshot: %w: the server that answers is behind: it has changes up to number %d, the leader up to %d", ErrNoQuorum, snap.seq, probe)
 	}
-	return snap, wrap(s.fillSnapshot(ctx, snap, info.State.Subjects), "read the records")
+	return snap, wrap(s.fillSnapshot(ctx, via, snap, info.State.Subjects), "read the records")
 }
 
 // fillSnapshot reads the newest message of each subject, and then all changes that have happened
 // meanwhile.
-func (s *Store) fillSnapshot(ctx context.Context, snap *snapshot, subjects map[string]uint64) error {
+func (s *Store) fillSnapshot(ctx context.Context, via stream, snap *snapshot, subjects map[string]uint64) error {
 	var mu sync.Mutex
 	var highest policy.Revision
 	add := func(m message) {
@@ -67,7 +85,7 @@ func (s *Store) fillSnapshot(ctx context.Context, snap *snapshot, subjects map[s
 			continue
 		}
 		readers.Go(func() error {
-			m, err := s.records.last(reading, subject)
+			m, err := via.last(reading, subject)
 			add(m)
 			return err
 		})
@@ -77,7 +95,7 @@ func (s *Store) fillSnapshot(ctx context.Context, snap *snapshot, subjects map[s
 	}
 
 	changes := 0
-	err := s.records.scan(ctx, s.prefix+">", snap.seq, snapshotReaders, func(m message) error {
+	err := via.scan(ctx, s.prefix+">", snap.seq, snapshotReaders, func(m message) error {
 		if changes++; changes > catchUpMax {
 			return fmt.Errorf("%w: the bucket changes faster than it can be read", ErrNoAnswer)
 		}

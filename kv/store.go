@@ -86,6 +86,7 @@ type Store struct {
 	identity atomic.Pointer[policy.Identity]
 	floor    atomic.Uint64 // the last policy.View.Floor
 	replicas atomic.Int64  // the bucket's replicas at the last check
+	patience atomic.Int64  // a time.Duration; see snapshot
 	created  atomic.Bool   // this store has created the bucket; see Abandon
 }
 

@@ -150,15 +150,20 @@ func lastSeen(watched *sync.Map, key string) message {
 func (w *watch) follow(ctx context.Context) (lost error) {
 	var asking sync.WaitGroup // askLeader runs in the background, because an election can delay its answer
 	defer asking.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if w.store.opts.Unsynced {
 		asking.Go(func() { w.store.noteTerm(ctx) })
 	}
 	tick := time.Tick(cmp.Or(w.store.opts.Check, 5*time.Second))
-	var answer chan policy.Revision // nil: no request to the leader is pending
-	var grace <-chan time.Time      // nil: no change is overdue
-	var due policy.Revision
+	type reply struct {
+		leader policy.Revision
+		err    error
+	}
+	var answer chan reply      // nil: no request to the leader is pending
+	var grace <-chan time.Time // nil: no change is overdue
+	var due, askedAt policy.Revision
+	doubts := false // only the leader's answer can explain a message
 	for lost == nil && ctx.Err() == nil {
 		mustAsk := false
 		select {
@@ -170,12 +175,16 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			}
 		case m := <-w.changes:
 			mustAsk, lost = w.receive(m)
+			doubts = doubts || mustAsk
 		case <-tick: // if the newest change is lost, no gap in the sequence shows it, so ask the leader
 			mustAsk = true
-		case leader := <-answer:
-			answer = nil
-			if grace == nil && leader > w.seq {
-				grace, due = time.After(watchGrace), leader
+		case a := <-answer:
+			// A leader that sends changes is only busy: it answers this question after all reads. One more snapshot would keep it busy.
+			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; doubts || !busy {
+				lost = a.err
+			}
+			if answer, doubts = nil, false; grace == nil && a.leader > w.seq {
+				grace, due = time.After(watchGrace), a.leader
 			}
 		case <-grace:
 			grace = nil
@@ -184,14 +193,11 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			}
 		}
 		if mustAsk && answer == nil {
-			answer = make(chan policy.Revision, 1)
+			answer, askedAt = make(chan reply, 1), w.seq
 			seq, keys := w.seq, len(w.keys)
 			asking.Go(func() {
 				leader, err := w.askLeader(ctx, seq, keys)
-				if err != nil {
-					cancel(err)
-				}
-				answer <- leader
+				answer <- reply{leader, err}
 			})
 		}
 	}

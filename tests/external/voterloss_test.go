@@ -244,6 +244,33 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 	v.healthy("node3", 1, "node2", "node3")
 }
 
+// The voter with data refuses the routes of the empty ones. So no heartbeat shows that one of them has booted.
+func TestStatusKnowsAnEmptyVoterAsSoonAsItRuns(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	v := votersToLose(t)
+	says := func(asked, text string) func() bool {
+		return func() bool {
+			out, _, _ := v.run("status", "--server", v.tls(asked))
+			return strings.Contains(out, text)
+		}
+	}
+	for _, name := range three[:2] {
+		v.nodes[name].Kill()
+	}
+	for _, name := range three[:2] {
+		v.Remove(v.data(name))
+	}
+	v.boot(three[:1])
+	rig.Await(t, "node3 misses node2", says("node3", "node1@lxw runs without its data. node2@lxw is down"))
+	v.boot(three[1:2])
+	const both = "node1@lxw and node2@lxw run without their data"
+	rig.Await(t, "node2 runs", says("node2", both))
+	if out, _, _ := v.run("status", "--server", v.tls("node3")); !strings.Contains(out, both) {
+		t.Errorf("node3 says:\n%s", out)
+	}
+}
+
 // The only copy of the records lacks a takeover. The empty voters could also outvote the only copy of a stream.
 func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	rig.Slow(t)

@@ -50,11 +50,21 @@ func (r *Roster) LastHeard() voters.Heard {
 
 // LostDisks returns the voters that have lost their disks if no majority has its data, and all voters that have
 // answered. It needs no routes between the voters.
-func (r *Roster) LostDisks() (lost, answered []node.Name) {
+func (r *Roster) LostDisks(ctx context.Context) (lost, answered []node.Name) {
 	now, disks := r.Get(), map[node.Name]string{}
 	maps.Copy(disks, r.LastHeard().Disks)
 	if server := r.Server(); server != nil { // the first search runs before this server starts
 		disks[r.Self] = server.DiskID()
+	}
+	if len(now.LostDisks(disks)) > 0 { // a voter may have booted since the last search
+		ctx, cancel := context.WithTimeout(ctx, AskPeerMax/2)
+		defer cancel()
+		missing := slices.DeleteFunc(r.Seats(now), func(s voters.Seat) bool { return disks[s.Node] != "" })
+		from, answers := make([]node.Name, len(missing)), make([]Answer, len(missing))
+		async.Each(missing, func(i int, s voters.Seat) { from[i], answers[i], _ = r.askAt(ctx, "tls://"+s.Client) })
+		for i, n := range from {
+			disks[n] = answers[i].Disk
+		}
 	}
 	return now.LostDisks(disks), slices.DeleteFunc(now.Seated(), func(n node.Name) bool { return disks[n] == "" })
 }

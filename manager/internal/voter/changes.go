@@ -258,7 +258,7 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 	answers := v.Roster.AskAll(ctx, v.Store.NATS, s.Up, roster.Question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
 	s.NewDisks = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !v.Roster.Get().LostDisk(n, answers[n].Disk) })
-	if lost, answered := v.Roster.LostDisks(); len(lost) > 0 { // these voters run, but have no routes to all others
+	if lost, answered := v.Roster.LostDisks(ctx); len(lost) > 0 { // these voters run, but have no routes to all others
 		s.Up, s.Empty = union(s.Up, answered), union(s.Empty, lost)
 	}
 	s.WithQuorum = v.Roster.LastHeard().WithQuorum

@@ -35,10 +35,10 @@ func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	writer := open(t, connect(t, servers))
 	var silent atomic.Bool
-	unanswered := make(chan struct{}, 100)
+	var unanswered atomic.Int64
 	proxy(t, servers, func(verb string, answer []byte) []byte {
 		if silent.Load() && strings.HasPrefix(verb, "STREAM.INFO.") {
-			unanswered <- struct{}{}
+			unanswered.Add(1)
 			return nil
 		}
 		return answer
@@ -47,7 +47,7 @@ func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
 	losses := w.Now().Losses
 	silent.Store(true)
 	for i := range 3 { // each question has two attempts
-		<-unanswered
+		await(t, "a question", func() bool { return unanswered.Load() > int64(i) })
 		put(t, writer, appWrite(policy.App(fmt.Sprint("app", i)), 1, 0, fmt.Sprint(i)))
 	}
 	if o := w.Now(); o.Losses > losses {

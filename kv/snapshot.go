@@ -16,6 +16,8 @@ import (
 const (
 	snapshotReaders = 32    // parallel requests; 1000 keys take 50 ms
 	catchUpMax      = 10000 // changes that may happen while a snapshot is loaded
+
+	patienceMax = 5 * time.Second // for one answer of a busy leader; if it dies, the node notices that only after this time
 )
 
 // snapshot is the whole bucket as it was at one revision.
@@ -27,6 +29,14 @@ type snapshot struct {
 
 // snapshot loads the bucket. The result holds every write that was acknowledged before the call.
 func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
+	return s.patientSnapshot(ctx, new(time.Duration))
+}
+
+// patientSnapshot waits at least *patience for each answer, and sets that time for the next call. A leader that takes a write but
+// answers no read may be busy with the snapshots of many nodes. It still works on the requests that they have given up.
+func (s *Store) patientSnapshot(ctx context.Context, patience *time.Duration) (*snapshot, error) {
+	via := s.records
+	via.attempt, *patience = max(via.attempt, *patience), 0
 	// Write first, to detect a leader that was cut off. Such a leader answers reads, but lacks this
 	// write.
 	probe, probeErr := s.Probe(ctx)
@@ -40,13 +50,9 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 		}
 		return nil, wrap(probeErr, "read the records")
 	}
-	// A leader that takes the write but answers no read may be busy with the snapshots of many nodes. It still works on
-	// the requests that they have given up. So the next snapshot waits longer for each answer.
-	via := s.records
-	via.attempt = max(via.attempt, time.Duration(s.patience.Swap(0)))
 	snap, err := s.readSnapshot(ctx, via, probe)
 	if errors.Is(err, ErrNoAnswer) {
-		s.patience.Store(int64(min(4*via.attempt, SlowLink)))
+		*patience = min(4*via.attempt, patienceMax)
 	}
 	return snap, err
 }

@@ -54,7 +54,7 @@ type Options struct {
 	Check time.Duration
 
 	// Attempt limits one request to the JetStream API. 0: 400 ms. During an election servers do not
-	// answer at all, so many short attempts succeed sooner than a long one.
+	// answer at all, so many short attempts succeed sooner than a long one. Watch waits longer for a busy leader.
 	Attempt time.Duration
 	// AttemptMax is the limit if the link to the server is slow. 0: the same as Attempt.
 	AttemptMax time.Duration
@@ -86,7 +86,6 @@ type Store struct {
 	identity atomic.Pointer[policy.Identity]
 	floor    atomic.Uint64 // the last policy.View.Floor
 	replicas atomic.Int64  // the bucket's replicas at the last check
-	patience atomic.Int64  // a time.Duration; see snapshot
 	created  atomic.Bool   // this store has created the bucket; see Abandon
 }
 

@@ -23,6 +23,7 @@ const (
 	watchBuffer   = 8192                   // maximum number of queued changes; Watch detects an overflow as a gap
 	watchGrace    = 250 * time.Millisecond // how much later than the leader's answer a change may arrive
 	watchPauseMax = 500 * time.Millisecond // longest pause between failed snapshots; short, because a failover may be waiting
+	watchBusyMax  = time.Minute            // how long changes can replace the leader's answer; only that answer shows removed keys
 )
 
 // Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one higher. If
@@ -62,6 +63,8 @@ type watch struct {
 	changes <-chan *nats.Msg
 	status  chan nats.Status
 
+	patience time.Duration // see Store.patientSnapshot
+
 	// These fields describe what Watch has delivered so far.
 	created  time.Time
 	identity policy.Identity // empty while the bucket has no valid identity
@@ -100,7 +103,7 @@ func (w *watch) run(ctx context.Context) error {
 }
 
 func (w *watch) load(ctx context.Context) error {
-	snap, err := w.store.snapshot(ctx)
+	snap, err := w.store.patientSnapshot(ctx, &w.patience)
 	gone := isAny(err, ErrNoBucket, ErrForeignBucket) || err == nil && !parseIdentity(snap.newest[identityKey]).valid
 	if gone && w.store.opts.Recreate {
 		limited, cancel := context.WithTimeout(ctx, writeMax)
@@ -163,7 +166,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	var answer chan reply      // nil: no request to the leader is pending
 	var grace <-chan time.Time // nil: no change is overdue
 	var due, askedAt policy.Revision
-	doubts := false // only the leader's answer can explain a message
+	answered := time.Now()
 	for lost == nil && ctx.Err() == nil {
 		mustAsk := false
 		select {
@@ -175,15 +178,14 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			}
 		case m := <-w.changes:
 			mustAsk, lost = w.receive(m)
-			doubts = doubts || mustAsk
 		case <-tick: // if the newest change is lost, no gap in the sequence shows it, so ask the leader
 			mustAsk = true
 		case a := <-answer:
 			// A leader that sends changes is only busy: it answers this question after all reads. One more snapshot would keep it busy.
-			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; doubts || !busy {
-				lost = a.err
+			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; !busy || time.Since(answered) > watchBusyMax {
+				lost, answered = a.err, time.Now()
 			}
-			if answer, doubts = nil, false; grace == nil && a.leader > w.seq {
+			if answer = nil; grace == nil && a.leader > w.seq {
 				grace, due = time.After(watchGrace), a.leader
 			}
 		case <-grace:

@@ -94,8 +94,10 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if !r.plan.external {
 		quorum.Voters, quorum.GivenUp = r.roster.Load().Get().Current(), r.roster.Load().Get().GivenUp
 		quorum.Up = s.reachable(quorum.Voters, st)
-		if lost, answered := r.roster.Load().LostDisks(ctx); len(lost) > 0 && !quorum.OK {
-			quorum.LostDisks, quorum.Up = lost, answered
+		if !quorum.OK {
+			if lost, answered := r.roster.Load().LostDisks(ctx); len(lost) > 0 {
+				quorum.LostDisks, quorum.Up = lost, answered
+			}
 		}
 		renewalsFail := r.agent.Fence() > 0 && !r.canWrite()
 		if (quorum.Leader == string(st.Node) || renewalsFail) && len(quorum.Up) < quorum.Needed() {

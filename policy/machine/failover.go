@@ -115,7 +115,7 @@ func (in Disconnected) apply(m *Machine) {
 // suspect marks a node as probably down. To avoid duplicates in the history, only the live node whose
 // name sorts first writes the event.
 func (m *Machine) suspect(mb *member, why string) {
-	mb.suspected, mb.silentSince = true, m.wallAt(mb.lastHeardAt)
+	mb.suspected, mb.silentSince, mb.proveAt = true, m.wallAt(mb.lastHeardAt), 0
 	m.touchNode(mb)
 	earlier := func(other *member) bool { return other.canOwn() && other.name < m.cfg.Self }
 	if m.phase == PhaseUp && !m.anyMember(earlier) {
@@ -231,7 +231,7 @@ func (in Proved) apply(m *Machine) {
 	mb.proving = ""
 	mb.proveAt = m.now.Add(provePause)
 	for _, other := range m.members {
-		if other != mb && m.silentHere(other) {
+		if other != mb && mb != m.self && m.silentHere(other) {
 			mb.proveAt = mb.proveAt.Add(provePause)
 		}
 	}

@@ -266,9 +266,15 @@ func TestStatusKnowsAnEmptyVoterAsSoonAsItRuns(t *testing.T) {
 	v.boot(three[1:2])
 	const both = "node1@lxw and node2@lxw run without their data"
 	rig.Await(t, "node2 runs", says("node2", both))
-	if out, _, _ := v.run("status", "--server", v.tls("node3")); !strings.Contains(out, both) {
-		t.Errorf("node3 says:\n%s", out)
-	}
+	rig.Await(t, "node3 knows that too", func() bool {
+		const askMax = 500 * time.Millisecond // node3 waits so long for node2, which may be late on a busy machine
+		begin := time.Now()
+		out, _, _ := v.run("status", "--server", v.tls("node3"))
+		if !strings.Contains(out, both) && time.Since(begin) < askMax {
+			t.Fatalf("node3 has not asked node2, and says:\n%s", out)
+		}
+		return strings.Contains(out, both)
+	})
 }
 
 // The only copy of the records lacks a takeover. The empty voters could also outvote the only copy of a stream.

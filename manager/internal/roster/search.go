@@ -56,7 +56,7 @@ func (r *Roster) LostDisks(ctx context.Context) (lost, answered []node.Name) {
 	if server := r.Server(); server != nil { // the first search runs before this server starts
 		disks[r.Self] = server.DiskID()
 	}
-	if len(now.LostDisks(disks)) > 0 { // a voter may have booted since the last search
+	if len(now.LostDisks(disks)) > 0 { // one more voter may have booted since the last search
 		ctx, cancel := context.WithTimeout(ctx, AskPeerMax/2)
 		defer cancel()
 		missing := slices.DeleteFunc(r.Seats(now), func(s voters.Seat) bool { return disks[s.Node] != "" })

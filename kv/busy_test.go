@@ -30,8 +30,9 @@ func TestSnapshotWaitsLongerForABusyLeader(t *testing.T) {
 	kvtest.Observe(t, s).Await(t, "the record", sees("app", rev))
 }
 
-func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
-	t.Parallel()
+// silentLeader returns a watch whose questions get no answer, and a function that writes a record after the next attempt.
+// Each question has two attempts, of two seconds each.
+func silentLeader(t *testing.T, check time.Duration) (_ *kvtest.Observer, writeAfterAttempt func()) {
 	servers := []*server.Server{startServer(t)}
 	writer := open(t, connect(t, servers))
 	var silent atomic.Bool
@@ -43,15 +44,36 @@ func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
 		}
 		return answer
 	})
-	w := watched(t, open(t, connect(t, servers), func(o *kv.Options) { o.APIPrefix, o.Attempt = "FAKE", 2*time.Second }))
-	losses := w.Now().Losses
+	w := watched(t, open(t, connect(t, servers), func(o *kv.Options) { o.APIPrefix, o.Attempt, o.Check = "FAKE", 2*time.Second, check }))
 	silent.Store(true)
-	for i := range 3 { // each question has two attempts
-		await(t, "a question", func() bool { return unanswered.Load() > int64(i) })
-		put(t, writer, appWrite(policy.App(fmt.Sprint("app", i)), 1, 0, fmt.Sprint(i)))
+	var seen int64
+	return w, func() {
+		await(t, "an attempt", func() bool { return unanswered.Load() > seen })
+		seen++
+		put(t, writer, appWrite(policy.App(fmt.Sprint("app", seen)), 1, 0, fmt.Sprint(seen)))
 	}
-	if o := w.Now(); o.Losses > losses {
-		t.Fatalf("Watch has given up although changes arrive: %s", o.Lost)
+}
+
+func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
+	t.Parallel()
+	w, write := silentLeader(t, 3*time.Second)
+	for range 3 { // the third attempt belongs to the second question
+		write()
+	}
+	if lost := w.Now().Lost; lost != "" {
+		t.Fatalf("Watch has given up although changes arrive: %s", lost)
 	}
 	w.Await(t, "the loss of the leader", func(o kvtest.Observed) bool { return strings.Contains(o.Lost, kv.ErrNoAnswer.Error()) })
+}
+
+// One question takes longer than twelve checks.
+func TestWatchDoesNotTrustASilentLeaderForEver(t *testing.T) {
+	t.Parallel()
+	w, write := silentLeader(t, 100*time.Millisecond)
+	for range 3 {
+		write()
+	}
+	if lost := w.Now().Lost; !strings.Contains(lost, kv.ErrNoAnswer.Error()) {
+		t.Errorf("Watch still trusts the leader, or has another doubt: %q", lost)
+	}
 }

@@ -23,7 +23,7 @@ const (
 	watchBuffer   = 8192                   // maximum number of queued changes; Watch detects an overflow as a gap
 	watchGrace    = 250 * time.Millisecond // how much later than the leader's answer a change may arrive
 	watchPauseMax = 500 * time.Millisecond // longest pause between failed snapshots; short, because a failover may be waiting
-	watchBusyMax  = time.Minute            // how long changes can replace the leader's answer; only that answer shows removed keys
+	watchBusyMax  = 12                     // for so many checks, changes can replace the leader's answer; only that answer shows removed keys
 )
 
 // Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one higher. If
@@ -158,7 +158,8 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	if w.store.opts.Unsynced {
 		asking.Go(func() { w.store.noteTerm(ctx) })
 	}
-	tick := time.Tick(cmp.Or(w.store.opts.Check, 5*time.Second))
+	check := cmp.Or(w.store.opts.Check, 5*time.Second)
+	tick := time.Tick(check)
 	type reply struct {
 		leader policy.Revision
 		err    error
@@ -182,7 +183,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			mustAsk = true
 		case a := <-answer:
 			// A leader that sends changes is only busy: it answers this question after all reads. One more snapshot would keep it busy.
-			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; !busy || time.Since(answered) > watchBusyMax {
+			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; !busy || time.Since(answered) > watchBusyMax*check {
 				lost, answered = a.err, time.Now()
 			}
 			if answer = nil; grace == nil && a.leader > w.seq {

@@ -23,7 +23,6 @@ const (
 	watchBuffer   = 8192                   // maximum number of queued changes; Watch detects an overflow as a gap
 	watchGrace    = 250 * time.Millisecond // how much later than the leader's answer a change may arrive
 	watchPauseMax = 500 * time.Millisecond // longest pause between failed snapshots; short, because a failover may be waiting
-	watchBusyMax  = 12                     // for so many checks, changes can replace the leader's answer; only that answer shows removed keys
 )
 
 // Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one higher. If
@@ -182,8 +181,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 		case <-tick: // if the newest change is lost, no gap in the sequence shows it, so ask the leader
 			mustAsk = true
 		case a := <-answer:
-			// A leader that sends changes is only busy: it answers this question after all reads. One more snapshot would keep it busy.
-			if busy := errors.Is(a.err, ErrNoAnswer) && w.seq > askedAt; !busy || time.Since(answered) > watchBusyMax*check {
+			if !errors.Is(a.err, ErrNoAnswer) || !policy.LeaderBusy(w.seq > askedAt, time.Since(answered), check) {
 				lost, answered = a.err, time.Now()
 			}
 			if answer = nil; grace == nil && a.leader > w.seq {

@@ -33,3 +33,10 @@ func (l Lease) RenewalOverdue(untilKill time.Duration) bool {
 func (l Lease) LeaderStuck(untilKill, sinceElection time.Duration) bool {
 	return untilKill < l.Fence()/3 && sinceElection > l.Fence()/2
 }
+
+// LeaderBusy reports whether a watch goes on although the leader has not answered its question. A leader that still sends changes is only
+// busy: it answers after all reads, and one more snapshot would keep it busy. But only the answer shows removed keys, so the
+// trust ends after twelve checks. silent is the time since the last answer, and check the interval between questions.
+func LeaderBusy(sendsChanges bool, silent, check time.Duration) bool {
+	return sendsChanges && silent <= 12*check
+}

@@ -455,6 +455,12 @@ var packageTeeth = []tooth{
 	{name: "package kv: a history that changed is not noticed", pkg: "kv", by: "TestAWatchNoticesAHistoryThatChanged", edits: []edit{
 		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},
 	}},
+	{name: "package kv: a leader that sends nothing counts as busy", pkg: "kv", by: "TestWatchTrustsASilentLeaderOnlyWhileChangesArrive", edits: []edit{
+		{fileKVView, "policy.LeaderBusy(w.seq > askedAt,", "policy.LeaderBusy(w.seq >= askedAt,"},
+	}},
+	{name: "package kv: a leader counts as busy for ever", pkg: "kv", by: "TestWatchDoesNotTrustASilentLeaderForEver", edits: []edit{
+		{"policy/leader.go", "sendsChanges && silent <= 12*check", "sendsChanges"},
+	}},
 	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestIsStableAcrossVersions", edits: []edit{
 		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},

@@ -44,13 +44,14 @@ func (h *host) slowDisk(delay time.Duration) error {
 	if errno != 0 {
 		return fmt.Errorf("a slow disk needs seccomp of Linux 5.19: %w", errno)
 	}
-	go delayCalls(listener, delay)
+	h.diskDelay.Store(int64(delay))
+	go h.delayCalls(listener)
 	return nil
 }
 
-// delayCalls lets each intercepted system call continue after the delay. It
+// delayCalls lets each intercepted system call continue after diskDelay. It
 // returns when the host is shut down.
-func delayCalls(listener uintptr, delay time.Duration) {
+func (h *host) delayCalls(listener uintptr) {
 	var calls sync.WaitGroup
 	for {
 		ready := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}
@@ -65,7 +66,7 @@ func delayCalls(listener uintptr, delay time.Duration) {
 			continue // the caller was killed
 		}
 		calls.Go(func() {
-			time.Sleep(delay)
+			time.Sleep(time.Duration(h.diskDelay.Load()))
 			answer := struct {
 				id, _    uint64
 				_, flags uint32

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -38,6 +39,8 @@ type host struct {
 	cgroup string // a cgroup v2; it can be frozen, and lists the processes
 	place  *os.File
 	volume *volume // nil: the host uses the disk of the test machine
+
+	diskDelay atomic.Int64 // see slowDisk
 
 	still sync.Mutex // keeps a process start and a freeze from overlapping
 	froze bool       // guarded by the mutex above

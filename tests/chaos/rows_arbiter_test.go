@@ -94,8 +94,11 @@ func (r *run) namesLease() {
 	})
 }
 
-// arbiterLeads asks more rarely than cluster.led, which would interrupt the arbiter's slow election.
+// arbiterLeads asks more rarely than cluster.led, which would interrupt the arbiter's slow election. The arbiter's disk is fast until it
+// leads. Otherwise the third voter usually wins: nats-server lets it stand too if the chosen successor is slow.
 func (r *run) arbiterLeads() {
+	disk := &r.nodes[3].host.diskDelay
+	defer disk.Store(disk.Swap(0))
 	var asked time.Time
 	rig.Await(r.t, "the arbiter leads the store", func() bool {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)

@@ -144,7 +144,7 @@ type Prover struct {
 }
 
 // Prove kills the apps of a dead node, and reports whether the node and all its apps are gone. It
-// does not wait: the caller asks again 50 ms later.
+// does not wait: the caller asks again, at least 50 ms later.
 func (p *Prover) Prove(rec policy.SessionRecord) bool {
 	f, err := readFileOfRecord(rec)
 	if err != nil {

@@ -56,7 +56,7 @@ func silentLeader(t *testing.T, check time.Duration) (_ *kvtest.Observer, writeA
 
 func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
 	t.Parallel()
-	w, write := silentLeader(t, 3*time.Second)
+	w, write := silentLeader(t, 5*time.Second) // twelve checks take longer than Await waits
 	for range 3 { // the third attempt belongs to the second question
 		write()
 	}

@@ -19,3 +19,13 @@ func TestStuckLeaderIsDetectedBeforeLeaseEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentLeaderIsBusyForTwelveChecks(t *testing.T) {
+	const check = 5 * time.Second
+	if !LeaderBusy(true, time.Minute, check) || LeaderBusy(true, time.Minute+1, check) {
+		t.Error("the trust does not end after a minute")
+	}
+	if LeaderBusy(false, 0, check) {
+		t.Error("a leader that sends no changes counts as busy")
+	}
+}

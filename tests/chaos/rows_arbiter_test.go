@@ -64,7 +64,7 @@ func (r *run) losesEachMainHost() {
 	leads(1)
 	begun := time.Now()
 	_, err := r.obs.store.Probe(r.t.Context())
-	if took := time.Since(begun); err == nil && took < 100*time.Millisecond {
+	if took := time.Since(begun); err == nil && took < 200*time.Millisecond { // a round trip and an fsync
 		r.t.Fatalf("the arbiter is not slow: a write took %v", took)
 	} else {
 		r.note("a write took %v", took.Round(time.Millisecond))

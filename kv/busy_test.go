@@ -54,9 +54,10 @@ func silentLeader(t *testing.T, check time.Duration) (_ *kvtest.Observer, writeA
 	}
 }
 
+// Twelve checks take longer than Await waits, so their limit can't be what ends the trust.
 func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
 	t.Parallel()
-	w, write := silentLeader(t, 5*time.Second) // twelve checks take longer than Await waits
+	w, write := silentLeader(t, 5*time.Second)
 	for range 3 { // the third attempt belongs to the second question
 		write()
 	}

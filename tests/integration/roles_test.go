@@ -28,7 +28,13 @@ func TestRolesTable(t *testing.T) {
 			t.Fatal(r.ErrOut)
 		}
 	}
-	m.Run("stop", "web", "--creds", "viewer")
+	rig.AwaitSeeing(t, "the viewer is refused", func() (string, bool) { // on a busy machine the command can time out before it asks
+		r := m.Run("stop", "web", "--creds", "viewer")
+		if r.Code == 0 {
+			t.Fatal("the viewer has stopped the app")
+		}
+		return r.ErrOut, r.Code == 4
+	})
 	n1.Says("refused.stop") // a refused command must also appear in the node's log
 	cookie := m.File("cookie")
 	for _, c := range roletable.Read(t, "web", "n1@lxw") {

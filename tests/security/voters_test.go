@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"runtime"
@@ -34,7 +35,10 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	attacker{t: t, nc: js.Conn()}.ask("STREAM.CREATE.large", jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
 	stream, err := js.Stream(t.Context(), "large")
 	for i := 0; i < consumers && err == nil; i++ {
-		_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
+		rig.Await(t, "JetStream has a leader", func() bool {
+			_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
+			return !errors.Is(err, &jetstream.APIError{ErrorCode: 10008}) // "temporarily unavailable", during an election
+		})
 	}
 	if err != nil {
 		t.Fatal(err)

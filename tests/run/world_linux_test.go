@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
+	rig.KeepUpWithNodes() // for the NATS servers in this process
 	dir, err := os.MkdirTemp("", "regent-run-")
 	check(err)
 	defer func() { _ = os.RemoveAll(dir) }()

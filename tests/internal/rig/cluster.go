@@ -41,7 +41,7 @@ type Node struct {
 // NewCluster writes a configuration from YAML, with free ports. It starts nothing.
 func NewCluster(t *testing.T, yaml string) *Cluster {
 	t.Helper()
-	keepUpWithNodes()
+	KeepUpWithNodes()
 	c := &Cluster{
 		T: t, Dir: t.TempDir(), Cookie: Cookie(t, testcookie.Of("cluster")), Nodes: map[string]*Node{},
 		Addresses: NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw"), log: managertest.Logger(t),

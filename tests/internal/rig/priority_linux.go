@@ -10,10 +10,10 @@ import (
 
 const nodeNice = -10 // see samehost.Protect
 
-// keepUpWithNodes gives the test the priority that a node takes for itself, if it has the right. Otherwise
+// KeepUpWithNodes gives the test the priority that a node takes for itself, if it has the right. Otherwise
 // the nodes of parallel tests starve the nodes inside this process, and those never elect a leader.
 // Programs from Spawn keep the ordinary priority.
-var keepUpWithNodes = sync.OnceFunc(func() {
+var KeepUpWithNodes = sync.OnceFunc(func() {
 	forking := make(chan int)
 	forks() <- func() { forking <- unix.Gettid() }
 	forkThread := <-forking

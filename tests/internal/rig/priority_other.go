@@ -2,4 +2,5 @@
 
 package rig
 
-func keepUpWithNodes() {}
+// KeepUpWithNodes does nothing: nodes raise their priority only on Linux.
+func KeepUpWithNodes() {}

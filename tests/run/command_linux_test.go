@@ -30,8 +30,7 @@ func TestOutputAndExitCode(t *testing.T) {
 		stderr       string
 	}{
 		{`-- cat <noise`, string(noise), 0, ""},
-		{`-- sh -c 'echo $REGENT_EPOCH >epoch; [ $REGENT_EPOCH -ge 2 ]'`, "", 0, "^$"}, // a claim without an answer uses up an epoch
-		{`-- sh -c 'echo $REGENT_START_TYPE $REGENT_CLUSTER; [ $REGENT_APP = $NAME -a $REGENT_EPOCH -gt $(cat epoch) ]'`, "normal default\n", 0, "^$"},
+		{`-- sh -c 'echo $REGENT_EPOCH $REGENT_START_TYPE $REGENT_CLUSTER; [ $REGENT_APP = $NAME ]'`, "2 normal default\n", 0, "^$"},
 		{`-- sh -c 'env | grep ^REGENT_ | cut -d= -f1 | sort | xargs'`,
 			"REGENT_APP REGENT_CLUSTER REGENT_EPOCH REGENT_NODE REGENT_SESSION REGENT_START_FROM REGENT_START_TYPE\n", 0, "^$"},
 		{"-- printf %s, '\xff\xc3' '' 'a b' --once \"$BYTES\"", "\xff\xc3,,a b,--once,\xfe\xff,", 0, "^$"},

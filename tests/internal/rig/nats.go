@@ -2,6 +2,9 @@ package rig
 
 import (
 	"errors"
+	"fmt"
+	"net"
+	"strconv"
 	"testing"
 	"time"
 
@@ -30,6 +33,10 @@ func NATS(t testing.TB, o *server.Options) *server.Server {
 // ServeNATS is for a server that many tests share. The caller must shut it down.
 func ServeNATS(o *server.Options) (*server.Server, error) {
 	o.Host, o.NoSigs, o.NoLog = "127.0.0.1", true, true
+	// A new child of this process holds the listener of the server's last run until it has called exec.
+	if o.Port > 0 && !Within(Patience, func() bool { return !listens(o.Host, o.Port) }) {
+		return nil, fmt.Errorf("the port %d for the NATS server is in use", o.Port)
+	}
 	s, err := server.NewServer(o.Clone())
 	if err != nil {
 		return nil, err
@@ -39,6 +46,14 @@ func ServeNATS(o *server.Options) (*server.Server, error) {
 		return nil, errors.New("the NATS server does not start")
 	}
 	return s, nil
+}
+
+func listens(host string, port int) bool {
+	conn, err := net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }
 
 // Connect connects to a NATS server. The connection outlasts restarts of the server.

@@ -1,0 +1,21 @@
+package rig
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/port"
+)
+
+func TestNATSWaitsUntilItsPortIsFree(t *testing.T) {
+	old, err := net.Listen("tcp", port.Addrs(t, 1)[0])
+	Check(t, err)
+	time.AfterFunc(300*time.Millisecond, func() { _ = old.Close() })
+	s := NATS(t, &server.Options{Port: old.Addr().(*net.TCPAddr).Port})
+	if s.Addr().String() != old.Addr().String() {
+		t.Errorf("the server listens on %v, want %v", s.Addr(), old.Addr())
+	}
+}

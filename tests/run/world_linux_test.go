@@ -19,6 +19,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -34,13 +35,17 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	check(flag.Set("test.parallel", "16")) // the tests mostly wait
+	check(flag.Set("test.parallel", "10")) // the tests mostly wait
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		if signal.Ignored(s) { // children would inherit that
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	rig.KeepUpWithNodes() // for the NATS servers in this process
+	// The kernel may share the processor between sessions first, and each warden has one. The candidates and the NATS
+	// servers would starve in the session of the other tests, so they get one together. It has no terminal.
+	_, _ = syscall.Setsid()
+	samehost.ProtectSession()
+	rig.KeepUpWithNodes()
 	dir, err := os.MkdirTemp("", "regent-run-")
 	check(err)
 	defer func() { _ = os.RemoveAll(dir) }()
@@ -163,11 +168,7 @@ type process struct {
 	w *world
 }
 
-func (w *world) shell(line string) *exec.Cmd {
-	cmd := w.Command("sh", "-c", "exec "+line)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return cmd
-}
+func (w *world) shell(line string) *exec.Cmd { return w.Command("sh", "-c", "exec "+line) }
 
 func (w *world) start(line string) *process {
 	p := &process{rig.Start(w.T, w.shell(line)), w}

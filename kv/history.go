@@ -3,7 +3,6 @@ package kv
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,6 +27,7 @@ const (
 type History struct {
 	stream
 	prefix string // subject prefix of all events
+	skims  bool   // the login has all rights; see skim
 }
 
 // HistoryStream returns the name of the stream with a cluster's history.
@@ -36,7 +36,7 @@ func HistoryStream(cluster string) string { return "regent_" + cluster + "_event
 // BindHistory returns the history without asking the server. If the history does not exist, Read fails
 // with ErrNoBucket.
 func BindHistory(s *Store) *History {
-	return &History{s.events, "regent." + s.opts.Cluster + ".event."}
+	return &History{s.events, "regent." + s.opts.Cluster + ".event.", s.opts.OwnAccount}
 }
 
 // Subjects returns the wildcard that matches all events.
@@ -190,7 +190,7 @@ func (f EventFilter) Match(e audit.Event) bool {
 
 // event decodes m. ok is false if m is not an event, or if the filter does not select it.
 func (f EventFilter) event(m message) (e audit.Event, ok bool) {
-	err := json.Unmarshal(m.Data, &e)
+	err := e.UnmarshalJSON(m.Data) // json.Unmarshal would read the text once more
 	e.Seq = uint64(m.Seq)
 	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.Match(e)
 }
@@ -243,20 +243,35 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, about st
 	if about != "" {
 		subject = h.prefix + "*." + node.Token(about)
 	}
-	if *last == 0 && !f.Since.IsZero() {
-		first, err := h.get(ctx, object{"next_by_subj": subject, "start_time": f.Since})
-		if first.Seq == 0 {
-			return err
-		}
-		*last = first.Seq - 1
-	}
-	return h.scan(ctx, subject, *last, eventReaders, func(m message) error {
+	pass := func(m message) error {
 		*last = m.Seq
 		if e, ok := f.event(m); ok {
 			return each(e)
 		}
 		return nil
-	})
+	}
+	skims := h.skims && about == "" && *last == 0 // later calls find few events
+	if *last == 0 && (skims || !f.Since.IsZero()) {
+		query := object{"next_by_subj": subject, "seq": 1}
+		if !f.Since.IsZero() {
+			query = object{"next_by_subj": subject, "start_time": f.Since}
+		}
+		first, err := h.get(ctx, query)
+		if first.Seq == 0 {
+			return err
+		}
+		*last = first.Seq - 1
+	}
+	for skims {
+		found := h.skim(ctx, *last)
+		for _, m := range found {
+			if err := pass(m); err != nil {
+				return err
+			}
+		}
+		skims = len(found) > 0
+	}
+	return h.scan(ctx, subject, *last, eventReaders, pass)
 }
 
 // Follow is like Read, but then waits for new events. It continues through outages until the context ends

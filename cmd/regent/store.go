@@ -11,7 +11,7 @@ import (
 )
 
 func (c *client) storeOptions() kv.Options {
-	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink}
+	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink, OwnAccount: c.authority != nil}
 }
 
 // withStore opens the store and calls use(). It retries after a short outage.

@@ -49,8 +49,10 @@ func TestLongHistoryIsReadFromFarAway(t *testing.T) {
 		rig.Check(t, history.AppendAll(t.Context(), slices.Repeat([]audit.Event{exit}, size)...))
 	}
 	far := port.Far(t, voter, 350*time.Millisecond)
-	if r := m.Run("events", "--server", far); r.Code != 0 || strings.Count(r.Out, "app_exited") != batches*size {
-		t.Errorf("exit code %d, %d lines: %s", r.Code, strings.Count(r.Out, "\n"), r.ErrOut)
+	for _, filter := range []string{"--node=node1@lxw", "--app=myapp"} { // only the second needs a request for each event
+		if r := m.Run("events", filter, "--server", far); r.Code != 0 || strings.Count(r.Out, "app_exited") != batches*size {
+			t.Errorf("%s: exit code %d, %d lines: %s", filter, r.Code, strings.Count(r.Out, "\n"), r.ErrOut)
+		}
 	}
 	if out := m.Must("why", "myapp", "--server", voter); !strings.Contains(out, "the last move, at") {
 		t.Errorf("why has lost the move among the later events:\n%s", out)

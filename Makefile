@@ -43,9 +43,10 @@ test: ## run this after each change; needs only Go, takes under three minutes on
 	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
 
 # These packages only compute, so they give way to the clusters. At a still lower priority they would starve on a busy machine.
-COMPUTING = ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
+COMPUTING ?= ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
+# A caller can leave out the packages in LATER, to run them while other suites wait.
 test-computing:
-	GOGC=400 nice -n 5 $(GOTEST) -p 2 $(COMPUTING)
+	GOGC=400 nice -n 5 $(GOTEST) -p 2 $(filter-out $(LATER),$(COMPUTING))
 
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first.

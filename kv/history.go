@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	eventReaders = 64              // maximum number of parallel requests for events
+	eventReaders = 64              // how many events may be under way; on a slow link, more would delay the pings too long
 	eventPoll    = 2 * time.Second // time between reads when no message announces an event
 )
 
@@ -263,7 +263,7 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, about st
 		*last = first.Seq - 1
 	}
 	for skims {
-		found := h.skim(ctx, *last)
+		found := h.skim(ctx, *last, eventReaders)
 		for _, m := range found {
 			if err := pass(m); err != nil {
 				return err

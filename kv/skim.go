@@ -2,38 +2,33 @@ package kv
 
 import (
 	"context"
+	"fmt"
+	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/synadia-io/orbit.go/jetstreamext"
 
 	"github.com/regent/regent/policy"
 )
 
-// Limits of one answer. It is short enough for a slow link, and for the memory of the server.
-const (
-	skimMax      = 1000
-	skimBytesMax = 256 << 10
-)
-
-// skim returns some of the messages that follow seq. It is many times quicker than scan, but needs the right to DIRECT.GET.
-// Any replica may answer, and a replica may lack messages. So the result ends at the first gap or error, and the
-// caller must ask the leader for the rest.
-func (s stream) skim(ctx context.Context, seq policy.Revision) (found []message) {
+// skim returns the sequences and the data of up to n messages that follow seq. It needs only one request, but also the right
+// to DIRECT.GET. Any replica may answer, and a replica may lack messages. So the result ends at the first gap or error, and
+// the caller must ask the leader for the rest. jetstreamext.GetBatch is not used, because it receives each message twice.
+func (s stream) skim(ctx context.Context, seq policy.Revision, n int) (found []message) {
 	ctx, cancel := s.limitAttempt(ctx)
 	defer cancel()
-	js, err := jetstream.NewWithAPIPrefix(s.nc, s.api)
+	answers, err := s.nc.SubscribeSync(s.nc.NewInbox())
 	if err != nil {
 		return nil
 	}
-	answers, err := jetstreamext.GetBatch(ctx, js, s.name, skimMax, jetstreamext.GetBatchSeq(uint64(seq+1)), jetstreamext.GetBatchMaxBytes(skimBytesMax))
-	if err != nil {
+	defer func() { _ = answers.Unsubscribe() }()
+	if s.nc.PublishRequest(s.api+".DIRECT.GET."+s.name, answers.Subject, fmt.Appendf(nil, `{"seq":%d,"batch":%d}`, seq+1, n)) != nil {
 		return nil
 	}
-	for m, err := range answers {
-		if seq++; err != nil || m.Sequence != uint64(seq) {
-			break
+	for {
+		m, err := answers.NextMsgWithContext(ctx)
+		if seq++; err != nil || m.Header.Get(jetstream.SequenceHeader) != strconv.FormatUint(uint64(seq), 10) { // the last answer has none
+			return found
 		}
-		found = append(found, message{Subject: m.Subject, Seq: seq, Data: m.Data, Time: m.Time})
+		found = append(found, message{Seq: seq, Data: m.Data})
 	}
-	return found
 }

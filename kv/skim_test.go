@@ -56,8 +56,8 @@ func TestLongHistoryIsReadWholeWithFewRequests(t *testing.T) {
 
 	requests := check("all", h, kv.EventFilter{}, stored) + check("since", h, kv.EventFilter{Since: middle}, stored[1100:])
 	must(stream.Purge(t.Context(), jetstream.WithPurgeSequence(101)))
-	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 30 {
-		t.Errorf("three reads have taken %d requests", requests)
+	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 200 {
+		t.Errorf("5,400 events have taken %d requests", requests)
 	}
 
 	must(stream.DeleteMsg(t.Context(), 2000))

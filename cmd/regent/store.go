@@ -11,7 +11,8 @@ import (
 )
 
 func (c *client) storeOptions() kv.Options {
-	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink, OwnAccount: c.authority != nil}
+	own := c.authority != nil && c.apiPrefix == "" // the account of a role has a prefix
+	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink, OwnAccount: own}
 }
 
 // withStore opens the store and calls use(). It retries after a short outage.

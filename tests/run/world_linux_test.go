@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	// The kernel may share the processor between sessions first, and each warden has one. The candidates and the NATS
-	// servers would starve in the session of the other tests, so they get one together. It has no terminal.
+	// The kernel may share the processor between sessions first. The candidates and their NATS servers would starve
+	// in the session of the other tests, so they get one together. Ctrl-C then does not end these tests.
 	_, _ = syscall.Setsid()
 	samehost.ProtectSession()
 	rig.KeepUpWithNodes()

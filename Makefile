@@ -114,11 +114,13 @@ race: ## the tests with the race detector; SLOW=1 works here too
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
+# vet needs only the types of the compiled packages, so the compiler does not optimize them for other systems.
+CROSSVET = go vet -gcflags='all=-N -l -dwarf=false'
 lint: ## formatting, vet on three systems, staticcheck, modern Go
 	@out="$$(gofmt -l $(GOFILES))"; if [ -n "$$out" ]; then echo "gofmt: $$out"; exit 1; fi
 	go vet ./...
-	GOOS=windows go vet ./...
-	GOOS=darwin go vet ./manager/run/... # the rest is that of Linux or of Windows
+	GOOS=windows $(CROSSVET) ./...
+	GOOS=darwin $(CROSSVET) ./manager/run/... # the rest is that of Linux or of Windows
 	staticcheck="$$(go -C tests/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 

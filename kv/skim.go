@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
@@ -16,19 +17,24 @@ import (
 func (s stream) skim(ctx context.Context, seq policy.Revision, n int) (found []message) {
 	ctx, cancel := s.limitAttempt(ctx)
 	defer cancel()
-	answers, err := s.nc.SubscribeSync(s.nc.NewInbox())
+	answers := make(chan *nats.Msg, n+1) // one more ends the batch; it has no sequence
+	sub, err := s.nc.ChanSubscribe(s.nc.NewInbox(), answers)
 	if err != nil {
 		return nil
 	}
-	defer func() { _ = answers.Unsubscribe() }()
-	if s.nc.PublishRequest(s.api+".DIRECT.GET."+s.name, answers.Subject, fmt.Appendf(nil, `{"seq":%d,"batch":%d}`, seq+1, n)) != nil {
+	defer func() { _ = sub.Unsubscribe() }()
+	if s.nc.PublishRequest(s.api+".DIRECT.GET."+s.name, sub.Subject, fmt.Appendf(nil, `{"seq":%d,"batch":%d}`, seq+1, n)) != nil {
 		return nil
 	}
 	for {
-		m, err := answers.NextMsgWithContext(ctx)
-		if seq++; err != nil || m.Header.Get(jetstream.SequenceHeader) != strconv.FormatUint(uint64(seq), 10) { // the last answer has none
+		select {
+		case <-ctx.Done():
 			return found
+		case m := <-answers:
+			if seq++; m.Header.Get(jetstream.SequenceHeader) != strconv.FormatUint(uint64(seq), 10) {
+				return found
+			}
+			found = append(found, message{Seq: seq, Data: m.Data})
 		}
-		found = append(found, message{Seq: seq, Data: m.Data})
 	}
 }

@@ -54,10 +54,14 @@ func TestLongHistoryIsReadWholeWithFewRequests(t *testing.T) {
 	stream, err := js.Stream(t.Context(), kv.HistoryStream("test"))
 	must(err)
 
+	received := nc.Stats().InMsgs
 	requests := check("all", h, kv.EventFilter{}, stored) + check("since", h, kv.EventFilter{Since: middle}, stored[1100:])
 	must(stream.Purge(t.Context(), jetstream.WithPurgeSequence(101)))
-	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 200 {
-		t.Errorf("5,400 events have taken %d requests", requests)
+	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 200 || requests < 5400/64 {
+		t.Errorf("5,400 events have taken %d requests, want batches of about 64: larger ones block a slow link", requests)
+	}
+	if received = nc.Stats().InMsgs - received; received > 5400+200 {
+		t.Errorf("5,400 events have arrived as %d messages", received)
 	}
 
 	must(stream.DeleteMsg(t.Context(), 2000))

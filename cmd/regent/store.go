@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
@@ -47,11 +48,16 @@ func (c *client) storedHistory(ctx context.Context, f kv.EventFilter) (events []
 			return err
 		}
 		events = nil
+		defer waitsFor(ctx, step{text: "the history"})()
 		return history.Read(ctx, f, func(e audit.Event) error { // each request has a time limit, but a long history has none
 			events = append(events, e)
 			return nil
 		})
 	})
+	if cause := context.Cause(ctx); err != nil && len(events) > 0 && errors.Is(cause, errTimeout) {
+		const hint = "the history may be long, or the link slow. Raise --timeout"
+		err = &ExitError{Code: exitNoCluster, What: title(c.command), Err: fmt.Errorf("%w, after %d events", cause, len(events)), Hint: hint}
+	}
 	return events, err
 }
 

@@ -49,10 +49,12 @@ func TestLongHistoryIsReadFromFarAway(t *testing.T) {
 		rig.Check(t, history.AppendAll(t.Context(), slices.Repeat([]audit.Event{exit}, size)...))
 	}
 	far := port.Far(t, voter, 350*time.Millisecond)
-	for _, filter := range []string{"--node=node1@lxw", "--app=myapp"} { // only the second needs a request for each event
-		if r := m.Run("events", filter, "--server", far); r.Code != 0 || strings.Count(r.Out, "app_exited") != batches*size {
-			t.Errorf("%s: exit code %d, %d lines: %s", filter, r.Code, strings.Count(r.Out, "\n"), r.ErrOut)
-		}
+	r := m.Run("events", "--server", far)
+	if r.Code != 0 || strings.Count(r.Out, "app_exited") != batches*size || !strings.Contains(r.ErrOut, "waiting for the history") {
+		t.Errorf("exit code %d, %d lines: %s", r.Code, strings.Count(r.Out, "\n"), r.ErrOut)
+	}
+	if r := m.Run("events", "--app", "myapp", "--server", far, "--timeout", "25s"); r.Code != 5 || !strings.Contains(r.ErrOut, "the link slow. Raise --timeout") {
+		t.Errorf("with a timeout: %+v", r)
 	}
 	if out := m.Must("why", "myapp", "--server", voter); !strings.Contains(out, "the last move, at") {
 		t.Errorf("why has lost the move among the later events:\n%s", out)

@@ -152,6 +152,19 @@ func TestRescueOfAPairNeedsAllDataAndNoOtherServer(t *testing.T) {
 	}
 }
 
+func TestNoCopyMovesBeforeJetStreamCanPlaceIt(t *testing.T) {
+	for _, want := range []string{"d", "a b d"} {
+		r, s := cluster("a b c d", "a")
+		r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")
+		r.Want = nodes(want)
+		for joining, action := range map[string]Action{"d": Wait, "c": Evacuate, "": Evacuate} {
+			if s.Joining = nodes(joining); Next(r, s).Action != action {
+				t.Errorf("to %s, while %q joins: %+v", want, joining, Next(r, s))
+			}
+		}
+	}
+}
+
 func TestWantedVoterGetsACopyBeforeCopiesAreDropped(t *testing.T) {
 	r, s := cluster("a b c d", "a")
 	r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")

@@ -12,6 +12,7 @@ import (
 type State struct {
 	Leader     node.Name   // of the group that keeps the list of streams; empty: there is no quorum
 	Members    []node.Name // of that group
+	Joining    []node.Name // the members on which JetStream can't place a copy yet
 	Up         []node.Name // this voter, and the servers that it is connected to
 	Empty      []node.Name // the servers that are up, and have no files of the records
 	NewDisks   []node.Name // the servers that have lost their disks, and still lack some copies
@@ -85,6 +86,9 @@ func Next(r Roster, s State) Step {
 	resize := slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && st.Replicas != len(want) })
 	if down := without(want, s.Up); len(down) > 0 && (resize || len(leaving) > 0) {
 		return wait("%s, which is down", List(down))
+	}
+	if joining := among(want, s.Joining); len(joining) > 0 && len(leaving) > 0 { // each evacuation would drop a copy instead of moving it
+		return wait("%s to join", List(joining))
 	}
 	// JetStream chooses which copies stay. Resize can only make it keep one on a wanted voter that has one.
 	onlyOnLeaving := func(st Stream) bool {

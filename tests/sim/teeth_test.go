@@ -760,6 +760,9 @@ var packageTeeth = []tooth{
 	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestEmptyVoterJoinsOnlyBesideAMajorityWithData", edits: []edit{
 		{"policy/voters/disks.go", "|| !slices.Contains(lost, other)", "|| true"},
 	}},
+	{name: "voters: copies move before the new voter can take them", pkg: "policy/voters", by: "TestNoCopyMovesBeforeJetStreamCanPlaceIt", edits: []edit{
+		{"policy/voters/step.go", "len(joining) > 0 && len(leaving) > 0", "false"},
+	}},
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},
 	}},

@@ -255,6 +255,7 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 	// Read the streams before and after the answers. An answer says nothing about a copy that was placed later.
 	before, err := turns.Do(ctx, v.looks, asker, server.Placements)
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.Roster.Self)}
+	s.Joining = names(server.Joining())
 	answers := v.Roster.AskAll(ctx, v.Store.NATS, s.Up, roster.Question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
 	s.NewDisks = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !v.Roster.Get().LostDisk(n, answers[n].Disk) })

@@ -91,10 +91,10 @@ func (s *Server) Members() []string {
 }
 
 // Joining returns the members on which JetStream can't place a copy yet, because they have not reported their space.
-// Only the leader of the meta group knows them.
+// Only the leader of the meta group knows that, so any other server returns all members.
 func (s *Server) Joining() []string {
 	ready := s.nats.JetStreamClusterPeers()
-	return slices.DeleteFunc(s.Members(), func(name string) bool { return ready == nil || slices.Contains(ready, name) })
+	return slices.DeleteFunc(s.Members(), func(name string) bool { return slices.Contains(ready, name) })
 }
 
 // Placement says where a stream or a durable consumer is stored.

@@ -60,6 +60,7 @@ type Model struct {
 // State is the roster and JetStream.
 type State struct {
 	seats, members, up Set
+	joining            Set // members that have not reported their space, and so get no copies
 	done               bool
 	deaths             uint8
 	streams            [2]stream // the records, and the app's stream
@@ -120,7 +121,11 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 		return
 	}
 	for n := range (m.To & s.up &^ s.members).each {
-		steps.Add(s, true, "%v joins", n.names()).members |= n
+		next := steps.Add(s, true, "%v joins", n.names())
+		next.members, next.joining = s.members|n, s.joining|n
+	}
+	for n := range (s.joining & s.up).each {
+		steps.Add(s, true, "%v reports its space", n.names()).joining &^= n
 	}
 	m.act(s, steps)
 }
@@ -151,7 +156,7 @@ func (m *Model) act(s *State, steps *model.Steps[State]) {
 	for _, n := range s.seats.names() {
 		r.Seats = append(r.Seats, voters.Seat{Node: n})
 	}
-	seen := voters.State{Leader: "some", Members: s.members.names(), Up: s.up.names()}
+	seen := voters.State{Leader: "some", Members: s.members.names(), Joining: s.joining.names(), Up: s.up.names()}
 	for i, st := range s.streams {
 		if i == 0 || m.Flaw != IgnoresApps {
 			seen.Streams = append(seen.Streams, voters.Stream{
@@ -167,17 +172,17 @@ func (m *Model) act(s *State, steps *model.Steps[State]) {
 	if m.Flaw == TrustsEvacuate && step.Action == voters.Evacuate {
 		step.Action = voters.Remove
 	}
-	next := steps.Add(s, true, "%s", step.Why)
+	next, candidates := steps.Add(s, true, "%s", step.Why), s.members&s.up&^s.joining
 	switch step.Action {
 	case voters.Resize:
 		next.streams[0].replicas = int8(m.To.count())
-		next.streams[0].move(0, s.members&s.up)
+		next.streams[0].move(0, candidates)
 	case voters.Evacuate, voters.Remove:
 		n := setOf(step.Node)
 		for i := range next.streams {
 			st := &next.streams[i]
 			if (st.holders|st.desired)&n != 0 {
-				st.move(n, s.members&s.up)
+				st.move(n, candidates)
 			}
 			if step.Action == voters.Remove {
 				st.holders, next.members = st.holders&^n, s.members&^n
@@ -185,7 +190,7 @@ func (m *Model) act(s *State, steps *model.Steps[State]) {
 		}
 	case voters.Refill:
 		for i := range next.streams {
-			next.streams[i].move(0, s.members&s.up)
+			next.streams[i].move(0, candidates)
 		}
 	case voters.Dismiss:
 		next.seats = setOf(r.After(step).Seated()...)

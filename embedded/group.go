@@ -91,8 +91,11 @@ func (s *Server) Members() []string {
 }
 
 // Joining returns the members on which JetStream can't place a copy yet, because they have not reported their space.
-// Only the leader of the meta group knows that, so any other server returns all members.
+// Only the leader of the meta group knows that, so any other member returns all members.
 func (s *Server) Joining() []string {
+	if !s.nats.JetStreamIsClustered() { // the next call would panic
+		return nil
+	}
 	ready := s.nats.JetStreamClusterPeers()
 	return slices.DeleteFunc(s.Members(), func(name string) bool { return slices.Contains(ready, name) })
 }

@@ -126,7 +126,12 @@ func (c *Cluster) Halt(name string) manager.Exit {
 	}
 	delete(c.Nodes, name)
 	n.Stop()
-	return <-n.Exit
+	exit := <-n.Exit
+	if c.T.Failed() { // it may have ended long ago
+		c.T.Logf("%s has ended with %+v", name, exit)
+	}
+	awaitSpawn()
+	return exit
 }
 
 // Ends waits until a node ends by itself.

@@ -24,3 +24,7 @@ var KeepUpWithNodes = sync.OnceFunc(func() {
 		}
 	}
 })
+
+// awaitSpawn waits until a child from Spawn has called exec. Until then it holds all listeners of this process, and
+// with its ordinary priority that can take so long that a restarted node finds its port in use.
+func awaitSpawn() { forks() <- func() {} }

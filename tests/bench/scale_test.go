@@ -40,10 +40,10 @@ func TestScale(t *testing.T) {
 		unit    string
 		usual   int
 		measure func(b *lab, size int) []effort
-	}{{"nodes", 3, repeated(nodeEfforts)}, {"commands", 30, repeated(commandEfforts)}, {"events", 10_000, readerEfforts}} {
+	}{{"nodes", 3, nodeEfforts}, {"commands", 30, commandEfforts}, {"events", 10_000, readerEfforts}} {
 		rows := len(tab.rows)
 		t.Run(s.unit, func(t *testing.T) {
-			usual, large := s.measure(b.in(t), s.usual), s.measure(b.in(t), 10*s.usual)
+			usual, large := inTurns(b.in(t), s.usual, s.measure)
 			cell := func(usual, large series) string {
 				return fmt.Sprintf("%v → %v: **%.1f**", series{usual.median()}, series{large.median()}, large.median()/usual.median())
 			}
@@ -59,18 +59,22 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// repeated measures a few clusters, one after the other, because a single boot or failover varies by a factor of two.
-func repeated(measure func(b *lab, size int) []effort) func(*lab, int) []effort {
-	return func(b *lab, size int) []effort {
-		all := measure(b, size)
-		for range few(*runs) - 1 {
-			for i, more := range measure(b, size) {
-				e := &all[i]
-				e.time, e.cpu, e.memory = append(e.time, more.time...), append(e.cpu, more.cpu...), append(e.memory, more.memory...)
-			}
-		}
-		return all
+// inTurns measures a few clusters of each size. A single boot or failover varies by a factor of two, and so does the speed of a shared
+// machine from one minute to the next. So the sizes take turns.
+func inTurns(b *lab, size int, measure func(b *lab, size int) []effort) (usual, large []effort) {
+	for range few(*runs) {
+		usual, large = merged(usual, measure(b, size)), merged(large, measure(b, 10*size))
 	}
+	return usual, large
+}
+
+// merged adds the earlier results of the same jobs to the latest.
+func merged(earlier, latest []effort) []effort {
+	for i, old := range earlier {
+		e := &latest[i]
+		e.time, e.cpu, e.memory = append(e.time, old.time...), append(e.cpu, old.cpu...), append(e.memory, old.memory...)
+	}
+	return latest
 }
 
 // processesOf returns all processes of some nodes, but not their apps.

@@ -115,6 +115,21 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 	servers[2].Close()
 }
 
+func TestOnlyTheLeaderKnowsWhoCanTakeACopy(t *testing.T) {
+	servers := startVoters(t, allOptions(t, embeddedtest.Voters(t, 3)))
+	embeddedtest.Eventually(t, "the leader has all reports, and the others have none", func() bool {
+		var joining []int
+		for _, s := range servers {
+			joining = append(joining, len(s.Joining()))
+		}
+		slices.Sort(joining)
+		return slices.Equal(joining, []int{0, 3, 3})
+	})
+	if joining := embeddedtest.StartWith(t, embeddedtest.Options(t, "alone@test")).Joining(); len(joining) != 0 {
+		t.Errorf("a standalone server waits for %v", joining)
+	}
+}
+
 func TestWritesResumeSoonAfterLeaderIsKilled(t *testing.T) {
 	if ownprocess.Done(t) {
 		return

@@ -165,6 +165,17 @@ func TestNoCopyMovesBeforeJetStreamCanPlaceIt(t *testing.T) {
 	}
 }
 
+func TestFollowerDoesNotSayThatAllVotersJoin(t *testing.T) {
+	r, s := cluster("a b c d", "a")
+	r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")
+	r.Want = nodes("a b d")
+	for joining, step := range map[string]string{"d": "waiting for d@d to join", "a b c d": "moving the copies away from c@c"} {
+		if s.Joining = nodes(joining); Describe(r, s).Step != step {
+			t.Errorf("while %q join: %s", joining, Describe(r, s).Step)
+		}
+	}
+}
+
 func TestWantedVoterGetsACopyBeforeCopiesAreDropped(t *testing.T) {
 	r, s := cluster("a b c d", "a")
 	r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")

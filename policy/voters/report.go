@@ -35,6 +35,9 @@ func Describe(r Roster, s State) Report {
 	if !r.Changing() && len(s.Empty) > 0 && s.recordsOutvoted(without(s.Up, s.Empty)) || s.moveIsStuck() {
 		report.Quorum = false
 	}
+	if slices.Contains(s.Joining, s.Leader) { // a follower does not know who joins, and names all members
+		s.Joining = nil
+	}
 	if r.Changing() {
 		report.Step = Next(r, s).Why
 	}

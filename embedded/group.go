@@ -90,7 +90,7 @@ func (s *Server) Members() []string {
 	return nil
 }
 
-// Joining returns the members on which JetStream can't place a copy yet, because they have not reported their space.
+// Joining returns the members on which JetStream can't place a copy yet, because they are offline or have not reported their space.
 // Only the leader of the meta group knows that, so any other member returns all members.
 func (s *Server) Joining() []string {
 	if !s.nats.JetStreamIsClustered() { // the next call would panic

@@ -255,7 +255,6 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 	// Read the streams before and after the answers. An answer says nothing about a copy that was placed later.
 	before, err := turns.Do(ctx, v.looks, asker, server.Placements)
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.Roster.Self)}
-	s.Joining = names(server.Joining())
 	answers := v.Roster.AskAll(ctx, v.Store.NATS, s.Up, roster.Question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
 	s.NewDisks = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !v.Roster.Get().LostDisk(n, answers[n].Disk) })
@@ -264,6 +263,7 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 	}
 	s.WithQuorum = v.Roster.LastHeard().WithQuorum
 	placements, later := turns.Do(ctx, v.looks, asker, server.Placements)
+	s.Joining = names(server.Joining()) // after the slow questions: a server that connects again must report again
 	id := v.Roster.Keys.Get().Identity()
 	owners := map[string]string{}
 	for _, app := range v.Apps() {

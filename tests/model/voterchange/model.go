@@ -45,6 +45,7 @@ const (
 	IgnoresApps     Flaw = "looks only at the cluster's own streams"
 	TrustsEvacuate  Flaw = "removes a voter without looking where its copies are"
 	RemovesOnlyCopy Flaw = "removes a dead voter whatever it holds"
+	IgnoresJoining  Flaw = "evacuates before the new voters have reported their space"
 )
 
 // Model is one change of the voters. The app has one stream.
@@ -62,6 +63,7 @@ type State struct {
 	seats, members, up Set
 	joining            Set // members that have not reported their space, and so get no copies
 	done               bool
+	dropped            bool // an evacuation has dropped a copy that another member could have taken
 	deaths             uint8
 	streams            [2]stream // the records, and the app's stream
 }
@@ -88,6 +90,9 @@ func (m *Model) Broken(s *State) string {
 		if st.latest&st.holders&s.members&s.seats == 0 {
 			return "an acknowledged write is lost"
 		}
+	}
+	if s.dropped {
+		return "a copy is dropped instead of moved"
 	}
 	if s.done && (s.members != m.To || s.seats != m.To || s.streams[0].holders != m.To) {
 		return "the change is reported as done too early"
@@ -168,6 +173,9 @@ func (m *Model) act(s *State, steps *model.Steps[State]) {
 	if m.Flaw == RemovesOnlyCopy {
 		r.Abandoned = r.Voters
 	}
+	if m.Flaw == IgnoresJoining {
+		seen.Joining = nil
+	}
 	step := voters.Next(r, seen)
 	if m.Flaw == TrustsEvacuate && step.Action == voters.Evacuate {
 		step.Action = voters.Remove
@@ -183,6 +191,7 @@ func (m *Model) act(s *State, steps *model.Steps[State]) {
 			st := &next.streams[i]
 			if (st.holders|st.desired)&n != 0 {
 				st.move(n, candidates)
+				next.dropped = next.dropped || step.Action == voters.Evacuate && st.desired.count() < min(int(st.replicas), s.members.count()-1)
 			}
 			if step.Action == voters.Remove {
 				st.holders, next.members = st.holders&^n, s.members&^n

@@ -166,13 +166,21 @@ func TestStartAndFailoverAreQuick(t *testing.T) {
 	})
 }
 
+// inTree reports whether a process is root or descends from it.
+func inTree(root, pid int) bool {
+	for f := stat(pid); len(f) > 0 && pid != root; f = stat(pid) {
+		pid, _ = strconv.Atoi(f[1])
+	}
+	return pid == root
+}
+
 func TestStandbyIsLight(t *testing.T) {
 	if !*long {
 		t.Skip("SKIPPED: measures memory and CPU on a quiet machine: make long")
 	}
 	w := newWorld(t)
 	_, standby, _ := w.pair("-- ./app")
-	pids := slices.DeleteFunc(w.living(), func(pid int) bool { f := stat(pid); return f == nil || f[3] != strconv.Itoa(standby.PID) }) // its session
+	pids := slices.DeleteFunc(w.living(), func(pid int) bool { return !inTree(standby.PID, pid) })
 	sum := func(fields ...int) (total int) {
 		for _, pid := range pids {
 			for _, field := range fields {

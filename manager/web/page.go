@@ -140,13 +140,20 @@ func (p *Page) show(w http.ResponseWriter, v *visit, code int, content view) {
 	if f.NotFound {
 		code = http.StatusNotFound
 	}
+	zipped := writeHeader(w, v.request, code, "text/html; charset=utf-8")
+	// With the header the browser begins to prepare the new page. That takes longer than the template does for 200 apps.
+	_ = http.NewResponseController(w).Flush()
 	body, err := render("page", f)
 	if err != nil {
-		http.Error(w, "The page can't be shown: "+err.Error(), http.StatusInternalServerError)
-		return
+		body = []byte(notShown + template.HTMLEscapeString(err.Error()))
 	}
-	write(w, v.request, code, "text/html; charset=utf-8", body, func() []byte { return compress(body) })
+	if zipped {
+		body = compress(body)
+	}
+	_, _ = w.Write(body)
 }
+
+const notShown = "The page can't be shown: "
 
 // notice is a page for people who are not logged in. It tells nothing about the cluster.
 type notice struct {
@@ -162,16 +169,15 @@ func writeNotice(w http.ResponseWriter, n notice) {
 	_, _ = w.Write(body)
 }
 
-// write sends a compressed body if the browser allows it. That is safe, because no page has a secret.
-func write(w http.ResponseWriter, r *http.Request, code int, contentType string, body []byte, zipped func() []byte) {
+// writeHeader announces a compressed body if the browser allows it. That is safe, because no page has a secret.
+func writeHeader(w http.ResponseWriter, r *http.Request, code int, contentType string) (zipped bool) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Add("Vary", "Accept-Encoding")
-	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+	if zipped = strings.Contains(r.Header.Get("Accept-Encoding"), "gzip"); zipped {
 		w.Header().Set("Content-Encoding", "gzip")
-		body = zipped()
 	}
 	w.WriteHeader(code)
-	_, _ = w.Write(body)
+	return zipped
 }
 
 // working lets the page use only one processor at a time. The node needs the others to renew its lease.
@@ -243,5 +249,9 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Cache-Control", "max-age=31536000, immutable")
-	write(w, r, http.StatusOK, cmp.Or(mime.TypeByExtension(path.Ext(name)), "text/plain; charset=utf-8"), file.plain, func() []byte { return file.zipped })
+	body := file.plain
+	if writeHeader(w, r, http.StatusOK, cmp.Or(mime.TypeByExtension(path.Ext(name)), "text/plain; charset=utf-8")) {
+		body = file.zipped
+	}
+	_, _ = w.Write(body)
 }

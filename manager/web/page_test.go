@@ -99,6 +99,9 @@ func (s *site) ask(method, url string, pairs ...string) *httptest.ResponseRecord
 		w = httptest.NewRecorder()
 		s.ServeHTTP(w, r)
 	}
+	if strings.HasPrefix(w.Body.String(), notShown) { // the status code is sent before the template runs
+		s.t.Errorf("%s: %s", url, w.Body)
+	}
 	return w
 }
 

@@ -6,31 +6,32 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
 const (
-	busyPercent = 15                   // of one core; an idle voter needs about 2
-	idleAfter   = 2 * time.Second      // since the node was last busy
-	idleSlack   = 2 * time.Millisecond // see samehost.SlowMonitor
+	checkEvery  = 250 * time.Millisecond
+	busyPercent = 15                    // of one core; an idle voter needs about 2
+	idleAfter   = 2 * time.Second       // since the node was last busy
+	idleSlack   = 10 * time.Millisecond // a tenth of the lateness that a lease allows for a timer
 )
 
-// useOneCoreWhileIdle limits Go's scheduler to one core while the node has little to do, until ctx ends. With more
-// cores, each message wakes a second thread that finds no work. That costs an idle node a sixth of its CPU time.
-// A value from rush ends the limit at once.
+// useOneCoreWhileIdle limits Go's scheduler to one core, and relaxes the timers, while the node has little to do, until ctx ends.
+// With more cores, each message wakes a second thread that finds no work. A value from rush ends both savings at once.
 //
-// The limit affects the whole process. So package manager must not set it for a program that embeds a node.
+// They affect the whole process. So package manager must not use them for a program that embeds a node.
 func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration, rush <-chan struct{}) {
 	used := cpuTime()
 	if used == 0 || os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
-	defer samehost.SlowMonitor(0)
+	defer samehost.RelaxTimers(0)
 	checkedAt, busyAt, limited := time.Now(), time.Now(), false
 	for {
-		rushed := async.ReceiveWithin(ctx, rush, async.UntilBeat(250*time.Millisecond))
+		rushed := async.ReceiveWithin(ctx, rush, async.UntilBeat(checkEvery))
 		if ctx.Err() != nil {
 			return
 		}
@@ -41,11 +42,13 @@ func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration, rush
 		idle := now.Sub(busyAt) >= idleAfter
 		if idle && !limited {
 			runtime.GOMAXPROCS(1)
-			samehost.SlowMonitor(idleSlack)
+			samehost.RelaxTimers(idleSlack)
 		} else if !idle && limited {
 			runtime.SetDefaultGOMAXPROCS()
-			samehost.SlowMonitor(0)
+			samehost.RelaxTimers(0)
 		}
-		checkedAt, limited = now, idle
+		if checkedAt, limited = now, idle; rushed {
+			bus.Sleep(ctx, checkEvery) // a busy node offers a value with each step
+		}
 	}
 }

@@ -64,7 +64,8 @@ func Offer[T any](to chan<- T, value T) {
 	}
 }
 
-// Rush gets a value when this process begins to start several commands. The program may then stop saving CPU time.
+// Rush gets a value when a node of this process does more than renew its lease and send heartbeats, or when a write fails.
+// The program may then stop saving CPU time.
 var Rush = make(chan struct{}, 1)
 
 // Go calls work() in a goroutine. The result is closed when that goroutine ends.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -171,6 +172,16 @@ func (l *loop) step(ctx context.Context) {
 	for _, a := range actions {
 		l.perform(ctx, a)
 	}
+	if slices.ContainsFunc(actions, isUrgent) {
+		async.Offer(async.Rush, struct{}{})
+	}
+}
+
+// isUrgent is false for what a node does on a quiet day.
+func isUrgent(a machine.Action) bool {
+	_, beats := a.(machine.SendHeartbeat)
+	write, _ := a.(machine.Write)
+	return !beats && write.Op != machine.OpRenew
 }
 
 // panicOnBug panics if the state machine has found a bug in itself. A node that continued could start
@@ -268,6 +279,7 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	}
 	l.Post(machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev})
 	if outcome != policy.OutcomeOK {
+		async.Offer(async.Rush, struct{}{}) // the lease may be at stake
 		l.opts.Logger.Debug("a write to the store has failed", "op", string(a.Op), "key", a.Write.Record.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Idle gives each member the settings with which an idle node saves CPU time: one core, and a slow monitor thread.
+// Idle gives each member the settings with which an idle node saves CPU time: one core, and relaxed timers.
 func Idle(c *memberConfig) { c.Idle = true }
 
 func saveCPU() {
 	runtime.GOMAXPROCS(1)
-	samehost.SlowMonitor(2 * time.Millisecond)
+	samehost.RelaxTimers(10 * time.Millisecond)
 }
 
 // Talking gives each member a client inside its process. That client writes a record as often as a node renews its lease, sends a

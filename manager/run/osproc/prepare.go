@@ -30,7 +30,6 @@ func (r *Runner) Prepare(ctx context.Context, s run.Start) {
 	defer close(handOver)
 	p := &preparation{helper: r.Pool.takeSpare(ctx)}
 	if p.helper == nil {
-		async.Offer(async.Rush, struct{}{})
 		return
 	}
 	p.helper.group.App = s.App

@@ -27,7 +27,7 @@ func ReleaseProgramPages() {}
 
 func Protect() {}
 
-func SlowMonitor(time.Duration) {}
+func RelaxTimers(time.Duration) {}
 
 func ProtectSession() {}
 

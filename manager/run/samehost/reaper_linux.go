@@ -21,7 +21,8 @@ func OwnChild(start func() (pid int)) {
 	defer forking.RUnlock()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(usualSlack), 0, 0, 0) // a thread that the monitor has created has inherited its slack
+	setThreadSlack(0) // the child inherits it
+	defer func() { setThreadSlack(wantedSlack.Load()) }()
 	if pid := start(); os.Getpid() == 1 {
 		ownChildren.Store(pid, nil)
 	}

@@ -2,31 +2,37 @@ package samehost
 
 import (
 	"os"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// After each message, Go's monitor thread polls every 20 µs until the process sleeps again. That is a third of what an idle
-// node costs. A thread's timer slack says how late its timers may fire, so it makes that thread poll less often.
+// Most of what an idle node costs is the waking and sleeping of its threads. A thread's timer slack says how late its timers may
+// fire. With more slack, several timers and messages share one wake-up, and Go's monitor thread stops polling every 20 µs.
 
 // usualSlack is the timer slack that this process was started with, in nanoseconds.
 var usualSlack, _ = unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 
-// SlowMonitor sets the timer slack of Go's monitor thread, which is the second thread of a process. All other threads get the
-// usual slack, and 0 gives it to the monitor too. Without CAP_SYS_NICE, nothing happens.
-func SlowMonitor(slack time.Duration) {
-	dir, err := os.Open("/proc/self/task")
-	if err != nil {
-		return
-	}
-	defer func() { _ = dir.Close() }()
-	threads, _ := dir.Readdirnames(-1) // the oldest first
-	for i, id := range threads {
-		value := usualSlack
-		if i == 1 {
-			value = max(value, int(slack))
+var wantedSlack atomic.Int64
+
+// RelaxTimers lets the timers of all threads fire this much too late. 0 restores the usual slack, and children always get the usual one.
+// Nothing happens without CAP_SYS_NICE, and no timer is relaxed while a child starts.
+func RelaxTimers(slack time.Duration) {
+	if slack > 0 {
+		if !forking.TryLock() { // Lock would hold up all starts while one hangs
+			return
 		}
-		_ = writeValue("/proc/"+id+"/timerslack_ns", value)
+		defer forking.Unlock()
 	}
+	wantedSlack.Store(int64(slack))
+	threads, _ := os.ReadDir("/proc/self/task")
+	for _, id := range threads {
+		_ = writeValue("/proc/"+id.Name()+"/timerslack_ns", max(usualSlack, int(slack)))
+	}
+}
+
+// setThreadSlack is RelaxTimers for the calling thread.
+func setThreadSlack(slack int64) {
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(max(int64(usualSlack), slack)), 0, 0, 0)
 }

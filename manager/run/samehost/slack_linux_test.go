@@ -3,42 +3,51 @@ package samehost
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-func TestOnlyTheMonitorIsSlow(t *testing.T) {
+func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: needs root")
 	}
-	slowThreads := func() []string {
-		threads, _ := filepath.Glob("/proc/self/task/*")
-		return slices.DeleteFunc(threads, func(path string) bool {
-			return readText("/proc/"+filepath.Base(path)+"/timerslack_ns") != "2000000"
-		})
+	const slack = 10 * time.Millisecond
+	usual, relaxed := strconv.Itoa(usualSlack), strconv.Itoa(int(slack))
+	hasThreadWith := func(value string) bool {
+		threads, _ := os.ReadDir("/proc/self/task")
+		return slices.ContainsFunc(threads, func(id os.DirEntry) bool { return readText("/proc/"+id.Name()+"/timerslack_ns") == value })
 	}
-	SlowMonitor(2 * time.Millisecond)
-	if slow := slowThreads(); len(slow) == 0 || slices.Contains(slow, "/proc/self/task/"+strconv.Itoa(os.Getpid())) {
-		t.Errorf("slow threads: %v", slow)
+	// A thread that begins during the call may inherit the old value. A later call finds that thread.
+	relax := func(slack time.Duration, old string) {
+		t.Helper()
+		for range 5 {
+			if RelaxTimers(slack); !hasThreadWith(old) {
+				return
+			}
+		}
+		t.Errorf("after RelaxTimers(%v), a thread still has the slack %s", slack, old)
 	}
-
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 2000000, 0, 0, 0) // as if the monitor had created this thread
-	var inherited []byte
-	OwnChild(func() int { inherited, _ = exec.Command("cat", "/proc/self/timerslack_ns").Output(); return 0 })
-	if got := strings.TrimSpace(string(inherited)); got != strconv.Itoa(usualSlack) {
-		t.Errorf("a child has the slack %q, want %d", got, usualSlack)
-	}
+	own := func() string { return readText("/proc/" + strconv.Itoa(syscall.Gettid()) + "/timerslack_ns") }
 
-	if SlowMonitor(0); len(slowThreads()) > 0 {
-		t.Errorf("still slow: %v", slowThreads())
+	relax(slack, usual)
+	var inherited []byte
+	OwnChild(func() int {
+		RelaxTimers(slack)
+		inherited, _ = exec.Command("cat", "/proc/self/timerslack_ns").Output()
+		return 0
+	})
+	if got := strings.TrimSpace(string(inherited)); got != usual {
+		t.Errorf("a child has the slack %q, want %s", got, usual)
 	}
+	if got := own(); got != relaxed {
+		t.Errorf("the thread that has started a child has the slack %q, want %s", got, relaxed)
+	}
+	relax(0, relaxed)
 }

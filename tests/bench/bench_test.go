@@ -175,6 +175,10 @@ func failovers(k kind) func(*lab, int) (ours, theirs []series) {
 			b.note("floor: kill -9 of a node, until the kernel has ended it", inMS(c.ends))
 			b.note("the same for Erlang", inMS(e.ends))
 		}
+		if k == processApp && !*quick {
+			_, withLogin := b.leastFailovers(1, n)
+			b.note("floor: a loop without a node kills one command, writes the proof and the claim, and starts it with its login files", withLogin)
+		}
 		return ours, theirs
 	}
 }

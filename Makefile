@@ -210,15 +210,15 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 
 # Takes hours. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
-# they miss their time limits.
+# they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
 NIGHT_WAITING   = chaos soak chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test race demo
-NIGHT_COMPUTING = teeth sim model lint api fuzz sim-large
+NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## runs everything above
 	@rm -rf bin/night && mkdir bin/night
-	@$(MAKE) -s -j2 night-waiting night-computing
 	@$(call IN_TURN,$(NIGHT_ALONE))
+	@$(MAKE) -s -j2 night-waiting night-computing
 	@failed=; for suite in $(NIGHT_WAITING) $(NIGHT_COMPUTING) $(NIGHT_ALONE); do [ -e bin/night/$$suite.ok ] || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 

@@ -15,7 +15,8 @@ const (
 	checkEvery  = 250 * time.Millisecond
 	busyPercent = 15                    // of one core; an idle voter needs about 2
 	idleAfter   = 2 * time.Second       // since the node was last busy
-	idleSlack   = 10 * time.Millisecond // a tenth of the lateness that a lease allows for a timer
+	idleSlack   = 10 * time.Millisecond // a system call that blocks can hold the one core for twice as long
+	lateMax     = 4 * idleSlack         // a check that is later shows that the core is held up, for example by a slow disk
 )
 
 // useOneCoreWhileIdle limits Go's scheduler to one core, and relaxes the timers, while the node has little to do, until ctx ends.
@@ -31,12 +32,15 @@ func useOneCoreWhileIdle(ctx context.Context, cpuTime func() time.Duration, rush
 	defer samehost.RelaxTimers(0)
 	checkedAt, busyAt, limited := time.Now(), time.Now(), false
 	for {
-		rushed := async.ReceiveWithin(ctx, rush, async.UntilBeat(checkEvery))
+		due := time.Now().Add(async.UntilBeat(checkEvery))
+		rushed := async.ReceiveWithin(ctx, rush, time.Until(due))
 		if ctx.Err() != nil {
 			return
 		}
-		before, now := used, time.Now()
-		if used = cpuTime(); rushed || used-before > now.Sub(checkedAt)*busyPercent/100 {
+		before := used
+		used = cpuTime()
+		now := time.Now()
+		if rushed || now.Sub(due) > lateMax || used-before > now.Sub(checkedAt)*busyPercent/100 {
 			busyAt = now
 		}
 		idle := now.Sub(busyAt) >= idleAfter

@@ -16,9 +16,12 @@ func TestNodeUsesOneCoreOnlyWhileIdle(t *testing.T) {
 	for setting, idleCores := range map[string]int{"": 1, "2": all} {
 		t.Setenv("GOMAXPROCS", setting)
 		synctest.Test(t, func(t *testing.T) {
-			var used atomic.Int64
+			var used, stall atomic.Int64
 			rush := make(chan struct{}, 1)
-			go useOneCoreWhileIdle(t.Context(), func() time.Duration { return time.Duration(used.Add(1)) }, rush)
+			go useOneCoreWhileIdle(t.Context(), func() time.Duration {
+				time.Sleep(time.Duration(stall.Swap(0)))
+				return time.Duration(used.Add(1))
+			}, rush)
 			for i, phase := range []struct {
 				lasts          time.Duration
 				percent, cores int
@@ -30,6 +33,13 @@ func TestNodeUsesOneCoreOnlyWhileIdle(t *testing.T) {
 				if got := runtime.GOMAXPROCS(0); got != phase.cores {
 					t.Errorf("GOMAXPROCS=%q, phase %d: %d cores, want %d", setting, i, got, phase.cores)
 				}
+			}
+			stall.Store(int64(2 * lateMax))
+			if time.Sleep(time.Second); runtime.GOMAXPROCS(0) != all {
+				t.Errorf("GOMAXPROCS=%q: %d cores after a late check, want %d", setting, runtime.GOMAXPROCS(0), all)
+			}
+			if time.Sleep(idleAfter); runtime.GOMAXPROCS(0) != idleCores {
+				t.Errorf("GOMAXPROCS=%q: the node is not idle again", setting)
 			}
 			rush <- struct{}{}
 			if synctest.Wait(); runtime.GOMAXPROCS(0) != all {

@@ -64,7 +64,7 @@ func Offer[T any](to chan<- T, value T) {
 	}
 }
 
-// Rush gets a value when a node of this process does more than renew its lease and send heartbeats, or when a write fails.
+// Rush gets a value when a node of this process does more than renew its lease and send heartbeats, or when a write fails or is slow.
 // The program may then stop saving CPU time.
 var Rush = make(chan struct{}, 1)
 

@@ -28,6 +28,8 @@ const (
 	// conditionEvery limits how often an instance's condition is reported. Each report costs a heartbeat,
 	// and an app may change its status text constantly.
 	conditionEvery = 250 * time.Millisecond
+	// After a write that takes longer than slowWrite, the disk may be slow. On one core, each fsync would hold up all other work.
+	slowWrite = 20 * time.Millisecond
 
 	slowStep, gatherMax = time.Millisecond, 20 * time.Millisecond
 
@@ -169,11 +171,11 @@ func (l *loop) step(ctx context.Context) {
 	l.fence.Store(int64(l.machine.Fence()))
 	l.byWall.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
-	for _, a := range actions {
-		l.perform(ctx, a)
-	}
 	if slices.ContainsFunc(actions, isUrgent) {
 		async.Offer(async.Rush, struct{}{})
+	}
+	for _, a := range actions {
+		l.perform(ctx, a)
 	}
 }
 
@@ -273,13 +275,16 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	defer cancel()
 	begun := l.opts.Clock.Now()
 	rev, outcome, err := l.Store.CAS(ctx, a.Write)
-	l.opts.Metrics.CountWrite(a.Op, outcome, l.opts.Clock.Now().Sub(begun))
+	took := l.opts.Clock.Now().Sub(begun)
+	l.opts.Metrics.CountWrite(a.Op, outcome, took)
+	if outcome != policy.OutcomeOK || took > slowWrite {
+		async.Offer(async.Rush, struct{}{})
+	}
 	if outcome == policy.OutcomeUnknown {
 		Sleep(ctx, unknownPause)
 	}
 	l.Post(machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev})
 	if outcome != policy.OutcomeOK {
-		async.Offer(async.Rush, struct{}{}) // the lease may be at stake
 		l.opts.Logger.Debug("a write to the store has failed", "op", string(a.Op), "key", a.Write.Record.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
 	}
 }

@@ -17,12 +17,19 @@ func TestOnlyAQuietNodeIsNotInARush(t *testing.T) {
 		time.Sleep(d)
 		return len(async.Rush) > 0
 	}
+	var store *slowStore
 	for name, cause := range map[string]func(r *rig){
 		"the owner stops":   func(r *rig) { r.nodes["n1@h"].stop() },
 		"the store is down": func(r *rig) { r.store.Down(true) },
+		"the store is slow": func(*rig) {
+			store.mu.Lock()
+			defer store.mu.Unlock()
+			store.write = 2 * slowWrite
+		},
 	} {
 		inBubble(t, func(r *rig) {
-			r.boot("n1@h").startApp(r.t)
+			store = &slowStore{Memory: r.store}
+			r.boot("n1@h", func(s *setup) { s.Store = store }).startApp(r.t)
 			r.boot("n2@h")
 			time.Sleep(time.Minute)
 			if rushesWithin(time.Minute, func() {}) {

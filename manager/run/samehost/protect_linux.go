@@ -55,15 +55,20 @@ func Protect() {
 	}
 	_ = writeValue(oomFile, min(ordinary.oom, oomLast))
 	nice := max(min(ordinary.nice, 0)-niceGain, -20)
-	// Each thread has its own priority, and inherits it from its creator. So repeat until no thread is new.
+	eachThread(func(id int) { _ = unix.Setpriority(unix.PRIO_PROCESS, id, nice) })
+}
+
+// eachThread is for settings that a thread inherits from its creator. So it repeats until no thread is new.
+func eachThread(set func(id int)) {
 	for done, count := map[int]bool{}, -1; count < len(done); {
 		count = len(done)
 		threads, _ := os.ReadDir("/proc/self/task")
 		for _, t := range threads {
 			id, _ := strconv.Atoi(t.Name())
-			if done[id] = true; unix.Tgkill(os.Getpid(), id, 0) == nil { // /proc may belong to another PID namespace
-				_ = unix.Setpriority(unix.PRIO_PROCESS, id, nice)
+			if !done[id] && unix.Tgkill(os.Getpid(), id, 0) == nil { // /proc may belong to another PID namespace
+				set(id)
 			}
+			done[id] = true
 		}
 	}
 }

@@ -1,7 +1,8 @@
 package samehost
 
 import (
-	"os"
+	"fmt"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -25,11 +26,16 @@ func RelaxTimers(slack time.Duration) {
 		}
 		defer forking.Unlock()
 	}
-	wantedSlack.Store(int64(slack))
-	threads, _ := os.ReadDir("/proc/self/task")
-	for _, id := range threads {
-		_ = writeValue("/proc/"+id.Name()+"/timerslack_ns", max(usualSlack, int(slack)))
-	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	wantedSlack.Store(0)
+	// A thread may always change its own slack. But without the right, no other thread could undo that.
+	eachThread(func(id int) {
+		if id != unix.Gettid() && writeValue(fmt.Sprintf("/proc/%d/timerslack_ns", id), max(usualSlack, int(slack))) == nil {
+			wantedSlack.Store(int64(slack))
+		}
+	})
+	setThreadSlack(wantedSlack.Load())
 }
 
 // setThreadSlack is RelaxTimers for the calling thread.

@@ -1,20 +1,22 @@
 package samehost
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestRelaxedTimersStayInThisProcess(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: needs root")
+	if readText("/proc/"+strconv.Itoa(os.Getppid())+"/timerslack_ns") == "" {
+		t.Skip("SKIPPED: needs CAP_SYS_NICE")
 	}
 	const slack = 10 * time.Millisecond
 	usual, relaxed := strconv.Itoa(usualSlack), strconv.Itoa(int(slack))
@@ -22,7 +24,7 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 		threads, _ := os.ReadDir("/proc/self/task")
 		return slices.ContainsFunc(threads, func(id os.DirEntry) bool { return readText("/proc/"+id.Name()+"/timerslack_ns") == value })
 	}
-	// A thread that begins during the call may inherit the old value. A later call finds that thread.
+	// The kernel may be in the middle of making a thread, which has the old value and is in no list yet.
 	relax := func(slack time.Duration, old string) {
 		t.Helper()
 		for range 5 {
@@ -34,7 +36,7 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	own := func() string { return readText("/proc/" + strconv.Itoa(syscall.Gettid()) + "/timerslack_ns") }
+	own := func() string { return readText("/proc/" + strconv.Itoa(unix.Gettid()) + "/timerslack_ns") }
 
 	relax(slack, usual)
 	var inherited []byte
@@ -50,4 +52,17 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 		t.Errorf("the thread that has started a child has the slack %q, want %s", got, relaxed)
 	}
 	relax(0, relaxed)
+
+	header, rights := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	err := unix.Capget(&header, &rights[0])
+	fewer := rights
+	fewer[0].Effective &^= 1 << unix.CAP_SYS_NICE
+	if err := cmp.Or(err, unix.Capset(&header, &fewer[0])); err != nil { // only for this thread
+		t.Fatal(err)
+	}
+	RelaxTimers(slack)
+	OwnChild(func() int { return 0 })
+	if err := unix.Capset(&header, &rights[0]); err != nil || hasThreadWith(relaxed) {
+		t.Errorf("without CAP_SYS_NICE, a thread has the slack %s (%v)", relaxed, err)
+	}
 }

@@ -62,7 +62,7 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 	}
 	RelaxTimers(slack)
 	OwnChild(func() int { return 0 })
-	if err := unix.Capset(&header, &rights[0]); err != nil || hasThreadWith(relaxed) {
-		t.Errorf("without CAP_SYS_NICE, a thread has the slack %s (%v)", relaxed, err)
+	if err := unix.Capset(&header, &rights[0]); err != nil || own() != usual {
+		t.Errorf("without CAP_SYS_NICE, the thread has the slack %s (%v)", own(), err)
 	}
 }

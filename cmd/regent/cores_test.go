@@ -6,44 +6,59 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/async"
 )
 
-func TestNodeUsesOneCoreOnlyWhileIdle(t *testing.T) {
+func TestNodeSavesCPUOnlyWhileIdle(t *testing.T) {
 	all := runtime.GOMAXPROCS(0)
 	if all == 1 {
 		t.Skip("SKIPPED: needs two cores")
 	}
-	for setting, idleCores := range map[string]int{"": 1, "2": all} {
+	for _, setting := range []string{"", "2"} {
 		t.Setenv("GOMAXPROCS", setting)
 		synctest.Test(t, func(t *testing.T) {
-			var used, stall atomic.Int64
-			rush := make(chan struct{}, 1)
-			go useOneCoreWhileIdle(t.Context(), func() time.Duration {
+			var used, stall, slack atomic.Int64
+			rush, alert := make(chan struct{}, 1), make(chan struct{}, 1)
+			cpuTime := func() time.Duration {
 				time.Sleep(time.Duration(stall.Swap(0)))
 				return time.Duration(used.Add(1))
-			}, rush)
+			}
+			go saveCPU(t.Context(), cpuTime, func(d time.Duration) { slack.Store(int64(d)) }, rush, alert)
 			for i, phase := range []struct {
-				lasts          time.Duration
-				percent, cores int
-			}{{time.Second, 3, all}, {2 * time.Second, 3, idleCores}, {time.Second / 2, 50, all}, {time.Second, 3, all}, {2 * time.Second, 3, idleCores}} {
+				begin   func()
+				lasts   time.Duration
+				percent int64
+				slack   time.Duration
+			}{
+				{nil, time.Second, 3, 0},
+				{nil, 2 * time.Second, 3, idleSlack},
+				{nil, time.Second / 2, 50, 0},
+				{nil, time.Second, 3, 0},
+				{nil, 2 * time.Second, 3, idleSlack},
+				{func() { stall.Store(int64(2 * lateMax)) }, time.Second, 3, alertSlack},
+				{nil, 2 * time.Second, 3, idleSlack},
+				{func() { async.Offer(alert, struct{}{}) }, time.Millisecond, 3, alertSlack},
+				{func() { async.Offer(rush, struct{}{}) }, time.Millisecond, 3, 0},
+				{nil, 3 * time.Second, 3, idleSlack},
+				{func() { async.Offer(rush, struct{}{}) }, time.Millisecond, 3, 0},
+				{nil, 3 * time.Second, 3, idleSlack},
+			} {
+				if phase.begin != nil {
+					phase.begin()
+				}
 				for range 100 {
-					used.Add(int64(phase.lasts) / 100 * int64(phase.percent) / 100)
+					used.Add(int64(phase.lasts) / 100 * phase.percent / 100)
 					time.Sleep(phase.lasts / 100)
 				}
-				if got := runtime.GOMAXPROCS(0); got != phase.cores {
-					t.Errorf("GOMAXPROCS=%q, phase %d: %d cores, want %d", setting, i, got, phase.cores)
+				synctest.Wait()
+				wantSlack, wantCores := phase.slack, 1
+				if setting != "" || wantSlack == 0 {
+					wantSlack, wantCores = 0, all
 				}
-			}
-			stall.Store(int64(2 * lateMax))
-			if time.Sleep(time.Second); runtime.GOMAXPROCS(0) != all {
-				t.Errorf("GOMAXPROCS=%q: %d cores after a late check, want %d", setting, runtime.GOMAXPROCS(0), all)
-			}
-			if time.Sleep(idleAfter); runtime.GOMAXPROCS(0) != idleCores {
-				t.Errorf("GOMAXPROCS=%q: the node is not idle again", setting)
-			}
-			rush <- struct{}{}
-			if synctest.Wait(); runtime.GOMAXPROCS(0) != all {
-				t.Errorf("GOMAXPROCS=%q: %d cores in a rush, want %d", setting, runtime.GOMAXPROCS(0), all)
+				if cores, slack := runtime.GOMAXPROCS(0), time.Duration(slack.Load()); cores != wantCores || slack != wantSlack {
+					t.Errorf("GOMAXPROCS=%q, phase %d: %d cores and the slack %v, want %d and %v", setting, i, cores, slack, wantCores, wantSlack)
+				}
 			}
 		})
 		if got := runtime.GOMAXPROCS(0); got != all {

@@ -190,7 +190,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	defer stop()
 	background.Go(func() { f.announce(ctx, n) })
 	background.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
-	background.Go(func() { useOneCoreWhileIdle(ctx, samehost.CPUTime, async.Rush) })
+	background.Go(func() { saveCPU(ctx, samehost.CPUTime, samehost.RelaxTimers, async.Rush, async.Alert) })
 	defer time.AfterFunc(3*time.Second, samehost.Shrink).Stop() // by then the node has usually booted
 	background.Go(func() {
 		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {

@@ -64,9 +64,11 @@ func Offer[T any](to chan<- T, value T) {
 	}
 }
 
-// Rush gets a value when a node of this process does more than renew its lease and send heartbeats, or when a write fails or is slow.
-// The program may then stop saving CPU time.
-var Rush = make(chan struct{}, 1)
+// These tell a program that saves CPU time when to stop that.
+var (
+	Rush  = make(chan struct{}, 1) // a node of this process claims an app
+	Alert = make(chan struct{}, 1) // it does more than renew its lease and send heartbeats, or a write fails or is slow
+)
 
 // Go calls work() in a goroutine. The result is closed when that goroutine ends.
 func Go(work func()) <-chan struct{} {

@@ -172,7 +172,7 @@ func (l *loop) step(ctx context.Context) {
 	l.byWall.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
 	if slices.ContainsFunc(actions, isUrgent) {
-		async.Offer(async.Rush, struct{}{})
+		async.Offer(async.Alert, struct{}{})
 	}
 	for _, a := range actions {
 		l.perform(ctx, a)
@@ -205,6 +205,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
 		if a.Op == machine.OpClaim {
+			async.Offer(async.Rush, struct{}{})
 			l.prepareStart(ctx, policy.App(a.Write.Record.Key.Name))
 		}
 		l.workers.Go(func() { l.write(ctx, a) }) // Go runs the newest goroutine first
@@ -278,7 +279,7 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	took := l.opts.Clock.Now().Sub(begun)
 	l.opts.Metrics.CountWrite(a.Op, outcome, took)
 	if outcome != policy.OutcomeOK || took > slowWrite {
-		async.Offer(async.Rush, struct{}{})
+		async.Offer(async.Alert, struct{}{})
 	}
 	if outcome == policy.OutcomeUnknown {
 		Sleep(ctx, unknownPause)

@@ -8,14 +8,14 @@ import (
 )
 
 // The program saves CPU time at the price of late timers. A node must end that as soon as it has real work.
-func TestOnlyAQuietNodeIsNotInARush(t *testing.T) {
-	rushesWithin := func(d time.Duration, cause func()) bool {
-		for len(async.Rush) > 0 {
-			<-async.Rush
+func TestOnlyAQuietNodeRaisesNoAlert(t *testing.T) {
+	alertsWithin := func(d time.Duration, cause func()) bool {
+		for len(async.Alert) > 0 {
+			<-async.Alert
 		}
 		cause()
 		time.Sleep(d)
-		return len(async.Rush) > 0
+		return len(async.Alert) > 0
 	}
 	var store *slowStore
 	for name, cause := range map[string]func(r *rig){
@@ -32,12 +32,25 @@ func TestOnlyAQuietNodeIsNotInARush(t *testing.T) {
 			r.boot("n1@h", func(s *setup) { s.Store = store }).startApp(r.t)
 			r.boot("n2@h")
 			time.Sleep(time.Minute)
-			if rushesWithin(time.Minute, func() {}) {
-				r.t.Error("a quiet cluster is in a rush")
+			if alertsWithin(time.Minute, func() {}) {
+				r.t.Error("a quiet cluster raises an alert")
 			}
-			if !rushesWithin(lease.TTL/2, func() { cause(r) }) {
-				r.t.Errorf("no rush after %s", name)
+			if !alertsWithin(lease.TTL/2, func() { cause(r) }) {
+				r.t.Errorf("no alert after %s", name)
 			}
 		})
 	}
+}
+
+func TestAClaimIsARush(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n := r.boot("n1@h")
+		time.Sleep(time.Minute)
+		for len(async.Rush) > 0 {
+			<-async.Rush
+		}
+		if n.startApp(r.t); len(async.Rush) == 0 {
+			r.t.Error("no rush")
+		}
+	})
 }

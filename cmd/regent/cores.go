@@ -16,7 +16,7 @@ const (
 	// On one core, a system call that blocks can hold up all other work for twice the slack. See samehost.RelaxTimers.
 	alertSlack = 2 * time.Millisecond
 	idleSlack  = 10 * time.Millisecond
-	lateMax    = 4 * idleSlack // a later check shows that the core is held up, for example by a slow disk
+	lateMax    = 3 * idleSlack // a later check shows that the core is held up, for example by a slow disk
 )
 
 // saveCPU limits Go's scheduler to one core, and relaxes the timers, while the node has little to do, until ctx ends. With more

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -171,19 +170,27 @@ func (l *loop) step(ctx context.Context) {
 	l.fence.Store(int64(l.machine.Fence()))
 	l.byWall.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
-	if slices.ContainsFunc(actions, isUrgent) {
-		async.Offer(async.Alert, struct{}{})
-	}
 	for _, a := range actions {
+		async.Offer(urgencyOf(a), struct{}{})
 		l.perform(ctx, a)
 	}
 }
 
-// isUrgent is false for what a node does on a quiet day.
-func isUrgent(a machine.Action) bool {
-	_, beats := a.(machine.SendHeartbeat)
-	write, _ := a.(machine.Write)
-	return !beats && write.Op != machine.OpRenew
+// urgencyOf returns async.Rush or async.Alert, or nil for what a node does on a quiet day.
+func urgencyOf(a machine.Action) chan<- struct{} {
+	switch a := a.(type) {
+	case machine.SendHeartbeat:
+		return nil
+	case machine.StopApp, machine.KillApp:
+		return async.Rush
+	case machine.Write:
+		if a.Op == machine.OpRenew {
+			return nil
+		} else if a.Op == machine.OpClaim {
+			return async.Rush
+		}
+	}
+	return async.Alert
 }
 
 // panicOnBug panics if the state machine has found a bug in itself. A node that continued could start
@@ -205,7 +212,6 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
 		if a.Op == machine.OpClaim {
-			async.Offer(async.Rush, struct{}{})
 			l.prepareStart(ctx, policy.App(a.Write.Record.Key.Name))
 		}
 		l.workers.Go(func() { l.write(ctx, a) }) // Go runs the newest goroutine first

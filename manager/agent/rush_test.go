@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/internal/async"
 )
 
-// The program saves CPU time at the price of late timers. A node must end that as soon as it has real work.
+// The program saves CPU time at the price of late timers. It must learn when a node has real work.
 func TestOnlyAQuietNodeRaisesNoAlert(t *testing.T) {
 	alertsWithin := func(d time.Duration, cause func()) bool {
 		for len(async.Alert) > 0 {
@@ -42,15 +42,18 @@ func TestOnlyAQuietNodeRaisesNoAlert(t *testing.T) {
 	}
 }
 
-func TestAClaimIsARush(t *testing.T) {
+func TestClaimsAndStopsAreARush(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		time.Sleep(time.Minute)
-		for len(async.Rush) > 0 {
-			<-async.Rush
-		}
-		if n.startApp(r.t); len(async.Rush) == 0 {
-			r.t.Error("no rush")
+		for i, cause := range []func(){func() { n.startApp(r.t) }, n.stop} {
+			for len(async.Rush) > 0 {
+				<-async.Rush
+			}
+			cause()
+			if time.Sleep(time.Minute); len(async.Rush) == 0 {
+				r.t.Errorf("no rush after step %d", i)
+			}
 		}
 	})
 }

@@ -18,13 +18,12 @@ var usualSlack, _ = unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 var wantedSlack atomic.Int64
 
 // RelaxTimers lets the timers of all threads fire this much too late. 0 restores the usual slack, and children always get the usual one.
-// Nothing happens without CAP_SYS_NICE, and no timer is relaxed while a child starts.
+// Nothing happens without CAP_SYS_NICE. While a child starts, any slack counts as 0.
 func RelaxTimers(slack time.Duration) {
-	if slack > 0 {
-		if !forking.TryLock() { // Lock would hold up all starts while one hangs
-			return
-		}
+	if slack > 0 && forking.TryLock() { // Lock would hold up all starts while one hangs
 		defer forking.Unlock()
+	} else {
+		slack = 0
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -41,7 +41,6 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 	relax(slack, usual)
 	var inherited []byte
 	OwnChild(func() int {
-		RelaxTimers(slack)
 		inherited, _ = exec.Command("cat", "/proc/self/timerslack_ns").Output()
 		return 0
 	})
@@ -51,6 +50,11 @@ func TestRelaxedTimersStayInThisProcess(t *testing.T) {
 	if got := own(); got != relaxed {
 		t.Errorf("the thread that has started a child has the slack %q, want %s", got, relaxed)
 	}
+	OwnChild(func() int { RelaxTimers(slack); return 0 })
+	if got := own(); got != usual {
+		t.Errorf("after a call during a start, the thread has the slack %q, want %s", got, usual)
+	}
+	relax(slack, usual)
 	relax(0, relaxed)
 
 	header, rights := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}

@@ -67,7 +67,7 @@ func Offer[T any](to chan<- T, value T) {
 // These tell a program that saves CPU time when to save less.
 var (
 	Rush  = make(chan struct{}, 1) // a node of this process claims or stops an app
-	Alert = make(chan struct{}, 1) // it does something else than renew its lease and send heartbeats, or a write fails or is slow
+	Alert = make(chan struct{}, 1) // it has other work besides renewals and heartbeats, or a write fails or is slow
 )
 
 // Go calls work() in a goroutine. The result is closed when that goroutine ends.

@@ -2,7 +2,6 @@ package tree
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // dump is an Erlang program. It runs file:consult on each file named in the environment, and prints one
@@ -79,9 +77,10 @@ func consult(t *testing.T, sources []string) []string {
 		}
 	}
 	eval := fmt.Sprintf("{ok, M, B} = compile:file(dump, [binary]), {module, _} = code:load_binary(M, [], B), dump:main([%s]), halt().", strings.Join(names, ","))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "erl", "-noshell", "-eval", eval)
+	// On a busy machine, each thread of Erlang waits for a processor after each step. So it gets few threads that
+	// don't spin, and no time limit but that of "go test".
+	cmd := exec.CommandContext(t.Context(), "erl", "-noinput", "-eval", eval,
+		"+S", "1:1", "+SDio", "1", "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none")
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	lines := strings.Split(string(bytes.TrimSuffix(out, []byte("\n"))), "\n")

@@ -534,11 +534,11 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 		t.Helper()
 		var pids []int
 		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-			if pids = children(t); len(pids) == want {
+			if pids = children(t); len(pids) == want && onOffer() == want {
 				return pids
 			}
 		}
-		t.Fatalf("%d children wait, want %d", len(pids), want)
+		t.Fatalf("%d children wait and %d are on offer, want %d", len(pids), onOffer(), want)
 		return nil
 	}
 	first := waiting(2)
@@ -575,6 +575,18 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	waiting(0)
 }
 
+// onOffer counts the helpers of all pools that a start can take at once. Pool.waiting counts a helper
+// a moment earlier. A start in that moment makes its own.
+func onOffer() (n int) {
+	stacks := make([]byte, 4<<20)
+	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+		if strings.Contains(stack, " [select") && strings.Contains(stack, ".(*Pool).offer(") {
+			n++
+		}
+	}
+	return n
+}
+
 // While an app runs, an idle helper process must be ready to kill the app if the node dies. This
 // applies even when a start has just taken the pool's last helper.
 func TestPoolKeepsAnIdleHelperWhileAnAppRuns(t *testing.T) {
@@ -600,7 +612,7 @@ func TestAppStartsEvenIfThePoolCannotRefill(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	waits := func() bool { return n.waiting.Load() == 1 }
-	eventually(t, "a child waits", waits)
+	eventually(t, "a child is on offer", func() bool { return onOffer() == 1 })
 	mainCalled.Store(false) // so that every start of a process fails
 	defer mainCalled.Store(true)
 	r := shell("exec sleep 1000")
@@ -636,7 +648,7 @@ func newStalledPool(t *testing.T) *Pool {
 	c := &stallingCgroups{resume: make(chan struct{})}
 	n := NewPool(1, "", c.create)
 	t.Cleanup(func() { close(c.resume); n.Close() })
-	eventually(t, "a child waits", func() bool { return n.waiting.Load() == 1 })
+	eventually(t, "a child is on offer", func() bool { return onOffer() == 1 })
 	c.pool.Store(n)
 	return n
 }

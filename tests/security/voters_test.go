@@ -28,16 +28,16 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	t.Parallel()
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
-	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience))
+	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience/9))
 	if err != nil {
 		t.Fatal(err)
 	}
 	attacker{t: t, nc: js.Conn()}.ask("STREAM.CREATE.large", jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
-	stream, err := js.Stream(t.Context(), "large")
 	for i := 0; i < consumers && err == nil; i++ {
-		rig.Await(t, "JetStream has a leader", func() bool {
-			_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
-			return !errors.Is(err, &jetstream.APIError{ErrorCode: 10008}) // "temporarily unavailable", during an election
+		// During an election JetStream drops a request, or answers "temporarily unavailable". To repeat it does no harm.
+		rig.Await(t, "JetStream answers", func() bool {
+			_, err = js.CreateConsumer(t.Context(), "large", jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
+			return !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, &jetstream.APIError{ErrorCode: 10008})
 		})
 	}
 	if err != nil {

@@ -32,7 +32,6 @@ func (a *aborter) abort(app policy.App, reason error) {
 	}
 	n, begun := a.node, time.Now()
 	a.stuck.Store(app, nil)
-	isOther := func(app policy.App) bool { _, stuck := a.stuck.Load(app); return !stuck }
 	go func() {
 		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
 		n.agent.Post(machine.Hangs{App: app})
@@ -43,9 +42,15 @@ func (a *aborter) abort(app policy.App, reason error) {
 		if (policy.Abort{
 			Waited:    time.Since(begun),
 			Fenced:    errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence(),
-			OthersRun: slices.ContainsFunc(n.agent.Status().Instances, isOther),
+			OthersRun: a.othersMayRun(n.agent.Status()),
 		}).Due() {
 			os.Exit(1)
 		}
 	}
+}
+
+// othersMayRun trusts a status only if it shows the shutdown. An older one may lack the apps that have just started.
+func (a *aborter) othersMayRun(st *machine.Status) bool {
+	isOther := func(app policy.App) bool { _, stuck := a.stuck.Load(app); return !stuck }
+	return st.Phase != machine.PhaseClosing && st.Phase != machine.PhaseLeft || slices.ContainsFunc(st.Instances, isOther)
 }

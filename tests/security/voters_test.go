@@ -16,16 +16,16 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it,
-// and must not wait for one another without end.
+// and must not wait for one another without end. The test runs alone: each look at the stacks stops all nodes in this process.
 func TestRequestsForVotersTakeTurns(t *testing.T) {
 	rig.Slow(t)
-	t.Parallel()
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
 	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience/9))
@@ -85,6 +85,9 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 		first, _, _ = store.ReadRoster(t.Context())
 		return first.Fixed()
 	})
+	intact := func(r voters.Roster) bool {
+		return r.ID == first.ID && r.Serial < first.Serial+20 && r.Seats[0] == first.Seats[0]
+	}
 	for name, damage := range map[string]func(voters.Roster) voters.Roster{
 		"address": func(r voters.Roster) voters.Roster { r.Seats[0].Cluster = ":x"; r.Serial++; return r },
 		"serial":  func(r voters.Roster) voters.Roster { r.Serial = math.MaxInt64; return r },
@@ -95,16 +98,17 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 			return r
 		},
 	} {
-		r, rev, err := store.ReadRoster(t.Context())
-		if err == nil {
-			_, err = store.WriteRoster(t.Context(), damage(r), rev)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		rig.AwaitSeeing(t, "the store accepts this damage: "+name, func() (string, bool) {
+			r, rev, err := store.ReadRoster(t.Context())
+			if err != nil || !intact(r) { // an attempt without an answer may have been applied
+				return fmt.Sprint(r, err), false
+			}
+			outcome, err := store.WriteRoster(t.Context(), damage(r), rev)
+			return fmt.Sprint(outcome, err), outcome == policy.OutcomeOK
+		})
 		embeddedtest.Eventually(t, "the roster is repaired after this damage: "+name, func() bool {
 			r, _, _ := store.ReadRoster(t.Context())
-			return r.ID == first.ID && r.Serial < first.Serial+20 && r.Seats[0] == first.Seats[0]
+			return intact(r)
 		})
 	}
 }

@@ -39,7 +39,8 @@ func awaitProtected(t *testing.T, pid int, withOOM bool) {
 		rollup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 		oom, _ := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid))
 		file, _ := strconv.Atoi(procStatus(t, pid, "RssFile"))
-		ok = procStatus(t, pid, "VmLck") != "0" && file > 28<<10 && (!withOOM || string(oom) == "-999\n")
+		shared, _ := strconv.Atoi(procStatus(t, pid, "RssShmem")) // a program on a tmpfs counts here
+		ok = procStatus(t, pid, "VmLck") != "0" && file+shared > 28<<10 && (!withOOM || string(oom) == "-999\n")
 		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
@@ -104,9 +105,12 @@ func TestProgramStaysInMemory(t *testing.T) {
 		t.Skipf("SKIPPED: needs a memory cgroup of version 1: %v", err)
 	}
 	t.Cleanup(func() { rig.Await(t, "the cgroup is removed", func() bool { return syscall.Rmdir(cgroup) == nil }) })
+	onDisk, err := os.MkdirTemp(filepath.Dir(m.Program), "evict-") // the test's directory may be on a tmpfs, where nothing is evicted
+	rig.Check(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(onDisk) })
 	args := m.oneApp("", "exec sleep 1000", "")
-	const enter = `echo $$ >"$0/cgroup.procs" && cat "$1" >regent && chmod +x regent && sync regent && shift && exec ./regent "$@"`
-	node := rig.Start(t, m.Command("sh", append([]string{"-c", enter, cgroup, m.Program}, args...)...))
+	const enter = `echo $$ >"$0/cgroup.procs" && own=$2/regent && cat "$1" >"$own" && chmod +x "$own" && sync "$own" && shift 2 && exec "$own" "$@"`
+	node := rig.Start(t, m.Command("sh", append([]string{"-c", enter, cgroup, m.Program, onDisk}, args...)...))
 	app := m.awaitStart(1)
 	awaitProtected(t, node.PID, false)
 	rig.Check(t, os.WriteFile(cgroup+"/memory.force_empty", []byte("0"), 0))

@@ -174,9 +174,9 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 	return orNotRunning(err)
 }
 
-// View returns what this node knows, without asking the store or other nodes. The result is at most
-// about 20 ms old, and shows the effect of every call that has returned. Don't change the result. For
-// output to people or other programs, use Status.
+// View returns what this node knows, without asking the store or other nodes. The result is about 20 ms old,
+// or older with many apps or a busy machine. It shows the effect of every call that has returned. Don't change
+// the result. For output to people or other programs, use Status.
 func (n *Node) View() *machine.Status {
 	if n.running.Load() {
 		return n.agent.Status()
@@ -196,7 +196,7 @@ func (n *Node) Note(e audit.Event) {
 }
 
 // WhichApplications lists the apps that run on this node, sorted by name (OTP:
-// application:which_applications/0). The list is at most about 20 ms old.
+// application:which_applications/0). The list is as old as the result of View.
 func (n *Node) WhichApplications() []policy.App {
 	for _, s := range n.View().Nodes {
 		if s.Name == n.Name() {

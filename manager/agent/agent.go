@@ -198,8 +198,8 @@ func (a *Agent) await(ctx context.Context, id machine.CallID, answer <-chan erro
 	return cmp.Or(context.Cause(ctx), ErrEnded)
 }
 
-// Status returns what the node knows. The result is at most about 20 ms old, or older in a large
-// cluster. It shows the effect of every call that has returned. Don't change the result.
+// Status returns what the node knows. The result is about 20 ms old, or older with many apps or a busy
+// machine. It shows the effect of every call that has returned. Don't change the result.
 func (a *Agent) Status() *machine.Status { return a.status.Load() }
 
 // Statuses yields the current status and then newer ones, until ctx ends. It skips statuses if the

@@ -6,17 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
 // book is a file with one byte for every port. A process that has locked a byte owns the port. The
-// kernel frees the lock when the process ends.
+// kernel frees the lock when the process ends. Its place is fixed, because test runs may differ in $TMPDIR.
 var book = sync.OnceValues(func() (*os.File, error) {
-	name := fmt.Sprintf("regent-test-ports-%d", os.Getuid())
-	return os.OpenFile(filepath.Join(os.TempDir(), name), os.O_CREATE|os.O_RDWR, 0o600)
+	return os.OpenFile(fmt.Sprintf("/tmp/regent-test-ports-%d", os.Getuid()), os.O_CREATE|os.O_RDWR, 0o600)
 })
 
 // hold tries to reserve a port for this process and reports whether that worked.

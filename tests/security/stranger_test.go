@@ -52,6 +52,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 // ports. The server must still be able to open the files of its streams.
 func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	rig.Slow(t)
+	rig.KeepUpWithNodes() // starved servers lose their routes, and can't reconnect during the flood
 	const files = 200
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.Files(files), embeddedtest.LongLease)
 	js, err := jetstream.New(c.Client())
@@ -74,7 +75,11 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	}
 	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
 	for _, name := range []string{"a", "b", "c"} {
-		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3}); err != nil {
+		rig.Await(t, "JetStream answers", func() bool {
+			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3})
+			return !unanswered(err)
+		})
+		if err != nil {
 			t.Errorf("the server can't make a stream: %v", err)
 		}
 	}

@@ -22,6 +22,11 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
+// unanswered reports whether JetStream has dropped a request or is "temporarily unavailable", as during an election.
+func unanswered(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, &jetstream.APIError{ErrorCode: 10008})
+}
+
 // An app makes JetStream's list of consumers large. Many requests for the voters must not each hold a copy of it,
 // and must not wait for one another without end. The test runs alone: each look at the stacks stops all nodes in this process.
 func TestRequestsForVotersTakeTurns(t *testing.T) {
@@ -34,10 +39,9 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	}
 	attacker{t: t, nc: js.Conn()}.ask("STREAM.CREATE.large", jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
 	for i := 0; i < consumers && err == nil; i++ {
-		// During an election JetStream drops a request, or answers "temporarily unavailable". To repeat it does no harm.
 		rig.Await(t, "JetStream answers", func() bool {
 			_, err = js.CreateConsumer(t.Context(), "large", jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
-			return !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, &jetstream.APIError{ErrorCode: 10008})
+			return !unanswered(err)
 		})
 	}
 	if err != nil {

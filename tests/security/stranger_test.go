@@ -66,16 +66,20 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 		return err == nil
 	})
 	c.WaitCurrent("before")
-	for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
+	flood := func() {
+		for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
+			conn, err := net.Dial("tcp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
 		}
-		defer func() { _ = conn.Close() }()
 	}
+	flood()
 	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
 	for _, name := range []string{"a", "b", "c"} {
 		rig.Await(t, "JetStream answers", func() bool {
+			flood() // the server closes silent connections after a few seconds
 			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3})
 			return !unanswered(err)
 		})

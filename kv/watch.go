@@ -69,6 +69,7 @@ type watch struct {
 	identity policy.Identity // empty while the bucket has no valid identity
 	seq      policy.Revision
 	keys     map[string]policy.Revision // the last revision of every key
+	renewals renewals
 }
 
 func (w *watch) run(ctx context.Context) error {
@@ -119,6 +120,7 @@ func (w *watch) load(ctx context.Context) error {
 		w.identity = identityOf(snap.created, r.ID)
 		w.store.floor.Store(uint64(r.Floor))
 	}
+	w.renewals = renewals{}
 	w.store.handovers.Clear()
 	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
@@ -138,7 +140,7 @@ func (w *watch) add(v *policy.View, key string, m message) {
 		w.store.handovers.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
-		v.Records = append(v.Records, m.record(k))
+		v.Records = append(v.Records, w.renewals.record(k, m))
 	}
 }
 

@@ -77,11 +77,11 @@ func (m *Machine) cannotRunWithout(a *app, n node.Name) *app {
 
 // hasOtherNode reports whether another node than n can run the app, and is not drained.
 func (m *Machine) hasOtherNode(a *app, n node.Name) bool {
-	nodes := m.startedOn(a)
-	if a.Spec != nil {
-		nodes = a.Spec.Nodes()
+	canRun := func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other) }
+	if a.Spec == nil {
+		return slices.ContainsFunc(m.startedOn(a), canRun)
 	}
-	return slices.ContainsFunc(nodes, func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other) })
+	return slices.ContainsFunc(a.Spec.Groups, func(group []node.Name) bool { return slices.ContainsFunc(group, canRun) })
 }
 
 // isTiedToItsNode reports whether a pause or an infinite failover timeout keeps the app for a node that is down

@@ -3,8 +3,10 @@
 package security
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -66,20 +68,12 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 		return err == nil
 	})
 	c.WaitCurrent("before")
-	flood := func() {
-		for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
-			conn, err := net.Dial("tcp", addr)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = conn.Close() })
-		}
+	for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
+		go holdConnection(t.Context(), addr)
 	}
-	flood()
 	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
 	for _, name := range []string{"a", "b", "c"} {
 		rig.Await(t, "JetStream answers", func() bool {
-			flood() // the server closes silent connections after a few seconds
 			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3})
 			return !unanswered(err)
 		})
@@ -89,5 +83,17 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	}
 	if log := c.Log(0); strings.Contains(log, "too many open files") {
 		t.Errorf("log:\n%s", log)
+	}
+}
+
+// holdConnection keeps one silent connection open until ctx ends. It dials again when the server closes it.
+func holdConnection(ctx context.Context, addr string) {
+	for ; ctx.Err() == nil; time.Sleep(rand.N(time.Second)) {
+		if conn, err := net.Dial("tcp", addr); err == nil {
+			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+			_, _ = io.Copy(io.Discard, conn)
+			stop()
+			_ = conn.Close()
+		}
 	}
 }

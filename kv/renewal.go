@@ -11,7 +11,8 @@ import (
 // from the previous value of its key only in seq.
 type renewals map[policy.Key]renewal
 
-// renewal is the value that a session's next renewal will have, and the record in that value.
+// renewal is the value that a session's next renewal will have, and the record in that value. The record has no
+// pointers, so its copies share nothing.
 type renewal struct {
 	value  []byte
 	record policy.SessionRecord

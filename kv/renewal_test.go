@@ -23,14 +23,15 @@ func renewed(t *testing.T, seq uint64) string {
 func TestRenewalsAreReadLikeAnyOtherValue(t *testing.T) {
 	changed := func(seq uint64, old, text string) string { return strings.Replace(renewed(t, seq), old, text, 1) }
 	for name, values := range map[string][]string{
-		"in a row":         {renewed(t, 8), renewed(t, 9), renewed(t, 10), renewed(t, 11)},
-		"gap and repeat":   {renewed(t, 8), renewed(t, 10), renewed(t, 10), renewed(t, 9)},
-		"highest seq":      {renewed(t, math.MaxUint64), renewed(t, 0)},
-		"another state":    {renewed(t, 8), changed(9, `"live"`, `"dead"`), renewed(t, 10)},
-		"damaged":          {renewed(t, 8), "{", "", renewed(t, 9)},
-		"newer":            {renewed(t, 8), changed(9, `"v":1`, `"v":99`), changed(10, `"v":1`, `"v":99`)},
-		"seq stands twice": {changed(8, `"pid"`, `"seq":8,"pid"`), changed(9, `"pid"`, `"seq":8,"pid"`)},
-		"seq in an object": {changed(8, `{`, `{"x":{"a":1,"seq":8,"b":1},`), changed(8, `{`, `{"x":{"a":1,"seq":9,"b":1},`)},
+		"in a row":                   {renewed(t, 8), renewed(t, 9), renewed(t, 10), renewed(t, 11)},
+		"gap and repeat":             {renewed(t, 8), renewed(t, 10), renewed(t, 10), renewed(t, 9)},
+		"highest seq":                {renewed(t, math.MaxUint64), renewed(t, 0)},
+		"another state":              {renewed(t, 8), changed(9, `"live"`, `"dead"`), renewed(t, 10)},
+		"damaged":                    {renewed(t, 8), "{", "", renewed(t, 9)},
+		"newer":                      {renewed(t, 8), changed(9, `"v":1`, `"v":99`), changed(10, `"v":1`, `"v":99`)},
+		"a field of a newer version": {renewed(t, 8), changed(9, `}}`, `},"x":{"seq":9}}`), changed(10, `}}`, `},"x":{"seq":9}}`)},
+		"seq stands twice":           {changed(8, `"pid"`, `"seq":8,"pid"`), changed(9, `"pid"`, `"seq":8,"pid"`)},
+		"seq in an object":           {changed(8, `{`, `{"x":{"a":1,"seq":8,"b":1},`), changed(8, `{`, `{"x":{"a":1,"seq":9,"b":1},`)},
 	} {
 		r, key := renewals{}, policy.NodeKey("n1@h")
 		var got, want []policy.Record

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -71,7 +72,10 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
 		go holdConnection(t.Context(), addr)
 	}
-	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
+	for _, from := range []string{"client", "server"} {
+		refusal := regexp.MustCompile("maximum connections exceeded.* from=" + from)
+		embeddedtest.Eventually(t, "the port for a "+from+" is full", func() bool { return refusal.MatchString(c.Log(0)) })
+	}
 	for _, name := range []string{"a", "b", "c"} {
 		rig.Await(t, "JetStream answers", func() bool {
 			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3})

@@ -75,6 +75,34 @@ func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
 	return sum
 }
 
+// giveCores binds each group of processes to another core. New threads and children inherit that.
+func giveCores(t *testing.T, groups ...[]int) {
+	t.Helper()
+	var free unix.CPUSet
+	if rig.Check(t, unix.SchedGetaffinity(0, &free)); free.Count() < len(groups) {
+		t.Fatalf("this needs %d cores", len(groups))
+	}
+	core := 0
+	for _, pids := range groups {
+		for !free.IsSet(core) {
+			core++
+		}
+		var only unix.CPUSet
+		only.Set(core)
+		free.Clear(core)
+		for _, pid := range pids {
+			threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+			rig.Check(t, err)
+			for _, thread := range threads {
+				id, _ := strconv.Atoi(thread.Name())
+				if err := unix.SchedSetaffinity(id, &only); err != unix.ESRCH { // a thread may have ended
+					rig.Check(t, err)
+				}
+			}
+		}
+	}
+}
+
 // endOf reports when a process ends.
 func endOf(t *testing.T, pid int) <-chan time.Time {
 	t.Helper()

@@ -37,12 +37,17 @@ func TestScale(t *testing.T) {
 	b, complete := newLab(t, "cmd/regent", "tests/bench/stamp", "tests/bench/peak"), true
 	tab := &table{name: "scale", head: []string{"size", "job", "time, ms", "CPU, ms", "memory, MB"}}
 	for _, s := range []struct {
-		unit    string
-		usual   int
-		measure func(b *lab, size int) []effort
-	}{{"nodes", 3, nodeEfforts}, {"commands", 30, commandEfforts}, {"events", 10_000, readerEfforts}} {
+		name, unit string
+		usual      int
+		measure    func(b *lab, size int) []effort
+	}{
+		{"nodes", "nodes", 3, nodeEfforts},
+		{"apart", "nodes", 3, apartEfforts},
+		{"commands", "commands", 30, commandEfforts},
+		{"events", "events", 10_000, readerEfforts},
+	} {
 		rows := len(tab.rows)
-		t.Run(s.unit, func(t *testing.T) {
+		t.Run(s.name, func(t *testing.T) {
 			usual, large := inTurns(b.in(t), s.usual, s.measure)
 			cell := func(usual, large series) string {
 				return fmt.Sprintf("%v → %v: **%.1f**", series{usual.median()}, series{large.median()}, large.median()/usual.median())
@@ -106,19 +111,39 @@ func (c *cluster) idleEffort() effort {
 	return c.effortOf("idle", c.nodes, func() time.Duration { time.Sleep(idle); return idle })
 }
 
+// bootNodes starts some nodes with one app, and returns the time until that runs.
 // Thirty idle nodes need a whole core. If other work takes that away, the voters starve, and the cluster does not boot.
-func nodeEfforts(b *lab, count int) []effort {
+func (b *lab) bootNodes(count int) (*cluster, time.Duration) {
 	names := strings.Join(nodeNames(count), ", ")
 	begin := time.Now()
 	c := b.clusterOf(count, processApp, fmt.Sprintf("sync: {mandatory: [%s], timeout: 60s}\ndistributed: [{app: bench, timeout: 0s, nodes: [%[1]s]}]\n", names), "bench")
-	defer c.end()
-	boot := c.bootEffort(c.stamps.after(0).at.Sub(begin))
-	c.calm(false)
-	return []effort{boot, c.idleEffort(), c.commandEffort("bench", "status"), c.effortOf("kill -9 of the owner", c.nodes[1:], func() time.Duration {
+	return c, c.stamps.after(0).at.Sub(begin)
+}
+
+func (c *cluster) killEffort(what string) effort {
+	return c.effortOf(what, c.nodes[1:], func() time.Duration {
 		begin := time.Now()
 		rig.Check(c.t, c.nodes[0].cmd.Process.Kill())
 		return c.stamps.allRunOn("node2@lab", 1).Sub(begin)
-	})}
+	})
+}
+
+func nodeEfforts(b *lab, count int) []effort {
+	c, took := b.bootNodes(count)
+	defer c.end()
+	boot := c.bootEffort(took)
+	c.calm(false)
+	return []effort{boot, c.idleEffort(), c.commandEffort("bench", "status"), c.killEffort("kill -9 of the owner")}
+}
+
+// apartEfforts keeps the other nodes off the core of the voters, as on machines of their own.
+func apartEfforts(b *lab, count int) []effort {
+	c, _ := b.bootNodes(count)
+	defer c.end()
+	c.calm(false)
+	giveCores(c.t, processesOf(c.nodes[:3]), processesOf(c.nodes[3:]))
+	time.Sleep(quietAfter)
+	return []effort{c.killEffort("kill -9 of the owner; the voters have a core of their own")}
 }
 
 func commandEfforts(b *lab, count int) []effort {

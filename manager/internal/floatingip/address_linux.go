@@ -202,7 +202,7 @@ func RemoveLeftovers() {
 // Check returns why this node could not hold the address now. It does not ask the network.
 func Check(ip config.FloatingIP) error {
 	_, err := (&address{FloatingIP: ip}).find()
-	_, badKernel := new(nftables.Conn).ListTables()
+	_, badKernel := listTables()
 	return explain(ip, cmp.Or(err, explainKernel(badKernel), send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(int) error { return nil })))
 }
 

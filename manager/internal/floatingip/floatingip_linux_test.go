@@ -170,6 +170,26 @@ func TestAddressesLastAsLongAsTheApp(t *testing.T) {
 	nothingLeft(t)
 }
 
+// Other addresses of the node open and close sockets at the same time.
+func TestAGateKeepsItsTablesWhileOtherSocketsClose(t *testing.T) {
+	if !inOwnNetwork(t) {
+		return
+	}
+	for range 4 {
+		go func() {
+			for t.Context().Err() == nil {
+				tablesNamed("other")
+			}
+		}()
+	}
+	for i := range byte(40) {
+		g, err := newGate(netip.AddrFrom4([4]byte{10, 0, 1, i}))
+		must(t, err)
+		must(t, g.openFor(renewed))
+		g.remove()
+	}
+}
+
 // A network manager may remove all addresses, and add its own again.
 func TestTheMachineKeepsItsOwnAddressAndRoute(t *testing.T) {
 	if !inOwnNetwork(t) {

@@ -17,6 +17,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/nftables"
@@ -58,8 +59,22 @@ type gate struct {
 
 func lockName(ip netip.Addr) string { return "regent-" + strings.ReplaceAll(ip.String(), ":", "_") }
 
+// reserveFirstPort takes the netlink port that the kernel would offer to each new socket first; other ports are random.
+// A closing socket frees its port, and then deletes the tables of that port, even if they belong to a new socket by then.
+var reserveFirstPort = sync.OnceFunc(func() {
+	if fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER); err == nil {
+		_ = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
+	}
+})
+
+// listTables is the first use of nftables in a process.
+func listTables() ([]*nftables.Table, error) {
+	reserveFirstPort()
+	return new(nftables.Conn).ListTables()
+}
+
 func tablesNamed(name string) []*nftables.Table {
-	all, _ := new(nftables.Conn).ListTables()
+	all, _ := listTables()
 	return slices.DeleteFunc(all, func(t *nftables.Table) bool { return t.Name != name })
 }
 

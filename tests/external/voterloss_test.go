@@ -3,8 +3,10 @@
 package external
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -84,8 +86,40 @@ func (v *voters) recoverSays(texts ...string) {
 	v.T.Helper()
 	rig.Await(v.T, fmt.Sprint("recover says: ", texts), func() bool {
 		out, _, _ := v.runWith("no\n", "recover")
-		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		return saysAll(out, texts)
 	})
+}
+
+func saysAll(out string, texts []string) bool {
+	return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+}
+
+// recoverIf runs "regent recover", and confirms only a plan with these texts. It reports whether the cluster has recovered.
+func (v *voters) recoverIf(texts ...string) bool {
+	v.T.Helper()
+	cmd := v.Command(v.Program, "recover", "--cluster", v.cluster)
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	cmd.Stderr = cmd.Stdout
+	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
+		v.T.Fatal(err)
+	}
+	said, lines, confirmed := "", bufio.NewReader(out), false
+	for err := error(nil); err == nil; {
+		var part string
+		part, err = lines.ReadString(':') // the question ends without a line break
+		if said += part; strings.HasSuffix(part, "and to recover:") {
+			if confirmed = saysAll(said, texts); confirmed {
+				fmt.Fprintln(in, "yes")
+			}
+			in.Close()
+		}
+	}
+	err := cmd.Wait()
+	if confirmed && err != nil && !strings.Contains(said, "Run the command again") {
+		v.T.Fatalf("regent recover: %v\n%s", err, said)
+	}
+	return err == nil
 }
 
 // The file still names node1 as the only voter. So node1 founds a new cluster if it has lost its disk and reaches nobody.
@@ -159,9 +193,11 @@ func TestRecoverDuringAChange(t *testing.T) {
 	})
 	v.nodes["node1"].Kill()
 	v.nodes["node2"].Kill()
-	// Until JetStream has a leader again, a recovery would give up the new voters too.
-	v.recoverSays("continue with node3@lxw, node4@lxw, node5@lxw", "switched off: node1@lxw, node2@lxw")
-	v.must("recover", "--yes")
+	// While JetStream has no leader, a recovery would give up the new voters too. That may begin after the right plan
+	// was shown, because JetStream names its dead leader for a while. So one command shows the plan and confirms it.
+	rig.Await(t, "the cluster recovers with the new voters", func() bool {
+		return v.recoverIf("continue with node3@lxw, node4@lxw, node5@lxw", "switched off: node1@lxw, node2@lxw")
+	})
 	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
 	v.awaitVoters("node3 node4 node5")
 }

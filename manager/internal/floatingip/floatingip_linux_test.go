@@ -170,6 +170,24 @@ func TestAddressesLastAsLongAsTheApp(t *testing.T) {
 	nothingLeft(t)
 }
 
+// A socket that closes would delete the tables of a gate with its port.
+func TestAGateDoesNotGetThePortThatIsReused(t *testing.T) {
+	if !inOwnNetwork(t) {
+		return
+	}
+	g, err := newGate(netip.MustParseAddr("10.0.0.9"))
+	must(t, err)
+	defer g.remove()
+	raw, err := g.socket.SyscallConn()
+	must(t, err)
+	var name unix.Sockaddr
+	must(t, raw.Control(func(fd uintptr) { name, err = unix.Getsockname(int(fd)) }))
+	must(t, err)
+	if name.(*unix.SockaddrNetlink).Pid == uint32(os.Getpid()) {
+		t.Error("the gate has the port that the kernel offers to each new socket first")
+	}
+}
+
 // Other addresses of the node open and close sockets at the same time.
 func TestAGateKeepsItsTablesWhileOtherSocketsClose(t *testing.T) {
 	if !inOwnNetwork(t) {

@@ -43,7 +43,7 @@ test: ## run this after each change; needs only Go, takes under three minutes on
 	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
 
 # These packages only compute, so they give way to the clusters. At a still lower priority they would starve on a busy machine.
-COMPUTING ?= ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/scenario ./tests/arch
+COMPUTING ?= ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/internal/scenario ./tests/arch
 # A caller can leave out the packages in LATER, to run them while other suites wait.
 test-computing:
 	GOGC=400 nice -n 5 $(GOTEST) -p 2 $(filter-out $(LATER),$(COMPUTING))
@@ -121,7 +121,7 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	go vet ./...
 	GOOS=windows $(CROSSVET) ./...
 	GOOS=darwin $(CROSSVET) ./manager/run/... # the rest is that of Linux or of Windows
-	staticcheck="$$(go -C tests/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
+	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
 model: ## checks every state of the protocol's models; takes minutes

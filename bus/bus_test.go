@@ -14,10 +14,10 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/ownprocess"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/tests/ownprocess"
 )
 
 func heartbeatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {

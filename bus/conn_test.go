@@ -17,8 +17,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/testcookie"
 )
 
 func withUser(user, password string) func(*server.Options) {

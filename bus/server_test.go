@@ -21,7 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // checkLeaks must be called first, so that its cleanup runs last.

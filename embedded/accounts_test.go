@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/tests/testcookie"
+	"github.com/regent/regent/internal/testkit/testcookie"
 )
 
 func testAuthority(t *testing.T) *cred.Authority {

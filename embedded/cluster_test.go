@@ -18,8 +18,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 // beatsAStockElection repeats an outage until two in a row were shorter than an election with nats-server's own timers

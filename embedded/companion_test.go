@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 func TestCompanionAcceptsNobody(t *testing.T) {

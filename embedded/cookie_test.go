@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 )
 
 // TestRunningServerCanChangeItsCookie changes the cookie of a running server. The streams survive. Clients whose cookie

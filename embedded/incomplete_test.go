@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {

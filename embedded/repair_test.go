@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 // The test corrupts the oldest message on one voter's disk. After fetching the stream again, the voter

@@ -18,8 +18,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // bucket creates a bucket named "b" with the given number of replicas. JetStream must be ready.

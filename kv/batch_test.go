@@ -5,9 +5,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/virtual"
 )
 
 type casResult struct {

@@ -15,10 +15,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
+	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/kvtest"
-	"github.com/regent/regent/tests/virtual"
 )
 
 // tryOpen opens the bucket of cluster "test" with a deadline.

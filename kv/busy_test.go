@@ -9,9 +9,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 // The proxy answers one request after the other, as a busy leader does. So a request that is given up still takes its time.

@@ -14,8 +14,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/tests/port"
 )
 
 // patience is the timeout of these tests. An election with the default timers takes up to 9 s.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/candidate"
-	"github.com/regent/regent/tests/port"
 )
 
 // The first reader after a restart of a single server stores the new term. Later readers count the term's age from

@@ -12,11 +12,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/kvtest"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/virtual"
 )
 
 // put repeats a write until its outcome is known. The test fails unless the write was applied.

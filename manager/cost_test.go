@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/run/warden"
 	"github.com/regent/regent/policy/proof"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
-	"github.com/regent/regent/tests/virtual"
 )
 
 // These tests guard the figures of docs/measurements.md by counts that are the same on every machine. Three whole nodes

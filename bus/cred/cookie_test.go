@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/regent/regent/tests/testcookie"
+	"github.com/regent/regent/internal/testkit/testcookie"
 )
 
 const human = "correct horse battery"

@@ -28,13 +28,13 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/ownprocess"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // cluster is a real NATS server with fake nodes that give prepared answers.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 func TestWrongGuessesGetTheRightWords(t *testing.T) {

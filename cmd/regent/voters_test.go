@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/ownprocess"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/ownprocess"
 )
 
 func TestVotersNamesAnOlderVoter(t *testing.T) {

@@ -15,13 +15,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 func TestAppGetsItsArguments(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 // offClock simulates the clock of another host: the uptime differs, and the date is wrong by years.

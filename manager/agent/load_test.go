@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 // slowStore applies writes slowly, one at a time. It finishes a write even if the caller has stopped

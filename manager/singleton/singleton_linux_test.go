@@ -19,8 +19,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager/singleton"
-	"github.com/regent/regent/tests/port"
 )
 
 const (

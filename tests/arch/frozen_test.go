@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/frozen"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/tests/frozen"
 )
 
 // The words that scripts compare with.

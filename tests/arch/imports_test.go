@@ -52,6 +52,10 @@ var folders = []folder{
 	{"packaging", "makes the packages", nil},
 }
 
+// testCode is no part of the product. Go lets only the suites import tests/internal, so what the tests of the
+// product's own packages need too is in internal/testkit.
+var testCode = []string{"tests/...", "internal/testkit/..."}
+
 // basics are like the standard library: every folder except policy may import them.
 var basics = []string{"internal/async", "internal/disk"}
 
@@ -145,7 +149,7 @@ func refusal(pkg, imported string) string {
 func TestImportsFollowTheLayout(t *testing.T) {
 	found := map[string]bool{}
 	for _, f := range loaded(t).files {
-		if f.test || matches("tests/...", f.pkg) || matches("examples/...", f.pkg) {
+		if f.test || matchesAny(testCode, f.pkg) || matches("examples/...", f.pkg) {
 			continue
 		}
 		row := folderOf(f.pkg)
@@ -211,7 +215,7 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"manager/singleton", module + "/embedded"},
 		{"manager/internal/wardenconn", module + "/embedded"},
 		{"manager", module + "/cmd/regent"},
-		{"manager", module + "/tests/kvtest"},
+		{"manager", module + "/internal/testkit/kvtest"},
 		{"manager/agent", "github.com/nats-io/nats.go"},
 		{"manager", "github.com/nats-io/nats-server/v2/server"},
 		{"policy/machine", "github.com/google/uuid"},

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/tests/frozen"
+	"github.com/regent/regent/internal/testkit/frozen"
 )
 
 // messages says where the source defines each piece of JSON: in a type, or in the one struct with JSON tags inside

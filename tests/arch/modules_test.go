@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Tools belong into the module tests/tools.
+// Tools belong into the module tests/internal/tools.
 func TestAnImportingProgramDependsOnNoTool(t *testing.T) {
 	dir := t.TempDir()
 	here, _ := filepath.Abs(root)

@@ -18,7 +18,7 @@ var privateText = regexp.MustCompile(`_js_|_meta_|\.idx\b|\.blk\b|index\.db|snap
 func TestPrivatePartsOfNATSServerStayInOneFolder(t *testing.T) {
 	r, inside := loaded(t), 0
 	for _, f := range r.files {
-		if f.test || matches("tests/...", f.pkg) {
+		if f.test || matchesAny(testCode, f.pkg) {
 			continue
 		}
 		report := func(at token.Pos, what string) {

@@ -1,12 +1,12 @@
 package arch
 
 import (
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 // The adapters and runners must fit the interfaces of the core. Their packages do not import these

@@ -68,7 +68,7 @@ func testedRules(t *testing.T) map[string]bool {
 }
 
 // scenarios passes the comments of every golden scenario to the callback. For a file of
-// tests/scenario, the comments include its list of rules.
+// tests/internal/scenario, the comments include its list of rules.
 func scenarios(t *testing.T, each func(comment string)) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // erlang starts three nodes of Erlang/OTP. One app has three equal nodes. Many apps have them in order of priority,

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // etcd is a cluster of three members, with the default settings and without TLS.

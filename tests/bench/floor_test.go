@@ -14,8 +14,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/leftover"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/leftover"
 )
 
 // lab is a directory with the compiled programs that the benchmarks run.

@@ -22,8 +22,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // docs/measurements.md names these figures.

@@ -20,12 +20,12 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 const clusterName = "default"

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/leftover"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/scenario"
+	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/tests/internal/scenario"
 )
 
 var (
@@ -33,7 +33,7 @@ func TestConformance(t *testing.T) {
 	if *which == "" {
 		t.Skip("SKIPPED: plays for minutes: make conformance")
 	}
-	all, err := scenario.Load("../scenario/testdata")
+	all, err := scenario.Load("../internal/scenario/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}

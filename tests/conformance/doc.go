@@ -1,4 +1,4 @@
-// Package conformance runs the scenarios of tests/scenario on real regent
+// Package conformance runs the scenarios of tests/internal/scenario on real regent
 // nodes, on Erlang/OTP nodes (if installed), and on regent's state machine in
 // simulated time. All must do the same, except where a scenario names the rule
 // by which they differ.

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/tests/scenario"
+	"github.com/regent/regent/tests/internal/scenario"
 )
 
 // erlang is the engine with real Erlang nodes.

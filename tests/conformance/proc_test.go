@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/scenario"
+	"github.com/regent/regent/tests/internal/scenario"
 )
 
 // kind hides the differences between Erlang nodes and regent nodes.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/scenario"
+	"github.com/regent/regent/tests/internal/scenario"
 )
 
 // regent is the engine with real regent nodes. They are processes with their wardens, and clients

@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// browser is one headless Chromium with one tab, driven by tests/tools/browser. Its methods fail the test.
+// browser is one headless Chromium with one tab, driven by tests/internal/tools/browser. Its methods fail the test.
 type browser struct {
 	t       *testing.T
 	steps   *json.Encoder

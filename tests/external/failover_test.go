@@ -12,10 +12,10 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 var three = []string{"node1", "node2", "node3"}

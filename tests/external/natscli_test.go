@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/natscli"
 )
 
 // cli runs the nats CLI with the contexts from "regent cookie creds".

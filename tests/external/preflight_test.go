@@ -15,8 +15,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // ends starts a node against an unusable server. The node must print one line

@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/roletable"
+	"github.com/regent/regent/tests/internal/roletable"
 )
 
 // withRoles sets up a cluster whose app runs on node1. The server's configuration is the output of

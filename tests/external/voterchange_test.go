@@ -19,11 +19,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 var long = flag.Bool("long", false, "try every kind of change of the voters")

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // voters is a test cluster with embedded NATS servers. The configuration says

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 func ask(method, url string) (code int, body string) {

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // beginThree starts some of the nodes of three.yaml.

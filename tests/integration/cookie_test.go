@@ -12,9 +12,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // TestGoAppKeepsConnectionInCookieRotation: a Go program rotates its node's

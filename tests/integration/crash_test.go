@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // One app crashes in a loop, one goes to the background, and one names an unknown user. Status explains

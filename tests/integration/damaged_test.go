@@ -20,10 +20,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

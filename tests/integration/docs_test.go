@@ -12,11 +12,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/natscli"
-	"github.com/regent/regent/tests/port"
 )
 
 // TestTypedCommands runs the example of docs/erlang.md. In the same

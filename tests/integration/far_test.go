@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // The node must find its voter, read the records and claim the app, although each answer takes longer than the usual timeout.

@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/leftover"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/leftover"
 )
 
 // The end of a test kills the only node, so its warden can't reach the store.

@@ -20,8 +20,8 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/natscli"
 )
 
 // insider is a NATS connection with the rights of the app myapp.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/natscli"
 )
 
 // cli runs the nats CLI with a context for the cluster.

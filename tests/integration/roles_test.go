@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/roletable"
+	"github.com/regent/regent/tests/internal/roletable"
 )
 
 // TestRolesTable checks that each role can run exactly the commands listed in

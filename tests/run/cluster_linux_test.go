@@ -13,8 +13,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // withCookie makes the world use a cookie and the default lease, instead of the shared NATS.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/creack/pty"
 
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 func TestOutputAndExitCode(t *testing.T) {

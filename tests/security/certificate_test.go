@@ -13,8 +13,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
-	"github.com/regent/regent/tests/port"
 )
 
 // cluster has three nodes, each with a server. myapp runs on the first node.

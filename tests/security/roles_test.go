@@ -11,9 +11,9 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/port"
 )
 
 func TestWrongWallClockGivesAWarning(t *testing.T) {

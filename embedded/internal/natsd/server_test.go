@@ -23,7 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 func eventually(t *testing.T, what string, ok func() bool) {

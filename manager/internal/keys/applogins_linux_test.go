@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // A change of the cookie replaces an app's login files. The app's user must be able to read the new

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 func testCookie(t *testing.T, value string) cred.Cookie {

@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/leftover"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
-	"github.com/regent/regent/tests/leftover"
 )
 
 // The test binary also acts as the node and as the warden.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/candidate"
-	"github.com/regent/regent/tests/port"
-	"github.com/regent/regent/tests/virtual"
 )
 
 // This test guards the figures about "regent run" in docs/measurements.md by counts that are the same on every machine.

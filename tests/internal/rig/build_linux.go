@@ -52,10 +52,10 @@ func Build(t testing.TB, pkg string) string {
 	return buildOnce(t, root, pkg)
 }
 
-// Tool is like [Build], for a program of the module tests/tools.
+// Tool is like [Build], for a program of the module tests/internal/tools.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
-	return buildOnce(t, Path("tests/tools"), "./"+name)
+	return buildOnce(t, Path("tests/internal/tools"), "./"+name)
 }
 
 func buildOnce(t testing.TB, dir, pkg string) string {

@@ -18,12 +18,12 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/embeddedtest"
-	"github.com/regent/regent/tests/leftover"
-	"github.com/regent/regent/tests/testcookie"
 )
 
 // Host stands for a machine. Its programs get their own home directory, cookie and state, and no

@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // NATS runs a NATS server inside this process. It fills in a free port and a store directory, so a

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/leftover"
+	"github.com/regent/regent/internal/testkit/leftover"
 )
 
 // Process is a running or ended program.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // Server is a stock nats-server with a configuration file. Its log is its standard error.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/internal/testkit/embeddedtest"
 )
 
 // Patience is how long a test waits for something that must happen. It only ends a test that has

@@ -19,7 +19,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // Cluster is a number of servers, each in its own process. Members are numbered from 0. Its methods

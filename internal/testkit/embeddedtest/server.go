@@ -11,7 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/tests/testcookie"
+	"github.com/regent/regent/internal/testkit/testcookie"
 )
 
 // Cookie is shared by all servers of this package. The servers do not accept

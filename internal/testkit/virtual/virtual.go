@@ -20,7 +20,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server/ats"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/tests/ownprocess"
+	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
 // RoundTrip is the time from a client to the server and back.

@@ -1,4 +1,4 @@
-module github.com/regent/regent/tests/tools
+module github.com/regent/regent/tests/internal/tools
 
 go 1.26.0
 

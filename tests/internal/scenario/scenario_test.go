@@ -55,7 +55,7 @@ var untold = map[string]string{
 // TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/dev/semantics.md has a scenario or an entry in
 // untold. The rules about messages between nodes have Go tests instead.
 func TestEveryRuleHasAScenarioOrAnExemption(t *testing.T) {
-	text, err := os.ReadFile("../../docs/dev/semantics.md")
+	text, err := os.ReadFile("../../../docs/dev/semantics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

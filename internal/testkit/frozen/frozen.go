@@ -1,4 +1,4 @@
-// Package frozen guards what users and other versions of regent rely on. Each file here lists names that version 0.1
+// Package frozen guards what users and other versions of regent rely on. Each file in tests/frozen lists names that version 0.1
 // or a later one has published. A new version may add names, but must not change or remove any.
 package frozen
 

@@ -5,8 +5,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/tests/kvtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

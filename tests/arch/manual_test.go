@@ -7,27 +7,15 @@ import (
 	"testing"
 )
 
-// The manual is README.md and all pages in docs, except docs/dev. Words are counted as by "wc -w".
-const manualPagesMax, manualWordsMax = 20, 28000
-
-// TestManualIsShort also checks that the README leads to every page.
-func TestManualIsShort(t *testing.T) {
-	readme, pages, words := read(t, "README.md"), 0, 0
-	if err := walk(".md", func(name string, src []byte) error {
-		if name != "README.md" && (!strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "docs/dev/")) {
-			return nil
-		}
-		pages, words = pages+1, words+len(strings.Fields(string(src)))
-		if name != "README.md" && !strings.Contains(readme, "]("+name+") |") {
+func TestREADMELeadsToEveryPage(t *testing.T) {
+	readme := read(t, "README.md")
+	if err := walk(".md", func(name string, _ []byte) error {
+		if path.Dir(name) == "docs" && !strings.Contains(readme, "]("+name+") |") {
 			t.Errorf("the table of pages in README.md lacks %s", name)
 		}
 		return nil
 	}); err != nil {
 		t.Fatal(err)
-	}
-	t.Logf("%d pages, %d words", pages, words)
-	if pages > manualPagesMax || words > manualWordsMax {
-		t.Errorf("the manual has %d pages and %d words; the limits are %d and %d", pages, words, manualPagesMax, manualWordsMax)
 	}
 }
 

@@ -29,7 +29,9 @@ func newRoot() *cobra.Command {
 		Use:   "regent",
 		Short: "Run exactly one copy of a program on one of several machines",
 		Long: `regent runs one copy of your program on one of several machines. If that machine
-dies, another one takes over in seconds. There are never two copies.
+dies, another one takes over in seconds. No second copy starts, even when the network is cut
+in two. There are known exceptions, such as a virtual machine that was paused.
+The manual lists them in docs/guarantee.md.
 
 On each machine you run a node. The nodes form a cluster, and your program is an app of that
 cluster. To see how it works, run: regent demo
@@ -37,7 +39,7 @@ cluster. To see how it works, run: regent demo
 Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
 		Example: `  regent demo
   regent run scheduler -- ./scheduler
-  regent node --sname node1@lxw --config node1.config --start myapp
+  regent node --sname regent@a --config cluster.yaml --start myapp
   regent status --watch`,
 		SilenceErrors: true,
 		SilenceUsage:  true,

@@ -19,7 +19,7 @@ func newConfig() *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "config",
 		Short: "Check, show or apply configuration files",
-		Example: `  regent config check node1.config node2.config node3.config
+		Example: `  regent config check cluster.yaml
   regent config show cluster.yaml
   regent config apply cluster.yaml`,
 	}, newConfigCheck(), newConfigShow(), newConfigApply())
@@ -42,8 +42,9 @@ The last line of the output says which set of defaults the apps use: "rules: erl
 "rules: regent". To see these defaults, run: regent config show FILE
 
 Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
-		Example: `  regent config check node1.config node2.config node3.config
-  regent config check --merge node1.config apps.config
+		Example: `  regent config check cluster.yaml
+  regent config check a/cluster.yaml b/cluster.yaml c/cluster.yaml
+  regent config check --merge cluster.yaml apps.yaml
   regent config check cluster.yaml --external-nats --json`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files, merge, external), nil })

@@ -24,7 +24,8 @@ func newConfigApply() *cobra.Command {
 		Short:       "Change node lists, failover timeouts and rules in the whole cluster",
 		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
-  - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases" and "start_type"
+  - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases",
+    "start_type" and "with"
 Several files are merged. The command returns when every node that is up has the change.
 
 Running apps stay where they are. The new lists apply to the next start, failover or command,
@@ -37,7 +38,7 @@ To apply them, copy FILE to every machine and run: regent reload --all
 Stop an app before you remove it from "distributed". This command never changes the voters. If
 "servers" names other voters, the exit code is 6. To change them, run: regent voters NODE...`,
 		Example: `  regent config apply cluster.yaml
-  regent config apply node1.config apps.config --json`,
+  regent config apply cluster.yaml apps.yaml --json`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			cfg, err := loadFiles(cmd.Context(), files)
 			if err := cmp.Or(err, checkFlag("--on", f.node, node.Parse)); err != nil {

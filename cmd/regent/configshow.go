@@ -26,7 +26,7 @@ configuration, and can replace the files.
 Without FILE, the command prints the settings that all nodes of the running cluster share:
 the distributed apps, the rules and the servers. The rest, such as commands, is in the files
 of each node.`,
-		Example: `  regent config show node1.config apps.config > node1.yaml
+		Example: `  regent config show cluster.yaml apps.yaml > merged.yaml
   regent config show cluster.yaml --json
   regent config show`,
 		RunE: func(cmd *cobra.Command, files []string) error {

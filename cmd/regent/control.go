@@ -41,7 +41,7 @@ the app moves to the best of the other nodes that can run it.
 The app stays there until you move it again or the node goes down. The app also moves back if
 it is started again on the best node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp
-  regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
+  regent takeover myapp --to regent@c --type permanent --timeout 30s`,
 	})
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
 	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
@@ -88,9 +88,9 @@ false: if the node runs the app, the app moves to a standby. Without a standby, 
 true:  the app moves back, unless it runs on a node of the same or a higher priority.
 
 The setting lasts until the node restarts. To keep it, add --persist.`,
-		Example: `  regent permit myapp false --on node1@lxw
-  regent permit myapp true --on node1@lxw
-  regent permit myapp false --on node3@lxw --persist`,
+		Example: `  regent permit myapp false --on regent@a
+  regent permit myapp true --on regent@a
+  regent permit myapp false --on regent@c --persist`,
 		PreRunE: readApp(&r.App),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, ok := map[string]string{"true": "%s permitted at", "false": "%s not permitted at"}[args[1]]
@@ -124,7 +124,7 @@ The epoch stays.
 
 The copies of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp
-  regent restart logger --on node2@lxw`,
+  regent restart logger --on regent@b`,
 	})
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
 	f.target.bind(cmd)
@@ -159,7 +159,7 @@ it failed there, it moves back. A stopped app stays stopped.
 
 If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
 		Example: `  regent reset myapp
-  regent reset myapp --on node2@lxw`,
+  regent reset myapp --on regent@b`,
 	})
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
 	f.target.bind(cmd)

@@ -14,8 +14,8 @@ func newCookie() *cobra.Command {
 		Use:   "cookie",
 		Short: "Manage the cluster's secret, and logins for people",
 		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it controls the
-whole cluster. The cookie never crosses the network: each machine derives the same keys and
-certificates from it.`,
+whole cluster. Nodes never send the cookie: each machine derives the same keys and
+certificates from it. The token of "regent invite" contains the cookie, so keep it secret too.`,
 		Example: `  regent cookie init
   regent cookie show
   regent cookie creds --context regent`,

@@ -63,7 +63,7 @@ If the cluster uses an external NATS:
   regent cookie creds --context regent && nats --context regent kv ls regent_default
   regent cookie creds --context regent-sys --system && nats --context regent-sys server ls
   regent cookie creds --context myapp --app myapp && nats --context myapp stream ls
-  regent cookie creds --dir ./creds --server tls://node1.example:4222
+  regent cookie creds --dir ./creds --server tls://a.example:4222
   regent cookie creds --stanza --cluster prod`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.execute(cmd) },
 	}

@@ -35,7 +35,7 @@ func newCookieRotate() *cobra.Command {
 		Short: "Replace the cookie while nodes and apps run",
 		Long: `Replaces the cluster's cookie. No node restarts, and no app stops or moves.
 
-First copy the new cookie to every machine: cookies never cross the network. Name the new file
+First copy the new cookie to every machine, because nodes never send it. Name the new file
 like the cookie file with .next added, or use the node's --also-cookie-file. The command then
 takes all nodes through three steps: they accept the new cookie, use it, and drop the old one.
 

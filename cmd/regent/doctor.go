@@ -59,8 +59,8 @@ func newDoctor() *cobra.Command {
 
 The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
 		Example: `  regent doctor
-  regent doctor --on node2@b
-  regent doctor --config cluster.yaml --sname node1
+  regent doctor --on regent@b
+  regent doctor --config cluster.yaml --sname regent@a
   regent doctor --server nats://nats.example:4222 --creds node.creds --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			checks, err := f.check()

@@ -30,8 +30,8 @@ apps stop. You can then stop the node without a failover.
 The node stays drained, even if it restarts, until you run "regent undrain" or --for is over.
 
 If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
-		Example: `  regent drain node1@lxw --dry-run
-  regent drain node1@lxw --for 2h --reason "new disk"`,
+		Example: `  regent drain regent@a --dry-run
+  regent drain regent@a --for 2h --reason "new disk"`,
 		PreRunE: cobra.MatchAll(readNode(&r), readDuration(&r, &duration)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dryRun {
@@ -116,7 +116,7 @@ func newUndrain() *cobra.Command {
 		Short:       "Let a drained node run apps again",
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
 earlier in the app's list, as it does when a node returns.`,
-		Example: `  regent undrain node1@lxw`,
+		Example: `  regent undrain regent@a`,
 		PreRunE: readNode(&r),
 		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
 			if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
@@ -141,7 +141,7 @@ not only cut off from the network. The other nodes no longer wait for its local 
 If the node boots again, the status lists it again.
 
 A voter must be replaced first. See: regent voters --help`,
-		Example: `  regent forget node4@lxw`,
+		Example: `  regent forget regent@d`,
 		PreRunE: readNode(&r),
 		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
 			if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {

@@ -33,7 +33,7 @@ func newLogs() *cobra.Command {
 		Long: `Prints the output of an app, with the time, node, epoch and stream of each line. Each node keeps
 the output of its own instances. The lines of a node that is down are missing until it is up again.`,
 		Example: `  regent logs myapp --tail 20 --follow
-  regent logs myapp --since 1h --node node1@lxw --json`,
+  regent logs myapp --since 1h --node regent@a --json`,
 		PreRunE: readApp(&app),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if tail < 0 {

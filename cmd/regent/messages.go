@@ -26,7 +26,7 @@ func newPing() *cobra.Command {
 		Short:       "Ask a node whether it is up (Erlang: net_adm:ping)",
 		Long: `Sends a message to a node and waits for the answer. Prints pong and the response time.
 The exit code is 1 if the node is down or does not answer.`,
-		Example: `  regent ping node2@lxw`,
+		Example: `  regent ping regent@b`,
 	})
 }
 
@@ -44,10 +44,10 @@ Every node has these functions:
   functions  returns the names of all functions
   inbox      returns the last messages that the process "inbox" has received
   exec       runs a program; the node's configuration must have allow_exec`,
-		Example: `  regent rpc node2@lxw apps
-  regent rpc node2@lxw echo '{"a": 1}'
-  regent rpc node2@lxw inbox
-  regent rpc node2@lxw exec -- df -h /`,
+		Example: `  regent rpc regent@b apps
+  regent rpc regent@b echo '{"a": 1}'
+  regent rpc regent@b inbox
+  regent rpc regent@b exec -- df -h /`,
 	})
 }
 
@@ -57,7 +57,7 @@ func newSpawn() *cobra.Command {
 		Short: "Start a function on a node as a process and print its PID",
 		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
 function ends. The arguments are those of "regent rpc".`,
-		Example: `  regent spawn node2@lxw echo hello`,
+		Example: `  regent spawn regent@b echo hello`,
 	})
 }
 
@@ -68,7 +68,7 @@ func newSend() *cobra.Command {
 		Long: `Sends a message to the process NAME on NODE. If MSG is valid JSON, it is sent as JSON.
 Otherwise it is sent as text. Every node has a process named "inbox", which keeps the last
 thousand messages. To see them, run: regent rpc NODE inbox`,
-		Example: `  regent send node2@lxw/inbox hello`,
+		Example: `  regent send regent@b/inbox hello`,
 	})
 }
 

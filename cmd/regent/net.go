@@ -16,9 +16,9 @@ func newNet() *cobra.Command {
 		Short: "Choose which nodes exchange messages (Erlang: net_kernel)",
 		Long: `Connects or disconnects two nodes. The processes of connected nodes can exchange messages.
 These commands don't change where apps run, and failover still works.`,
-		Example: `  regent net connect node3@lxw --on node1@lxw
-  regent net disconnect node3@lxw --on node1@lxw
-  regent net allow node2@lxw --on node1@lxw`,
+		Example: `  regent net connect regent@c --on regent@a
+  regent net disconnect regent@c --on regent@a
+  regent net allow regent@b --on regent@a`,
 	},
 		newNetSubcommand(service.VerbAllow, "allowed on", "Add NODE to a node's list of allowed nodes",
 			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
@@ -39,7 +39,7 @@ func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 		Annotations: changes(access.Admin),
 		Short:       short,
 		Long:        long,
-		Example:     "  regent net " + verb + " node2@lxw --on node1@lxw",
+		Example:     "  regent net " + verb + " regent@b --on regent@a",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := node.Parse(args[0])
 			if err != nil {

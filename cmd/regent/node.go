@@ -43,13 +43,13 @@ Exit codes:
   0  the node was told to stop
   1  the node failed
   2  a flag or the configuration is wrong
-  3  a mandatory node did not start in time (sync_nodes_mandatory)
+  3  a mandatory node did not start in time (sync.mandatory)
   4  the other nodes have a different cookie
   6  the other nodes are configured with different apps or lists of nodes
   7  another running node has the same name
   8  a permanent app ended`,
-		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
-  regent node --name db1@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
+		Example: `  regent node --sname regent@a --config cluster.yaml --start myapp
+  regent node --name regent@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.bind(cmd.Flags())

@@ -25,8 +25,8 @@ func newPlan() *cobra.Command {
 		Long: `Shows where each app would run if the given nodes went down now, and how long the app would be
 down. It also shows which apps no node could run, and whether the quorum would be lost.
 The command changes nothing.`,
-		Example: `  regent plan --down node1@lxw
-  regent plan --down node1@lxw,node2@lxw --json`,
+		Example: `  regent plan --down regent@a
+  regent plan --down regent@a,regent@b --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			down, err := parseNodeList("--down", names)
 			if err != nil {

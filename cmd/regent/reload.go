@@ -36,12 +36,13 @@ func newReload() *cobra.Command {
 		Short:       "Make nodes read their configuration files again",
 		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
   - The node adds new apps. It drops removed apps, unless they are started.
-  - An app restarts on its node if its command, environment, user, checks, limits or cleanup
-    have changed. The command shows the difference and asks first.
+  - An app restarts on its node if its command, environment, user, limits, cleanup, or its
+    check "ready" or "health" has changed. The command shows the difference and asks first.
+    A change of the check "eligible" restarts nothing. docs/configuration.md lists each key.
   - The output names each change that is not applied, and says what to do.
 If a file has an error, nothing changes. "kill -HUP" reloads one node without asking.
 
-Commands and environments never cross the network. For a node on another machine you see only
+A reload sends no commands or environments. For a node on another machine you see only
 the names of the keys. To change lists, timeouts and rules, run: regent config apply FILE
 
 With --all, the nodes reload one after the other. Nodes that must restart an app come first.
@@ -51,7 +52,7 @@ Exit code 1: you did not agree, or an app can't start with its new settings. Exi
 file has an error.`,
 		Example: `  regent reload --all --dry-run
   regent reload --all
-  regent reload --on node2@lxw --yes`,
+  regent reload --on regent@b --yes`,
 		RunE: func(*cobra.Command, []string) error {
 			if err := checkFlag("--on", f.node, node.Parse); err != nil {
 				return err

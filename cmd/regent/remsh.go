@@ -31,7 +31,7 @@ func newRemsh() *cobra.Command {
 		Long: "Reads these commands and runs them on a node:\n\n" + shellHelp + `
 The arguments are those of "regent rpc". Put a word with spaces into single quotes. At a
 terminal, the arrow keys show earlier lines, and Tab completes names.`,
-		Example: `  regent remsh node2@lxw`,
+		Example: `  regent remsh regent@b`,
 	})
 }
 

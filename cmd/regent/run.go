@@ -56,7 +56,8 @@ func newRun() *cobra.Command {
 		Use:   "run NAME [FLAGS] -- COMMAND [ARG…]",
 		Short: "Run a command on exactly one of all machines that run this line",
 		Long: `Runs COMMAND on exactly one of all machines that run this line. The other candidates stand by.
-If that machine dies, freezes or is cut off, its command is killed before a standby starts.
+If that machine dies or is cut off, or regent hangs, the command is killed before a standby starts.
+docs/guarantee.md lists the exceptions, such as a virtual machine that was paused.
 
 The candidates need one of these, and no configuration:
   - a NATS with JetStream: --server, --context or $NATS_URL
@@ -64,8 +65,10 @@ The candidates need one of these, and no configuration:
   - --peers, and the same cookie on all machines
 
 The command gets the input, the output, the terminal and the signals of "regent run".
-$REGENT_EPOCH is higher at each start. When the command ends, "regent run" ends too, and a
-standby starts the command again. For a job that must not repeat, add --once or --or-skip.
+When the command ends, "regent run" ends too, and a standby starts the command again. For a job
+that must not repeat, add --once or --or-skip.
+
+Each new owner gets a higher $REGENT_EPOCH. If NATS loses its data, epochs can restart at 1.
 
 The exit code is that of the command, or:
   75     another candidate has run the job, or runs it; the job may have failed. Or --wait has ended

@@ -32,7 +32,7 @@ If the app has the setting on_crash_loop, that setting decides instead.
   transient  like permanent, but only if the app has failed
   temporary  the node keeps running`,
 		Example: `  regent start myapp
-  regent start myapp --on node2@lxw --type permanent --timeout 1m`,
+  regent start myapp --on regent@b --type permanent --timeout 1m`,
 	})
 	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
 	f.bindOnOrAll(cmd, "start")
@@ -52,7 +52,7 @@ With --on, the command acts on one node only, like application:stop in Erlang.
     node ends this stop, even --start at a boot.
   - If the node is a standby, the app keeps running. This node does not take over until it restarts.`,
 		Example: `  regent stop myapp --reason "restoring its data"
-  regent stop myapp --on node2@lxw`,
+  regent stop myapp --on regent@b`,
 	})
 	addReasonFlag(cmd, &f.request)
 	f.bindOnOrAll(cmd, "stop")

@@ -53,7 +53,7 @@ A node with --http serves the same page all the time. With --on NODE, this comma
 link to that page, and exits.`,
 		Example: `  regent ui
   regent ui --creds ~/alice
-  regent ui --on node1@lxw`,
+  regent ui --on regent@a`,
 		RunE: func(*cobra.Command, []string) error {
 			if err := cmp.Or(checkFlag("--on", f.on, node.Parse), f.exposure.Check()); err != nil {
 				return usage("", "%w", err)

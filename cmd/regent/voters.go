@@ -38,7 +38,7 @@ cluster finishes the change. To undo a change that waits for a dead node, name t
 
 A majority of the voters must be up. If the majority is lost for good, run: regent recover`,
 		Example: `  regent voters
-  regent voters node1@a node2@b node4@d`,
+  regent voters regent@a regent@b regent@d`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			for _, arg := range args {
 				r.Voters = append(r.Voters, node.Name(arg))

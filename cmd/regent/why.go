@@ -27,7 +27,7 @@ last move took.
 
 With --without, the command says what would happen to the app if those nodes went down now.`,
 		Example: `  regent why myapp
-  regent why myapp --without node1@lxw
+  regent why myapp --without regent@a
   regent why myapp --json`,
 		PreRunE: readApp(&app),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {

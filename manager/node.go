@@ -172,7 +172,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	configs, defs := n.runners.First() // a reload may replace them as soon as the tasks run
 	c := n.machineConfig(configs)
 	n.reloader = apps.NewReloader(apps.ReloadSettings{
-		Runners: n.runners, Defs: n.opts.definitions(), ReadConfig: n.opts.ReadConfig, Agent: n.agent, Roster: n.roster, Hidden: n.opts.Hidden, External: n.plan.external,
+		Runners: n.runners, ReadConfig: n.opts.ReadConfig, Agent: n.agent, Roster: n.roster, Hidden: n.opts.Hidden, External: n.plan.external,
 	})
 	n.onClose(n.reloader.Close)
 	n.onClose(n.procs.start())

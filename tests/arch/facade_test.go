@@ -10,7 +10,7 @@ import (
 )
 
 // parts lists the parts of a node, below manager/internal. Each may import only those before it.
-var parts = []string{"datadir", "roster", "link", "keys", "voter", "guard", "apps"}
+var parts = []string{"datadir", "roster", "link", "keys", "voter", "guard", "workload", "apps"}
 
 func TestPartsOfANodeImportOnlyEarlierParts(t *testing.T) {
 	for i, part := range parts {

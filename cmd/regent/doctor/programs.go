@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -47,7 +47,7 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 		if spec, distributed := c.Spec(app.Name); distributed && self != "" && !slices.Contains(spec.Nodes(), self) {
 			continue
 		}
-		for _, p := range osproc.BrokenPrograms(app) {
+		for _, p := range manager.ExamineApp(c, app.Name) {
 			if running != nil && (!filepath.IsAbs(p.Name) || slices.Contains(running.Programs, p)) {
 				continue
 			}

@@ -4,10 +4,9 @@ package apps
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"runtime"
 	"slices"
 
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -43,7 +42,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 		spec, _ := d.Config.Spec(a.Name)
 		permitted, listed := d.Config.Permissions[a.Name]
 		c := machine.AppConfig{
-			App: a.Name, Spec: spec, Type: a.Type, Defined: a.Defined() || d.InGo[string(a.Name)] != nil,
+			App: a.Name, Spec: spec, Type: a.Type, Defined: workload.Of(d.of(a, "")).Defined(),
 			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 			After: a.After,
@@ -63,31 +62,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 	return all
 }
 
-// refuseApp returns an error if this node can never run the app as it is defined.
-func (d Definitions) refuseApp(app config.App) error {
-	inGo := d.InGo[string(app.Name)] != nil
-	if app.Unit != "" && inGo {
-		return fmt.Errorf("app %s is written in Go. Remove its unit", app.Name)
-	}
-	if app.HasProcesses() && !inGo {
-		if err := commandOf(app).User.Check(); err != nil {
-			return fmt.Errorf("app %s: %w. Run the node as root, or remove user and group from the app", app.Name, err)
-		}
-	}
-	if c := app.Checks; inGo && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
-		return fmt.Errorf("app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", app.Name)
-	}
-	if hasCleanup(app) {
-		if err := canCleanUp(app); err != nil {
-			return fmt.Errorf("app %s: %w", app.Name, err)
-		}
-	}
-	switch {
-	case app.Limits == policy.Limits{}:
-	case inGo:
-		return fmt.Errorf("app %s is written in Go and shares the node's process. Remove its limits", app.Name)
-	case runtime.GOOS != "linux":
-		return fmt.Errorf("app %s has limits, which work only on Linux. Remove them", app.Name)
-	}
-	return nil
+// of returns the definition of one app. The Nonce is that of the node's run, if the node runs already.
+func (d Definitions) of(app config.App, id policy.Nonce) workload.Definition {
+	return workload.Definition{App: app, Config: d.Config, InGo: d.InGo[string(app.Name)], NodeRun: id}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )
@@ -28,10 +28,10 @@ func (r *Reloader) WatchEligibility(ctx context.Context, cluster string) {
 			ctx, cancel := context.WithCancel(ctx)
 			checked, stop = wanted, func() { cancel(); checks.Wait() }
 			for _, app := range wanted {
-				runner := &osproc.Runner{Command: commandOf(*app), Groups: r.Runners.Guard.Recorder(), Pool: r.Runners.pool}
+				w, host := r.Runners.workload(r.Agent.Config(), *app), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool}
 				report := func(err error) { r.Agent.Post(machine.EligibilityChecked{App: app.Name, Err: err}) }
 				checks.Go(func() {
-					runner.Watch(ctx, app.Checks.Eligible, run.Start{App: app.Name, Node: st.Node, Cluster: cluster}, report)
+					w.WatchEligibility(ctx, host, run.Start{App: app.Name, Node: st.Node, Cluster: cluster}, report)
 				})
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/guard"
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
@@ -56,12 +56,13 @@ func (e *Examiner) Examine() checkup.Machine {
 }
 
 func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
-	for _, app := range e.Config().Apps {
-		if e.InGo[string(app.Name)] != nil {
-			app.Command = nil // the node ignores the command of an app in Go
-		}
-		broken = append(broken, osproc.BrokenPrograms(app)...)
-		if name := config.FindEscape(app.Command); name != "" {
+	defs := Definitions{Config: e.Config(), InGo: e.InGo}
+	for _, app := range defs.Config.Apps {
+		def := defs.of(app, e.Guard.ID)
+		def.Hurry = true
+		w := workload.Of(def)
+		broken = append(broken, w.Problems().ForDoctor(app.Name)...)
+		if name := w.Escape(); name != "" {
 			broken = append(broken, checkup.Program{App: app.Name, Key: "command", Name: string(name), Fault: checkup.Escapes})
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
-	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -37,7 +37,6 @@ const (
 // ReloadSettings are what a Reloader needs.
 type ReloadSettings struct {
 	Runners    *Runners
-	Defs       Definitions                    // as at the start of the node
 	ReadConfig func() (*config.Config, error) // may be nil
 	Agent      *agent.Agent
 	Roster     *roster.Roster
@@ -89,26 +88,25 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 	}
 	running.Check = func(app config.App) error {
 		spec, _ := c.Spec(app.Name)
-		if err := r.Defs.refuseApp(app); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
+		w := r.Runners.workload(c, app)
+		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
-		return samehost.AwaitDisk(time.Second, func() error { return cmp.Or(r.checkStart(app), checkAddresses(app)) })
+		return samehost.AwaitDisk(time.Second, func() error { return checkStart(w) })
 	}
 	return config.PlanReload(running, c), nil
 }
 
-// checkStart returns why the app's command could not start now.
-func (r *Reloader) checkStart(app config.App) error {
-	if !app.HasProcesses() || r.Defs.InGo[string(app.Name)] != nil {
-		return nil
+// checkStart returns why the app could not start now.
+func checkStart(w workload.Workload, ignored ...string) error {
+	if !w.HasProcesses() {
+		ignored = append(ignored, "cleanup")
 	}
-	if err := checkCleanup(app); err != nil {
-		return err
+	problems := w.Problems().Without("ready", "health", "eligible").Without(ignored...)
+	if len(problems) > 0 && problems[0].Key == "limits" {
+		return fmt.Errorf("%w. If these are the node's first limits, restart the node", problems.Err())
 	}
-	if err := (osproc.Limits{Limits: app.Limits, NodeRun: r.Runners.Guard.ID}).Check(); err != nil {
-		return fmt.Errorf("%w. If these are the node's first limits, restart the node", err)
-	}
-	return commandOf(app).Check()
+	return problems.Err()
 }
 
 // CheckRestart returns why an app that runs here could not start again.
@@ -120,7 +118,7 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 	if !configured {
 		return nil
 	}
-	return samehost.AwaitDisk(time.Second, func() error { return r.checkStart(*app) })
+	return samehost.AwaitDisk(time.Second, func() error { return checkStart(r.Runners.workload(r.Agent.Config(), *app), "floating_ip") })
 }
 
 // Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
@@ -299,11 +297,11 @@ func (r *Reloader) WatchPrograms(ctx context.Context) {
 				continue
 			}
 			if app, ok := used.App(a.Name); ok {
-				err := checkAddresses(*app)
-				if a.Node != "" && app.HasProcesses() && r.Defs.InGo[string(a.Name)] == nil {
-					err = cmp.Or(commandOf(*app).Check(), err)
+				ignored := []string{"cleanup", "limits"}
+				if a.Node == "" {
+					ignored = append(ignored, "command", "unit")
 				}
-				if err != nil {
+				if err := checkStart(r.Runners.workload(used, *app), ignored...); err != nil {
 					broken[a.Name] = err.Error()
 				}
 			}

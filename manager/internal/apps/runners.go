@@ -2,7 +2,6 @@ package apps
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
@@ -41,7 +41,7 @@ func OpenDirs(defs Definitions, dataDir string) (*Dirs, error) {
 	files := filepath.Join(dataDir, "starts")
 	a := &Dirs{data: dataDir, files: files, otherFiles: files}
 	for _, app := range defs.Config.Apps {
-		if err := defs.refuseApp(app); err != nil {
+		if err := workload.Of(defs.of(app, "")).Refusal(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 		}
 		if app.Limits != (policy.Limits{}) {
@@ -102,7 +102,7 @@ type Settings struct {
 	Log       *slog.Logger
 }
 
-// Runners knows how to start each app of this node: as Go code or as a command.
+// Runners knows how to start each app of this node.
 type Runners struct {
 	Settings
 	defs    Definitions // a reload replaces them
@@ -113,55 +113,6 @@ type Runners struct {
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
 }
-
-// commands returns the apps that are commands. If an app also exists in Go, its command is ignored.
-func (a *Runners) commands() map[policy.App]osproc.Command {
-	commands := map[policy.App]osproc.Command{}
-	for _, app := range a.defs.Config.Apps {
-		if a.defs.isAddress(app) && (app.Checks.Ready.NeedsCommand() || app.Checks.Health.NeedsCommand()) {
-			app.Command = []string{"sleep", "2147483647"} // only the runner of commands has such checks
-		}
-		if app.HasProcesses() && a.defs.InGo[string(app.Name)] == nil {
-			commands[app.Name] = commandOf(app)
-		}
-	}
-	return commands
-}
-
-func commandOf(app config.App) osproc.Command {
-	return osproc.Command{
-		Args: app.Command, Unit: app.Unit, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
-		StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout, Checks: app.Checks,
-	}
-}
-
-func hasCleanup(app config.App) bool { return len(app.Cleanup.Command) > 0 }
-
-func cleanupCommand(app config.App) osproc.Command {
-	return osproc.Command{Args: app.Cleanup.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group}}
-}
-
-// checkCleanup returns an error if the app has a cleanup that could not run now.
-func checkCleanup(app config.App) error {
-	if hasCleanup(app) {
-		if err := cleanupCommand(app).Check(); err != nil {
-			return fmt.Errorf("cleanup: %w", err)
-		}
-	}
-	return nil
-}
-
-// checkLimits returns an error if this node can't enforce an app's limits now.
-func (a *Runners) checkLimits(app policy.App) error {
-	if r, ok := a.runners[app].(*osproc.Runner); ok {
-		return r.Limits.Check()
-	}
-	return nil
-}
-
-// poolSize is the number of idle processes of a node that has commands. One is ready to run the next command.
-// The other one must keep waiting: it kills the apps if both the node and its warden die.
-const poolSize = 2
 
 // New makes a runner for each app, and starts the pool of idle processes.
 func New(s Settings, defs Definitions) *Runners {
@@ -199,51 +150,22 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 // of a removed app stay, in case the app was started at the same moment.
 func (a *Runners) makeRunners() {
 	a.keepUnits()
-	g, logins, commands := a.Guard, a.Logins, a.commands()
-	if len(commands) > 0 {
-		a.pool.Grow(poolSize)
-	} else if slices.ContainsFunc(a.defs.Config.Apps, hasCleanup) {
-		a.pool.Grow(1) // an idle process also cleans up after apps in Go
+	host := workload.Host{
+		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers,
+		Deadline: a.Deadline, Abort: a.Abort, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
 	for _, app := range a.defs.All() {
-		addCleanup := func(output func(line string)) run.Cleanup {
-			inGo := a.defs.InGo[string(app.Name)] != nil
-			a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.defs.Config, app, a.cleanups[app.Name], g.Groups.Path(), inGo, output)
-			return a.withAddresses(app, a.cleanups[app.Name])
-		}
-		withLogin, newApp := logins != nil && !app.NoLogin, a.defs.InGo[string(app.Name)]
-		if a.defs.isAddress(app) {
-			withLogin, newApp = false, idle
-		}
-		if c, ok := commands[app.Name]; ok {
-			r := &osproc.Runner{Command: c, Groups: g.Recorder(), Pool: a.pool, Files: a.Dirs.files}
-			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.ID}
-			output := a.Logs.Open(app.Name, app.Logs)
-			r.Output, r.OnStart = output.Add, func(s run.Start) { output.SetEpoch(s.Epoch) }
-			r.Cleanup = addCleanup(func(line string) { output.Add(line, false) })
-			if c.User != (osproc.User{}) {
-				r.Files = a.Dirs.otherFiles
-			}
-			if withLogin {
-				r.NATS = func(ctx context.Context, s run.Start, dir string) (osproc.NATS, error) {
-					return logins.ForCommand(ctx, s, dir, c.User)
-				}
-			}
-			a.runners[app.Name] = r
-		} else if newApp != nil {
-			r := run.Go{New: newApp, Owner: a.Owner, StopTimeout: app.Stop.Timeout, Grace: a.defs.Config.KillGrace(app.Name, g.Lease), Checks: app.Checks}
-			if !a.defs.isAddress(app) {
-				r.Handovers, r.Overlap = a.Handovers, a.overlapReporter(app)
-			}
-			r.Abort = func(reason error) { a.Abort(app.Name, reason) }
-			r.Cleanup = addCleanup(func(line string) { a.Log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
-			if withLogin {
-				r.Prepare = logins.ForGo
-			}
-			a.runners[app.Name] = r
+		if w := a.workload(a.defs.Config, app); w.Defined() {
+			b := w.Build(host, a.cleanups[app.Name])
+			a.runners[app.Name], a.cleanups[app.Name], a.cleanupErrors[app.Name] = b.Runner, b.Cleanup, b.CleanupError
 		}
 	}
+}
+
+// workload describes an app of c, which need not be the configuration in use. Any goroutine may call it.
+func (a *Runners) workload(c *config.Config, app config.App) workload.Workload {
+	return workload.Of(Definitions{Config: c, InGo: a.defs.InGo}.of(app, a.Guard.ID))
 }
 
 // markBroken sets the field Broken of each app whose command could not start now.
@@ -253,36 +175,24 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		file := filepath.Join(a.Dirs.data, "room")
 		return cmp.Or(os.WriteFile(file, make([]byte, startSize), 0o600), os.Remove(file))
 	})
-	commands := a.commands()
 	deadline := time.Now().Add(time.Second) // a program may be on a mount that hangs
 	for i, app := range apps {
 		def, configured := a.defs.Config.App(app.App)
-		if configured {
-			if err := checkAddresses(*def); err != nil {
-				apps[i].Broken, apps[i].Rechecked = err.Error(), true
-			}
-		}
-		c, ok := commands[app.App]
-		if !ok {
+		if !configured {
 			continue
 		}
-		check := func() error { return cmp.Or(c.Check(), a.checkLimits(app.App), checkCleanup(*def), checkDisk()) }
-		if err := samehost.AwaitDisk(time.Until(deadline), check); errors.Is(err, samehost.ErrDiskHangs) {
+		w, found := a.workload(a.defs.Config, *def), make(chan workload.Problems, 1)
+		err := samehost.AwaitDisk(time.Until(deadline), func() error {
+			problems := w.Problems().Without("ready", "health", "eligible")
+			if found <- problems; !w.HasProcesses() {
+				return problems.Without("cleanup").Err()
+			}
+			return cmp.Or(problems.Err(), checkDisk())
+		})
+		if errors.Is(err, samehost.ErrDiskHangs) {
 			return
-		} else if err != nil {
-			apps[i].Broken, apps[i].Rechecked = err.Error(), false
+		} else if problems := <-found; err != nil {
+			apps[i].Broken, apps[i].Rechecked = err.Error(), len(problems) > 0 && problems[0].Key == "floating_ip"
 		}
-	}
-}
-
-// overlapReporter returns run.Go.Overlap for an app, and warns if the app has "takeover: overlap".
-func (a *Runners) overlapReporter(app config.App) func(error) {
-	if !app.Overlap {
-		return nil
-	}
-	a.Log.Warn(config.OverlapWarning, "app", string(app.Name))
-	return func(err error) {
-		a.Log.Warn("the takeover has failed, perhaps because the app asks its predecessor, which has stopped. The app starts again, as in a failover",
-			"app", string(app.Name), "err", err, "hint", "pass the state with the method HandOver: see docs/embed.md")
 	}
 }

@@ -14,25 +14,17 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// Holder takes the addresses before each instance, and removes them after it. It is a run.Cleanup, because every
-// runner arranges its cleanup just before the start.
+// Holder takes the addresses before each instance, and removes them after it.
 type Holder struct {
-	run.Cleanup // the app's own; may be nil
-
 	IPs      []config.FloatingIP
 	Deadline func() time.Duration // when the node's lease ends, on the clock of samehost.Boottime
 	Log      *slog.Logger
 }
 
-// Arrange implements run.Cleanup.
-func (h *Holder) Arrange(i *run.Instance, s run.Start) (_ func() error, err error) {
-	var cleanUp func() error
+// Take adds the addresses. They are removed when the instance is gone or killed, also after an error.
+func (h *Holder) Take(i *run.Instance, s run.Start) (awaitRemoval func() error, _ error) {
 	if s.Session == "" {
 		return nil, errors.New("an app with floating_ip must be distributed. Add it to the key distributed")
-	} else if h.Cleanup == nil {
-		i.AllowCleanup() // the node would not allow a cleanup that it does not know
-	} else if cleanUp, err = h.Cleanup.Arrange(i, s); err != nil {
-		return cleanUp, err
 	}
 	var taking errgroup.Group
 	var holding sync.WaitGroup
@@ -45,10 +37,5 @@ func (h *Holder) Arrange(i *run.Instance, s run.Start) (_ func() error, err erro
 			return err
 		})
 	}
-	return func() error {
-		if holding.Wait(); cleanUp == nil {
-			return nil
-		}
-		return cleanUp()
-	}, taking.Wait()
+	return func() error { holding.Wait(); return nil }, taking.Wait()
 }

@@ -115,10 +115,21 @@ var both = []config.FloatingIP{floating("10.0.0.9/24", ""), floating("fd00::9/64
 
 func renewed() time.Duration { return samehost.Boottime() + time.Hour }
 
+// beforeStart lets a runner take the addresses.
+type beforeStart struct {
+	run.Cleanup
+	*Holder
+}
+
+func (h beforeStart) Arrange(i *run.Instance, s run.Start) (func() error, error) {
+	i.AllowCleanup()
+	return h.Take(i, s)
+}
+
 // start starts an app in Go with addresses. The app calls last() before it returns.
 func start(deadline func() time.Duration, last func(), ips ...config.FloatingIP) *run.Instance {
 	return run.Go{
-		StopTimeout: time.Minute, Grace: time.Minute, Cleanup: &Holder{IPs: ips, Deadline: deadline, Log: slog.Default()},
+		StopTimeout: time.Minute, Grace: time.Minute, Cleanup: beforeStart{Holder: &Holder{IPs: ips, Deadline: deadline, Log: slog.Default()}},
 		New: func() run.Application {
 			return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); last(); return nil })
 		},
@@ -341,7 +352,7 @@ func TestBadAddressesFailTheStart(t *testing.T) {
 	if r := start(renewed, func() {}, both[0], floating("10.9.0.9/24", "")).Result(); r.Started {
 		t.Error("the app has started with one of two addresses")
 	}
-	if r := (run.Go{Cleanup: &Holder{IPs: both}}).Start(run.Start{}).Result(); !strings.Contains(r.Reason, "must be distributed") {
+	if r := (run.Go{Cleanup: beforeStart{Holder: &Holder{IPs: both}}}).Start(run.Start{}).Result(); !strings.Contains(r.Reason, "must be distributed") {
 		t.Errorf("a local app: %s", r.Reason)
 	}
 	if nothingLeft(t); !has("10.0.0.1") || !has("fd00::1") {

@@ -11,6 +11,8 @@ import (
 
 // BrokenPrograms returns the app's programs that could not start now: its command or unit, its checks and its
 // cleanup.
+//
+// Deprecated: use manager.ExamineApp, which also knows the other things that an app needs.
 func BrokenPrograms(app config.App) (broken []checkup.Program) {
 	if app.Unit != "" {
 		if err := unit.Check(app.Unit, unit.AnswerMax); err != nil {
@@ -26,7 +28,7 @@ func BrokenPrograms(app config.App) (broken []checkup.Program) {
 		if len(p.args) == 0 {
 			continue
 		}
-		fault := Command{Args: p.args, Env: app.Env, Dir: app.Dir, User: User{Name: app.User, Group: app.Group}}.fault()
+		fault, _ := Command{Args: p.args, Env: app.Env, Dir: app.Dir, User: User{Name: app.User, Group: app.Group}}.Examine(true)
 		switch fault {
 		case "":
 		case checkup.NoUser, checkup.NoDirectory: // all programs of the app share these
@@ -38,19 +40,28 @@ func BrokenPrograms(app config.App) (broken []checkup.Program) {
 	return broken
 }
 
-func (c Command) fault() checkup.Fault {
-	if _, err := c.User.lookup(); err != nil {
-		return checkup.NoUser
+// Examine is like Check, and also says what kind of fault the error is. In a hurry, it waits only briefly for systemd.
+func (c Command) Examine(hurry bool) (checkup.Fault, error) {
+	_, err := c.User.lookup()
+	switch {
+	case err != nil:
+		return checkup.NoUser, err
+	case c.Unit != "" && hurry:
+		err = unit.Check(c.Unit, unit.AnswerMax)
+	default:
+		err = c.Check()
 	}
-	switch err := c.Check(); {
+	switch {
 	case err == nil:
-		return ""
+		return "", nil
+	case c.Unit != "":
+		return checkup.BadUnit, err
 	case errors.Is(err, errDirectory):
-		return checkup.NoDirectory
+		return checkup.NoDirectory, err
 	case errors.Is(err, errInterpreter):
-		return checkup.NoInterpreter
+		return checkup.NoInterpreter, err
 	case errors.Is(err, fs.ErrNotExist):
-		return checkup.Missing
+		return checkup.Missing, err
 	}
-	return checkup.NotExecutable
+	return checkup.NotExecutable, err
 }

@@ -1,18 +1,17 @@
 //go:build !linux
 
-package apps
+package workload
 
 import (
 	"errors"
 
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/policy/config"
 )
 
-func canCleanUp(config.App) error {
+func canCleanUp(Definition) error {
 	return errors.New("cleanup works only on Linux. Remove the key from the configuration of this node")
 }
 
-func newCleanup(*config.Config, config.App, run.Cleanup, string, bool, func(string)) (run.Cleanup, string) {
+func newCleanup(Definition, run.Cleanup, string, func(string)) (run.Cleanup, string) {
 	return nil, ""
 }

@@ -118,7 +118,7 @@ func (w *watch) load(ctx context.Context) error {
 	w.created, w.identity, w.seq, w.keys = snap.created, "", snap.seq, map[string]policy.Revision{}
 	if r := parseIdentity(snap.newest[identityKey]); r.valid {
 		w.identity = identityOf(snap.created, r.ID)
-		w.store.floor.Store(uint64(r.Floor))
+		w.store.floor.Store(uint64(max(r.Floor, w.store.EpochFloor()))) // a rollback may bring a lower one
 	}
 	w.renewals = renewals{}
 	w.store.handovers.Clear()

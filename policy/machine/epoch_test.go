@@ -110,6 +110,27 @@ func TestClaimIsAboveTheFloorOfTheBucket(t *testing.T) {
 	}
 }
 
+func TestFloorOutlastsALossOfData(t *testing.T) {
+	for name, after := range map[string]policy.View{
+		"a rollback":                     {Identity: bucketID, Floor: policy.EpochGap},
+		"a rollback to before the floor": {Identity: bucketID},
+		"another bucket":                 {Identity: "another"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := bareRig(t)
+			r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev + 100, Floor: policy.EpochGap}})
+			r.write(OpRegister)
+			after.Snapshot, after.Seq = true, r.rev
+			r.step(Viewed{View: after})
+			r.pass(3 * r.m.quarantine())
+			r.write(OpRegister)
+			if got := r.m.allotEpoch(r.m.appOf[theApp]); got <= policy.EpochGap {
+				t.Errorf("the next epoch is %d, which a lost record may have had", got)
+			}
+		})
+	}
+}
+
 // An epoch that this node has only seen must reach the disk too, but not during the failover of another node.
 func TestSeenEpochReachesTheDiskSoon(t *testing.T) {
 	for name, then := range map[string]func(*rig){

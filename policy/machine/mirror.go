@@ -15,7 +15,7 @@ import (
 // reaches their revision and shows something else, the store was rolled back.
 type bucket struct {
 	identity     policy.Identity
-	floor        policy.Epoch // see policy.View.Floor
+	floor        policy.Epoch // the highest policy.View.Floor so far. It outlasts the bucket: its epochs stay given out
 	since        Instant      // when this bucket was first seen, or its mirror last went back
 	notFirst     bool         // this process has seen another bucket, or saw this bucket before a rollback
 	trusted      bool         // safe to act on: no instance can still run under a claim that this bucket lacks
@@ -101,7 +101,7 @@ func (m *Machine) replaceMirror(v policy.View) {
 		b.lost, m.past.troubleAt = "", m.now
 	}
 	m.markDirty()
-	b.mirror, b.floor = map[policy.Key]policy.Record{}, v.Floor
+	b.mirror, b.floor = map[policy.Key]policy.Record{}, max(b.floor, v.Floor)
 	b.copyIn(v)
 	switch {
 	case v.Seq < b.seq && !b.maybeSetBack:

@@ -111,7 +111,7 @@ func (m *Machine) mayMissChanges() bool {
 // newBucket forgets all records and revisions after the bucket was replaced or rolled back. The session
 // can't be renewed any more, so running distributed apps continue only until its deadline.
 func (m *Machine) newBucket(id policy.Identity) {
-	m.bucket = bucket{identity: id, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
+	m.bucket = bucket{identity: id, floor: m.bucket.floor, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
 	if m.session.id != "" && m.session.deadline == 0 {
 		m.session = session{} // a session that was never renewed has no apps and no deadline
 	}

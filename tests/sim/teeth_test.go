@@ -757,6 +757,12 @@ var packageTeeth = []tooth{
 	{name: "recovery: a new record begins below the floor", by: `I3`, edits: []edit{
 		{inMachine + "app.go", ", High: m.bucket.floor}", "}"},
 	}},
+	{name: "recovery: a rollback forgets the floor", pkg: "policy/machine", by: "TestFloorOutlastsALossOfData", edits: []edit{
+		{inMachine + "storeloss.go", "floor: m.bucket.floor, ", ""},
+	}},
+	{name: "recovery: an older snapshot lowers the floor", pkg: "policy/machine", by: "TestFloorOutlastsALossOfData", edits: []edit{
+		{inMachine + "mirror.go", "max(b.floor, v.Floor)", "v.Floor"},
+	}},
 	{name: "recovery: lost disks of a majority go unnoticed", pkg: "policy/voters", by: "TestEmptyVoterJoinsOnlyBesideAMajorityWithData", edits: []edit{
 		{"policy/voters/disks.go", "|| !slices.Contains(lost, other)", "|| true"},
 	}},

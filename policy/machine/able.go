@@ -248,7 +248,10 @@ func (m *Machine) noteBroken(a *app) {
 }
 
 // ProgramsChecked names the apps for which this node stands by, but whose commands could not start now. The values say why.
-type ProgramsChecked struct{ Broken map[policy.App]string }
+type ProgramsChecked struct {
+	Broken map[policy.App]string
+	Began  Instant // when the node began to look; 0: now
+}
 
 // A program may vanish long after the boot. The node then counts as failed for that app until the program is back, so that
 // the status shows the problem, and no drain relies on this node.

@@ -92,6 +92,7 @@ type (
 
 		NeverReady bool   // the program ran, but ended before its ready check passed
 		LastLines  string // the end of its output; Reason includes it
+		Unfit      bool   // as in Exited
 	}
 
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It
@@ -104,6 +105,7 @@ type (
 		Reason string
 
 		Unhealthy time.Duration // time since the last good health check, if failed checks ended the instance
+		Unfit     bool          // the app has a problem on this node, and ProgramsChecked tells when it is gone
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups

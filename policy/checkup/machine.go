@@ -55,13 +55,13 @@ type System struct {
 	CPUs   int    `json:"cpus"`
 }
 
-// Program is a program of an app that can't start.
+// Program is a program of an app that can't start, or another thing that the app lacks.
 type Program struct {
 	App   policy.App `json:"app"`
-	Key   string     `json:"key"` // the key in the configuration: command, unit, ready, health or cleanup
+	Key   string     `json:"key"` // the key in the app's configuration, such as command or floating_ip
 	Name  string     `json:"name"`
 	Fault Fault      `json:"fault"`
-	Why   string     `json:"why,omitempty"` // for BadUnit: the cause and the way out
+	Why   string     `json:"why,omitempty"` // for BadUnit, Unusable and NotPermitted: the cause and the way out
 }
 
 // Fault says why a program can't start.
@@ -76,6 +76,8 @@ const (
 	NoUser        Fault = "no_user"
 	Escapes       Fault = "escapes" // the program can start, but regent can't stop its work
 	BadUnit       Fault = "bad_unit"
+	Unusable      Fault = "unusable"      // something else that the app needs, such as an address
+	NotPermitted  Fault = "not_permitted" // like Unusable, but the examining process only lacks a right
 )
 
 // ProgramName returns the part of a command that may leave its machine. People sometimes write a whole

@@ -133,7 +133,7 @@ func (m *Machine) looked(l Looked) {
 	if v.recheck = newTerm && v.Rev > 0 && v.outdated(); v.recheck {
 		r.lookAt = 0
 	}
-	v.contactAt, v.floor = r.sent.Boot, l.Floor
+	v.contactAt, v.floor = r.sent.Boot, max(v.floor, l.Floor)
 	switch {
 	case v.Newer:
 		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("the record of %s was written by a newer regent", m.Name), Hint: "upgrade regent on this machine"})

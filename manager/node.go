@@ -640,7 +640,7 @@ func exitFor(err error, external bool) Exit {
 	return Exit{Code: ExitFailed, Reason: err.Error(), Hint: kv.Hint(err)}
 }
 
-// clock is the time of this host: CLOCK_BOOTTIME where the system has it.
+// clock is the time of this host.
 type clock struct{}
 
 var boottime = samehost.Boottime // a test in virtual time replaces it

@@ -44,7 +44,7 @@ type Options struct {
 
 // Clock is the time of this host.
 type Clock interface {
-	// Now keeps advancing while the host is suspended, and never goes back (CLOCK_BOOTTIME).
+	// Now keeps advancing while the host is suspended, and never goes back. No time service changes its speed.
 	Now() machine.Instant
 	// Wall is the wall clock in Unix milliseconds. It shows how long a virtual machine was paused.
 	Wall() int64

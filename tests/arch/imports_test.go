@@ -19,20 +19,22 @@ type folder struct {
 // only folders that come earlier in the list. If two rows match a path, the
 // longer pattern wins.
 var folders = []folder{
-	{"policy/...", "decides: everything in it is pure", nil},
+	{"internal/slew", "says how wrong a clock can be while a time service corrects it; pure", nil},
+	{"policy/...", "decides: everything in it is pure", []string{"internal/slew"}},
 	{"internal/async", "has patterns of goroutines and channels", nil},
 	{"internal/disk", "writes files so that they survive a crash", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve"}},
-	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc"}},
+	{"manager/internal/leaseclock", "measures leases with a clock that no time service changes", nil},
+	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc", "manager/internal/leaseclock"}},
 	{"manager/agent", "runs the protocol's state machine", []string{"policy/...", "manager/run"}},
 	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
 	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},
 	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 	{"manager/internal/wardenconn", "connects a warden to the store", []string{"policy/...", "bus/...", "kv"}},
-	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/wardenconn"}},
+	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/leaseclock", "manager/internal/wardenconn"}},
 	{"manager/internal/firstrelease", "continues with the data of the first release", []string{"policy", "kv", "manager/agent"}},
 	{"manager/internal/diskid", "names a data directory", []string{"policy"}},
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
@@ -58,7 +60,7 @@ var folders = []folder{
 var testCode = []string{"tests/...", "internal/testkit/..."}
 
 // basics are like the standard library: every folder except policy may import them.
-var basics = []string{"internal/async", "internal/disk"}
+var basics = []string{"internal/async", "internal/disk", "internal/slew"}
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{
@@ -79,7 +81,7 @@ var libraries = map[string][]string{
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/net/proxy":                   {"bus"},
-	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/floatingip", "cmd/regent/..."},
+	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/floatingip", "manager/internal/leaseclock", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
 
 	"github.com/google/nftables/...": {"manager/internal/floatingip"},

@@ -12,6 +12,7 @@ import (
 // releases has the commit of each version whose API must stay. Add a line for each new version.
 var releases = map[string]string{
 	"0.1.0": "6410a8deadd2c256e631d4c1bc53de6294982907",
+	"0.2.0": "f42c8d479903fddbcee8d14c4a67f17c5fee125c",
 }
 
 const root = "../.."

@@ -115,6 +115,17 @@ func (g *guarded) cgroups() bool {
 	return true
 }
 
+// killable returns the processes of the app that regent promises to kill. Without cgroups it can't find
+// the daemon, which has left the process group: see docs/guarantee.md.
+func (g *guarded) killable(app []int) []int {
+	g.T.Helper()
+	if g.cgroups() {
+		return app
+	}
+	g.T.Log("SKIPPED in part: no cgroup of version 2 is writable, so daemons are not ended")
+	return slices.Clone(app[:slices.Index(roles, "daemon")])
+}
+
 // warden returns the warden of a node, which is its child process.
 func (g *guarded) warden(node string) (pid int) {
 	g.T.Helper()
@@ -216,7 +227,7 @@ func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 			}
 			took = time.Since(begin)
 			for _, pid := range w.left() {
-				if pid != old[3] || g.cgroups() {
+				if !slices.Contains(old, pid) || slices.Contains(g.killable(old), pid) {
 					g.T.Errorf("the app has begun on %s and process %d of the old one is alive:\n%s", n, pid, g.Read("pids"))
 				}
 			}
@@ -281,9 +292,6 @@ func pause(t *testing.T, pids ...int) {
 func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, rig.LongLease)
-	if !g.cgroups() {
-		t.Log("SKIPPED in part: no cgroup of version 2 is writable, so daemons are not ended")
-	}
 	old := g.runsOn("node1@lxw")
 	warden := watch(t, g.warden("node1@lxw"))
 	w := watch(t, old...)
@@ -312,7 +320,7 @@ func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, rig.ShortLease)
 	old := g.runsOn("node1@lxw")
-	w := watch(t, append(old, g.nodes["node1@lxw"].PID)...)
+	w := watch(t, append(g.killable(old), g.nodes["node1@lxw"].PID)...)
 	begin := time.Now()
 	signal(t, syscall.SIGSTOP, g.nodes["node1@lxw"].PID)
 	_, took := g.moved(old, w)
@@ -372,10 +380,7 @@ func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 			t.Parallel()
 			g := newGuarded(t, rig.ShortLease)
 			old := g.runsOn("node1@lxw")
-			w := watch(t, old...)
-			if !g.cgroups() {
-				w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
-			}
+			w := watch(t, g.killable(old)...)
 			signal(t, sig, g.warden("node1@lxw"), g.nodes["node1@lxw"].PID)
 			to, took := g.moved(old, w)
 			w.gone(t)
@@ -416,10 +421,7 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 			g := newSingleNode(t)
 			old := g.runsOn("node1@lxw")
 			node, warden := g.nodes["node1@lxw"].PID, g.warden("node1@lxw")
-			w := watch(t, old...)
-			if !g.cgroups() {
-				w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
-			}
+			w := watch(t, g.killable(old)...)
 			kill(g, node, warden)
 			begin := time.Now()
 			w.all(t)
@@ -479,10 +481,7 @@ func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, rig.ShortLease)
 	old := g.runsOn("node1@lxw")
-	w := watch(t, old...)
-	if !g.cgroups() {
-		w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
-	}
+	w := watch(t, g.killable(old)...)
 	for _, n := range three[1:] {
 		pause(t, g.nodes[n].PID) // these nodes run no app, so they are not killed when their leases end
 	}

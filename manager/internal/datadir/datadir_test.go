@@ -161,6 +161,7 @@ func TestFailedSaveKeepsTheOldStateFile(t *testing.T) {
 	if err := os.Chmod(dir, 0o500); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = os.Chmod(dir, 0o700) }) // otherwise the directory can't be removed
 	if err := f.Save(machine.Memory{}); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("a read-only directory: %v", err)
 	}

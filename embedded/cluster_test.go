@@ -22,20 +22,18 @@ import (
 	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
-// beatsAStockElection repeats an outage until two in a row were shorter than an election with nats-server's own timers
+// beatsAStockElection checks that a majority of nine outages is shorter than an election with nats-server's own timers
 // can be: 4 s after the last heartbeat, which comes every second. Our timers and a hand-over need about 0.5 s. A
-// long outage proves nothing, because a busy machine can cause it.
+// few long outages prove nothing, because a busy machine can cause them.
 func beatsAStockElection(t *testing.T, outage func() time.Duration) {
 	t.Helper()
-	for round, quick := 0, 0; quick < 2; round++ {
-		if round == 12 {
-			t.Fatalf("of %d outages, no two in a row were shorter than an election with the stock timers", round)
-		}
+	const majority = 5
+	for quick, slow := 0, 0; quick < majority; {
 		gap := outage()
 		if t.Logf("no write for %v", gap); gap < 3*time.Second {
 			quick++
-		} else {
-			quick = 0
+		} else if slow++; slow == majority {
+			t.Fatalf("%d of %d outages were as long as an election with the stock timers", slow, slow+quick)
 		}
 	}
 }

@@ -60,6 +60,7 @@ type member struct {
 	boots   int
 	away    bool // the test has stopped this node temporarily
 	born    trace.Instant
+	died    trace.Instant // valid while the node is not running
 	limits  limits
 	prefix  []string // a command that runs its arguments within the limits
 
@@ -257,6 +258,7 @@ func (c *cluster) begin(m *member) error {
 	m.cmd, m.end = cmd, end
 	go func() {
 		_ = cmd.Wait() // the node's log shows why it exited
+		m.died = trace.Now()
 		close(end)
 	}()
 	return nil

@@ -107,3 +107,20 @@ func (l *lag) close() {
 	close(l.stop)
 	l.done.Wait()
 }
+
+// mustHaveStalled fails the test unless a stall of the test machine explains the end of a node. After a stall, the
+// warden or the kernel kills the node. So nothing excuses an exit code, such as that of a panic.
+func (c *cluster) mustHaveStalled(m *member) {
+	c.t.Helper()
+	how := m.cmd.ProcessState
+	if how.Exited() || c.lag == nil {
+		c.t.Fatalf("the node on %s has ended without a fault: %v", m.host.name, how)
+	}
+	syncOnce(filepath.Join(c.dir, "lag")) // a stall is recorded only when it ends
+	time.Sleep(time.Second)
+	stall := c.lag.since(m.died.Add(-c.lease.TTL))
+	if stall <= lagMax {
+		c.t.Fatalf("%s has ended without a fault (%v), and the machine stood still for only %v", m.name, how, stall)
+	}
+	c.t.Logf("%s has ended (%v), because the machine stood still for %v", m.name, how, stall)
+}

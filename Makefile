@@ -109,8 +109,9 @@ long: ## wrong dates, attacks with messages, every change of the voters, and lon
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
 RACELESS = ./tests/external ./tests/run ./tests/examples ./examples/... ./cmd/regent/demo
-race: ## the tests with the race detector; SLOW=1 works here too
-	@$(GOTEST) -race -p 2 -parallel 2 $(filter-out $(shell go list $(RACELESS)),$(WAITING))
+RACE    ?= ./...
+race: ## the tests with the race detector; RACE=./manager/... selects packages, and SLOW=1 works here too
+	@$(GOTEST) -race -p 2 -parallel 2 $(filter $(shell go list $(RACE)),$(filter-out $(shell go list $(RACELESS)),$(WAITING)))
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
@@ -187,7 +188,8 @@ chaos-address: ## the same faults for floating_ip and for keepalived; prints a t
 examples: ## redis and a floating address on three hosts, with faults
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
-# Needs root, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3 and nginx. SLOW=1 adds rare faults, and needs podman and runc.
+# Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
+# nginx and needrestart. SLOW=1 adds rare faults, and needs podman and runc.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
 	go test ./tests/install -count=1 -parallel 4 -timeout 20m $(if $(SLOW),,-short) -install $(TESTFLAGS)
 

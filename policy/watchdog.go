@@ -2,7 +2,7 @@ package policy
 
 import "time"
 
-// WatchdogTimeout is how long after its last feed a watchdog resets the machine. Most devices support
+// WatchdogTimeout is the longest timeout that a watchdog may have. Most devices support
 // such a short timeout, and a busy host can still feed them in time.
 const WatchdogTimeout = 5 * time.Second
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/candidate"
@@ -26,9 +27,9 @@ type function struct {
 	lost   bool                    // the function was told of the loss, so its deadline can't move later
 	at     time.Duration           // the deadline
 
-	// The kernel ignores kill for the first process of a container. Then wake ends a SIGSTOP, and exit ends the process.
-	kill, wake *samehost.KillTimer
-	warn, exit *time.Timer
+	// The kernel ignores kill for the first process of a container. Then wake ends a SIGSTOP, and a timer of Go ends the process.
+	kill, wake         *samehost.KillTimer
+	stopWarn, stopExit func()
 }
 
 func newFunction(ctx context.Context, fn func(context.Context, uint64) error, c candidate.Config, log *slog.Logger) (*function, error) {
@@ -86,15 +87,14 @@ func (f *function) SetDeadline(deadline time.Duration) {
 
 // arm sets all timers. 0 stops them.
 func (f *function) arm(deadline time.Duration) {
-	if f.warn != nil {
-		f.warn.Stop()
-		f.exit.Stop()
+	if f.stopWarn != nil {
+		f.stopWarn()
+		f.stopExit()
 	}
 	var killAt time.Duration
 	if f.at = deadline; deadline != 0 {
-		left := deadline - samehost.Boottime()
-		f.warn = time.AfterFunc(left-f.config.Warning(), func() { f.lose(deadline) })
-		f.exit = time.AfterFunc(left+2*run.KillGrace, func() { os.Exit(1) }) // writing a message could block
+		f.stopWarn = leaseclock.At(deadline-f.config.Warning(), func() { f.lose(deadline) })
+		f.stopExit = leaseclock.At(deadline+2*run.KillGrace, func() { os.Exit(1) }) // writing a message could block
 		killAt = deadline + run.KillGrace
 	}
 	if errors.Join(f.kill.Arm(killAt), f.wake.Arm(killAt)) != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -60,7 +61,7 @@ func describe(s Stored) status.App {
 
 // Conflict returns why a node must not have an app with the name of this singleton, or "".
 func (s Stored) Conflict() string {
-	if !s.Active() {
+	if s.Age = slew.Elapsed(s.Age); !s.Active() {
 		return ""
 	}
 	return fmt.Sprintf("%s already runs under regent run, on %s. End all its candidates first, or give the app another name", s.Record.Name, s.Record.Owner)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -48,7 +49,7 @@ func (v *view) restartOver() time.Duration {
 	case !v.outdated():
 		return 0
 	case v.Record != nil && v.Record.Term != "": // a late write of an earlier term can have replaced an owner
-		return max(v.termAt, v.seenAt-v.Age) + v.longest
+		return max(v.termAt, v.seenAt-slew.Elapsed(v.Age)) + v.longest
 	case v.termAt == 0:
 		return 0
 	}
@@ -128,7 +129,7 @@ func (m *Machine) looked(l Looked) {
 	}
 	v.sawRestart = v.sawRestart || newTerm && v.term != ""
 	if v.term = l.Term; newTerm && l.Restarted {
-		v.termAt = m.now.Boot - max(l.TermAge, 0)
+		v.termAt = m.now.Boot - slew.Elapsed(max(l.TermAge, 0))
 	}
 	if v.recheck = newTerm && v.Rev > 0 && v.outdated(); v.recheck {
 		r.lookAt = 0
@@ -166,7 +167,7 @@ func TwoClusters() End {
 // enterBucket handles the first bucket that the candidate sees, and each bucket that replaces it.
 func (m *Machine) enterBucket(l Looked) {
 	v := &m.view
-	v.bucketAt = m.now.Boot - max(l.BucketAge, 0)
+	v.bucketAt = m.now.Boot - slew.Elapsed(max(l.BucketAge, 0)) // the clock of the server may run fast
 	if v.bucket != "" {
 		switch {
 		case l.Bucket.Same(v.bucket): // only the creation time is new: NATS has restarted, or has restored a backup

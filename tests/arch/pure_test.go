@@ -21,12 +21,12 @@ import (
 
 // pure matches the packages that make all of regent's decisions. Their
 // functions must depend only on their arguments.
-const pure = "policy/..."
+var pure = []string{"policy/...", "internal/slew"}
 
-// purePackages lists the packages under policy/.
+// purePackages lists the packages that match pure.
 func purePackages(t *testing.T) (found []string) {
 	for _, f := range loaded(t).files {
-		if !f.test && matches(pure, f.pkg) && !slices.Contains(found, f.pkg) {
+		if !f.test && matchesAny(pure, f.pkg) && !slices.Contains(found, f.pkg) {
 			found = append(found, f.pkg)
 		}
 	}
@@ -88,7 +88,7 @@ func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 
 // exportFiles returns the export data of the pure packages and of everything that they import.
 var exportFiles = sync.OnceValues(func() (map[string]string, error) {
-	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./"+pure)
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./policy/...")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
@@ -163,7 +163,7 @@ func (p *purity) checkFile(n ast.Node) {
 func (p *purity) checkImport(n *ast.ImportSpec) {
 	imported := strings.Trim(n.Path.Value, `"`)
 	what, ours := local(imported)
-	if ours && !matches(pure, what) || !ours && !slices.Contains(pureMay, imported) {
+	if ours && !matchesAny(pure, what) || !ours && !slices.Contains(pureMay, imported) {
 		p.errorf(n, "import of %s", imported)
 	}
 }

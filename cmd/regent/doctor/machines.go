@@ -105,15 +105,15 @@ func protection(machines ...*checkup.Machine) []Check {
 	return []Check{warning("protection", hintProtection, "%s", strings.Join(problems, "; "))}
 }
 
-// slew checks how the time service changes the speed of one clock. Each of two clocks may use half of the
-// allowed difference.
+// slew checks how the time service changes the speed of one clock. Leases ignore that change. But if it lasts,
+// it corrects a hardware clock with a wrong speed. Each of two clocks may use half of the allowed difference.
 func slew(name, host string, ppm *float64) Check {
 	const text = "the time service changes the speed of the clock by %+.0f parts per million"
 	switch {
 	case ppm == nil:
 		return skipped(name, "this system does not show the speed of its clock")
 	case math.Abs(*ppm) > policy.DriftMax/2*1e6:
-		return failed(name, hintRate(host), text+". The speeds of two clocks may differ by at most %s", *ppm, percent(policy.DriftMax))
+		return warning(name, hintRate(host), text+". A passing correction is safe for nodes newer than 0.2.0. If it lasts, the hardware clock has a wrong speed; two clocks may differ by at most %s", *ppm, percent(policy.DriftMax))
 	}
 	return ok(name, text, *ppm)
 }

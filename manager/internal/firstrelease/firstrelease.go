@@ -19,6 +19,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy"
@@ -78,7 +79,7 @@ func OpenBucket(ctx context.Context, nc *nats.Conn, opts kv.Options, fingerprint
 		switch live, lease := liveSessions(entries); {
 		case unread != nil:
 			seen = nil
-		case len(live) == 0, maps.Equal(live, seen) && time.Since(since) > lease:
+		case len(live) == 0, maps.Equal(live, seen) && slew.Elapsed(time.Since(since)) > lease:
 			log.Info("this node takes over the bucket from the first release", "bucket", old.Bucket())
 			return kv.Open(ctx, nc, lenient)
 		case !maps.Equal(live, seen):

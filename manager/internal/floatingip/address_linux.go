@@ -107,18 +107,19 @@ func (h *Holder) take(i *run.Instance, ip config.FloatingIP) (hold func(), err e
 
 func (h *Holder) hold(i *run.Instance, a *address) {
 	defer a.release()
-	var renewed time.Duration // the deadline that the kernel knows
+	var renewed time.Duration  // the deadline that the kernel knows
+	var leftThen time.Duration // what was left of it at that time; see keyTimeout
 	var announced time.Time
 	for worked, pause := time.Now(), time.Duration(0); i.Killed() == nil; {
 		select {
 		case <-i.Gone():
 			return
-		case <-time.After(min(lookEvery, max(a.left()/2, 5*time.Millisecond))): // a renewal may arrive just before the deadline
+		case <-time.After(min(lookEvery, max(a.left()/4, 5*time.Millisecond))): // a renewal may arrive just before the deadline
 		}
 		deadline := h.Deadline()
 		present, err := a.find()
-		if !present || deadline != renewed {
-			renewed, err = deadline, cmp.Or(err, a.renew())
+		if left := max(a.left(), 0); !present || deadline != renewed || left < leftThen*2/3 {
+			renewed, leftThen, err = deadline, left, cmp.Or(err, a.renew())
 		}
 		switch {
 		case err != nil && time.Since(worked) > repairMax:

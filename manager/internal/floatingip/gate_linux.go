@@ -24,6 +24,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/slew"
 )
 
 const (
@@ -164,13 +166,20 @@ func (g *gate) fill(sets []*nftables.Set, timeout time.Duration) {
 	}
 }
 
-// openFor lets packets pass for the time that is left. The kernel counts from the write, so a slow write is repeated
+// keyTimeout returns the timeout of a key. A time service can slow the kernel's count down, so the key must be written
+// again as the deadline nears. On the slowest clock it ends when the kernel kills a hung node.
+func keyTimeout(left time.Duration) time.Duration {
+	const late = 100 * time.Millisecond // see policy.Lease.Late
+	return min(left, slew.Timeout(left+late))
+}
+
+// openFor lets packets pass for most of the time that is left. The kernel counts from the write, so a slow write is repeated
 // with less time.
 func (g *gate) openFor(left func() time.Duration) error {
 	const lateMax = 50 * time.Millisecond
 	for early := time.Duration(0); ; early = 2*early + lateMax {
 		begun, timeout := time.Now(), max(left()-early, 0)
-		g.fill(g.keys, timeout)
+		g.fill(g.keys, keyTimeout(timeout))
 		g.fill(g.locks, timeout+early+lockOutlasts)
 		if err := g.conn.Flush(); err != nil || timeout == 0 || time.Since(begun) < early+lateMax {
 			return explainKernel(err)

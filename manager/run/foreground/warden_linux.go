@@ -225,7 +225,16 @@ func (t *tripwire) set(command, value int) error {
 func (w *warden) supervise() (_ Result, alive bool) {
 	var due <-chan time.Time
 	for {
+		// The timers are early. Set them together, before they postpone themselves, so that wake always comes before kill.
+		var postpone <-chan time.Time
+		if left := w.next() - samehost.Boottime(); left > 0 {
+			w.setDeadline(w.deadline)
+			postpone = time.After(max(left/5, time.Millisecond))
+		} else if due == nil {
+			due = time.After(updateGrace)
+		}
 		select {
+		case <-postpone:
 		case m, open := <-w.messages:
 			if !open {
 				return w.finish("was killed, because regent run was killed"), false
@@ -250,9 +259,6 @@ func (w *warden) supervise() (_ Result, alive bool) {
 		}
 		if w.status != nil && w.restEnds == nil {
 			w.restEnds = time.After(restMax)
-		}
-		if due == nil && samehost.Boottime() >= w.next() {
-			due = time.After(updateGrace)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
@@ -204,8 +205,10 @@ const (
 
 func (j *cleanupJob) run() error {
 	timedOut := fmt.Errorf("timed out after %v (cleanup.timeout)", j.Timeout)
-	ctx, cancel := context.WithTimeoutCause(context.Background(), j.Timeout, timedOut)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	deadline := samehost.Boottime() + j.Timeout // the timeout is a part of the lease
+	defer leaseclock.At(deadline, func() { cancel(timedOut) })()
 	result := make(chan error, 1)
 	go func() {
 		call := execCall{path: j.Path, dir: j.Dir, args: j.Args, env: strings.Split(string(j.Env), separator), ids: j.IDs}
@@ -220,15 +223,15 @@ func (j *cleanupJob) run() error {
 			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))
 		}
 		result <- err
-		cancel()
+		cancel(nil)
 	}()
 	<-ctx.Done()
-	for deadline, _ := ctx.Deadline(); ; time.Sleep(100 * time.Microsecond) {
+	for ; ; time.Sleep(100 * time.Microsecond) {
 		samehost.KillTrees(samehost.Children(os.Getpid()))
 		if len(result) > 0 && samehost.ReapChildren(0, nil) { // once() must reap the command itself
 			return <-result
 		}
-		if time.Since(deadline) > 2*drainGrace { // a process survives SIGKILL
+		if samehost.Boottime()-deadline > 2*drainGrace { // a process survives SIGKILL
 			return timedOut
 		}
 	}

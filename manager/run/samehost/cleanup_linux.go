@@ -188,8 +188,8 @@ func (f groupsFile) living(apps ...policy.App) []Group {
 }
 
 func holdsWithin(limit time.Duration, condition func() bool) bool {
-	for deadline := time.Now().Add(limit); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	for deadline := Boottime() + limit; !condition(); time.Sleep(5 * time.Millisecond) {
+		if Boottime() > deadline {
 			return false
 		}
 	}

@@ -9,17 +9,13 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/internal/leaseclock"
 )
 
-// Boottime returns the time since boot, including suspend (CLOCK_BOOTTIME). Go's own monotonic
-// clock stops while the machine sleeps, but a lease does not.
-func Boottime() time.Duration {
-	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		panic("read CLOCK_BOOTTIME: " + err.Error()) // every Linux since 2.6.39 has it
-	}
-	return time.Duration(ts.Nano())
-}
+// Boottime returns the time since boot, including suspend. Go's own monotonic clock stops while the machine
+// sleeps, but a lease does not. Unlike CLOCK_BOOTTIME, it keeps its speed while a time service corrects the date.
+func Boottime() time.Duration { return leaseclock.Now() }
 
 // CPUTime returns the CPU time that this process has used, or 0 if that is unknown.
 func CPUTime() time.Duration {
@@ -33,18 +29,27 @@ func CPUTime() time.Duration {
 // is part of the ID.
 var ClockID = sync.OnceValue(func() string {
 	id := readText(bootIDFile)
-	if namespace, err := os.Readlink("/proc/self/ns/time"); err == nil && id != "" {
+	if id == "" {
+		return ""
+	}
+	if namespace, err := os.Readlink("/proc/self/ns/time"); err == nil {
 		id += "/" + strings.Trim(strings.TrimPrefix(namespace, "time:"), "[]")
 	}
-	return id
+	return id + "/raw" // up to 0.2.0, the clock was CLOCK_BOOTTIME
 })
 
 // KillTimer makes the kernel send SIGKILL to this process at a deadline. That works even if the
 // process is stopped, swapped out or gets no CPU time. Only one goroutine may use a KillTimer. A nil
 // KillTimer does nothing.
+//
+// A time service may slow the kernel's timer down at any moment. So the timer is set early, and postponed while the process
+// runs. A process that stands still gets the signal after about three quarters of the time that it had left.
 type KillTimer struct {
-	id    int32
-	armed time.Duration // 0: disarmed
+	id int32
+
+	mu       sync.Mutex
+	armed    time.Duration // 0: disarmed
+	postpone *time.Timer   // nil before the first deadline
 }
 
 // sigevent is struct sigevent of <signal.h>, which x/sys/unix lacks. The kernel expects 64 bytes.
@@ -71,24 +76,47 @@ func newTimer(signal unix.Signal) (*KillTimer, error) {
 	return t, nil
 }
 
-// Arm makes the kernel kill this process at the given Boottime. It replaces the previous deadline. 0
+// Arm makes the kernel kill this process by the given Boottime. It replaces the previous deadline. 0
 // disarms the timer.
 func (t *KillTimer) Arm(at time.Duration) error {
-	if t == nil || at == t.armed {
+	if t == nil {
 		return nil
 	}
-	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(at))}
-	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), unix.TIMER_ABSTIME, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if at == 0 && t.armed == 0 {
+		return nil
+	}
+	t.armed = at
+	return t.set()
+}
+
+func (t *KillTimer) set() error {
+	if t.postpone != nil {
+		t.postpone.Stop()
+	}
+	if left := t.armed - Boottime(); left > 0 {
+		t.postpone = time.AfterFunc(max(left/4, time.Millisecond), t.setAgain) // usually a renewal comes first
+	}
+	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), unix.TIMER_ABSTIME, uintptr(unsafe.Pointer(leaseclock.KernelTimer(t.armed))), 0, 0, 0)
 	if errno != 0 {
 		return fmt.Errorf("set timer: %w", errno)
 	}
-	t.armed = at
 	return nil
+}
+
+func (t *KillTimer) setAgain() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.armed != 0 {
+		_ = t.set() // after an error, the earlier setting still holds
+	}
 }
 
 // Close removes the timer.
 func (t *KillTimer) Close() {
 	if t != nil {
+		_ = t.Arm(0)
 		_, _, _ = unix.Syscall(unix.SYS_TIMER_DELETE, uintptr(t.id), 0, 0) // fails only if the timer is gone already
 	}
 }

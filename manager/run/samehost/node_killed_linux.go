@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
 )
@@ -212,7 +213,7 @@ func KillEarlierRuns(dir, node string, log *slog.Logger) error {
 
 func writtenBeforeBoot(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.ModTime().Before(time.Now().Add(-Boottime()))
+	return err == nil && info.ModTime().Before(time.Now().Add(-leaseclock.Slewed()))
 }
 
 // readFileOfRecord reads the groups file of a node that has died on this host.

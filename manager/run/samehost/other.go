@@ -10,15 +10,14 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 )
 
-var processStart = time.Now()
-
 // Boottime returns the time since this process started, by Go's monotonic clock, which may stop
 // while the machine sleeps.
-func Boottime() time.Duration { return time.Since(processStart) }
+func Boottime() time.Duration { return leaseclock.Now() }
 
 // CPUTime returns 0: the time is unknown.
 func CPUTime() time.Duration { return 0 }

@@ -19,6 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/slew"
+	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
@@ -97,6 +99,8 @@ type warden struct {
 	known     proof.Warden[samehost.Group]
 	certifier Certifier                       // nil: the credentials are unusable
 	shortage  atomic.Pointer[policy.Shortage] // what the node lacked at the latest alarm
+	deadline  time.Duration                   // see update.KillNodeAt
+	overdueAt time.Duration                   // from this time on, the kernel's timer may kill a node that stands still
 	unsent    string                          // answers that could not be written yet
 }
 
@@ -144,6 +148,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 	go readUpdates(in, updates)
 	go readAlarms(os.NewFile(uintptr(w.alarmFD), "alarm"), alarms)
 	var due <-chan time.Time
+	var rangAt time.Duration
 	for {
 		select {
 		case u, open := <-updates:
@@ -153,14 +158,17 @@ func (w *warden) awaitFailure(connect Connect) bool {
 			w.apply(u)
 		case <-alarms:
 			if due == nil {
+				rangAt = samehost.Boottime()
+				w.overdueAt = min(w.overdueAt, rangAt)
 				due = time.After(5 * time.Millisecond) // on a busy host, a later deadline may wait in the socket
 				go func() { w.shortage.Store(new(samehost.Shortage(os.Getppid()))) }()
 			}
 		case <-due:
-			if w.known.DeadlinePassed(samehost.Boottime()) {
+			if w.known.DeadlinePassed(rangAt) {
 				return true
 			}
 			due = nil
+			w.setAlarm()
 		}
 	}
 }
@@ -198,9 +206,12 @@ func (w *warden) apply(u update) {
 	w.known.MarkComplete()
 	w.known.Arm(u.KillNodeAt)
 	w.feeder.feedUntil(u.KillNodeAt)
-	alarm := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(u.KillNodeAt))}
-	if err := errors.Join(unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, &alarm, nil), w.killTimer.Arm(u.KillWardenAt)); err != nil {
-		w.log.Error("can't set the timer that kills a hung node", "err", err)
+	if now := samehost.Boottime(); u.KillNodeAt != w.deadline {
+		w.deadline, w.overdueAt = u.KillNodeAt, now+slew.Timeout(u.KillNodeAt-now)
+		w.setAlarm()
+	}
+	if err := w.killTimer.Arm(u.KillWardenAt); err != nil {
+		w.log.Error("can't set the timer that kills a hung warden", "err", err)
 	}
 	if u.Credentials != nil && w.certifier != nil {
 		if err := w.certifier.Renew(u.Credentials); err != nil {
@@ -213,6 +224,13 @@ func (w *warden) apply(u update) {
 	_ = w.socket.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // a node that hangs does not read
 	n, _ := w.socket.WriteString(w.unsent)
 	w.unsent = w.unsent[n:]
+}
+
+// setAlarm makes the alarm ring by the deadline. It usually rings early, and must then be set again.
+func (w *warden) setAlarm() {
+	if err := unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, leaseclock.KernelTimer(w.deadline), nil); err != nil {
+		w.log.Error("can't set the timer that kills a hung node", "err", err)
+	}
 }
 
 // limitOwnLife makes the kernel kill this warden if its last work hangs, for example on a disk.
@@ -232,7 +250,7 @@ func (w *warden) limitOwnLife(awaitWatchdogOff func()) {
 func (w *warden) killAndCertify() error {
 	cause, begin, groups := "the node has died", time.Now(), w.known.Groups()
 	var shortage policy.Shortage
-	if w.known.DeadlinePassed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
+	if w.deadline != 0 && samehost.Boottime() >= min(w.overdueAt, w.deadline) {
 		shortage = *cmp.Or(w.shortage.Load(), new(policy.ShortOfProcessor))
 		cause = "the lease of the node has ended: " + shortage.Explain()
 	}

@@ -17,6 +17,9 @@ import (
 
 const watchdogFD = samehost.SocketFD + 1
 
+// deviceTimeout leaves room for a slew, because softdog is a timer of the kernel.
+const deviceTimeout = policy.WatchdogTimeout - time.Second
+
 // openWatchdog turns the watchdog on. It runs in the node.
 func openWatchdog(o Options) (*os.File, error) {
 	if left := o.Groups.Survivors(); len(left) > 0 { // opening the device would feed the watchdog
@@ -77,7 +80,10 @@ func openDevice(path string, number uint64) (*os.File, error) {
 		_ = device.Close()
 		return nil, fmt.Errorf("this is not a watchdog device: %w", err)
 	}
-	setErr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, want)
+	setErr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, int(deviceTimeout.Seconds()))
+	if setErr != nil { // only hardware has a shortest timeout, and it has its own clock
+		setErr = unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, want)
+	}
 	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	if cmp.Or(setErr, err) != nil || int(got) > want || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
 		write(device, magicClose)

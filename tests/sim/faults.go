@@ -270,7 +270,7 @@ func (w *World) strikePause(a *simNode) {
 		}
 	})
 	if killDeadline != 0 {
-		w.after(a.host.clock.when(killDeadline)-w.now, func() {
+		w.after(w.kernelTimer(a.host, killDeadline)-w.now, func() {
 			if a.pid == pid && a.paused && !a.host.frozen {
 				w.killNode(a, pid)
 			}
@@ -383,6 +383,10 @@ func (w *World) strikeShortSleeps(h *host, times int) {
 // strikeDate changes a host's time of day, mostly by as little as NTP does. If Knobs.Sleeps is set, it
 // never sets the date back, since that could hide a pause of the host from the nodes.
 func (w *World) strikeDate(h *host) {
+	if w.Knobs.Slews {
+		w.strikeSlew(h)
+		return
+	}
 	most := pick(w.faulty, time.Second, time.Second, time.Hour)
 	h.date += w.faulty.upTo(most)
 	if !w.Knobs.Sleeps {

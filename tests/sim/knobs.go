@@ -33,6 +33,7 @@ type Knobs struct {
 	Corruption bool          // app records are overwritten from outside, and heartbeats are damaged
 	Sleeps     bool          // hosts and their clocks are sometimes paused
 	Pauses     bool          // a node may be suspended without its apps; a kernel timer kills it at its deadline
+	Slews      bool          // time services change the speed of dates and timers; see slew.go
 	Warden     wardenMode
 	Busy       float64 // multiplies the frequency of faults and commands
 	Lively     bool    // operators give many commands

@@ -124,7 +124,9 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		Disk: a.diskID(), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
 		NewID: w.id,
-		Wall:  func() policy.Time { return policy.Time((w.now + a.host.date).Milliseconds()) },
+		Wall: func() policy.Time {
+			return policy.Time((w.now + a.host.date + a.host.service.gain(w.now)).Milliseconds())
+		},
 	}
 }
 

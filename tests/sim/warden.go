@@ -141,7 +141,7 @@ func (w *World) armWarden(a *simNode) {
 // setAlarm schedules the warden's next check of its deadline. An earlier alarm is kept, because each
 // alarm schedules the next.
 func (w *World) setAlarm(wd *warden, at machine.Instant) {
-	due := wd.node.host.clock.when(at)
+	due := w.kernelTimer(wd.node.host, at)
 	if at == 0 || wd.alarmAt != 0 && wd.alarmAt <= due {
 		return
 	}
@@ -389,7 +389,7 @@ func (w *World) stopWarden(wd *warden, d time.Duration) {
 	wd.stopped = true
 	w.after(d, func() { w.resume(wd) })
 	if last := wd.last; last != 0 {
-		w.after(a.host.clock.when(last)-w.now, func() {
+		w.after(w.kernelTimer(a.host, last)-w.now, func() {
 			if wd.stopped && wd.last == last {
 				w.dismiss(wd)
 			}

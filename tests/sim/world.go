@@ -73,9 +73,10 @@ var heartbeatFormNames = [...]string{"as they are", "merged", "split", "told twi
 
 // host is a machine. Its nodes share a clock and a process table.
 type host struct {
-	clock clock
-	id    policy.Host
-	boots int
+	clock   clock
+	service timeService
+	id      policy.Host
+	boots   int
 
 	frozen   bool
 	asleep   bool          // the host's clock is paused too

@@ -59,7 +59,7 @@ func simulate(t *testing.T, seed uint64) {
 	case 1:
 		w.job = candidate.Job{Skip: true, Window: window}
 	default:
-		skew = 0
+		skew, w.serverSlew = 0, []time.Duration{226, 226, 226, 0, -226}[seed%5]
 	}
 	w.loseBucket(0)
 	for range rounds {

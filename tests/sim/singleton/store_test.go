@@ -127,13 +127,13 @@ func (w *world) look(p *process, result func(candidate.Looked)) {
 		}
 		w.send(p, p.Lease.Request, func() { // the identity is a second read
 			if v.Rev > 0 {
-				v.Age = w.now - v.at
+				v.Age = w.ageOf(v.at)
 			}
 			if w.bucket == "" {
 				answer(candidate.Looked{Error: "no bucket"})
 			} else {
-				answer(candidate.Looked{Stored: v.Stored, Bucket: w.bucket, BucketAge: w.now - w.created,
-					Term: w.term, Restarted: w.termAt > w.created, TermAge: w.now - w.termAt})
+				answer(candidate.Looked{Stored: v.Stored, Bucket: w.bucket, BucketAge: w.ageOf(w.created),
+					Term: w.term, Restarted: w.termAt > w.created, TermAge: w.ageOf(w.termAt)})
 			}
 		})
 	}, result)
@@ -181,4 +181,9 @@ func (w *world) noteWrite(r *candidate.Record, seen policy.Epoch) {
 	case candidate.Failed:
 		w.failures++
 	}
+}
+
+// ageOf returns the time since t, by the clock of the server.
+func (w *world) ageOf(t time.Duration) time.Duration {
+	return (w.now - t) * (1000 + w.serverSlew) / 1000
 }

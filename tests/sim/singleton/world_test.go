@@ -18,6 +18,8 @@ type world struct {
 	queue queue
 	ids   int
 
+	serverSlew time.Duration // how much faster a time service makes the clock of the server, in thousandths
+
 	job     candidate.Job
 	leases  []time.Duration // sorted
 	lease   time.Duration   // the longest

@@ -139,7 +139,14 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	if b.Since < 0 || b.Since >= timeEnd {
 		b.Since = 0
 	}
-	b.Config = sanitizeFiles(in.Config)
+	b.Config, b.Remarks = sanitizeFiles(in.Config), in.Remarks.Shown()
+	for i := range b.Remarks {
+		r := &b.Remarks[i]
+		r.App, r.Kind, r.Text = labelOrEmpty(r.App, labelMax), labelOrEmpty(r.Kind, idMax), truncateText(r.Text)
+		if r.Time < 0 || r.Time >= timeEnd {
+			r.Time = 0
+		}
+	}
 	b.Apps, b.Waiting, b.Heard = sanitizeApps(in.Apps), nil, nil
 	for _, text := range in.Waiting[:min(len(in.Waiting), waitMax)] {
 		b.Waiting = append(b.Waiting, truncateText(text))

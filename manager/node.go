@@ -392,6 +392,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	n.runners = apps.New(apps.Settings{
 		Owner: n, Dirs: n.appDirs, Guard: n.guard, Logins: n.appLogins, Logs: n.appLogs, Handovers: n.handovers, Abort: (&aborter{node: n, custom: n.opts.Abort}).abort, Log: n.log,
 		Self: n.Name(), Deadline: func() time.Duration { return time.Duration(n.agent.Fence()) },
+		Remark: func(r machine.Remarked) { n.agent.Post(r) },
 	}, n.opts.definitions())
 	n.onClose(n.runners.Close)
 	return nil

@@ -21,6 +21,7 @@ const retryPause = 200 * time.Millisecond
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
 	defer waitsFor(ctx, step{node: n, app: r.App})()
+	defer c.watchRemarks(ctx, n, r)()
 	return requestError(n, r.Verb, c.explainRefusal(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
 }
 
@@ -75,6 +76,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		switch {
 		case doc != nil:
 			doc.Zone = time.Local
+			c.firstStatus.CompareAndSwap(nil, doc)
 			return doc, nil
 		case !c.nc.IsConnected() && c.expired():
 			return nil, c.refusedError(bus.ErrRefused)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -114,6 +115,9 @@ type client struct {
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
+
+	firstStatus atomic.Pointer[status.Document]
+	warned      sync.Map // the remarks that the command has printed
 
 	onRefused     atomic.Pointer[context.CancelCauseFunc]
 	onEachRefusal atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace

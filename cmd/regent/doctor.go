@@ -240,6 +240,7 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, loadErr e
 	checks := doctor.Config(c, self, cluster.external, cluster.voters)
 	if self != "" || len(cluster.machines) == 0 { // otherwise this machine may run no node at all
 		checks = append(checks, doctor.Programs(c, self, cluster.machines[self])...)
+		checks = append(checks, doctor.Mounts(c, cluster.checks)...)
 	}
 	voters, err := c.Voters(self)
 	if cluster.external || err != nil && cluster.voters == nil {

@@ -192,7 +192,10 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	background.Go(func() { f.reloadOnHangup(ctx, n, hangups) })
 	background.Go(func() { saveCPU(ctx, samehost.CPUTime, samehost.RelaxTimers, async.Rush, async.Alert) })
 	defer time.AfterFunc(3*time.Second, samehost.Shrink).Stop() // by then the node has usually booted
+	untilExit, exited := context.WithCancel(context.Background())
+	defer exited()
 	background.Go(func() {
+		defer extendStop(untilExit, func() bool { return len(n.View().Instances) > 0 && !n.Hangs() })
 		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
 			f.Logger.Warn("can't report to systemd", "err", err)
 		}

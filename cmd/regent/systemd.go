@@ -62,6 +62,22 @@ func notifySystemd(ctx context.Context, n watchedNode, describe func(context.Con
 	return nil
 }
 
+// extendStop asks systemd for more time while apps are stopping, until ctx ends. A unit may need longer than the node's own
+// TimeoutStopSec.
+func extendStop(ctx context.Context, stopsApps func() bool) {
+	conn, err := net.Dial("unixgram", os.Getenv("NOTIFY_SOCKET"))
+	if err != nil {
+		return
+	}
+	defer func() { _ = conn.Close() }()
+	for running := true; running; running = async.Sleep(ctx, time.Second) {
+		if stopsApps() {
+			_ = conn.SetWriteDeadline(time.Now().Add(time.Second))
+			_, _ = conn.Write([]byte("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=stopping: waits for its apps. See: regent status"))
+		}
+	}
+}
+
 // describeNode returns the line for "systemctl status". It asks the store only if the node has no lease.
 func describeNode(ctx context.Context, n *manager.Node) string {
 	view := n.View()

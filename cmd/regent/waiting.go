@@ -235,6 +235,9 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 			moving = append(moving, strings.Join(append([]string{why.Now, why.Rule}, why.Condition...), "; "))
 		}
 	}
+	if app == "" {
+		moving = append(moving, doc.RemarkLines(func(_ status.Node, r status.Remark) bool { return r.Kind == status.RemarkAdopting })...)
+	}
 	return strings.Join(append([]string{what}, moving...), ". ")
 }
 

@@ -12,7 +12,10 @@ apps:
     # For a shared disk, replace "--bind /srv/site" with the device.
     command: [sh, -c, "mount --bind /srv/site /srv/www && exec sleep infinity"]
     ready: {exec: [mountpoint, -q, /srv/www]}
-    cleanup: {command: [sh, -c, "if mountpoint -q /srv/www; then umount /srv/www; fi"], timeout: 3s}
+    cleanup:
+      command: [sh, -c, "if mountpoint -q /srv/www; then umount /srv/www; fi"]
+      timeout: 3s
+      on_failure: block # if the unmount fails, no other machine mounts the files
 
   web:
     command: [busybox, httpd, -f, -p, "10.77.0.9:8080", -h, /srv/www]

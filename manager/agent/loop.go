@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -360,6 +361,10 @@ func (l *loop) startApp(a machine.StartApp) {
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
 		l.active.Delete(a.App)
+		if err := i.Result().StopErr; err != nil {
+			l.opts.Logger.Warn("the app was killed in a planned stop", "app", string(a.App), "cause", err)
+			l.Post(machine.Remarked{App: a.App, Kind: status.RemarkKilled, Text: status.KilledText(err)})
+		}
 		if err := i.Result().CleanupErr; err != nil {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}

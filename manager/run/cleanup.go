@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -42,7 +41,7 @@ func (i *Instance) AllowCleanup() { i.allow.Do(func() { close(i.allowed) }) }
 
 // finish runs the cleanup, and closes Done. In a planned stop, it repeats a failed cleanup until the stop timeout.
 func (i *Instance) finish() {
-	planned := context.Cause(i.ending) == ErrStopped
+	planned := i.stopIsPlanned()
 	close(i.gone)
 	if i.cleanUp != nil {
 		if i.held.Load() {

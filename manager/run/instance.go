@@ -66,6 +66,8 @@ type Result struct {
 	LastLines string
 	// CleanupErr says why the cleanup has failed.
 	CleanupErr error
+	// StopErr says why a planned stop has ended in a kill.
+	StopErr error
 }
 
 // Text returns the reason and the last lines.
@@ -94,10 +96,11 @@ type Instance struct {
 	detached chan struct{}
 	detach   sync.Once
 
-	ending   context.Context // ends with the first Stop or Kill
-	end      context.CancelCauseFunc
-	stopping context.Context // ends with the first Kill, or with the stop timeout
-	endStop  context.CancelFunc
+	ending     context.Context // ends with the first Stop or Kill
+	end        context.CancelCauseFunc
+	stopping   context.Context // ends with the first Kill, or with the stop timeout
+	endStop    context.CancelFunc
+	onSlowStop atomic.Pointer[func()] // see AwaitPlannedStop
 
 	executed    chan struct{}
 	awaitsReady bool // the channel "started" is closed only when the ready check passes
@@ -183,6 +186,10 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
+		if slow := i.onSlowStop.Load(); slow != nil && i.stopIsPlanned() && !async.ReceiveWithin(context.Background(), i.gone, time.Second) {
+			go (*slow)()
+			<-i.gone
+		}
 		for left := max(stopTimeout, 1); left > 0; left = time.Duration(i.stopUntil.Load()) - time.Since(i.launched) {
 			if async.ReceiveWithin(context.Background(), i.done, left) {
 				return
@@ -197,12 +204,21 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 		var err error
 		if i.exit, err = runApp(i); err != nil {
 			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence
-			i.exit = Result{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines}
+			i.exit = Result{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines, StopErr: i.exit.StopErr}
+		}
+		if i.exit.StopErr = cmp.Or(i.Killed(), i.exit.StopErr); !i.stopIsPlanned() {
+			i.exit.StopErr = nil
 		}
 		i.exit = i.withChecks(i.exit)
 	}()
 	return i
 }
+
+// AwaitPlannedStop lets Stop wait as long as the app takes, because somebody else limits that time. onSlow() is called after
+// a second of it. The stop timeout still limits the cleanup, and the stop after failed health checks.
+func (i *Instance) AwaitPlannedStop(onSlow func()) { i.onSlowStop.Store(&onSlow) }
+
+func (i *Instance) stopIsPlanned() bool { return context.Cause(i.ending) == ErrStopped }
 
 // MarkStarted closes Executed, and also Started if there is no ready check. It fails if a stop or a
 // kill came first.

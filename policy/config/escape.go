@@ -15,13 +15,18 @@ func (e Escape) Warning() string {
 	return "the command uses " + string(e) + ", whose work runs outside of regent. A stop or a failover may not end it, so two copies can run"
 }
 
+// KeepsGuests reports whether the program is a daemon whose containers or virtual machines outlive it.
+func (e Escape) KeepsGuests() bool { return guestKeepers.MatchString(string(e)) }
+
+var guestKeepers = regexp.MustCompile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
+
 // EscapeHint says what to do instead.
 const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
 
 var (
-	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|kubectl|ssh|sudo|doas|su|pkexec)$`)
+	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|virsh|machinectl|lxc-start|kubectl|ssh|sudo|doas|su|pkexec)$`)
 	harmless = regexp.MustCompile(`^(systemctl( -\S+)* (is-active|is-enabled|status|show)|ssh( \S+)* -[fnqT]*N\S*|command -v|podman .*--cgroups[= ]split)( |$)`)
-	podmanDo = regexp.MustCompile(` (run|start|restart|exec|play|up)( |$)`)
+	podmanDo = regexp.MustCompile(` (run|start|restart|exec|play|up|system service)( |$)`)
 	// A wrapper runs the command that follows its options. The first group needs a file or a user before that command.
 	wrappers = regexp.MustCompile(`^((flock|chroot|gosu|su-exec)|(a|ba|da|k|z|fi)?sh|env|exec|command|eval|nohup|(io)?nice|chrt|taskset|time(out)?|setsid|` +
 		`stdbuf|unshare|runuser|setpriv|prlimit|busybox|tini|dumb-init|catatonit|sshpass|xargs|if|then|elif|else|while|until|do|!|\{)$`)
@@ -48,7 +53,7 @@ func FindEscape(command []string) Escape {
 			return ""
 		case strings.HasPrefix(word, "/etc/init.d/"):
 			return "/etc/init.d"
-		case escapes.MatchString(name):
+		case escapes.MatchString(name), Escape(name).KeepsGuests():
 			return Escape(name)
 		case wrapper != nil:
 			value, operand = false, wrapper[2] != ""

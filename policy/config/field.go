@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -209,7 +210,10 @@ func block(keys []key) field {
 // inline is like block, but prints the mapping on one line.
 func inline(keys []key) field {
 	f := block(keys)
-	f.print = func() string { return "{" + join(keys, func(k key) string { return k.name + ": " + k.print() }) + "}" }
+	f.print = func() string {
+		set := slices.DeleteFunc(slices.Clone(keys), func(k key) bool { return k.print() == "" })
+		return "{" + join(set, func(k key) string { return k.name + ": " + k.print() }) + "}"
+	}
 	return f
 }
 

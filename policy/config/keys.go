@@ -170,6 +170,8 @@ type App struct {
 
 	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
 	Overlap        bool // a file says "takeover: overlap", which acts as "exclusive"
+
+	StopTimeoutGiven bool // the app is a unit, and a file sets "stop.timeout"
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -219,7 +221,7 @@ func (a *App) keys() []key {
 		{"eligible", appCheck(&a.Checks.Eligible, "", retries(&a.Checks.Eligible, "the owner hands the app over")), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) takes no app."},
 		{"stop", inline([]key{
 			{"signal", signal(&a.Stop.Signal), "Asks the app to stop."},
-			{"timeout", duration(&a.Stop.Timeout, 0), "After this time the node kills the app. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
+			{"timeout", stopTimeout(a), "After this time the node kills the app. Without this key, a planned stop of a `unit` gets the unit's own `TimeoutStopSec`. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
 		}), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline([]key{

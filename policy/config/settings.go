@@ -92,7 +92,10 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 		}
 	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
-	texts := convert(apps, func(a App) string { return printMap(a.settings(), plain) })
+	texts := convert(apps, func(a App) string {
+		a.StopTimeoutGiven = true // nodes of version 0.2.0 hash the default, too
+		return printMap(a.settings(), plain)
+	})
 	if len(apps) > comparedAppsMax {
 		s["apps"] = strings.Join(texts, "")
 		return s

@@ -14,6 +14,17 @@ var serviceName = regexp.MustCompile(`^\w[\w:.-]{0,49}(@[\w:.-]{1,50})?\.service
 // HasProcesses reports whether the app is a command or a unit.
 func (a App) HasProcesses() bool { return len(a.Command) > 0 || a.Unit != "" }
 
+// HasOwnStopTime reports whether the app is a unit whose own TimeoutStopSec limits a planned stop.
+func (a App) HasOwnStopTime() bool {
+	return a.Unit != "" && !a.StopTimeoutGiven && a.Stop.Timeout == DefaultStopTimeout
+}
+
+// stopTimeout returns the field for stop.timeout. It prints no default for a unit, because that would override the unit's own time.
+func stopTimeout(a *App) field {
+	f := duration(&a.Stop.Timeout, 0).before(func(*decoder, *tree.Value) { a.StopTimeoutGiven = true })
+	return f.printIfUnset(func() bool { return a.HasOwnStopTime() }, "")
+}
+
 func unit(dst *string) field {
 	return bind(dst, "`NAME.service`", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
 		const expected = "a systemd service such as nginx.service"
@@ -33,7 +44,8 @@ func unit(dst *string) field {
 
 // checkUnits refuses the keys that only systemd could apply to a unit.
 func (d *decoder) checkUnits(c *Config) {
-	for _, a := range c.Apps {
+	for i, a := range c.Apps {
+		c.Apps[i].StopTimeoutGiven = a.StopTimeoutGiven && a.Unit != ""
 		refuse := func(given bool, key, setting string) {
 			if given && a.Unit != "" {
 				d.errorf(d.entryAt[entryID{"apps", string(a.Name)}], "%s is a unit, so it can't have %s", a.Name, key).Hint = "set " + setting + " in the unit. Run: systemctl edit " + a.Unit

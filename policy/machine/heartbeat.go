@@ -61,7 +61,8 @@ type Heartbeat struct {
 	Config   *policy.Files   `json:"config,omitempty"`   // only for display
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 
-	WardenFails bool `json:"warden_fails,omitempty"` // only for display
+	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
+	Remarks     status.Remarks `json:"remarks,omitempty"`      // only for display
 }
 
 // Brief returns the heartbeat without its details.
@@ -243,6 +244,7 @@ func (m *Machine) details() Heartbeat {
 		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.recently(m.overdueAt), Answers: m.recently(m.answeredAt),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
+		Remarks: m.remarks.Shown(),
 	}
 	if m.spec.files != m.spec.current.Digest {
 		b.Files = m.spec.files

@@ -47,6 +47,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Config holds the settings of one machine.
@@ -137,8 +138,10 @@ type Machine struct {
 
 	firstListed []node.Name // see findFirstListed
 	wardenFails bool        // only for display
-	overdueAt   Instant     // when this node last sent a pulse
-	answeredAt  Instant     // when this node last answered a pulse
+
+	remarks    status.Remarks
+	overdueAt  Instant // when this node last sent a pulse
+	answeredAt Instant // when this node last answered a pulse
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name

@@ -90,6 +90,7 @@ func (m *Machine) selfStatus() status.Node {
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
 		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(), WardenFails: m.wardenFails,
+		Remarks: m.remarks.Shown(),
 	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
@@ -104,7 +105,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{
 		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
 		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version, BadDisk: mb.isUp() && mb.heartbeat.BadDisk,
-		WardenFails: mb.isUp() && mb.heartbeat.WardenFails,
+		WardenFails: mb.isUp() && mb.heartbeat.WardenFails, Remarks: mb.remarks(),
 	}
 	rec := mb.value.Node
 	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {

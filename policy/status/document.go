@@ -73,7 +73,7 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
-		n.Host, n.Running = n.Name.Host(), sorted(n.Running)
+		n.Host, n.Running, n.Remarks = n.Name.Host(), sorted(n.Running), slices.Clone(n.Remarks)
 	}
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
@@ -146,6 +146,11 @@ func (d *Document) shortenTexts() {
 		}
 		for j := range a.Candidates {
 			texts = append(texts, &a.Candidates[j].Error)
+		}
+	}
+	for _, n := range d.Nodes {
+		for i := range n.Remarks {
+			texts = append(texts, &n.Remarks[i].Text)
 		}
 	}
 	policy.ShortenTexts(texts, textsMax)
@@ -259,7 +264,8 @@ type Node struct {
 	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
 	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
 
-	WardenFails bool `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
+	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
+	Remarks     Remarks `json:"remarks,omitempty"`
 }
 
 // AppState is the state of an app in the cluster.

@@ -72,6 +72,7 @@ func (d *Document) Explain(a *App) Why {
 	if w.Condition = a.ConditionLines(); a.Singleton && a.State == AppFailed || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
+	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {
 		text := d.standingText(c)
 		if a.State == AppBackoff && c.Standing == StandingRuns {

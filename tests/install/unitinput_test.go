@@ -44,6 +44,8 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		"alias":      "alias.service is an alias",
 		"oneshot":    "oneshot.service has Type=oneshot",
 		"container":  "container.service uses podman",
+		"engine":     "engine.service runs dockerd, whose containers",
+		"guests":     "guests.service runs libvirtd, whose containers",
 		"sudo":       "sudo.service uses sudo",
 		"systemctl":  "systemctl.service uses systemctl",
 		"transient":  "transient.service uses systemd-run",
@@ -60,6 +62,8 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m := alone(t, apps.String(),
 		"real.service\n"+sleeper,
 		"container.service\n[Service]\nExecStart=/usr/bin/podman run web",
+		"engine.service\n[Service]\nExecStart=/nowhere/dockerd -H fd:// $DOCKER_OPTS",
+		"guests.service\n[Service]\nExecStart=/nowhere/libvirtd $LIBVIRTD_ARGS",
 		"sudo.service\n[Service]\nExecStart=/usr/bin/sudo podman run web",
 		"systemctl.service\n[Service]\nExecStart=/bin/sh -c 'systemctl start --wait real'",
 		"transient.service\n[Service]\nExecStart=/usr/bin/systemd-run --wait sleep infinity",
@@ -78,6 +82,7 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m.awaits(t, "sudo regent logs failing", "the disk is missing")
 	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl unmask masked.service")
 	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
+	m.fails(t, "sudo regent doctor", "Leave this unit to systemd")
 	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
 
 	t.Log("a unit that is installed later finds its gate, whatever else it takes for a success")

@@ -99,6 +99,7 @@ type Settings struct {
 	Handovers *handover.Carrier
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
+	Remark    func(machine.Remarked)
 	Log       *slog.Logger
 }
 

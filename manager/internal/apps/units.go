@@ -7,37 +7,61 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 type keeper struct {
+	keeping
+	end context.CancelFunc
+}
+
+// keeping is the part of an app's configuration that the keeper of its unit knows.
+type keeping struct {
+	app         policy.App
 	stopTimeout time.Duration
-	end         context.CancelFunc
+	ownTime     bool
 }
 
 // keepUnits takes the units of this node's apps from systemd, and stops those that run. It does so before an app is started,
 // because a unit that runs on a standby would be a second copy.
 func (a *Runners) keepUnits() {
 	kept := map[string]keeper{}
-	var first sync.WaitGroup
+	var added []func()
 	for _, app := range a.defs.Config.Apps {
-		if spec, distributed := a.defs.Config.Spec(app.Name); app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
+		spec, distributed := a.defs.Config.Spec(app.Name)
+		if app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
 			continue
 		}
-		if k, ok := a.units[app.Unit]; ok && k.stopTimeout == app.Stop.Timeout {
+		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime()}
+		if k, ok := a.units[app.Unit]; ok && k.keeping == wanted {
 			kept[app.Unit] = k
 			delete(a.units, app.Unit)
 			continue
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		kept[app.Unit] = keeper{app.Stop.Timeout, cancel}
+		kept[app.Unit] = keeper{wanted, cancel}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
-		first.Go(func() { osproc.KeepUnit(ctx, app.Unit, app.Stop.Timeout, log) })
+		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Log: log}
+		k.Remark = func(kind status.RemarkKind, text string) {
+			if ctx.Err() == nil {
+				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
+			}
+		}
+		added = append(added, func() { k.Keep(ctx) })
 	}
-	first.Wait()
 	for unit, old := range a.units {
 		if old.end(); kept[unit].end == nil {
 			a.Log.Warn("no app has this unit any longer, but it still can't start", "unit", unit, "hint", "run: regent release "+unit)
 		}
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
 	}
+	var firstRounds sync.WaitGroup
+	for _, keep := range added {
+		firstRounds.Go(keep)
+	}
+	firstRounds.Wait()
 	a.units = kept
 }

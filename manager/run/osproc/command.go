@@ -44,6 +44,7 @@ type Command struct {
 	Checks      policy.Checks
 	StopSignal  syscall.Signal // sent to the whole process group; 0 means SIGTERM
 	StopTimeout time.Duration  // from the stop signal to SIGKILL; 0 kills at once
+	OwnStopTime bool           // a planned stop of Unit takes as long as systemd allows, not StopTimeout
 }
 
 // Check returns an error if the user, the working directory, the program or its interpreter is
@@ -86,7 +87,7 @@ var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs.
 type execCall struct {
-	path string // absolute path of the program; empty: args are a unit and its stop timeout
+	path string // absolute path of the program; empty: args are Unit, StopTimeout and OwnStopTime
 	args []string
 	env  []string
 	dir  string
@@ -100,7 +101,7 @@ type execCall struct {
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
 	if c.Unit != "" {
 		env := Command{Env: c.Env}.environment(nil, s, login).list()
-		return execCall{args: []string{c.Unit, c.StopTimeout.String()}, env: env}, unit.CheckMachine()
+		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime)}, env: env}, unit.CheckMachine()
 	}
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand

@@ -147,8 +147,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	defer r.Groups.Remove(c.group)
 	began := time.Now()
 	if err := r.startCommand(i, c, call); err != nil {
-		c.killAndReap()
-		return run.Result{}, err
+		return run.Result{StopErr: r.stopError(c.killAndReap())}, err
 	}
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
@@ -160,10 +159,12 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	ran, left := time.Since(began), !stopped && c.leftProcesses()
 	killed := i.Killed()
 	// The whole group got the stop signal, so every process may use the full stop timeout.
-	waitWhile(func() bool { return stopped && i.Killed() == nil && c.groupAlive() })
+	waitWhile(func() bool { return stopped && r.Command.Unit == "" && i.Killed() == nil && c.groupAlive() })
 	switch state := c.killAndReap(); {
 	case killed != nil:
 		return run.Result{Started: true, Reason: "killed: " + killed.Error()}, nil
+	case stopped && r.stopError(state) != nil:
+		return run.Result{Started: true, Reason: "killed: " + r.stopError(state).Error(), StopErr: r.stopError(state)}, nil
 	case stopped:
 		return r.Limits.explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
@@ -180,11 +181,15 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	if err := r.Limits.apply(c, &call); err != nil {
 		return err
 	}
+	if r.Command.Unit != "" {
+		detach()
+		return r.startUnit(i, c, call)
+	}
 	if err := c.execute(call); err != nil {
 		return err
 	}
 	detach()
-	i.SetPID(cmp.Or(c.unitPID, c.group.PGID))
+	i.SetPID(c.group.PGID)
 	return i.MarkStarted()
 }
 

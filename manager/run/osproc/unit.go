@@ -1,16 +1,55 @@
 package osproc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"os"
+	"syscall"
 	"time"
 
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/internal/unit"
+	"github.com/regent/regent/policy/status"
 )
 
 // KeepUnit keeps a systemd unit stopped unless it runs as an app, until ctx ends. It returns when it has tried that once.
 func KeepUnit(ctx context.Context, name string, stopTimeout time.Duration, log *slog.Logger) {
-	unit.Keep(ctx, name, stopTimeout, log)
+	UnitKeeper{Name: name, StopTimeout: stopTimeout, Log: log, Remark: func(status.RemarkKind, string) {}}.Keep(ctx)
+}
+
+// UnitKeeper does what KeepUnit does, and has more settings.
+type UnitKeeper = unit.Keeper
+
+// UnitMountWarning names the disks that the start of a unit mounts. It is empty if there are none, or if systemd does not tell.
+func UnitMountWarning(name string) string {
+	warning, _ := unit.MountWarning(context.Background(), name, unit.AnswerMax)
+	return warning
+}
+
+// startUnit makes the child the stand-in of the unit. A unit runs before its start is complete, so a stop does not kill it.
+func (r *Runner) startUnit(i *run.Instance, c *child, call execCall) error {
+	if r.Command.OwnStopTime {
+		i.AwaitPlannedStop(func() { i.ShowStatus(unit.Stopping(context.Background(), r.Command.Unit)) })
+	}
+	defer context.AfterFunc(i.Ending(), func() { c.signal(syscall.SIGTERM) })()
+	err := c.execute(call)
+	if err == nil {
+		i.SetPID(cmp.Or(c.unitPID, c.group.PGID))
+		err = i.MarkStarted()
+	}
+	if err != nil && i.Ending().Err() != nil {
+		<-c.exited
+	}
+	return err
+}
+
+// stopError returns why the unit was killed in a stop, if its stand-in has told.
+func (r *Runner) stopError(standIn *os.ProcessState) error {
+	if r.Command.Unit == "" {
+		return nil
+	}
+	return unit.StopError(standIn.ExitCode())
 }
 
 // KeptUnits returns the units of this machine that regent has taken from systemd.

@@ -5,15 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"time"
 
-	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -40,7 +36,7 @@ type file string
 const (
 	gate      file = ".gate" // an exclusive lock opens the gate, and a shared one keeps it closed
 	inUse     file = ".used" // a node has a shared lock while its configuration names the unit
-	variables file = ".env"
+	variables file = ".env"  // a stand-in has an exclusive lock, also while it stops the unit behind a closed gate
 )
 
 func (f file) of(name string) string { return filepath.Join(filesDir, name+string(f)) }
@@ -85,77 +81,6 @@ func (s service) installGate() (state, error) {
 		}
 	}
 	return st, cmp.Or(err, st.refusal(s.name))
-}
-
-// stopped reports whether the unit has stopped, and helps if its stop is stuck. A seal can remove the cgroup before systemd has
-// seen it empty. systemd then waits for the whole TimeoutStopSec, unless a reload finds an empty cgroup.
-func (s service) stopped(st state) bool {
-	if st.active == "deactivating" && disk.Missing(st.cgroup) {
-		samehost.Unit(s.name).Unseal()
-		_, _ = os.MkdirAll(st.cgroup, 0o755), s.ReloadContext(s.ctx)
-	}
-	return !st.busy && (st.active == "inactive" || st.active == "failed")
-}
-
-// adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
-func adopt(ctx context.Context, name string, stopTimeout time.Duration) (ran bool, _ error) {
-	var before state
-	refusal := withService(ctx, name, WorkMax, func(s service) (err error) { before, err = s.installGate(); return err })
-	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
-		return false, refusal
-	}
-	ran = before.active == "active" && samehost.Unit(name).Gone() // outside the slice
-	err := withService(ctx, name, stopTimeout, service.stop)
-	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, name, WorkMax, func(s service) error {
-			_ = s.KillUnitWithTarget(s.ctx, name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
-			return s.stop()
-		})
-	}
-	if err == nil {
-		samehost.Unit(name).Unseal()
-	}
-	if refusal == nil && !before.gated {
-		refusal = errNoGate(name)
-	}
-	return ran, cmp.Or(err, refusal)
-}
-
-// Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
-func Keep(ctx context.Context, name string, stopTimeout time.Duration, log *slog.Logger) {
-	var used *os.File
-	err := CheckMachine()
-	if err == nil {
-		used, err = inUse.lock(name, unix.LOCK_SH)
-	}
-	if err != nil {
-		log.Error("the node can't manage the unit", "err", err)
-		return
-	}
-	context.AfterFunc(ctx, func() { _ = used.Close() })
-	var logged string
-	round := func() {
-		closed, err := gate.lock(name, unix.LOCK_SH)
-		if err != nil { // the app runs; without the drop-in, systemd could restart the unit after a kill
-			_ = withService(ctx, name, WorkMax, func(s service) error { _, err := s.installGate(); return err })
-			return
-		}
-		defer func() { _ = closed.Close() }()
-		ran, err := adopt(ctx, name, stopTimeout)
-		if ran {
-			log.Warn("the unit was already running: the node has stopped it. From now on it runs only as the app")
-		}
-		if err != nil && err.Error() != logged && ctx.Err() == nil {
-			log.Error("the unit can't run as an app", "err", err)
-		}
-		logged = fmt.Sprint(err)
-	}
-	round()
-	go func() {
-		for async.Sleep(ctx, 10*time.Second) {
-			round()
-		}
-	}()
 }
 
 // Kept returns the units of this machine that have a gate.

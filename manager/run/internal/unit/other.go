@@ -4,7 +4,6 @@ package unit
 
 import (
 	"context"
-	"log/slog"
 	"time"
 )
 
@@ -12,7 +11,11 @@ func Check(string, time.Duration) error { return errNoSystemd }
 
 func CheckMachine() error { return errNoSystemd }
 
-func Keep(context.Context, string, time.Duration, *slog.Logger) {}
+func (Keeper) Keep(context.Context) {}
+
+func MountWarning(context.Context, string, time.Duration) (string, error) { return "", errNoSystemd }
+
+func Stopping(context.Context, string) string { return "" }
 
 func Kept() []string { return nil }
 

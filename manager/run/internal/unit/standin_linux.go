@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"os"
 	"os/signal"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/status"
 )
 
 // tick is how often the stand-in looks at the unit's processes.
@@ -23,61 +25,73 @@ const tick = 100 * time.Millisecond
 
 // StandIn makes this process the stand-in of a unit, and never returns. It calls started() with the unit's main process, or
 // with the reason why the start has failed. SIGTERM stops the unit.
-func StandIn(name string, env []string, stopTimeout time.Duration, started func(pid int, failure string)) {
+func StandIn(name string, env []string, stopTimeout time.Duration, ownTime bool, started func(pid int, failure string)) {
 	ctx, _ := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // the other threads still have the node's priority
 		_ = unix.Setpriority(unix.PRIO_PGRP, 0, 20-priority)
 	}
 	endJournal := followJournal(name)
 	go tether(samehost.Unit(name))
-	lock, st, err := start(ctx, name, env, stopTimeout)
+	lock, err := openGate(ctx, Keeper{name, stopTimeout, ownTime, slog.Default(), func(status.RemarkKind, string) {}}, env)
 	if err != nil {
 		endJournal()
 		started(0, err.Error())
 		os.Exit(1)
 	}
-	started(st.mainPID, "")
-	err = watch(ctx, name, &st)
+	st, err := start(ctx, name)
+	hasStarted := err == nil
+	if hasStarted {
+		started(st.mainPID, "")
+		err = watch(ctx, name, &st)
+	}
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
-	if err != nil {
-		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest
-		endJournal()
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(cmp.Or(st.status, 1))
+	code := cmp.Or(st.status, 1)
+	if ctx.Err() == nil {
+		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest, but not what has left the slice
+	} else if err = stopInOwnTime(context.Background(), name, st); err == nil { // after a stop timeout, the node kills this process
+		code = 0
+	} else if code = exitNotStopped; errors.Is(err, ErrKilled) {
+		code = exitKilled
 	}
-	err = withService(context.Background(), name, forever, service.stop)
 	endJournal()
-	if _ = lock.Close(); err != nil {
+	if _ = lock.Close(); !hasStarted {
+		started(0, cmp.Or(err, ctx.Err()).Error())
+	} else if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
-	os.Exit(0)
+	os.Exit(code)
 }
 
-func start(ctx context.Context, name string, env []string, stopTimeout time.Duration) (lock *os.File, st state, err error) {
-	if lock, err = gate.lock(name, unix.LOCK_SH); err != nil {
-		return nil, st, fmt.Errorf("does another node of this machine run %s? %w", name, err)
+// openGate prepares the unit for its start, and returns the lock of the open gate.
+func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
+	lock, err := gate.lock(k.Name, unix.LOCK_SH)
+	if err != nil {
+		return nil, fmt.Errorf("does another node of this machine run %s? %w", k.Name, err)
 	}
-	if _, err := adopt(ctx, name, stopTimeout); err != nil {
-		return nil, st, err
+	if err := k.adopt(ctx); err != nil {
+		return nil, err
 	}
 	var text strings.Builder
 	for _, v := range env {
 		key, value, _ := strings.Cut(v, "=")
 		fmt.Fprintf(&text, "%s=\"%s\"\n", url.QueryEscape(key), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value)) // systemd ignores odd names
 	}
-	if err := os.WriteFile(variables.of(name), []byte(text.String()), 0o600); err != nil {
-		return nil, st, err
+	if err := os.WriteFile(variables.of(k.Name), []byte(text.String()), 0o600); err != nil {
+		return nil, err
 	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return nil, st, err
+	untilExit, err := unix.Open(variables.of(k.Name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
 	}
+	return lock, cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX))
+}
+
+func start(ctx context.Context, name string) (st state, err error) {
 	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(); return err })
 	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
 		err = st.ending(name)
-		_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
-		_ = withService(ctx, name, stopTimeout, service.stop) // only systemd can end what has left the slice
 	}
-	return lock, st, err
+	return st, err
 }
 
 // runsIn reports whether the unit's work is among these processes. systemd does not know the main process of every unit.
@@ -103,7 +117,10 @@ func watch(ctx context.Context, name string, st *state) error {
 		if st.runsIn(unit.Processes()) {
 			continue
 		}
-		err := withService(ctx, name, WorkMax, func(s service) (err error) { *st, err = s.state(); return err })
+		now, err := stateOf(ctx, name)
+		if err == nil {
+			*st = now
+		}
 		if ctx.Err() == nil && (err != nil || !st.busy && !st.runsIn(unit.Processes())) {
 			return cmp.Or(err, st.ending(name))
 		}

@@ -16,6 +16,8 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
+const cgroupRoot = "/sys/fs/cgroup"
+
 var errSilent = errors.New("systemd does not answer. Run: systemctl status")
 
 // service is a connection to systemd, for one unit.
@@ -53,6 +55,7 @@ type state struct {
 	gated                                                bool // the drop-in is in effect
 	outdated                                             bool // its files have changed since systemd has read them
 	mainPID, status                                      int
+	stopTime                                             time.Duration // TimeoutStopSec
 	sockets                                              []string
 	commands                                             [][]string // of ExecStart
 }
@@ -66,16 +69,28 @@ func (s service) state() (state, error) {
 	all, err := s.GetAllPropertiesContext(s.ctx, s.name)
 	text := func(name string) string { return property[string](all, name) }
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
-	st.cgroup, st.mainPID, st.status = "/sys/fs/cgroup"+text("ControlGroup"), int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
+	st.cgroup, st.mainPID, st.status = cgroupRoot+text("ControlGroup"), int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
 	st.outdated, st.successCodes = property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
 	job := property[[]any](all, "Job")
 	st.busy = len(job) > 0 && job[0] != uint32(0)
 	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
-	st.sockets = slices.DeleteFunc(property[[]string](all, "TriggeredBy"), func(name string) bool { return !strings.HasSuffix(name, ".socket") })
+	st.sockets, st.stopTime = socketsOf(all), forever
+	if micro := property[uint64](all, "TimeoutStopUSec"); micro < uint64(forever/time.Microsecond) {
+		st.stopTime = time.Duration(micro) * time.Microsecond
+	}
 	for _, exec := range property[[][]any](all, "ExecStart") {
 		args, _ := exec[1].([]string)
 		st.commands = append(st.commands, args)
 	}
+	return st, err
+}
+
+func socketsOf(all map[string]any) []string {
+	return slices.DeleteFunc(property[[]string](all, "TriggeredBy"), func(name string) bool { return !strings.HasSuffix(name, ".socket") })
+}
+
+func stateOf(ctx context.Context, name string) (st state, _ error) {
+	err := withService(ctx, name, WorkMax, func(s service) (err error) { st, err = s.state(); return err })
 	return st, err
 }
 
@@ -96,7 +111,9 @@ func (st state) refusal(name string) error {
 		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
 	}
 	for _, command := range st.commands {
-		if e := config.FindEscape(command); e != "" && e != "/etc/init.d" { // an init script that systemd runs stays in the unit
+		if e := config.FindEscape(command); e.KeepsGuests() {
+			return fmt.Errorf("%s runs %s, whose containers or virtual machines survive it, so they could run on two machines. Leave this unit to systemd, and make each guest an app: with podman run --cgroups=split, or with qemu as its command", name, e)
+		} else if e != "" && e != "/etc/init.d" { // an init script that systemd runs stays in the unit
 			return fmt.Errorf("%s uses %s, whose work regent could not kill. Let ExecStart run the program itself, or podman run --cgroups=split", name, e)
 		}
 	}
@@ -110,23 +127,6 @@ func (s service) await(wanted func(state) bool) (state, error) {
 			return st, err
 		}
 	}
-}
-
-// stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.
-func (s service) stop() error {
-	st, err := s.state()
-	for _, socket := range st.sockets { // it would accept connections that nobody serves
-		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
-	}
-	if err == nil && !s.stopped(st) {
-		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil {
-			_, err = s.await(s.stopped)
-		}
-	}
-	for _, name := range append(st.sockets, s.name) {
-		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
-	}
-	return err
 }
 
 // start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.

@@ -10,7 +10,10 @@ package unit
 
 import (
 	"errors"
+	"log/slog"
 	"time"
+
+	"github.com/regent/regent/policy/status"
 )
 
 // How long systemd may take.
@@ -19,5 +22,34 @@ const (
 	WorkMax   = 20 * time.Second         // for one that decides about the unit, or for a daemon-reload
 	forever   = time.Duration(1<<63 - 1) // somebody else limits the time
 )
+
+// Keeper takes one unit from systemd.
+type Keeper struct {
+	Name        string
+	StopTimeout time.Duration
+	OwnTime     bool // a planned stop takes as long as the unit asks for, not StopTimeout
+	Log         *slog.Logger
+	Remark      func(kind status.RemarkKind, text string) // an empty text withdraws the remark
+}
+
+// ErrKilled means that a unit was killed while systemd stopped it.
+var ErrKilled = errors.New("the unit has not stopped within its TimeoutStopSec, or somebody has sent SIGKILL")
+
+// The exit codes of a stand-in after SIGTERM, if the unit has not stopped by itself.
+const (
+	exitKilled     = 251
+	exitNotStopped = 252
+)
+
+// StopError returns why a unit was killed in its stop, from the exit code of its stand-in. It is nil after a clean stop.
+func StopError(exitCode int) error {
+	switch exitCode {
+	case exitKilled:
+		return ErrKilled
+	case exitNotStopped:
+		return errors.New("systemd has refused to stop the unit, or does not answer")
+	}
+	return nil
+}
 
 var errNoSystemd = errors.New("this machine does not run systemd. Give the app a command instead of a unit")

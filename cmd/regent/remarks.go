@@ -1,0 +1,76 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// stoppingVerbs are the requests that can stop an app. A start does so if the app runs on a worse node.
+var stoppingVerbs = []string{
+	service.VerbStart, service.VerbStop, service.VerbRestart, service.VerbTakeover, service.VerbDrain, service.VerbPermit, service.VerbReload, service.VerbConfig,
+}
+
+// watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
+func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {
+	if !slices.Contains(stoppingVerbs, r.Verb) || r.Verb == service.VerbReload && r.Plan == "" {
+		return func() {}
+	}
+	before := c.firstStatus.Load()
+	if before == nil {
+		before = c.statusOf(ctx, n)
+	}
+	if before == nil {
+		return func() {} // the request reports the cause
+	}
+	witness := r.Node // the last heartbeat of the node that stops the app may not have reached the others
+	if a := before.FindApp(r.App); a != nil {
+		witness = cmp.Or(witness, a.Node)
+		if r.Verb == service.VerbStart {
+			c.heedRemarks(ctx, n, before, a)
+		}
+	}
+	if before.FindNode(witness).State != status.NodeUp {
+		witness = n
+	}
+	return func() {
+		if after := c.statusOf(ctx, witness); after != nil {
+			c.warnOnce(after.RemarkLines(func(n status.Node, r status.Remark) bool {
+				return r.Kind != status.RemarkAdopting && !slices.Contains(before.FindNode(n.Name).Remarks, r)
+			}))
+		}
+	}
+}
+
+// heedRemarks comes before a start. It names the trouble of the app's group, and waits for copies that ran before they became apps.
+func (c *client) heedRemarks(ctx context.Context, n node.Name, doc *status.Document, a *status.App) {
+	inGroup := func(r status.Remark) bool { return r.App == a.Name || slices.Contains(a.Together, r.App) }
+	c.warnOnce(doc.RemarkLines(func(_ status.Node, r status.Remark) bool { return inGroup(r) && r.IsTrouble() }))
+	stillRuns := func(_ status.Node, r status.Remark) bool { return inGroup(r) && r.Kind == status.RemarkAdopting }
+	for doc != nil && doc.RemarkLines(stillRuns) != nil && bus.Sleep(ctx, retryPause) {
+		doc = c.statusOf(ctx, n)
+	}
+}
+
+// statusOf returns nil if the node does not answer.
+func (c *client) statusOf(ctx context.Context, n node.Name) *status.Document {
+	doc, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax)
+	if doc != nil {
+		doc.Zone = time.Local
+	}
+	return doc
+}
+
+func (c *client) warnOnce(lines []string) {
+	for _, line := range lines {
+		if _, printed := c.warned.LoadOrStore(line, true); !printed {
+			warnf(c.command, "%s", line)
+		}
+	}
+}

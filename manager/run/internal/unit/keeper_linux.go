@@ -1,0 +1,124 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/status"
+)
+
+// Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
+func (k Keeper) Keep(ctx context.Context) {
+	var used *os.File
+	err := CheckMachine()
+	if err == nil {
+		used, err = inUse.lock(k.Name, unix.LOCK_SH)
+	}
+	if err != nil {
+		k.Log.Error("the node can't manage the unit", "err", err)
+		return
+	}
+	context.AfterFunc(ctx, func() { _ = used.Close() })
+	var logged, mounts string
+	round := func() {
+		if now, err := MountWarning(ctx, k.Name, WorkMax); err == nil {
+			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
+				k.Log.Warn(now)
+			}
+			mounts = now
+		}
+		err := k.keepOnce(ctx)
+		if err != nil && err.Error() != logged && ctx.Err() == nil {
+			k.Log.Error("the unit can't run as an app", "err", err)
+		}
+		logged = fmt.Sprint(err)
+	}
+	round()
+	go func() {
+		for async.Sleep(ctx, 10*time.Second) {
+			round()
+		}
+	}()
+}
+
+func (k Keeper) keepOnce(ctx context.Context) error {
+	if closed, err := gate.lock(k.Name, unix.LOCK_SH); err == nil {
+		defer func() { _ = closed.Close() }()
+		if unused, err := variables.lock(k.Name, unix.LOCK_SH); err == nil {
+			_ = unused.Close()
+			return k.adopt(ctx)
+		}
+	}
+	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
+	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(); return err })
+	return nil
+}
+
+// adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
+func (k Keeper) adopt(ctx context.Context) (err error) {
+	var before state
+	refusal := withService(ctx, k.Name, WorkMax, func(s service) (err error) { before, err = s.installGate(); return err })
+	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
+		return refusal
+	}
+	ran := before.runsOutsideSlice(k.Name)
+	if ran {
+		k.stopEarlierCopy(ctx, before)
+	} else {
+		err = withService(ctx, k.Name, k.StopTimeout, service.stop)
+	}
+	if err != nil || ran { // with KillMode=process, a stop leaves processes
+		err = withService(ctx, k.Name, WorkMax, func(s service) error {
+			_ = s.KillUnitWithTarget(s.ctx, k.Name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
+			return s.stop()
+		})
+	}
+	if err == nil {
+		samehost.Unit(k.Name).Unseal()
+	}
+	if refusal == nil && !before.gated {
+		refusal = errNoGate(k.Name)
+	}
+	return cmp.Or(err, refusal)
+}
+
+// runsOutsideSlice reports whether the unit was started without the drop-in, and has not stopped yet.
+func (st state) runsOutsideSlice(name string) bool {
+	return st.active != "inactive" && st.active != "failed" && st.cgroup != cgroupRoot && !strings.Contains(st.cgroup, sliceOf(name))
+}
+
+// stopEarlierCopy stops a unit that ran before it became an app. The caller kills what is left.
+func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
+	limited, waiting := ctx, Stopping(ctx, k.Name)
+	if !k.OwnTime {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, k.StopTimeout)
+		defer cancel()
+		waiting = fmt.Sprintf("%s is stopping, for up to %v (stop.timeout)", k.Name, k.StopTimeout)
+	}
+	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
+	k.Remark(status.RemarkAdopting, waiting+". It ran before it became an app")
+	defer k.Remark(status.RemarkAdopting, "")
+	err := stopInOwnTime(limited, k.Name, st)
+	if errors.Is(err, errSilent) && limited.Err() != nil {
+		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.StopTimeout)
+	}
+	switch {
+	case ctx.Err() != nil:
+	case err == nil:
+		k.Log.Warn("the unit was already running: the node has stopped it. From now on it runs only as the app")
+	default:
+		k.Log.Warn("the unit was already running, and had to be killed. From now on it runs only as the app", "cause", err)
+		k.Remark(status.RemarkKilled, status.KilledText(err))
+	}
+}

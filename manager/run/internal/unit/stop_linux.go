@@ -1,0 +1,81 @@
+package unit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.
+func (s service) stop() error {
+	_, err := s.stopAndSee()
+	return err
+}
+
+// stopAndSee is like stop, and returns the state in which the unit has ended.
+func (s service) stopAndSee() (state, error) {
+	st, err := s.state()
+	for _, socket := range st.sockets { // it would accept connections that nobody serves
+		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
+	}
+	names := append(st.sockets, s.name)
+	if err == nil && !s.stopped(st) {
+		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil || st.active == "deactivating" {
+			st, err = s.await(s.stopped)
+		}
+	}
+	for _, name := range names {
+		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
+	}
+	return st, err
+}
+
+// stopped reports whether the unit has stopped, and helps if its stop is stuck. A seal can remove the cgroup before systemd has
+// seen it empty. systemd then waits for the whole TimeoutStopSec, unless a reload finds an empty cgroup.
+func (s service) stopped(st state) bool {
+	if st.active == "deactivating" && disk.Missing(st.cgroup) {
+		samehost.Unit(s.name).Unseal()
+		_, _ = os.MkdirAll(st.cgroup, 0o755), s.ReloadContext(s.ctx)
+	}
+	return !st.busy && (st.active == "inactive" || st.active == "failed")
+}
+
+// stopInOwnTime stops the unit, and lets systemd limit the time. Only systemd knows the limit: each step of a stop gets
+// TimeoutStopSec, and the unit may ask for more. If systemd hangs, the unit gets the TimeoutStopSec of its last state.
+func stopInOwnTime(ctx context.Context, name string, last state) error {
+	for begin := time.Now(); ; {
+		var end state
+		err := withService(ctx, name, WorkMax, func(s service) (err error) { end, err = s.stopAndSee(); return err })
+		switch {
+		case err == nil && (end.result == "timeout" || end.result == "signal" && end.status == int(unix.SIGKILL)):
+			return ErrKilled
+		case !errors.Is(err, errSilent), ctx.Err() != nil:
+			return err
+		}
+		if now, err := stateOf(ctx, name); err == nil {
+			last = now
+		} else if time.Since(begin) > last.stopTime || samehost.Cgroup(last.cgroup).Empty() {
+			return err
+		}
+	}
+}
+
+// Stopping says for people what a stop in the unit's own time waits for.
+func Stopping(ctx context.Context, name string) string {
+	st, err := stateOf(ctx, name)
+	if err != nil {
+		return err.Error()
+	}
+	limit := "for up to " + st.stopTime.String()
+	if st.stopTime == forever {
+		limit = "without a time limit"
+	}
+	return fmt.Sprintf("%s is stopping, %s (TimeoutStopSec)", name, limit)
+}

@@ -1,0 +1,83 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+)
+
+// Remark is what a node has noticed about an app on its own machine. No node decides anything by it.
+type Remark struct {
+	App  policy.App  `json:"app"`
+	Kind RemarkKind  `json:"kind"`
+	Text string      `json:"text"` // the cause, and after the first full stop the way out; it quotes no secret
+	Time policy.Time `json:"time"`
+}
+
+// RemarkKind says what a Remark is about. A node has at most one remark of each kind for an app.
+type RemarkKind string
+
+// The kinds of remarks. A newer node may send others, which count as trouble.
+const (
+	RemarkMount    RemarkKind = "mount"    // the start of the app's unit mounts a disk that nothing unmounts
+	RemarkAdopting RemarkKind = "adopting" // the unit ran before it became an app, and has not stopped yet
+	RemarkKilled   RemarkKind = "killed"   // a planned stop has ended in a kill
+)
+
+// IsTrouble reports whether the remark describes the present. The others describe a past event.
+func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled }
+
+// Remarks are the remarks of one node.
+type Remarks []Remark
+
+// RemarksMax keeps heartbeats small.
+const RemarksMax = 16
+
+// With returns a copy in which r replaces the app's remark of the same kind. An empty text only removes that remark.
+func (all Remarks) With(r Remark) Remarks {
+	same := func(old Remark) bool { return old.App == r.App && old.Kind == r.Kind }
+	if i := slices.IndexFunc(all, same); i >= 0 && all[i].Text == r.Text && r.IsTrouble() {
+		return all
+	}
+	all = slices.DeleteFunc(slices.Clone(all), same)
+	if r.Text == "" {
+		return all
+	}
+	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() })
+	if at < 0 {
+		at = len(all)
+	}
+	return slices.Insert(all, at, r)
+}
+
+// Shown returns at most RemarksMax remarks: first the trouble, and then the newest events.
+func (all Remarks) Shown() Remarks {
+	return append(Remarks(nil), all[:min(len(all), RemarksMax)]...)
+}
+
+// RemarkLines returns a sentence for each remark that fits. Nodes that say the same share one sentence.
+func (d *Document) RemarkLines(fits func(Node, Remark) bool) (lines []string) {
+	for _, n := range d.Nodes {
+		for _, r := range n.Remarks {
+			nodes := d.NodesWhere(func(other Node) bool {
+				return slices.ContainsFunc(other.Remarks, func(o Remark) bool { return o.App == r.App && o.Text == r.Text && fits(other, o) })
+			})
+			if cmp.Or(nodes...) != n.Name {
+				continue
+			}
+			where := Join(nodes, ", ")
+			if !r.IsTrouble() {
+				where += " at " + d.TimeText(r.Time)
+			}
+			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", r.App, where, r.Text)))
+		}
+	}
+	return lines
+}
+
+// KilledText returns the text of a RemarkKilled.
+func KilledText(cause error) string {
+	return fmt.Sprintf("it was killed in a planned stop, and may have lost unsaved data: %v", cause)
+}

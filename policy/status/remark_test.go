@@ -1,0 +1,35 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/regent/regent/policy"
+)
+
+func TestKillsNeverCrowdTroubleOut(t *testing.T) {
+	mount := Remark{App: "db", Kind: RemarkMount, Text: "mounts", Time: 1}
+	all := Remarks{}.With(mount)
+	for i := range 2 * RemarksMax {
+		all = all.With(Remark{App: policy.App(fmt.Sprint("app", i)), Kind: RemarkKilled, Text: "killed"})
+	}
+	again := Remark{App: "app0", Kind: RemarkKilled, Text: "killed", Time: 3}
+	all = all.With(again).With(Remark{App: "db", Kind: RemarkMount, Text: "mounts", Time: 2})
+	if shown := all.Shown(); len(shown) != RemarksMax || shown[0] != mount || shown[1] != again {
+		t.Errorf("got %v", shown)
+	}
+	if left := all.With(Remark{App: "db", Kind: RemarkMount}); slices.Contains(left, mount) || all[0] != mount {
+		t.Errorf("got %v, and the original has become %v", left, all)
+	}
+}
+
+func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
+	for kind, want := range map[RemarkKind][]string{RemarkMount: {"db on n@a, n@b: text"}, "newer": {"db on n@a, n@b: text"}, RemarkKilled: nil} {
+		said := Remarks{{App: "db", Kind: kind, Text: "text"}}
+		d := Document{Quorum: Quorum{OK: true}, Nodes: []Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}, {Name: "n@c"}}}
+		if v := d.Check(); !slices.Equal(v.Reasons, want) || (v.Level == AllWell) != (want == nil) {
+			t.Errorf("%s: got %+v, want %q", kind, v, want)
+		}
+	}
+}

@@ -51,7 +51,7 @@ func (s *yamlSource) document() (*yaml.Node, error) {
 	return documents[0].Content[0], nil
 }
 
-func isPlain(n *yaml.Node) bool   { return n.Kind == yaml.ScalarNode && n.Style == 0 }
+func isPlain(n *yaml.Node) bool   { return n.Kind == yaml.ScalarNode && n.Style == 0 && n.Tag != "!" }
 func isOmitted(n *yaml.Node) bool { return isPlain(n) && n.Value == "" }
 
 // yamlReader turns the nodes of the library into values.
@@ -72,6 +72,9 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (v Value) {
 	if depth > maxYAMLDepth {
 		fail(at, "nested more than %d deep", maxYAMLDepth)
 	}
+	if n.Tag == "!" { // valid YAML, but a command would lose its negation
+		fail(at, bareTag)
+	}
 	switch n.Kind {
 	case yaml.AliasNode:
 		var complete bool
@@ -88,7 +91,7 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (v Value) {
 		v = Value{Kind: Map, Pairs: r.pairs(n, depth+1)}
 	default:
 		v = Value{Kind: String, Text: r.source.scalarText(n)}
-		if n.Style == 0 && n.Tag != "!" || n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str" {
+		if isPlain(n) || n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str" {
 			v = resolve(at, v.Text)
 		}
 	}

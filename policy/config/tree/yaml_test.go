@@ -45,15 +45,15 @@ var yamlCases = map[string]string{
 
 	// YAML 1.2
 	"[01289, -007, 0o17, 1e-3, 1E6, .5, 5., 0b1, 1:30, 2001-01-01, on]": `[1289,-7,15,0.001,1.0e+06,0.5,5.0,"0b1","1:30","2001-01-01","on"]`,
-	"[!!str 010, !!int '1', ! 1, !!seq [], '1']":                        `["010",1,"1",[],"1"]`,
-	"? a\n: b\n? c": `{"a":"b","c":null}`,
-	"a: \"x\r\n  y\"\r\nb: 'x\r\n\r\n  y'\r\nc: >\r\n  x\r\n  y\r\n": `{"a":"x y","b":"x\ny","c":"x y\n"}`,
-	"a:\tx\ty\t# z\n\t\nb: \"x\ty\"\n\t# z\nc: 1":                    `{"a":"x\ty","b":"x\ty","c":1}`,
-	"<<: [{a: 1, b: 1}, {a: 2, c: 2}]\nb: 3\n'<<': 4":                `{"<<":4,"a":1,"b":3,"c":2}`,
-	"{a: ::1, b: :80, c: http://h/?x=1}":                             `{"a":"::1","b":":80","c":"http://h/?x=1"}`,
-	`{"a":"\ud83d\ude00\/", "b":'\ud83d\ude00'}`:                     `{"a":"😀/","b":"\\ud83d\\ude00"}`,
-	"a: &größe x\u0085y\nb: *größe # \u2028c: 1":                     "{\"a\":\"x\u0085y\",\"b\":\"x\u0085y\"}",
-	"a: [-, -,-] # caf\xe9\nb: '[-, \x1b]'":                          `{"a":["-","-","-"],"b":"[-, \u001b]"}`,
+	"[!!str 010, !!int '1', !!seq [], '1']":                             `["010",1,[],"1"]`,
+	"? a\n: b\n? c":                                                     `{"a":"b","c":null}`,
+	"a: \"x\r\n  y\"\r\nb: 'x\r\n\r\n  y'\r\nc: >\r\n  x\r\n  y\r\n":    `{"a":"x y","b":"x\ny","c":"x y\n"}`,
+	"a:\tx\ty\t# z\n\t\nb: \"x\ty\"\n\t# z\nc: 1":                       `{"a":"x\ty","b":"x\ty","c":1}`,
+	"<<: [{a: 1, b: 1}, {a: 2, c: 2}]\nb: 3\n'<<': 4":                   `{"<<":4,"a":1,"b":3,"c":2}`,
+	"{a: ::1, b: :80, c: http://h/?x=1}":                                `{"a":"::1","b":":80","c":"http://h/?x=1"}`,
+	`{"a":"\ud83d\ude00\/", "b":'\ud83d\ude00'}`:                        `{"a":"😀/","b":"\\ud83d\\ude00"}`,
+	"a: &größe x\u0085y\nb: *größe # \u2028c: 1":                        "{\"a\":\"x\u0085y\",\"b\":\"x\u0085y\"}",
+	"a: [-, -,-] # caf\xe9\nb: '[-, \x1b]'":                             `{"a":["-","-","-"],"b":"[-, \u001b]"}`,
 }
 
 // Version 0.1.0 has accepted these, although they are invalid or mean something else to YAML.
@@ -73,6 +73,26 @@ func TestSloppyYAMLIsReadWithAWarning(t *testing.T) {
 		v, warnings, err := ReadYAML("a", []byte(src))
 		if err != nil || v.JSON() != want || len(warnings) == 0 {
 			t.Errorf("%q gives %s, warnings %v, error %v; want %s and a warning", src, v.JSON(), warnings, err, want)
+		}
+	}
+}
+
+func TestExclamationMarkNeverVanishes(t *testing.T) {
+	for _, src := range []string{
+		"!", "--- !\n", "a: 1\n--- !", "a: !", "a: ! x", "a: !\tx", "a: ! # c", "a: !\r\nb: 1", "a: ! 1", "a: ! 'x'", `a: ! "x"`, "a: ! |\n  x", "a: !\n  x",
+		"- !\n- x", "- ! test -e f", "- !test -e f", "- ! ! x", "- !! x", "- !<!> x", "- ! [ -e f ]", "- ! [ -e f ] && x", "- ! [[ -e f ]]", `- ! "$X" -q`,
+		"- !(x)", "- !/bin/x", "- !a!b", `- !"x"`, "- ! { x; }", "- ! grep a: f", "- ! grep 'a: b' f",
+		"[!]", "[! ]", "[!, x]", "[x, !]", "[x,!,y]", "[x, ! , y]", "[x, ! -e, y]", "[x, !=, y]", "[x, !\n]", "[x, !, -]",
+		"{a: !}", "{a: !, b: 1}", "{a:! x}", "{! a: 1}", "{!}", "! a: 1", "? !\n: 1", "a: !\n  b: 1", "a: !\n- 1", "a: &x ! y", "a: ! &x y", "- &x 1\n- ! *x", "<<: ! {a: 1}", "! <<: {a: 1}",
+	} {
+		v, err := ParseYAML("a", []byte(src))
+		if err == nil || !strings.Contains(err.Error(), "second YAML document") && (!strings.Contains(err.Error(), "!") || !strings.Contains(err.Error(), "in quotes")) {
+			t.Errorf("%q gives %s, error %v", src, v.JSON(), err)
+		}
+	}
+	for _, src := range []string{`["!"]`, "- '! x'", "- test ! -e f", "[x !, y]", "- x\n  ! y", "- |\n  ! x", "a!: 1"} {
+		if v, err := ParseYAML("a", []byte(src)); err != nil || !strings.Contains(v.JSON(), "!") {
+			t.Errorf("%q gives %s, error %v", src, v.JSON(), err)
 		}
 	}
 }

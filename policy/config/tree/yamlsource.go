@@ -29,6 +29,7 @@ var (
 	dashInFlow   = regexp.MustCompile(`[\s\[,]-[,\]}]`) // [cat, -]
 	oddCharacter = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x7f-\x9f\x{2028}\x{2029}\x{fffe}\x{ffff}]`)
 	surrogates   = regexp.MustCompile(`(?i)^(d[89ab][[:xdigit:]]{2})\\u(d[c-f][[:xdigit:]]{2})`) // after \u
+	afterBareTag = regexp.MustCompile(`[-:] +! .*$`)
 	keyAndValue  = regexp.MustCompile(`^[^:\n]+:([^/]|$)`)
 	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
 )
@@ -121,6 +122,7 @@ func (s *yamlSource) replace(at Position, text, warning string) {
 const (
 	needsQuotes  = "YAML needs quotes around this text"
 	colonNoSpace = "YAML needs a space after this colon"
+	bareTag      = `YAML takes a ! without quotes for a tag, and drops it; put the text in quotes, such as "!" or "! test -e FILE"`
 )
 
 // repairSyntax changes the text so that the library gets past this error, or fails with the error.
@@ -158,6 +160,10 @@ func (s *yamlSource) repairSyntax(err error) {
 		s.replace(at, before+after[1:], "this tab does not count as indentation; YAML needs spaces")
 	case next == '\t':
 		fail(at, "the line is indented with a tab; YAML needs spaces")
+	case says(" tag"):
+		fail(begin, bareTag)
+	case says("block ") && afterBareTag.MatchString(before):
+		fail(at, bareTag)
 	case says("max depth"):
 		fail(at, "nested more than %d deep", maxYAMLDepth)
 	case says("flow node") && size == 0:

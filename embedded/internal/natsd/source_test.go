@@ -73,6 +73,15 @@ func TestOtherServersAreRefused(t *testing.T) {
 	}
 }
 
+func TestVoterNeeds64Bits(t *testing.T) {
+	if err := checkWordSize(32); err == nil || !strings.Contains(err.Error(), "32-bit") || !strings.Contains(err.Error(), "arm64") {
+		t.Errorf("32 bits: %v", err)
+	}
+	if err := checkWordSize(64); err != nil {
+		t.Error(err)
+	}
+}
+
 // The linker compares only names.
 func TestLinkedDeclarationsAreUnchanged(t *testing.T) {
 	declarations := map[string]string{

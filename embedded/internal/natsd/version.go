@@ -6,7 +6,9 @@
 package natsd
 
 import (
+	"cmp"
 	"fmt"
+	"math/bits"
 	"reflect"
 	"strings"
 
@@ -32,8 +34,17 @@ var fields = map[string]string{
 }
 
 // Check returns an error if the program was built with a nats-server that is not known to fit. The go.mod
-// of a program that embeds regent can select any newer version.
-func Check() error { return check(server.VERSION, fields) }
+// of a program that embeds regent can select any newer version. It also refuses a processor on which the server can't run.
+func Check() error { return cmp.Or(checkWordSize(bits.UintSize), check(server.VERSION, fields)) }
+
+// With 32 bits, the server panics: it uses atomic operations on fields of its cluster that are not aligned.
+func checkWordSize(size int) error {
+	if size == 64 {
+		return nil
+	}
+	return fmt.Errorf("this is a %d-bit program, but the NATS server of a voter needs 64 bits. The store was not touched. "+
+		"Use a 64-bit system and program (arm64 or amd64), or make another machine the voter", size)
+}
 
 func check(version string, fields map[string]string) error {
 	for path, want := range fields {

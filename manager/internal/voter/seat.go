@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/bits"
 	"net"
 	"os"
 	"path/filepath"
@@ -232,6 +233,8 @@ func (s *Seat) answer(msg *nats.Msg) {
 	case !q.Offer:
 	case s.Hidden:
 		a.Objection = "it is a hidden node"
+	case bits.UintSize < 64: // embedded.Start would refuse
+		a.Objection = "it is a 32-bit program, and a voter needs 64 bits"
 	case s.applied.Load() != s.Roster.Latest():
 		a.Objection = "it has not stored the current list of voters yet. Is another change under way? Then wait for it. Otherwise try again, and check its disk"
 	default:

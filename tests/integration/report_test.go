@@ -63,6 +63,8 @@ distributed:
   - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
   - {app: crasher, nodes: [node1@lxw]}
   - {app: phased, nodes: [node1@lxw]}
+  - {app: unfit, nodes: [node1@lxw]}
+  - {app: unreached, nodes: [node1@lxw]}
 application_env: {myapp: {password: SECRET-setting}}
 cookies: {far@away: {file: cookie, server: "tls://user:SECRET-url@127.0.0.1:1"}}
 apps:
@@ -78,6 +80,8 @@ apps:
     args: SECRET-printed-args
     restart: {max: 0}
   phased: {command: [sleep, "1000"], start_phases: [{connect: SECRET-phase}]}
+  unfit: {command: [sleep, "1000"], eligible: {exec: [/bin/sh, -c, "echo SECRET-eligible; exit 1"], interval: 200ms}}
+  unreached: {command: [sleep, "1000"], eligible: {http: "http://127.0.0.1:1/SECRET-path?token=SECRET-query", interval: 200ms}}
   oneliner:
     command: ["/no/such/program --password=SECRET-line"]
     ready: {http: "http://user:SECRET-http@127.0.0.1:1/SECRET-path?token=SECRET-query"}
@@ -91,7 +95,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	clients := m.Configure("three.yaml", "# SECRET-comment\n"+outlastingLease+appsWithSecrets, three...)
 	var nodes []*rig.Process
 	for _, n := range three {
-		nodes = append(nodes, m.Begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher"))
+		nodes = append(nodes, m.Begin("node", "--sname", n, "--config", "three.yaml", "--start", "myapp", "--start", "crasher", "--start", "unfit", "--start", "unreached"))
 	}
 	at := clients["node1@lxw"]
 	m.UntilAll("the nodes are up", clients, func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Quorum.Up) == 3 })
@@ -100,7 +104,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	m.Run("rpc", "node1@lxw", "echo", "SECRET-rpc")
 	rig.Await(t, "the status has secrets", func() bool {
 		out := m.Run("status", "--json").Out
-		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check")
+		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check") && strings.Contains(out, "SECRET-eligible")
 	})
 
 	files := m.report()
@@ -126,5 +130,10 @@ func TestReportHasNoSecrets(t *testing.T) {
 	reportHas(t, m.report("--config", "three.yaml"), map[string]string{"config/given.yaml": "/bin/sh", "output": "no node of cluster", "doctor.txt": "is missing"})
 	m.Write("broken.yaml", "lease: SECRET-typo\napps: {a: {command: [x], health: {http: SECRET-nourl}}}")
 	reportHas(t, m.report("--config", "broken.yaml", "--server", "nats://user:SECRET-flag@127.0.0.1:1", "--timeout", "1s"), map[string]string{"README.txt": "broken.yaml:1:"})
+	m.Write("unknown.yaml", "SECRET-key: SECRET-value\napps: {a: {command: [x], password: SECRET-value}}")
+	reportHas(t, m.report("--config", "unknown.yaml"), map[string]string{"README.txt": "unknown.yaml:1:"})
+	m.Write("sys.config", `[{kernel, [{unknown, "SECRET"}]}, {db, [{login, {'SECRET', <<"SECRET">>}}]},
+		{regent, [{apps, [{a, [{command, ["x", "$SECRET"]}, {eligible, [{exec, ["probe", "SECRET"]}]}]}]}]}].`)
+	reportHas(t, m.report("--config", "sys.config"), map[string]string{"config/given.yaml": `[probe, "(removed)"]`})
 	m.Fails(1, []string{"three.yaml exists and is not a report"}, "report", "three.yaml")
 }

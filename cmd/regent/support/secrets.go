@@ -1,6 +1,7 @@
 package support
 
 import (
+	"net/netip"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -28,37 +29,74 @@ var ownTexts = []string{
 	"Event.Op", "Event.Clock", "Caller.Name", "Caller.From", "Order.Name", "Order.By", "App.StoppedBy", "Pause.HeldBack", "Failback.Setting",
 }
 
-// withoutFreeText returns a deep copy. It drops unexported fields, which hold what a newer version has
-// written.
-func withoutFreeText[T any](v T) (clean T) {
-	copyClean(reflect.ValueOf(&clean).Elem(), reflect.ValueOf(&v).Elem(), false)
+// publicSettings are the texts of a configuration that are names, addresses, paths or words of regent. A report
+// leaves out the text of every other key, whatever its type. Numbers and the names in mappings stay.
+var publicSettings = []string{
+	"Config.Rules", "Config.Hosts", "Config.Watchdog", "Config.Servers", "Config.Arbiter", "Sync.Mandatory", "Sync.Optional",
+	"Address.Client", "Address.Cluster", "Foreign.File", "Foreign.Cluster",
+	"Spec.App", "Spec.Groups", "Spec.Takeover", "Spec.OnCrashLoop", "Spec.Rules", "Spec.Together", "Phase.Name", "Phase.Of", "Failback.Window",
+	"App.Name", "App.Unit", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.After", "App.Takeover", "App.OnCrashLoop",
+	"FloatingIP.Interface", "Check.TCP", "Check.CAFile", "Stop.Signal",
+}
+
+// A filter returns what a report shows of a text. The field has the form "Type.Field".
+type filter func(field string, text reflect.Value) string
+
+func ownText(field string, text reflect.Value) string {
+	if text.Type() == reflect.TypeFor[string]() && !slices.Contains(ownTexts, field) {
+		return Removed
+	}
+	return text.String()
+}
+
+func publicSetting(field string, text reflect.Value) string {
+	switch {
+	case slices.Contains(publicSettings, field):
+		return text.String()
+	case field == "Check.HTTP", field == "Foreign.Server":
+		return onlyHost(text.String())
+	case field == "App.Args", field == "Phase.Args", field == "Config.Env": // these hold JSON
+		return `"` + Removed + `"`
+	}
+	return Removed
+}
+
+// commands are the fields of which a report shows the program.
+var commands = []string{"App.Command", "Cleanup.Command", "Check.Exec"}
+
+// filtered returns a deep copy. It drops unexported fields, which hold what a newer version has written.
+func filtered[T any](v T, f filter) (clean T) {
+	f.copy(reflect.ValueOf(&clean).Elem(), reflect.ValueOf(&v).Elem(), "")
 	return clean
 }
 
-func copyClean(to, from reflect.Value, own bool) {
+func (f filter) copy(to, from reflect.Value, field string) {
 	switch t := from.Type(); {
 	case from.IsZero(), t.Kind() == reflect.Interface, t == reflect.TypeFor[*time.Location](): // a report is in UTC
-	case t == reflect.TypeFor[string]() && !own:
-		to.SetString(Removed)
+	case t == reflect.TypeFor[policy.Extra](): // fields of a newer version
+	case t.Kind() == reflect.String:
+		to.SetString(f(field, from))
+	case t == reflect.TypeFor[[]string]() && slices.Contains(commands, field):
+		to.Set(reflect.ValueOf(withoutArguments(from.Interface().([]string))))
 	case t.Kind() == reflect.Pointer:
 		to.Set(reflect.New(t.Elem()))
-		copyClean(to.Elem(), from.Elem(), own)
+		f.copy(to.Elem(), from.Elem(), field)
 	case t.Kind() == reflect.Slice:
 		to.Set(reflect.MakeSlice(t, from.Len(), from.Len()))
 		for i := range from.Len() {
-			copyClean(to.Index(i), from.Index(i), own)
+			f.copy(to.Index(i), from.Index(i), field)
 		}
 	case t.Kind() == reflect.Map:
 		to.Set(reflect.MakeMap(t))
 		for key, value := range from.Seq2() {
 			clean := reflect.New(t.Elem()).Elem()
-			copyClean(clean, value, own)
+			f.copy(clean, value, field)
 			to.SetMapIndex(key, clean)
 		}
-	case t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]():
+	case t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]() && t != reflect.TypeFor[netip.Prefix]():
 		for i := range t.NumField() {
-			if f := t.Field(i); f.IsExported() {
-				copyClean(to.Field(i), from.Field(i), slices.Contains(ownTexts, t.Name()+"."+f.Name))
+			if inner := t.Field(i); inner.IsExported() {
+				f.copy(to.Field(i), from.Field(i), t.Name()+"."+inner.Name)
 			}
 		}
 	default:
@@ -68,7 +106,7 @@ func copyClean(to, from reflect.Value, own bool) {
 
 // Status returns a copy of the status without the errors and the output of apps.
 func Status(d *status.Document) *status.Document {
-	clean := withoutFreeText(d)
+	clean := filtered(d, ownText)
 	for _, a := range clean.Apps {
 		if a.LastExit != nil {
 			a.LastExit.Reason = a.LastExit.PublicReason()
@@ -87,7 +125,7 @@ var verb = regexp.MustCompile(`^[a-z]+\b`)
 
 // Events returns a copy of the events without the errors and the output of apps.
 func Events(events []audit.Event) []audit.Event {
-	clean := withoutFreeText(events)
+	clean := filtered(events, ownText)
 	for i, e := range events {
 		switch word := verb.FindString(e.Detail); {
 		case slices.Contains(ownDetails, e.Type), e.Type == audit.Fenced && e.App == "", e.Type == audit.Command && word == e.Detail:
@@ -101,52 +139,11 @@ func Events(events []audit.Event) []audit.Event {
 	return clean
 }
 
-// Config returns a configuration as YAML, without the values that may be secrets. It changes c.
-func Config(c *config.Config) string {
-	for i := range c.Apps {
-		a := &c.Apps[i]
-		for _, command := range []*[]string{&a.Command, &a.Cleanup.Command, &a.Checks.Ready.Exec, &a.Checks.Health.Exec} {
-			*command = withoutArguments(*command)
-		}
-		for name := range a.Env {
-			a.Env[name] = Removed
-		}
-		if a.Args != "" {
-			a.Args = `"` + Removed + `"`
-		}
-		a.StartPhases = withoutPhaseArguments(a.StartPhases)
-		a.Checks.Ready.HTTP, a.Checks.Health.HTTP = onlyHost(a.Checks.Ready.HTTP), onlyHost(a.Checks.Health.HTTP)
-	}
-	for _, settings := range c.Env {
-		for name := range settings {
-			settings[name] = `"` + Removed + `"`
-		}
-	}
-	for n, foreign := range c.Cookies {
-		foreign.Server = onlyHost(foreign.Server)
-		c.Cookies[n] = foreign
-	}
-	return c.YAML()
-}
+// Config returns a configuration as YAML, with only the values that are known to be public.
+func Config(c *config.Config) string { return filtered(c, publicSetting).YAML() }
 
-// Specs returns the cluster's specification without the values that may be secrets.
-func Specs(specs []policy.Spec) []policy.Spec {
-	specs = slices.Clone(specs)
-	for i := range specs {
-		specs[i].StartPhases = withoutPhaseArguments(specs[i].StartPhases)
-	}
-	return specs
-}
-
-func withoutPhaseArguments(phases []policy.Phase) []policy.Phase {
-	phases = slices.Clone(phases)
-	for i := range phases {
-		if phases[i].Args != "" {
-			phases[i].Args = `"` + Removed + `"`
-		}
-	}
-	return phases
-}
+// Specs returns the cluster's specification with only the values that are known to be public.
+func Specs(specs []policy.Spec) []policy.Spec { return filtered(specs, publicSetting) }
 
 func withoutArguments(command []string) (clean []string) {
 	if len(command) > 0 {

@@ -18,7 +18,7 @@ func newRelease() *cobra.Command {
 		Long: `A unit that has been an app can't start without regent. This command undoes that on this machine.
 First stop the app, remove it from the configuration, and reload. Then run the command as root on each machine.
 
-The unit stays stopped. If it is enabled, the next boot starts it.`,
+The unit stays stopped. If the next boot can start it, the command warns, and says how to prevent that.`,
 		Example: `  regent release nginx.service
   regent release --all`,
 		Args: cobra.ArbitraryArgs,
@@ -37,7 +37,7 @@ The unit stays stopped. If it is enabled, the next boot starts it.`,
 				if err := osproc.ReleaseUnit(ctx, unit); err != nil {
 					return failure("release "+unit, "%v", err)
 				}
-				if err := printf(cmd, "%s belongs to systemd again. To start it, run: systemctl start %[1]s\n", unit); err != nil {
+				if err := printf(cmd, "%s belongs to systemd again. To start it, run: systemctl start %[1]s\n%s", unit, osproc.BootWarning(ctx, unit)); err != nil {
 					return err
 				}
 			}

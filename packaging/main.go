@@ -39,6 +39,9 @@ var (
 func main() {
 	flag.Parse()
 	*version = cmp.Or(strings.TrimPrefix(*version, "v"), "0.0.0")
+	if err := writeLicenses(); err != nil {
+		log.Fatalf("%s: %v", licensesFile(), err)
+	}
 	for suffix, write := range map[string]func(io.Writer) error{
 		".deb":       func(w io.Writer) error { return writePackage(w, "deb") },
 		".rpm":       func(w io.Writer) error { return writePackage(w, "rpm") },
@@ -58,7 +61,7 @@ func main() {
 }
 
 func writePackage(w io.Writer, format string) error {
-	variables := map[string]string{"BINARY": *binary, "ARCH": *arch, "VERSION": *version}
+	variables := map[string]string{"BINARY": *binary, "ARCH": *arch, "VERSION": *version, "LICENSES": licensesFile()}
 	config, err := nfpm.ParseFileWithEnvMapping("packaging/nfpm.yaml", func(name string) string { return variables[name] })
 	if err != nil {
 		return err
@@ -80,14 +83,17 @@ func writeArchive(w io.Writer) error {
 		entry{"regent/alerts.yaml", 0o644, "packaging/monitoring/alerts.yaml"},
 		entry{"regent/grafana.json", 0o644, "packaging/monitoring/grafana.json"},
 		entry{"regent/cluster.yaml", 0o644, "packaging/cluster.yaml"},
-		entry{"regent/LICENSE", 0o644, "LICENSE"})
+		entry{"regent/needrestart.conf", 0o644, "packaging/needrestart.conf"},
+		entry{"regent/LICENSE", 0o644, "LICENSE"},
+		entry{"regent/LICENSES", 0o644, licensesFile()})
 	return cmp.Or(err, zip.Close())
 }
 
 // writeImage writes the format of "docker save". The image has no base, so no registry is needed.
 func writeImage(w io.Writer) error {
 	var files bytes.Buffer
-	if err := writeTar(&files, entry{"usr/bin/regent", 0o755, *binary}, entry{"root/", 0o700, ""}, entry{"tmp/", 0o1777, ""}); err != nil {
+	if err := writeTar(&files, entry{"usr/bin/regent", 0o755, *binary}, entry{"usr/share/doc/regent/copyright", 0o644, licensesFile()},
+		entry{"root/", 0o700, ""}, entry{"tmp/", 0o1777, ""}); err != nil {
 		return err
 	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{

@@ -13,8 +13,14 @@ contents:
   - {src: packaging/regent-notify.service, dst: /usr/lib/systemd/system/regent-notify.service, file_info: {mode: 0644}}
   - {src: packaging/monitoring/alerts.yaml, dst: /usr/share/regent/alerts.yaml, file_info: {mode: 0644}}
   - {src: packaging/monitoring/grafana.json, dst: /usr/share/regent/grafana.json, file_info: {mode: 0644}}
-  - {src: packaging/cluster.yaml, dst: /etc/regent/cluster.yaml, type: config|noreplace, file_info: {mode: 0600}}
-  - {src: LICENSE, dst: /usr/share/doc/regent/copyright, file_info: {mode: 0644}}
+  # dpkg asks a question if both the user and the package have changed a conffile, and the releases have different samples.
+  # So the deb does not own cluster.yaml: its scripts create and purge the file. rpm never asks.
+  - {src: packaging/cluster.yaml, dst: /etc/regent/cluster.yaml, packager: rpm, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: packaging/cluster.yaml, dst: /usr/share/regent/cluster.yaml, packager: deb, file_info: {mode: 0644}}
+  - {dst: /etc/regent, packager: deb, type: dir, file_info: {mode: 0755}}
+  - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/regent.conf, type: config|noreplace, file_info: {mode: 0644}}
+  - {src: "${LICENSES}", dst: /usr/share/doc/regent/copyright, expand: true, file_info: {mode: 0644}}
 scripts:
   postinstall: packaging/postinstall.sh
   preremove: packaging/preremove.sh
+  postremove: packaging/postremove.sh

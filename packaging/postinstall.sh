@@ -2,6 +2,11 @@
 # Never starts the node: its first boot chooses the voters, so the configuration must come first.
 # Never restarts the node: an automatic upgrade of all machines at once would stop all apps.
 set -e
+# Only the first installation of the deb gets the sample. For an upgrade, dpkg also passes the old version.
+config=$DPKG_ROOT/etc/regent/cluster.yaml
+if [ "$1" = configure ] && [ -z "$2" ] && [ ! -e "$config" ] && [ ! -L "$config" ]; then
+	install -m 600 "$DPKG_ROOT/usr/share/regent/cluster.yaml" "$config"
+fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 if systemctl is-active --quiet regent; then

@@ -191,9 +191,10 @@ func (s *setup) inviteLine(host string) string {
 	return fmt.Sprintf("%sregent invite%s | ssh %s %[1]sregent join%[2]s", s.sudo, s.dirFlag, host)
 }
 
-// isSample reports whether a file is the untouched packaging/cluster.yaml.
+// isSample reports whether a file is the untouched packaging/cluster.yaml of any release. An upgrade keeps the old one.
 func isSample(file []byte) bool {
-	return fmt.Sprintf("%.8x", sha256.Sum256(file)) == "5db6ef26a545ba86"
+	sum := fmt.Sprintf("%.8x", sha256.Sum256(file))
+	return sum == "5db6ef26a545ba86" || sum == "011c2c40e5db1014"
 }
 
 // keepNew drops the files that are installed already. It fails if the machine belongs to another cluster.

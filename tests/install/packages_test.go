@@ -3,6 +3,7 @@
 package install
 
 import (
+	"debug/buildinfo"
 	"debug/elf"
 	"encoding/json"
 	"fmt"
@@ -24,7 +25,8 @@ cp image/sha256:* config.json
 tar xpf image/$(sed 's/.*"Layers":."//; s/".*//' image/manifest.json) -C root
 `
 
-// TestPackages checks that all packages for a processor have the same static program, made for that processor.
+// TestPackages checks that all packages for a processor have the same static program, made for that processor,
+// and the licences of its modules.
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	m := boot(t, "packages")
@@ -41,6 +43,10 @@ func TestPackages(t *testing.T) {
 			tar xOf $p.tar.gz regent/regent | cmp - root/usr/bin/regent
 			dpkg-deb --fsys-tarfile $p.deb | tar xO ./usr/bin/regent | cmp - root/usr/bin/regent
 			rpm -qp --dump $p.rpm | grep -q "^/usr/bin/regent .* $(sha256sum <root/usr/bin/regent | cut -c-64) "
+			licenses=usr/share/doc/regent/copyright
+			tar xOf $p.tar.gz regent/LICENSES | cmp - root/$licenses
+			dpkg-deb --fsys-tarfile $p.deb | tar xO ./$licenses | cmp - root/$licenses
+			rpm -qp --dump $p.rpm | grep -q "^/$licenses .* $(sha256sum <root/$licenses | cut -c-64) "
 			dpkg-deb -f $p.deb Architecture
 			rpm -qp --qf '%{ARCH}' $p.rpm`)
 		equal(t, "the processor of the deb and the rpm", got, arch+"\n"+processor.inRPM)
@@ -56,7 +62,13 @@ func TestPackages(t *testing.T) {
 		rig.Check(t, err)
 		program, err := elf.NewFile(file)
 		rig.Check(t, err)
-		rig.Check(t, file.Close())
+		build, err := buildinfo.Read(file)
+		rig.Check(t, err, file.Close())
+		licenses := m.run(t, "cat root/usr/share/doc/regent/copyright")
+		contains(t, licenses, strings.TrimSpace(read(t, "LICENSE")), "The Go Authors", "Permission is hereby granted", ": NOTICE")
+		for _, module := range build.Deps {
+			contains(t, licenses, module.Path+" "+module.Version+": ")
+		}
 		equal(t, "the processor of the program", program.Machine.String(), processor.inELF.String())
 		if slices.ContainsFunc(program.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 			t.Errorf("the program for %s is not linked statically", arch)

@@ -25,3 +25,19 @@ func TestWhatAUnitCannotHave(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnExplicitStopTimeoutOverridesTheUnit(t *testing.T) {
+	for app, want := range map[string]bool{
+		"unit: a.service":                       true,
+		"unit: a.service, stop: {signal: TERM}": true,
+		"unit: a.service, stop: {timeout: 10s}": false,
+		"stop: {timeout: 0s}, unit: a.service":  false,
+		"command: [a]":                          false,
+	} {
+		read := mustLoad(t, files{"c": "apps: {a: {" + app + "}}"}, "c")
+		printed := mustLoad(t, files{"c": read.YAML()}, "c")
+		if a, b := read.Apps[0].HasOwnStopTime(), printed.Apps[0].HasOwnStopTime(); a != want || b != want {
+			t.Errorf("%s: got %t, and %t after printing; want %t", app, a, b, want)
+		}
+	}
+}

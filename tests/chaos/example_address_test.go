@@ -55,6 +55,15 @@ func TestExampleAddress(t *testing.T) {
 	c.takeOver("web", old)
 	reaches("after a takeover", func(i int) bool { return i == old })
 
+	// A file system below the mount keeps it busy. The watcher sees it if the next host mounts the files anyway.
+	next := old%3 + 1
+	c.must(c.net.hosts[old].run("mkdir /srv/www/busy; mount -t tmpfs busy /srv/www/busy", "sh", "-es"))
+	_, _ = c.regent("takeover", "web", "--to", nodeName(next))
+	c.says("blocked", "status")
+	c.must(c.net.hosts[old].run("", "umount", "/srv/www/busy"))
+	c.says("", "reset", "files")
+	old = reaches("after a failed unmount and a reset", func(int) bool { return true })
+
 	// The client still reaches both sides of the cut.
 	c.calm()
 	c.must(c.net.isolate(old))

@@ -116,7 +116,7 @@ func (b none) runner(s *site) run.Runner {
 func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Checks = d.Unit, d.Checks
-	c.StopSignal, c.StopTimeout = osproc.Signal(d.Stop.Signal), d.Stop.Timeout
+	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
 	return c
 }
 

@@ -5,12 +5,14 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/fitness"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that
 // works with it.
 type app struct {
-	AppConfig
+	AppConfig // its Broken, Rechecked and CleanupError are only the first values of fitness
+
 	specVersion string // of Spec; kept because it takes long to compute
 	dropped     bool   // removed from the specification, and treated as not loaded
 	awaitsApply bool   // dropped, because only this node's reloaded files have the app in distributed
@@ -25,12 +27,11 @@ type app struct {
 	takeover
 
 	claim        *claim // the right to run the app; nil: none
+	hasClaimed   bool   // this process has owned the app
 	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
 	run          *run   // the processes; nil: none
 	crashes      crashes
-	cleanup      cleanupState
-	eligibility  eligibility
-	failure
+	fitness      fitness.State
 	local
 
 	silence    silence // how long the owner has been silent
@@ -44,8 +45,7 @@ type app struct {
 	told    AppHeartbeat // the app's part of the present edition
 
 	onAgenda        bool
-	waits           bool   // its last decision has waited for a time
-	vanished        string // see ProgramsChecked
+	waits           bool // its last decision has waited for a time
 	queue           queue
 	untold, unshown bool // it was decided since the last heartbeat; since the last status
 }
@@ -72,6 +72,8 @@ func (a *app) setSpec(s *policy.Spec) {
 func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
 	a.setSpec(ac.Spec)
+	a.fitness.FoundAtBoot(ac.Broken, ac.Rechecked)
+	a.fitness.InheritCleanup(ac.CleanupError)
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
 	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
@@ -225,9 +227,9 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	a, old := m.appOf[policy.App(value.Key.Name)], r.old
 	switch r.op {
 	case OpClaim:
-		a.claim, a.failover.confirmed, a.eligibility.hasClaimed = r.claim, m.now, true
+		a.claim, a.failover.confirmed, a.hasClaimed = r.claim, m.now, true
 		a.take, a.asked = takeNone, false
-		m.clearFailure(a)
+		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if old.First != policy.FirstNone {
 			a.crashes.ends = nil // a new start resets the restart limit
 		}
@@ -312,13 +314,13 @@ func (m *Machine) learnApp(c policy.Record) {
 		return
 	}
 	if c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
-		a.failure.shortenPause(m.now)
+		a.fitness.StartedElsewhere(m.now)
 	}
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0
 	m.noteEpoch(a, c.App.High)
 	if c.App.First != policy.FirstNone && !m.owns(a) && !m.mine(c.App.Next) && a.started {
-		m.clearFailure(a) // the app was started again, so this node may try again
+		m.heartbeat.changed = a.fitness.Commanded() || m.heartbeat.changed // the app was started again, so this node may try again
 	}
 	if c.App.First != policy.FirstWait {
 		a.firstStart.ended = nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
 )
 
 func TestCreateRecord(t *testing.T) {
@@ -257,7 +258,7 @@ func TestNoClaimIfAConditionIsMissing(t *testing.T) {
 			r.ok(func() Write { r.put(free(4)); return r.write(OpClaim) }())
 			r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
 			r.ok(r.write(OpRelease))
-			r.pass(failurePause - time.Second)
+			r.pass(fitness.FirstPause - time.Second)
 		}},
 		{"a record of this app", nil, func(r *rig, _ *peer) {
 			r.store(policy.Record{Key: policy.AppKey("other"), App: &policy.AppRecord{App: "other", Want: policy.WantRun}})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -42,15 +43,6 @@ type (
 
 func (RetryCleanup) action() {}
 
-// cleanupState says whether something of the app's last instance may be left on this node.
-type cleanupState int
-
-const (
-	cleanupDone cleanupState = iota
-	cleanupFailed
-	cleanupRetrying
-)
-
 func (in CleanupBegun) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil && a.run.goneAt == 0 {
 		a.run.goneAt = m.now
@@ -73,20 +65,20 @@ func (m *Machine) onlyCleanupsLeft() bool {
 }
 
 func (in CleanupFailed) apply(m *Machine) {
-	if a := m.touchRun(in.Run); a != nil && a.cleanup == cleanupDone {
+	if a := m.touchRun(in.Run); a != nil && a.fitness.Cleanup() < fitness.Unclean {
 		m.failCleanup(a, in.Error)
 	}
 }
 
 func (in CleanupRetried) apply(m *Machine) {
 	a := m.appOf[in.App]
-	if a == nil || a.cleanup != cleanupRetrying {
+	if a == nil || a.fitness.Cleanup() != fitness.Recleaning {
 		return
 	}
 	if m.touch(a); in.Error != "" {
 		m.failCleanup(a, in.Error)
 	} else {
-		a.cleanup, a.CleanupError = cleanupDone, ""
+		a.fitness.CleanedUp()
 		m.retryCleanup(a)
 		m.head(a).allowReturn()
 		m.markChanged()
@@ -94,22 +86,21 @@ func (in CleanupRetried) apply(m *Machine) {
 }
 
 func (m *Machine) failCleanup(a *app, why string) {
-	a.cleanup, a.CleanupError = cleanupFailed, why
+	a.fitness.CleanupFailed(why)
 	m.emit(audit.Event{Type: audit.CleanupFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: describeUnclean(a.App, m.cfg.Self, why)})
 	m.markChanged()
 }
 
 // reportEarlierCleanupFailure reports a cleanup that failed before this process started.
 func (m *Machine) reportEarlierCleanupFailure(a *app) {
-	if a.CleanupError != "" && a.cleanup == cleanupDone {
-		m.failCleanup(a, a.CleanupError)
+	if a.fitness.Cleanup() == fitness.Inherited {
+		m.failCleanup(a, a.fitness.CleanupError())
 	}
 }
 
 // retryCleanup runs the next failed cleanup of the app's group.
 func (m *Machine) retryCleanup(a *app) {
-	if a = m.unclean(a); a != nil && a.cleanup != cleanupRetrying {
-		a.cleanup = cleanupRetrying
+	if a = m.unclean(a); a != nil && a.fitness.RetryCleanup() {
 		m.do(RetryCleanup{a.App})
 	}
 }
@@ -118,7 +109,7 @@ func (m *Machine) retryCleanup(a *app) {
 // note is left to remove. It returns a refusal if a cleanup has failed again.
 func (m *Machine) resetResult(a *app) (bool, *Refusal) {
 	b := m.unclean(a)
-	return (b == nil || b.cleanup != cleanupRetrying) && !m.mayRemoveNote(m.head(a)), m.refuseUnclean(a)
+	return (b == nil || b.fitness.Cleanup() != fitness.Recleaning) && !m.mayRemoveNote(m.head(a)), m.refuseUnclean(a)
 }
 
 // refuseUnclean returns nil unless the app's cleanup has failed here.
@@ -126,7 +117,7 @@ func (m *Machine) refuseUnclean(a *app) *Refusal {
 	if a = m.unclean(a); a == nil {
 		return nil
 	}
-	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.CleanupError)}
+	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.fitness.CleanupError())}
 }
 
 // awaitsReset reports whether the app's cleanup has failed here and no other node can run the app
@@ -143,7 +134,7 @@ func describeUnclean(app policy.App, n node.Name, why string) string {
 // unclean returns the last app of the app's group whose cleanup has failed here, or nil.
 func (m *Machine) unclean(a *app) *app {
 	for _, b := range slices.Backward(append([]*app{a}, m.group(a)...)) {
-		if b.CleanupError != "" {
+		if b.fitness.CleanupError() != "" {
 			return b
 		}
 	}
@@ -153,8 +144,8 @@ func (m *Machine) unclean(a *app) *app {
 // uncleanNote returns the note for a release of the app. Only a group's head gets one.
 func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 	for _, b := range m.groupOrSelf(a) {
-		if b.CleanupError != "" && !note.Blocks && !m.follows(a) && a.rec != nil {
-			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.CleanupError, Blocks: b.CleanupBlocks}
+		if b.fitness.CleanupError() != "" && !note.Blocks && !m.follows(a) && a.rec != nil {
+			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks}
 		}
 	}
 	return note
@@ -189,8 +180,8 @@ func (m *Machine) withCleanupResult(c *call, result *Refusal) *Refusal {
 		switch {
 		case a == nil, result != nil && result.Kind != RefuseNowhere && result.Kind != RefuseOvertaken: // it has another cause
 		case a.Spec == nil && c.Verb == VerbStop: // a local app has no record
-			if on := m.nodesWhere(a, a.CleanupError != "", func(ab AppHeartbeat) bool { return everywhere && ab.Unable == status.StandingCleanup }); len(on) > 0 {
-				return &Refusal{RefuseBlocked, describeUnclean(a.App, on[0], cmp.Or(m.reportOf(a, on[0]).Error, a.CleanupError))}
+			if on := m.nodesWhere(a, a.fitness.CleanupError() != "", func(ab AppHeartbeat) bool { return everywhere && ab.Unable == status.StandingCleanup }); len(on) > 0 {
+				return &Refusal{RefuseBlocked, describeUnclean(a.App, on[0], cmp.Or(m.reportOf(a, on[0]).Error, a.fitness.CleanupError()))}
 			}
 		case a.rec == nil || a.rec.Unclean.Node == "":
 		case c.Verb == VerbStart && !c.AtBoot && a.rec.IsBlocked(), c.Verb == VerbDrain && a.rec.Unclean.Node == c.Node,

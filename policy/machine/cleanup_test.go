@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -17,7 +18,7 @@ func TestFailedCleanupBlocksUntilReset(t *testing.T) {
 	r.quiet()
 	r.step(Exited{Run: id, Reason: "crashed"})
 	r.ok(r.write(OpRelease))
-	r.pass(2 * failurePause)
+	r.pass(2 * fitness.FirstPause)
 	r.quiet()
 	if s := r.m.Status().Apps[0]; s.State != status.AppBlocked || !strings.Contains(s.Error, "busy. Fix the cause, then run: regent reset app") {
 		t.Errorf("status = %+v", s)

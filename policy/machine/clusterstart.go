@@ -108,9 +108,9 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 	if news && a.order == orderStop {
 		a.order = orderNone
 	}
-	if !a.started || news && a.failed != "" {
+	if !a.started || news && a.fitness.Failed() {
 		if news { // only an operator's command clears a failure, or skips the failover timeout
-			a.failed = ""
+			a.fitness.Commanded()
 			a.noteOwnerDown()
 		}
 		a.started, a.restartType, a.crashes.down, a.restartAt = true, a.Type, false, 0

@@ -33,8 +33,6 @@ const (
 	crashLoop = "crash loop: "
 )
 
-func (f *failure) isCrashLoop() bool { return f.failed != "" && f.kind == failedLoop }
-
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
@@ -42,7 +40,7 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	switch {
 	case e.stopped(), !a.isCrash(*e):
 	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
-		m.failedHere(a, e.reason)
+		m.failedHere(a, e.failure())
 	default: // a crash, or a restart that failed
 		if at := m.countCrash(a, e); e.followUp == restartHere {
 			c.state, c.restart = claimRestarting, at
@@ -60,7 +58,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 		if !a.Restart.KeepGrowing {
 			c.doublings = len(c.ends)
 		}
-		pause := m.withJitter(a, a.Restart.Backoff<<min(c.doublings, backoffDoublings))
+		pause := m.jitter(a)(a.Restart.Backoff << min(c.doublings, backoffDoublings))
 		c.doublings++
 		c.ends, c.paused, e.followUp = append(c.ends, now), c.paused+pause, restartHere
 		return m.now.Add(pause)
@@ -68,25 +66,25 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	c.ends, c.doublings = nil, 0
 	switch {
 	case e.couldNotStart():
-		m.failedHere(a, e.reason)
+		m.failedHere(a, e.failure())
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.cause.CrashLoop = tryNextNode, true
-		m.failedHere(a, e.reason)
-		head := m.head(a)
-		head.kind, head.failed = failedLoop, crashLoop+head.failed
+		m.failedHere(a, e.failure())
 	case a.Restart.Max > 0:
 		e.cause.CrashLoop = true
 	}
 	return 0
 }
 
-// withJitter lengthens a pause randomly, so that apps that crash together don't restart together.
-func (m *Machine) withJitter(a *app, pause time.Duration) time.Duration {
-	if a.Restart.Jitter == 0 {
-		return pause
+// jitter returns a function that lengthens a pause randomly, so that apps that crash together don't restart together.
+func (m *Machine) jitter(a *app) func(time.Duration) time.Duration {
+	return func(pause time.Duration) time.Duration {
+		if a.Restart.Jitter == 0 {
+			return pause
+		}
+		share := float64(sha256.Sum256([]byte(m.cfg.NewID()))[0]) / 255
+		return pause + time.Duration(share*a.Restart.Jitter*float64(pause))
 	}
-	share := float64(sha256.Sum256([]byte(m.cfg.NewID()))[0]) / 255
-	return pause + time.Duration(share*a.Restart.Jitter*float64(pause))
 }
 
 // isCrash reports whether the end of a run is a crash. For a permanent app, even a normal exit is one.
@@ -151,13 +149,14 @@ func (c *crashes) noteStart() {
 // forgetCrashes clears the counters when the app has run well for a while, here or on another node.
 func (m *Machine) forgetCrashes(a *app) {
 	switch c := &a.crashes; {
-	case c.restarts == 0 && a.pause == 0, !m.isHealthy(a), m.hasFollowerDown(a):
+	case c.restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
 		c.upSince = 0
 	case c.upSince == 0:
 		c.upSince = m.now
 		m.markDirty()
 	case m.passed(c.upSince.Add(max(healthyMin, a.Restart.Within))):
-		c.restarts, c.doublings, a.pause, a.tryAgain = 0, 0, 0, min(a.tryAgain, m.now)
+		c.restarts, c.doublings = 0, 0
+		a.fitness.RanWell(m.now)
 		m.markChanged()
 	}
 }

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -16,7 +17,7 @@ type CrashReport struct {
 }
 
 func (m *Machine) crashReport(a *app) CrashReport {
-	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.isCrashLoop(), Restarts: a.crashes.restarts}
+	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: a.crashes.restarts}
 	if next := m.nextAttempt(a); next.at > m.now {
 		r.Next = next.wall
 	}
@@ -33,9 +34,9 @@ func (m *Machine) nextAttempt(a *app) attempt {
 	var at Instant
 	switch {
 	case !a.started || !a.permitted || a.run != nil:
-	case a.failed != "":
+	case a.fitness.Failed():
 		if a.Spec != nil || a.retriesLocally() {
-			at = a.tryAgain
+			at = a.fitness.RetryAt()
 		}
 	case a.Spec == nil:
 		at = a.restartAt

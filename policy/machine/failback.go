@@ -205,7 +205,7 @@ func (m *Machine) failbackIsHeld(a *app) bool {
 func (m *Machine) failbackWait(a *app) (time.Duration, string) {
 	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.session.began), m.now.Sub(m.past.troubleAt), a.rec.Failbacks)
 	for _, b := range m.groupOrSelf(a) {
-		if longer := b.eligibility.returnAt.Sub(m.now); longer > max(wait, 0) {
+		if longer := b.fitness.ReturnAt().Sub(m.now); longer > max(wait, 0) {
 			wait, setting = longer, status.WaitsForEligible
 		}
 	}

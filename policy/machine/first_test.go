@@ -184,7 +184,7 @@ func TestRepeatedStartWaitsForNoBetterNode(t *testing.T) {
 		r.quiet()
 		r.edit(func(rec *policy.AppRecord) { rec.First = policy.FirstGo })
 		r.write(OpClaim)
-		if r.m.appOf[theApp].failed != "" {
+		if r.m.appOf[theApp].fitness.Failed() {
 			t.Error("still failed")
 		}
 	})

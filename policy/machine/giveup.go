@@ -39,7 +39,7 @@ const (
 // intend notes what a command asks of a distributed app, before the command changes anything. The
 // latest command replaces one that is not written yet.
 func (m *Machine) intend(a *app, c *call) {
-	before := undo{a.commanded, a.failed, a.noTakeoverIn, a.silence.atStart}
+	before := undo{a.commanded, a.fitness.WhyFailed(), a.noTakeoverIn, a.silence.atStart}
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
@@ -95,7 +95,7 @@ func (m *Machine) giveUp(a *app, why string) {
 func (m *Machine) undoIntent(a *app) {
 	i := a.intent
 	a.intent, a.commanded, a.take = nil, i.before.commanded, takeNone
-	a.failed = cmp.Or(a.failed, i.before.failed)
+	a.fitness.CommandGivenUp(i.before.failed)
 	a.silence.atStart = i.before.ownerDown
 	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)
 	m.markChanged()

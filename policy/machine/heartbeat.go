@@ -278,12 +278,12 @@ func (m *Machine) fullHeartbeat(to []node.Name) Heartbeat {
 }
 
 func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
-	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries}
+	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry()}
 	if m.tellsEpoch(a) {
 		ab.Epoch = a.seen
 	}
 	// A node with a broken disk always says why it can't run the app, because its copy of the app's node list may be outdated.
-	if a.Defined && (a.started || !a.permitted || a.CleanupError != "" || a.failed != "" || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
+	if a.Defined && (a.started || !a.permitted || a.fitness.CleanupError() != "" || a.fitness.Failed() || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 		ab.Unable, ab.Error = m.groupObstacle(a)
 	}
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)

@@ -30,8 +30,8 @@ type local struct {
 // without a claim.
 func (m *Machine) decideLocal(a *app) {
 	a.admitted = a.admitted && (a.started || a.run != nil)
-	if a.failed != "" && a.started && a.retriesLocally() && m.passed(a.tryAgain) {
-		m.clearFailure(a)
+	if a.fitness.Failed() && a.started && a.retriesLocally() && m.passed(a.fitness.RetryAt()) {
+		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 	}
 	unable, _ := m.obstacle(a)
 	want := a.started && a.pending == nil && unable == "" && m.phase == PhaseUp
@@ -66,7 +66,7 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 		}
 		a.started = a.started && a.onCrashLoop() != policy.CrashStop
 	case e.couldNotStart():
-		m.failedHere(a, e.reason)
+		m.failedHere(a, e.failure())
 	case a.isCrash(*e):
 		if a.restartAt = m.countCrash(a, e); e.followUp != noRestart {
 			return
@@ -89,7 +89,8 @@ func (m *Machine) distribute(a *app) {
 		return
 	}
 	a.setSpec(a.pending)
-	a.pending, a.failed = nil, ""
+	a.pending = nil
+	a.fitness.RoleChanged()
 	if a.started && !m.cfg.Hidden {
 		a.order = orderStart
 	}

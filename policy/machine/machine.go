@@ -46,6 +46,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -107,17 +108,10 @@ type AppConfig struct {
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is
-// suspended (CLOCK_BOOTTIME). Never compare instants of two hosts.
-type Instant time.Duration
+// suspended. Never compare instants of two hosts.
+type Instant = clock.Instant
 
-// Add returns the instant d after i.
-func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
-
-// Sub returns the duration from j to i.
-func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
-
-// never is later than every real Instant.
-const never = Instant(1<<63 - 1)
+const never = clock.Never
 
 // Machine runs the protocol for one node. It is not safe for concurrent use.
 type Machine struct {

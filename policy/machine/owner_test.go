@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -269,7 +270,7 @@ func TestReleaseApp(t *testing.T) {
 			rec.StartType, rec.StartFrom = policy.StartFailover, n1
 			rec.Error = "n2@h: boom"
 		}))
-		r.pass(failurePause - time.Second)
+		r.pass(fitness.FirstPause - time.Second)
 		r.quiet()
 		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed && a.Error == "boom" }) {
 			t.Errorf("heartbeat = %+v", r.heartbeat.Apps)

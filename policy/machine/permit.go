@@ -74,7 +74,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	case !a.started, a.run == nil && !m.owns(a) && m.mayWaitForEver(a):
 		return true, nil
 	case a.Spec == nil:
-		return (a.run != nil) == a.permitted || a.failed != "" || m.isDrained(m.cfg.Self) && a.run == nil || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
+		return (a.run != nil) == a.permitted || a.fitness.Failed() || m.isDrained(m.cfg.Self) && a.run == nil || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
 		return a.run == nil, nil
 	case a.permitted && m.owns(a):

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -130,7 +131,7 @@ func (m *Machine) stopAwaiting(n node.Name) {
 }
 
 // mayStillBeStarted reports whether node n only lacks a start command, so that the waiter should wait
-// for it. If the last start on n has failed, the command must come within failurePause. The same holds
+// for it. If the last start on n has failed, the command must come within fitness.FirstPause. The same holds
 // after a failed first start on another node, because that failure has undone the start on n too.
 func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 	if !m.awaitable(a, n, waiter) || m.reportOf(a, n).Started {
@@ -139,7 +140,7 @@ func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 	last := m.reportOf(a, a.rec.From)
 	endedEarly := last.Crashes.Down && !last.Started // the app ended there before it was ready
 	undone := (endedEarly || m.failedOn(a, a.rec.From)) && !a.hasErlangDefaults()
-	return !undone && !m.failedOn(a, n) || !m.passed(a.since.Add(failurePause))
+	return !undone && !m.failedOn(a, n) || !m.passed(a.since.Add(fitness.FirstPause))
 }
 
 // comingUp reports whether node n has no session or no result of its check yet, as when all nodes boot at once. This node

@@ -135,7 +135,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantRun {
 			t.Error("stopped") // the app must return to its old owner (B-8)
 		}
-		if r.m.appOf[theApp].failed != "boom" {
+		if r.m.appOf[theApp].fitness.WhyFailed() != "boom" {
 			t.Error("not failed here")
 		}
 	})

@@ -1,7 +1,5 @@
 package machine
 
-// This file limits the time of a start, and says where an app is ready. The checks themselves run in manager/run.
-
 import (
 	"cmp"
 	"fmt"
@@ -11,6 +9,8 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
+
+// This file limits the time of a start, and says where an app is ready. The checks themselves run in manager/run.
 
 // startMax limits the start of a distributed app that has no StartLimit.
 const startMax = 5 * time.Minute
@@ -91,7 +91,7 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 		return false, c
 	}
 	if c = a.run.condition; a.lacksPass() {
-		c.Ineligible = a.eligibility.problem
+		c.Ineligible = a.fitness.CheckError()
 	}
 	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), c
 }

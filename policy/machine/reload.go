@@ -57,12 +57,10 @@ func (m *Machine) redefine(ac AppConfig) {
 		a.restartType = ac.Type
 	}
 	inFiles := ac.Spec
-	ac.Spec, ac.Broken, ac.Rechecked = a.Spec, a.Broken, a.Rechecked
-	if !isNew || a.CleanupError != "" {
-		ac.CleanupError = a.CleanupError
-	}
+	ac.Spec = a.Spec
 	a.AppConfig, a.awaitsApply = ac, a.awaitsApply && inFiles != nil
 	if isNew {
+		a.fitness.InheritCleanup(ac.CleanupError)
 		m.introduce(a, inFiles)
 	}
 }
@@ -99,16 +97,16 @@ func (m *Machine) undefine(a *app) {
 	if a.started || a.run != nil || a.claim != nil {
 		return
 	}
-	a.Defined, a.Start, a.After, a.Broken, a.awaitsApply = false, false, nil, "", false
+	a.Defined, a.Start, a.After, a.awaitsApply = false, false, nil, false
+	a.fitness.DropProblem()
 	a.dropped = a.dropped || a.Spec == nil
 }
 
 // renew restarts an app, and forgets the failures of its old command.
 func (m *Machine) renew(a *app) {
-	if head := m.head(a); head.culprit == a.App {
-		head.failure = failure{recalled: true}
-	}
-	a.crashes, a.Broken, a.restartAt = crashes{}, "", 0
+	m.head(a).fitness.Reloaded(a.App)
+	a.fitness.DropProblem()
+	a.crashes, a.restartAt = crashes{}, 0
 	if a.claim != nil {
 		a.claim.restart = 0
 	}

@@ -193,7 +193,7 @@ func (m *Machine) stopReason(a *app) string {
 	case rec == nil:
 		return ""
 	case m.whyIneligible(a) != "":
-		return "this node fails the check eligible: " + a.eligibility.problem
+		return "this node fails the check eligible: " + a.fitness.CheckError()
 	case a.startedAgain():
 		return "the app was stopped and then started again"
 	case m.live(rec.Next) && !m.mine(rec.Next):
@@ -309,7 +309,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		}
 	}
 	if r.state == runTimedOut && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
-		m.head(a).kind = failedTimeout
+		m.head(a).fitness.StartTimedOut()
 	}
 	m.noteExit(a, r, e)
 	switch {

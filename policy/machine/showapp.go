@@ -45,14 +45,14 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 func (m *Machine) appStatus(a *app) status.App {
 	s := status.App{
 		Name: a.App, State: status.AppStopped, Epoch: a.seen, StartType: policy.StartNormal,
-		Permitted: map[node.Name]bool{}, Error: a.failed,
+		Permitted: map[node.Name]bool{}, Error: a.fitness.WhyFailed(),
 	}
 	s.StartedOn = m.startedOn(a)
 	if a.Spec == nil {
 		s.RunningOn = m.localCopiesUp(a)
 		if len(s.RunningOn) > 0 {
 			s.State, s.DownOn = status.AppRunning, m.lackingLocalCopy(a, s.RunningOn)
-		} else if a.failed != "" {
+		} else if a.fitness.Failed() {
 			s.State = status.AppFailed
 		}
 		return s
@@ -139,8 +139,8 @@ func (m *Machine) ownedState(a *app) status.AppState {
 // failures lists every node on which the app failed, with the reason.
 func (m *Machine) failures(a *app) string {
 	var out []string
-	for _, n := range m.nodesWhere(a, a.failed != "", func(ab AppHeartbeat) bool { return ab.Unable == status.StandingFailed }) {
-		out = append(out, fmt.Sprintf("%s: %s", n, cmp.Or(m.reportOf(a, n).Error, a.failed)))
+	for _, n := range m.nodesWhere(a, a.fitness.Failed(), func(ab AppHeartbeat) bool { return ab.Unable == status.StandingFailed }) {
+		out = append(out, fmt.Sprintf("%s: %s", n, cmp.Or(m.reportOf(a, n).Error, a.fitness.WhyFailed())))
 	}
 	return strings.Join(out, "; ")
 }

@@ -28,7 +28,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 			crashed = crashed || failure == "" || r.Loop
 		}
 	}
-	add(m.cfg.Self, m.crashReport(a), a.failed)
+	add(m.cfg.Self, m.crashReport(a), a.fitness.WhyFailed())
 	for mb, ab := range m.reporters(a) {
 		add(mb.name, ab.Crashes, ab.Error)
 	}
@@ -120,9 +120,9 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 		}
 	}
 	if b := m.unclean(a); b == a {
-		add(m.cfg.Self, status.StandingCleanup, b.CleanupError)
+		add(m.cfg.Self, status.StandingCleanup, b.fitness.CleanupError())
 	} else if b != nil {
-		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
+		add(m.cfg.Self, status.StandingCleanup, b.blame(b.fitness.CleanupError()))
 	}
 	for mb, ab := range m.reporters(a) {
 		add(mb.name, ab.Unable, ab.Error)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/fitness"
 )
 
 // commanded is the combined effect of all start and stop commands on this node.
@@ -66,7 +67,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	case a.caller(VerbStart) != nil:
 		c.wasStandby = a.caller(VerbStart).wasStandby
 		return nil
-	case a.started && a.failed == "" && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
+	case a.started && !a.fitness.Failed() && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
 		if m.group(a) != nil && a.order == orderNone { // a script may start each member in turn
 			c.wasStandby = true
 			return nil
@@ -84,7 +85,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	}
 	c.wasStandby = a.started && a.Spec != nil && !a.isStopped()
 	if !c.AtBoot || a.Spec == nil {
-		a.failed = "" // only an operator's command clears a failure
+		a.fitness.Commanded() // only an operator's command clears a failure
 	}
 	m.beginStart(a, c.Type)
 	return nil
@@ -185,8 +186,8 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return false, nil
 	case m.awaitsReset(a) && !c.AtBoot:
 		return fail(true, m.refuseUnclean(a))
-	case a.failed != "":
-		return fail(standby || a.kind != failedStart, &Refusal{RefuseFailed, a.failed})
+	case a.fitness.Failed():
+		return fail(standby || !a.fitness.FailedBy(fitness.FailedStart), &Refusal{RefuseFailed, a.fitness.WhyFailed()})
 	case a.permitted && !m.isDrained(m.cfg.Self) && m.notAdmittedInTime(c):
 		return fail(false, notWritten(noQuorum, false))
 	case !c.AtBoot && a.run == nil && a.order == orderNone && m.liveOwner(a) == "" && m.refuseStoppedDependency(a) != nil:
@@ -281,8 +282,8 @@ func (m *Machine) stopHere(a *app, refusal *Refusal) {
 	m.refuseCalls(a, VerbTakeover, refusal)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	a.crashes.down = false
-	if a.Spec == nil && a.kind != failedStart {
-		a.failed = "" // otherwise the stopped app would show as failed
+	if a.Spec == nil {
+		a.fitness.StoppedLocally()
 	}
 	m.markChanged()
 }

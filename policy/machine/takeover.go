@@ -77,7 +77,8 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	}
 	m.intend(a, c)
 	a.restartType = cmp.Or(c.Type, a.restartType)
-	a.take, a.asked, a.failed = takeCommand, false, ""
+	a.take, a.asked = takeCommand, false
+	a.fitness.Commanded()
 	m.heartbeat.changed = true
 	return nil
 }
@@ -94,8 +95,8 @@ func (m *Machine) takeoverResult(a *app, c *call) (done bool, refusal *Refusal) 
 		m.markDirty()
 	}
 	switch {
-	case a.failed != "":
-		return true, &Refusal{RefuseFailed, a.failed}
+	case a.fitness.Failed():
+		return true, &Refusal{RefuseFailed, a.fitness.WhyFailed()}
 	case m.lacksDisk(a):
 		if a.intent != nil && m.takesOver(a) {
 			m.undoIntent(a)

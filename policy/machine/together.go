@@ -116,13 +116,14 @@ func (m *Machine) followHead(a *app) {
 		return
 	}
 	if head.intent != nil {
-		a.Broken = "" // a real start will show whether the command works
+		a.fitness.DropProblem() // a real start will show whether the command works
 	}
 	if started := head.started || head.order == orderStop; a.started != started || a.permitted != head.permitted {
 		a.started, a.permitted = started, head.permitted
 		m.markChanged()
 	}
-	a.boot, a.order, a.take, a.failed = bootNone, orderNone, takeNone, ""
+	a.boot, a.order, a.take = bootNone, orderNone, takeNone
+	a.fitness.RoleChanged()
 	switch {
 	case m.owns(a) && head.isStopped() && !a.isStopped():
 		a.order = orderStop

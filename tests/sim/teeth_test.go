@@ -216,6 +216,7 @@ func (tt *tooth) overlay(t *testing.T) string {
 
 const (
 	inMachine         = "policy/machine/"
+	inParts           = "policy/internal/"
 	fileChecker       = "tests/sim/checkers/checker.go"
 	fileInstances     = "tests/sim/checkers/instances.go"
 	fileRecord        = "policy/record.go"
@@ -244,13 +245,13 @@ var teeth = []tooth{
 		{inMachine + "run.go", " || m.isOrderedToStop(a)", ""},
 	}},
 	{name: "a node runs an app after a failed cleanup", by: `cleanup`, edits: []edit{
-		{inMachine + "able.go", `a.CleanupError != "" && a.run == nil`, "false"},
+		{inMachine + "able.go", `a.fitness.CleanupError() != "" && a.run == nil`, "false"},
 	}},
 	{name: "cleanups: a block keeps nobody from claiming", by: `block`, edits: []edit{
 		{inMachine + "able.go", "case a.rec.IsBlocked():", "case false:"},
 	}},
 	{name: "eligible: a node that has just booted keeps its app", by: `eligible`, edits: []edit{
-		{inMachine + "eligible.go", "head.eligibility.hasClaimed && ranHere", "ranHere"},
+		{inMachine + "eligible.go", "head.hasClaimed && ranHere", "ranHere"},
 	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
 		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
@@ -553,7 +554,7 @@ var packageTeeth = []tooth{
 		{inMachine + "owner.go", "case end.stopped(), end.followUp != noRestart:", "case end.stopped():"},
 	}},
 	{name: "crash loop: a start elsewhere resets the pause", pkg: "tests/machinetest", by: "TestPausesOfACrashLoopGrowAndGoBack", edits: []edit{
-		{inMachine + "able.go", " && !f.isCrashLoop()", ""},
+		{inParts + "fitness/failure.go", " && !s.FailedBy(CrashLoop)", ""},
 	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " || m.expected(a, n)", ""},
@@ -583,7 +584,7 @@ var packageTeeth = []tooth{
 		{inMachine + "app.go", "m.noteSlowStart(a)", ""},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
-		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
+		{inMachine + "app.go", "a.fitness.Commanded()", "false"},
 	}},
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestClusterSettlesAfterIncidentsInAnyOrder", edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
@@ -716,13 +717,13 @@ var packageTeeth = []tooth{
 		{inMachine + "run.go", "c.state == claimRestarting && m.group(a) != nil", "false"},
 	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
-		{inMachine + "able.go", "a.Broken != \"\"", "false"},
+		{inMachine + "failure.go", "a.fitness.HasProblem()", "false"},
 	}},
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
 	{name: "reload: the files decide whether an app is local", pkg: "tests/machinetest", by: "TestReloadCannotMakeADistributedAppLocal", edits: []edit{
-		{inMachine + "reload.go", "ac.Spec, ac.Broken, ac.Rechecked = a.Spec, a.Broken, a.Rechecked", "ac.Broken, ac.Rechecked = a.Broken, a.Rechecked"},
+		{inMachine + "reload.go", "\tac.Spec = a.Spec\n", ""},
 	}},
 	{name: "reload: a new distributed app starts as a local one", pkg: "tests/machinetest", by: "TestReloadedDistributedAppWaitsForConfigApply", edits: []edit{
 		{inMachine + "reload.go", "case a.dropped && inFiles != nil:", "case false:"},

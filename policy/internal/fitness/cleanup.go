@@ -1,0 +1,45 @@
+package fitness
+
+// Cleanup says whether something of the app's last instance may be left on this node.
+type Cleanup int
+
+// The states of the cleanup.
+const (
+	Clean     Cleanup = iota
+	Inherited         // it has failed in an earlier process, and this one has not reported that yet
+	Unclean
+	Recleaning // it has failed, and runs again
+)
+
+type cleanup struct {
+	state Cleanup
+	why   string
+}
+
+// Cleanup returns the state of the cleanup.
+func (s *State) Cleanup() Cleanup { return s.cleanup.state }
+
+// CleanupError returns why the last cleanup has failed, or "".
+func (s *State) CleanupError() string { return s.cleanup.why }
+
+// InheritCleanup takes the error that an earlier process has left, if any. An error of this process is newer, and stays.
+func (s *State) InheritCleanup(why string) {
+	if why != "" && s.cleanup.state == Clean {
+		s.cleanup = cleanup{Inherited, why}
+	}
+}
+
+// CleanupFailed keeps the app from this node until CleanedUp. Reset alone does not end that.
+func (s *State) CleanupFailed(why string) { s.cleanup = cleanup{Unclean, why} }
+
+// RetryCleanup reports whether the caller must run the cleanup now: it has failed, and does not run yet.
+func (s *State) RetryCleanup() bool {
+	due := s.cleanup.state == Inherited || s.cleanup.state == Unclean
+	if due {
+		s.cleanup.state = Recleaning
+	}
+	return due
+}
+
+// CleanedUp is called when the retry has succeeded.
+func (s *State) CleanedUp() { s.cleanup = cleanup{} }

@@ -1,0 +1,16 @@
+// Package fitness knows whether one app is fit to run on this node. Each file has one reason why it may not be:
+//
+//   - failure.go: the app has failed here. Only that file sets and clears this mark.
+//   - problem.go: the node has found that a start would fail.
+//   - eligibility.go: the check "eligible" does not pass.
+//   - cleanup.go: the cleanup of the last instance has failed.
+package fitness
+
+// State is the fitness of one app. The zero value knows of no obstacle. A copy shares nothing with its original.
+type State struct {
+	failure     failure
+	recalled    bool // see FirstRecall
+	problem     problem
+	eligibility eligibility
+	cleanup     cleanup
+}

@@ -1,0 +1,30 @@
+package fitness
+
+// problem is a reason why a start would fail, such as a missing program. It becomes a failure only when another node
+// owns the app. An app without an owner is tried all the same.
+type problem struct {
+	pending   string // it has not become a failure yet
+	rechecked bool   // the node will tell when it is gone
+	watched   string
+}
+
+// FoundAtBoot notes a problem, unless why is empty. rechecked says whether the node will tell when it is gone.
+func (s *State) FoundAtBoot(why string, rechecked bool) {
+	s.problem = problem{pending: why, rechecked: rechecked}
+}
+
+// HasProblem reports whether a problem waits to become a failure.
+func (s *State) HasProblem() bool { return s.problem.pending != "" }
+
+// TakeProblem turns the waiting problem into a Failure, for Fail.
+func (s *State) TakeProblem() Failure {
+	f := Failure{Why: s.problem.pending}
+	if s.problem.rechecked {
+		s.problem.watched = f.Why
+	}
+	s.DropProblem()
+	return f
+}
+
+// DropProblem is called when a real start will show whether the app works, or its definition has changed.
+func (s *State) DropProblem() { s.problem.pending = "" }

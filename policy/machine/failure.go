@@ -1,0 +1,124 @@
+package machine
+
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// When has an app "failed here"? After a failed start or a crash loop (runEnd.failure), if a start would fail (noteBroken), or if
+// the app has made this node exit (recallFailure). Package fitness holds the mark, and lists what clears it.
+
+// failedHere marks the app's group as failed on this node.
+func (m *Machine) failedHere(a *app, f fitness.Failure) {
+	if f.App = a.App; m.follows(a) {
+		a, f.Why = m.head(a), a.blame(f.Why)
+	}
+	if f.Kind == fitness.CrashLoop {
+		f.Why = crashLoop + f.Why
+	}
+	a.fitness.Fail(m.now, f, m.jitter(a))
+	a.take, m.heartbeat.changed = takeNone, true
+}
+
+// failure describes an end after which this node gives up: a failed start, or the last crash of a loop.
+func (e runEnd) failure() fitness.Failure {
+	f := fitness.Failure{Why: e.reason}
+	if !e.couldNotStart() {
+		f.Kind = fitness.CrashLoop
+	}
+	return f
+}
+
+// failedOn reports whether the app's last start on node n has failed.
+func (m *Machine) failedOn(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return a.fitness.Failed()
+	}
+	return m.reportOf(a, n).Unable == status.StandingFailed
+}
+
+// mayTryAgain reports whether a node may run an app that has failed there: its pause is over, and
+// nobody else runs the app. A running app is never moved to a node where it failed.
+func (m *Machine) mayTryAgain(a *app, n node.Name) bool {
+	owner := m.liveOwner(a)
+	if n == m.cfg.Self {
+		return m.retryIsDue(a, n) && (owner == "" || owner == n)
+	}
+	return a.startedAgain() || m.retryIsDue(a, n) && owner == ""
+}
+
+// retryIsDue reports whether the pause after the app's failure on node n is over.
+func (m *Machine) retryIsDue(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return m.passed(a.fitness.RetryAt())
+	}
+	return m.reportOf(a, n).Retry
+}
+
+// decideFailure notes failures from before this node was up, and tells the others when a pause is over.
+func (m *Machine) decideFailure(a *app) {
+	m.noteBroken(a)
+	m.recallFailure(a)
+	if a.fitness.Failed() && !a.fitness.OffersRetry() && m.passed(a.fitness.RetryAt()) {
+		a.fitness.OfferRetry()
+		m.heartbeat.changed = true
+	}
+}
+
+// noteBroken records a failed start if the app's command is unusable and another node now owns
+// the app. Otherwise this node would take the app over, and then fail to start it.
+func (m *Machine) noteBroken(a *app) {
+	switch {
+	case a.intent != nil || a.run != nil: // a real start shows whether the command works
+		a.fitness.DropProblem()
+	case a.fitness.HasProblem() && a.rec != nil && m.live(a.rec.Owner) && a.rec.Owner.Node != m.cfg.Self && a.listed(m.cfg.Self):
+		f := a.fitness.TakeProblem()
+		m.failedHere(a, f)
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: f.Why})
+	}
+}
+
+// ProgramsChecked names the apps for which this node stands by, but whose commands could not start now. The values say why.
+type ProgramsChecked struct {
+	Broken map[policy.App]string
+	Began  Instant // when the node began to look; 0: now
+}
+
+// A program may vanish long after the boot. The node then counts as failed for that app until the program is back, so that
+// the status shows the problem, and no drain relies on this node.
+func (in ProgramsChecked) apply(m *Machine) {
+	for _, a := range m.apps {
+		if changed, cured := a.fitness.Examined(&m.head(a).fitness, in.Broken[a.App], a.run == nil && a.claim == nil); changed {
+			m.heartbeat.changed = m.heartbeat.changed || cured
+			m.touch(a)
+		}
+	}
+}
+
+// recallFailure checks once, before the first claim, whether the app's record says that a failed start or
+// repeated crashes recently made this node exit. If so, the app is marked as failed here. Otherwise a
+// node that is restarted within the failover timeout would get the app back each time, and no other node
+// could try.
+func (m *Machine) recallFailure(a *app) {
+	rec := a.rec
+	if rec == nil || !m.spec.settled() || !a.fitness.FirstRecall() {
+		return
+	}
+	exits, failed := 0, false
+	for _, e := range rec.Ended {
+		if e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) {
+			exits, failed = exits+1, e.Failed
+		}
+	}
+	awaited := a.Spec.Timeout == policy.Infinite && rec.Owner.Node == m.cfg.Self // no other node would try
+	if !failed && exits < 2 || awaited || a.intent != nil {
+		return
+	}
+	m.failedHere(a, fitness.Failure{Why: "the app has made this node exit"})
+	if a.Spec.Timeout != policy.Infinite && rec.Owner.Node == m.cfg.Self { // the others wait for the failover timeout first
+		a.fitness.Postpone(a.timeout())
+	}
+}

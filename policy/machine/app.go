@@ -5,6 +5,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/crashes"
 	"github.com/regent/regent/policy/internal/fitness"
 )
 
@@ -30,7 +31,8 @@ type app struct {
 	hasClaimed   bool   // this process has owned the app
 	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
 	run          *run   // the processes; nil: none
-	crashes      crashes
+	crashes      crashes.State
+	attempt      attempt
 	fitness      fitness.State
 	local
 
@@ -127,7 +129,7 @@ func (m *Machine) decideAbout(a *app) {
 	if a.Spec != nil {
 		m.decideApp(a)
 	}
-	a.crashes.next = m.nextAttempt(a)
+	a.attempt = m.nextAttempt(a)
 	a.waits, m.agenda.due = m.agenda.waitsUntil != 0, earlier(m.agenda.due, m.agenda.waitsUntil)
 }
 
@@ -231,7 +233,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		a.take, a.asked = takeNone, false
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if old.First != policy.FirstNone {
-			a.crashes.ends = nil // a new start resets the restart limit
+			a.crashes.ClaimedAfterStart()
 		}
 		a.firstAttempt = old.First != policy.FirstNone || a.firstAttempt && m.mine(old.Owner)
 		m.emitClaim(a, r)

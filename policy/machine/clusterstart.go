@@ -113,7 +113,8 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 			a.fitness.Commanded()
 			a.noteOwnerDown()
 		}
-		a.started, a.restartType, a.crashes.down, a.restartAt = true, a.Type, false, 0
+		a.started, a.restartType, a.restartAt = true, a.Type, 0
+		a.crashes.Commanded()
 		a.noteReturn()
 	}
 	if b := m.findApp(policy.App(cmp.Or(o.Member, o.Name))); b != nil && o.Type != "" {

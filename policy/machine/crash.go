@@ -11,27 +11,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// crashes is what a node remembers about the instances that ended by themselves there.
-type crashes struct {
-	ends      []Instant     // times of recent crashes, each minus the value of the field paused at that time
-	paused    time.Duration // total time that the restart limit ignores: pauses, starts, hangs and cleanups
-	doublings int           // how often the next pause is doubled
-
-	last     status.Exit
-	lastRun  InstanceID // the instance that the field last describes
-	down     bool       // no instance has started here since the last exit, and no start or stop command has come
-	restarts int
-	next     attempt
-	upSince  Instant // when the app came up on any node; 0: it is down, or has no crashes to forget
-}
-
-const (
-	backoffDoublings = 6           // how often the pause before a restart is doubled at most
-	healthyMin       = time.Minute // an app must run this long until its crashes are forgotten
-
-	// crashLoop is the prefix of an exit reason once the restart limit is exceeded.
-	crashLoop = "crash loop: "
-)
+// crashLoop is the prefix of an exit reason once the restart limit is exceeded.
+const crashLoop = "crash loop: "
 
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
@@ -51,20 +32,10 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 // countCrash counts a crash against the restart limit, and sets e.followUp. It returns when to restart
 // the app on this node, or 0 if the limit is exceeded.
 func (m *Machine) countCrash(a *app, e *runEnd) Instant {
-	c := &a.crashes
-	now := m.now.Add(-c.paused) // otherwise long pauses would hide a crash loop
-	c.ends = slices.DeleteFunc(c.ends, func(t Instant) bool { return now.Sub(t) > a.Restart.Within })
-	if len(c.ends) < a.Restart.Max {
-		if !a.Restart.KeepGrowing {
-			c.doublings = len(c.ends)
-		}
-		pause := m.jitter(a)(a.Restart.Backoff << min(c.doublings, backoffDoublings))
-		c.doublings++
-		c.ends, c.paused, e.followUp = append(c.ends, now), c.paused+pause, restartHere
-		return m.now.Add(pause)
-	}
-	c.ends, c.doublings = nil, 0
-	switch {
+	switch at, ok := a.crashes.Count(m.now, a.Restart, m.jitter(a)); {
+	case ok:
+		e.followUp = restartHere
+		return at
 	case e.couldNotStart():
 		m.failedHere(a, e.failure())
 	case a.onCrashLoop() == policy.CrashNextNode:
@@ -129,33 +100,24 @@ func (m *Machine) exitNode(a *app, reason string) {
 	m.beginClose(exitApp, who+" terminated: "+reason)
 }
 
-// noteExit remembers how an instance has ended, unless the node stopped it.
-func (m *Machine) noteExit(a *app, r *run, e runEnd) {
-	if c := &a.crashes; !e.stopped() {
-		c.down, c.upSince, c.lastRun = true, 0, r.id
-		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.text(), Cause: e.cause}
-		if e.status == 0 && !e.normal() {
-			c.last.Status = -1
-		}
+// exit describes the end of an instance for the status.
+func (e runEnd) exit(r *run, now Instant, wall policy.Time) status.Exit {
+	x := status.Exit{Time: wall, Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.text(), Cause: e.cause}
+	if e.status == 0 && !e.normal() {
+		x.Status = -1
 	}
-}
-
-func (c *crashes) noteStart() {
-	if c.down {
-		c.down, c.restarts = false, c.restarts+1
-	}
+	return x
 }
 
 // forgetCrashes clears the counters when the app has run well for a while, here or on another node.
 func (m *Machine) forgetCrashes(a *app) {
 	switch c := &a.crashes; {
-	case c.restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
-		c.upSince = 0
-	case c.upSince == 0:
-		c.upSince = m.now
+	case c.Summary().Restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
+		c.EndWait()
+	case c.Healthy(m.now):
 		m.markDirty()
-	case m.passed(c.upSince.Add(max(healthyMin, a.Restart.Within))):
-		c.restarts, c.doublings = 0, 0
+	case m.passed(c.ForgiveAt(a.Restart)):
+		c.Forgive()
 		a.fitness.RanWell(m.now)
 		m.markChanged()
 	}

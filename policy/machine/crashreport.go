@@ -17,7 +17,8 @@ type CrashReport struct {
 }
 
 func (m *Machine) crashReport(a *app) CrashReport {
-	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: a.crashes.restarts}
+	c := a.crashes.Summary()
+	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts}
 	if next := m.nextAttempt(a); next.at > m.now {
 		r.Next = next.wall
 	}
@@ -43,8 +44,8 @@ func (m *Machine) nextAttempt(a *app) attempt {
 	case a.claim != nil && a.claim.state == claimRestarting:
 		at = a.claim.restart
 	}
-	if at == a.crashes.next.at {
-		return a.crashes.next
+	if at == a.attempt.at {
+		return a.attempt
 	}
 	return attempt{at, m.wallAt(at)}
 }

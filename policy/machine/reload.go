@@ -106,7 +106,8 @@ func (m *Machine) undefine(a *app) {
 func (m *Machine) renew(a *app) {
 	m.head(a).fitness.Reloaded(a.App)
 	a.fitness.DropProblem()
-	a.crashes, a.restartAt = crashes{}, 0
+	a.crashes.Reset()
+	a.attempt, a.restartAt = attempt{}, 0
 	if a.claim != nil {
 		a.claim.restart = 0
 	}

@@ -7,7 +7,8 @@ func (m *Machine) commandReset(a *app) {
 			b.allowReturn()
 		}
 		b.fitness.Reset()
-		b.crashes, b.restartAt = crashes{}, 0
+		b.crashes.Reset()
+		b.attempt, b.restartAt = attempt{}, 0
 		if b.claim != nil {
 			b.claim.restart = 0
 		}

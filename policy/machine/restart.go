@@ -24,8 +24,8 @@ const provenAfter = time.Second
 func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
 	members := m.groupOrSelf(a)
 	for _, b := range members {
-		if b.crashes.lastRun > c.lastRun {
-			return true, refuse(RefuseFailed, "%s: %s", b.App, b.crashes.last.Reason)
+		if crashed := b.crashes.Summary(); InstanceID(crashed.LastRun) > c.lastRun {
+			return true, refuse(RefuseFailed, "%s: %s", b.App, crashed.Last.Reason)
 		}
 	}
 	switch {

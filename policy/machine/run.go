@@ -132,7 +132,7 @@ func (m *Machine) startOwned(a *app) {
 		}
 	case c.state == claimActive, c.state == claimRestarting && m.passed(c.restart):
 		if c.state == claimRestarting && m.group(a) != nil {
-			a.crashes.paused += m.now.Sub(max(c.restart, c.ended)) // otherwise members that stop slowly would hide a crash loop
+			a.crashes.Exclude(m.now.Sub(max(c.restart, c.ended))) // otherwise members that stop slowly would hide a crash loop
 		}
 		if c.progress == startNotBegun {
 			m.timeStart(a, c)
@@ -144,7 +144,7 @@ func (m *Machine) startOwned(a *app) {
 
 // start starts an instance. For a local app, c has no epoch and no session.
 func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
-	a.crashes.noteStart()
+	a.crashes.Starting()
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	m.runs[a.run.id] = a
@@ -234,7 +234,7 @@ func (in Started) apply(m *Machine) {
 	a.run.up, a.run.pid = true, in.PID
 	a.endFailover()
 	if a.StartLimit > 0 {
-		a.crashes.paused += m.now.Sub(a.run.began) // otherwise slow starts would hide a crash loop
+		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop
 	}
 	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 || a.run.slow || in.PID != 0 // only heartbeats tell of local apps and restarts
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
@@ -259,7 +259,7 @@ func (in StartFailed) apply(m *Machine) {
 
 func (in Exited) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil {
-		a.crashes.paused += in.Unhealthy // otherwise hangs would never reach the restart limit
+		a.crashes.Exclude(in.Unhealthy) // otherwise hangs would never reach the restart limit
 	}
 	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason}
 	if in.Normal {
@@ -288,9 +288,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	a.endFailover()
 	m.markChanged()
 	if e.duringStart {
-		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
+		a.crashes.Exclude(m.now.Sub(r.began)) // otherwise starts that fail slowly would never reach the restart limit
 	} else if r.goneAt != 0 {
-		a.crashes.paused += m.now.Sub(r.goneAt) // otherwise slow cleanups would hide a crash loop
+		a.crashes.Exclude(m.now.Sub(r.goneAt)) // otherwise slow cleanups would hide a crash loop
 	}
 	if r.state == runTimedOut {
 		e = a.timedOut(r, e.lastLines)
@@ -311,7 +311,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	if r.state == runTimedOut && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
 		m.head(a).fitness.StartTimedOut()
 	}
-	m.noteExit(a, r, e)
+	if !e.stopped() {
+		a.crashes.Exited(uint64(r.id), e.exit(r, m.now, m.cfg.Wall()))
+	}
 	switch {
 	case e.stopped():
 		m.emitRun(a, r, audit.AppStopped, e.text())
@@ -328,7 +330,7 @@ func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
-	event.Warning = what == audit.AppExited && a.crashes.last.Status != 0
+	event.Warning = what == audit.AppExited && a.crashes.Summary().Last.Status != 0
 	if what == audit.AppStarting && a.claim != nil {
 		event.From = a.claim.from
 	}

@@ -148,7 +148,7 @@ func (m *Machine) failures(a *app) string {
 // lackingLocalCopy returns the nodes that are up and should run a local app, but don't.
 func (m *Machine) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
 	wanted := func(ab AppHeartbeat) bool { return ab.Started || ab.Crashes.Down && ab.Crashes.Last.Status != 0 }
-	here := wanted(AppHeartbeat{Started: a.started, Crashes: CrashReport{Last: a.crashes.last, Down: a.crashes.down}})
+	here := wanted(AppHeartbeat{Started: a.started, Crashes: CrashReport{Last: a.crashes.Summary().Last, Down: a.crashes.Summary().Down}})
 	return slices.DeleteFunc(m.nodesWhere(a, here, wanted), func(n node.Name) bool {
 		return slices.Contains(runningOn, n) || !m.permittedOn(a, n) || m.isDrained(n)
 	})

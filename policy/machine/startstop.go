@@ -124,7 +124,8 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 		a.order = orderStart
 	}
 	a.restartType, a.started = cmp.Or(t, a.Type), true
-	a.crashes.down, a.restartAt = false, 0
+	a.restartAt = 0
+	a.crashes.Commanded()
 	a.noteReturn()
 	m.markChanged()
 }
@@ -281,7 +282,7 @@ func (m *Machine) stopHere(a *app, refusal *Refusal) {
 	m.refuseCalls(a, VerbStart, refusal)
 	m.refuseCalls(a, VerbTakeover, refusal)
 	a.started, a.order, a.take = false, orderNone, takeNone
-	a.crashes.down = false
+	a.crashes.Commanded()
 	if a.Spec == nil {
 		a.fitness.StoppedLocally()
 	}

@@ -21,7 +21,7 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	switch {
 	case e.stopped(), !a.isCrash(*e):
 	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
-		m.failedHere(a, e.failure())
+		m.failedHere(a, e.failure(m.now))
 	default: // a crash, or a restart that failed
 		if at := m.countCrash(a, e); e.followUp == restartHere {
 			c.state, c.restart = claimRestarting, at
@@ -37,10 +37,10 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 		e.followUp = restartHere
 		return at
 	case e.couldNotStart():
-		m.failedHere(a, e.failure())
+		m.failedHere(a, e.failure(m.now))
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.cause.CrashLoop = tryNextNode, true
-		m.failedHere(a, e.failure())
+		m.failedHere(a, e.failure(m.now))
 	case a.Restart.Max > 0:
 		e.cause.CrashLoop = true
 	}

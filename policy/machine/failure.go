@@ -1,6 +1,9 @@
 package machine
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/fitness"
@@ -24,8 +27,8 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 }
 
 // failure describes an end after which this node gives up: a failed start, or the last crash of a loop.
-func (e runEnd) failure() fitness.Failure {
-	f := fitness.Failure{Why: e.reason}
+func (e runEnd) failure(now Instant) fitness.Failure {
+	f := fitness.Failure{Why: e.reason, Curable: e.unfit, EndedAt: now}
 	if !e.couldNotStart() {
 		f.Kind = fitness.CrashLoop
 	}
@@ -81,21 +84,38 @@ func (m *Machine) noteBroken(a *app) {
 	}
 }
 
-// ProgramsChecked names the apps for which this node stands by, but whose commands could not start now. The values say why.
+// ProgramsChecked names all apps that could not start on this node now. The values say why, and are only for display.
 type ProgramsChecked struct {
 	Broken map[policy.App]string
 	Began  Instant // when the node began to look; 0: now
 }
 
-// A program may vanish long after the boot. The node then counts as failed for that app until the program is back, so that
+// A program or a link may vanish long after the boot. The node then counts as failed for that app until it is back, so that
 // the status shows the problem, and no drain relies on this node.
 func (in ProgramsChecked) apply(m *Machine) {
+	in.Began = cmp.Or(in.Began, m.now)
 	for _, a := range m.apps {
-		if changed, cured := a.fitness.Examined(&m.head(a).fitness, in.Broken[a.App], a.run == nil && a.claim == nil); changed {
-			m.heartbeat.changed = m.heartbeat.changed || cured
+		group, why := m.groupOrSelf(a), in.Broken[a.App]
+		if standsBy := !group[0].fitness.Failed() && a.run == nil && a.claim == nil; (standsBy || why == "") && a.fitness.Found(why) {
 			m.touch(a)
 		}
+		// If a failure has undone the start command, only that failure still shows why the app is down.
+		undone := !a.started && m.liveOwner(a) == "" && slices.ContainsFunc(group, func(b *app) bool { return b.crashes.Summary().Down })
+		if a == group[0] && !undone && a.fitness.Examined(in.lookAt(group)) {
+			m.touch(a)
+			m.markChanged()
+		}
 	}
+}
+
+func (in ProgramsChecked) lookAt(group []*app) fitness.Look {
+	l := fitness.Look{Began: in.Began}
+	if a := firstWhere(group, func(a *app) bool { return in.Broken[a.App] != "" }); a != nil {
+		if l.App, l.Why = a.App, in.Broken[a.App]; a != group[0] {
+			l.Why = a.blame(l.Why)
+		}
+	}
+	return l
 }
 
 // recallFailure checks once, before the first claim, whether the app's record says that a failed start or

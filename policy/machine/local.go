@@ -66,7 +66,7 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 		}
 		a.started = a.started && a.onCrashLoop() != policy.CrashStop
 	case e.couldNotStart():
-		m.failedHere(a, e.failure())
+		m.failedHere(a, e.failure(m.now))
 	case a.isCrash(*e):
 		if a.restartAt = m.countCrash(a, e); e.followUp != noRestart {
 			return

@@ -108,7 +108,7 @@ type AppConfig struct {
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is
-// suspended. Never compare instants of two hosts.
+// suspended. No time service changes its speed. Never compare instants of two hosts.
 type Instant = clock.Instant
 
 const never = clock.Never

@@ -59,10 +59,10 @@ func (a *app) startTooLong(r *run) string {
 
 // timedOut returns the runEnd for a start that took too long. Normally the next node tries. But a restart
 // that exceeds StartLimit is treated like any other failed restart.
-func (a *app) timedOut(r *run, lastLines string) runEnd {
+func (a *app) timedOut(r *run, killed runEnd) runEnd {
 	e := runEnd{kind: endStartFailed, duringStart: true, followUp: tryNextNode, cause: status.ExitCause{Kind: status.ExitStartTimeout}, reason: a.startTooLong(r)}
-	if lastLines != "" {
-		e.reason += "; last lines: " + lastLines
+	if e.unfit = killed.unfit; killed.lastLines != "" {
+		e.reason += "; last lines: " + killed.lastLines
 	}
 	if a.StartLimit > 0 && a.claim != nil && a.claim.progress == startCompleted {
 		e.followUp = noRestart // decideRestart may still change this to a restart

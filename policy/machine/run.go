@@ -64,6 +64,7 @@ type runEnd struct {
 	cause       status.ExitCause
 	reason      string // without the prefix crashLoop; see text
 	lastLines   string // see StartFailed
+	unfit       bool   // see Exited
 	followUp    followUp
 	doubt       doubt
 	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -244,7 +245,7 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{kind: endStartFailed, duringStart: true, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines}
+	e := runEnd{kind: endStartFailed, duringStart: true, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines, unfit: in.Unfit}
 	e.cause.NeverReady = in.NeverReady
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
@@ -261,7 +262,7 @@ func (in Exited) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil {
 		a.crashes.Exclude(in.Unhealthy) // otherwise hangs would never reach the restart limit
 	}
-	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason}
+	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason, unfit: in.Unfit}
 	if in.Normal {
 		e.kind = endNormal
 	}
@@ -293,7 +294,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		a.crashes.Exclude(m.now.Sub(r.goneAt)) // otherwise slow cleanups would hide a crash loop
 	}
 	if r.state == runTimedOut {
-		e = a.timedOut(r, e.lastLines)
+		e = a.timedOut(r, e)
 	}
 	if a.Spec == nil {
 		m.localEnded(a, &e)

@@ -76,6 +76,7 @@ type testNode struct {
 	late           time.Duration // delay of the answer to the node's next write
 	failStart      int           // the next n starts fail
 	failing        []policy.App  // apps whose starts fail
+	unfit          bool          // failed starts and crashes come from a known problem
 	unclean        policy.App    // the cleanup of this app fails
 	earlyExit      *int          // if set, a start fails because the program ends with this status
 	diskFull       bool          // the state file can't be written
@@ -465,7 +466,7 @@ func (n *testNode) start(a machine.StartApp) {
 		r.gone = true
 		n.after(slow, func() {
 			n.sawApp(SeenFailed, a)
-			failed := machine.StartFailed{Run: a.Run, Reason: "boom"}
+			failed := machine.StartFailed{Unfit: n.unfit, Run: a.Run, Reason: "boom"}
 			if n.earlyExit != nil {
 				failed.NeverReady, failed.Status = true, *n.earlyExit
 			}
@@ -522,7 +523,7 @@ func (n *testNode) crash(app policy.App, normal bool) {
 		n.runs[id].gone = true
 		n.sawApp(SeenGone, n.runs[id].start)
 		n.cleanUp(id)
-		n.step(machine.Exited{Run: id, Normal: normal, Reason: "crashed"})
+		n.step(machine.Exited{Run: id, Normal: normal, Reason: "crashed", Unfit: n.unfit})
 	}
 }
 

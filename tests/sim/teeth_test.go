@@ -719,6 +719,9 @@ var packageTeeth = []tooth{
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{inMachine + "failure.go", "a.fitness.HasProblem()", "false"},
 	}},
+	{name: "failed start: a node stays failed when its problem is gone", pkg: "tests/machinetest", by: "TestOwnerIsFitAgainWhenItsProblemIsGone", edits: []edit{
+		{inMachine + "failure.go", "Curable: e.unfit", "Curable: false"},
+	}},
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},

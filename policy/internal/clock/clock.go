@@ -4,7 +4,7 @@ package clock
 import "time"
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is
-// suspended. Never compare instants of two hosts.
+// suspended. No time service changes its speed. Never compare instants of two hosts.
 type Instant time.Duration
 
 // Add returns the instant d after i.

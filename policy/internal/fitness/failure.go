@@ -2,7 +2,6 @@ package fitness
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -13,7 +12,10 @@ import (
 type Failure struct {
 	App  policy.App // the member that has failed
 	Kind Kind
-	Why  string
+	Why  string // only for display
+
+	Curable bool          // a problem has caused it, and Examined learns when that is gone
+	EndedAt clock.Instant // when the instance ended; 0: there was none
 }
 
 // Kind says how an app has failed.
@@ -38,6 +40,9 @@ type failure struct {
 	pause   time.Duration
 	retryAt clock.Instant
 	offered bool // see OfferRetry
+
+	sawProblem bool // the last look has found a problem
+	blindCures int  // see blindCuresMax
 }
 
 // Failed reports whether the app has the mark "failed here". No running app moves to such a node.
@@ -55,7 +60,7 @@ func (s *State) WhyFailed() string { return s.failure.Why }
 func (s *State) Fail(now clock.Instant, cause Failure, jitter func(time.Duration) time.Duration) {
 	f := &s.failure
 	if now.Sub(f.retryAt) > pauseMax {
-		f.pause = 0 // the app has run well since, or was not needed here
+		f.pause, f.blindCures = 0, 0 // the app has run well since, or was not needed here
 	}
 	f.pause = min(max(2*f.pause, FirstPause), pauseMax)
 	f.Failure, f.retryAt, f.offered = cause, now.Add(jitter(f.pause)), false
@@ -114,22 +119,42 @@ func (s *State) Reloaded(member policy.App) {
 	}
 }
 
-// Examined takes what a look at the app has found. The head's failure ends with the problem that has caused it.
-func (s *State) Examined(head *State, why string, idle bool) (changed, cured bool) {
-	switch p := &s.problem; {
-	case why != "" && !head.Failed() && idle:
-		p.pending, p.watched = why, why
-	case why != "" && strings.HasSuffix(head.WhyFailed(), why): // a start has found it first
-		p.watched = why
-	case why == "" && p.watched != "":
-		if cured = strings.HasSuffix(head.WhyFailed(), p.watched); cured {
-			head.forgetFailure()
-		}
-		p.pending, p.watched = "", ""
-	default:
-		return false, false
+// Look is the result of one search for the problems of a whole group.
+type Look struct {
+	Began clock.Instant
+	App   policy.App // the first member that has a problem
+	Why   string     // empty: none has
+}
+
+// blindCuresMax limits the cures of problems that no look has seen. The start itself may cause such a problem, and
+// each cure would then take the app from a node where it works.
+const blindCuresMax = 3
+
+// Examined clears a curable failure when no problem is left. Any other failed start may have another cause, so only its
+// pause ends. Examined reports whether the failure has changed.
+func (s *State) Examined(l Look) bool {
+	f := &s.failure
+	if l.Began < f.EndedAt {
+		return false
 	}
-	return true, cured
+	saw := f.sawProblem
+	f.sawProblem = l.Why != ""
+	before := *f
+	switch {
+	case !s.Failed():
+	case l.Why != "":
+		if f.Curable {
+			f.App, f.Why = l.App, l.Why // the first problem may be gone, and another one left
+		}
+	case f.Curable && (saw || f.EndedAt == 0):
+		s.forgetFailure()
+	case f.Curable && f.blindCures < blindCuresMax:
+		f.blindCures++
+		s.unmark()
+	case saw && f.Kind != CrashLoop:
+		f.endPauseBy(l.Began)
+	}
+	return *f != before
 }
 
 func (s *State) forgetFailure() { s.failure, s.recalled = failure{}, true }

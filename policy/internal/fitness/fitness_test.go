@@ -70,6 +70,46 @@ func TestPauseHasALimitAndIsForgotten(t *testing.T) {
 	}
 }
 
+func TestWhichLookCuresAFailure(t *testing.T) {
+	fine, broken, early := Look{Began: t0}, Look{Began: t0, Why: "no link"}, Look{Began: t0 - 1}
+	for _, c := range []struct {
+		name   string
+		cause  Failure
+		looks  []Look
+		why    string
+		pauses bool
+	}{
+		{"the problem stays", Failure{Curable: true}, []Look{broken}, "no link", true},
+		{"it is gone", Failure{Curable: true, Kind: CrashLoop}, []Look{broken, fine}, "", false},
+		{"it was gone before the first look", Failure{Curable: true}, []Look{fine}, "", false},
+		{"the look is older than the failure", Failure{Curable: true}, []Look{early}, "boom", true},
+		{"another cause", Failure{}, []Look{fine}, "boom", true},
+		{"another cause with the same text", Failure{}, []Look{{Began: t0, Why: "boom"}, fine}, "boom", false},
+		{"a crash loop with another cause", Failure{Kind: CrashLoop}, []Look{broken, fine}, "boom", true},
+	} {
+		var s State
+		c.cause.Why, c.cause.EndedAt = "boom", t0
+		s.Fail(t0, c.cause, noJitter)
+		for _, l := range c.looks {
+			s.Examined(l)
+		}
+		if s.WhyFailed() != c.why || (s.Failed() && s.RetryAt() > t0) != c.pauses {
+			t.Errorf("%s: %+v", c.name, s.failure)
+		}
+	}
+}
+
+func TestProblemThatNoLookSeesIsNotCuredForEver(t *testing.T) {
+	var s State
+	for i := range 2 * blindCuresMax {
+		s.Fail(t0, Failure{Why: "boom", Curable: true, EndedAt: t0}, noJitter)
+		s.StartedElsewhere(t0)
+		if s.Examined(Look{Began: t0}); s.Failed() != (i >= blindCuresMax) {
+			t.Fatalf("after failure %d: %+v", i+1, s.failure)
+		}
+	}
+}
+
 func TestCheckEligible(t *testing.T) {
 	const retries = 2
 	results := map[rune]error{'+': nil, '-': errors.New("no mount"), '?': policy.ErrNotChecked}

@@ -5,7 +5,6 @@ package fitness
 type problem struct {
 	pending   string // it has not become a failure yet
 	rechecked bool   // the node will tell when it is gone
-	watched   string
 }
 
 // FoundAtBoot notes a problem, unless why is empty. rechecked says whether the node will tell when it is gone.
@@ -13,15 +12,21 @@ func (s *State) FoundAtBoot(why string, rechecked bool) {
 	s.problem = problem{pending: why, rechecked: rechecked}
 }
 
+// Found takes the result of a later look at this app; why is empty if it has no problem. It reports whether that is news.
+func (s *State) Found(why string) bool {
+	if why == s.problem.pending || why == "" && !s.problem.rechecked {
+		return false
+	}
+	s.problem = problem{pending: why, rechecked: true}
+	return true
+}
+
 // HasProblem reports whether a problem waits to become a failure.
 func (s *State) HasProblem() bool { return s.problem.pending != "" }
 
 // TakeProblem turns the waiting problem into a Failure, for Fail.
 func (s *State) TakeProblem() Failure {
-	f := Failure{Why: s.problem.pending}
-	if s.problem.rechecked {
-		s.problem.watched = f.Why
-	}
+	f := Failure{Why: s.problem.pending, Curable: s.problem.rechecked}
 	s.DropProblem()
 	return f
 }

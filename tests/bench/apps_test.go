@@ -26,7 +26,8 @@ func manyApps(b *lab, n int) (ours, theirs []series) {
 	for i := range few(n) {
 		c, boot := b.bootMany(goApp, appCount)
 		if i == 0 && !*quick {
-			b.noteIdle(fmt.Sprintf("voter, with %d apps inside the nodes", appCount), idleCosts(b.t, idle, pidsOf(c.nodes))[0])
+			voter := idleCosts(b.t, idle, pidsOf(c.nodes))[0]
+			b.report.idle.add(b.t, voter.row(fmt.Sprintf("voter, with %d apps inside the nodes", appCount))...)
 		}
 		ours[0], ours[1] = append(ours[0], millis(boot)), append(ours[1], millis(c.failOverMany(appCount)))
 		c.end()
@@ -65,9 +66,9 @@ func manyCommands(count int) func(*lab, int) (ours, theirs []series) {
 		}
 		if !*quick {
 			plain, withLogins := b.leastFailovers(count, 2*few(n))
-			b.note(fmt.Sprintf("floor: a loop without a node kills %d commands, then claims, starts and records each", count), plain)
-			b.note(fmt.Sprintf("floor: the same for %d commands with their login files", count), withLogins)
-			b.note(fmt.Sprintf("floor: failover of %d apps inside the node, which start no process", count), inside)
+			b.noteFloor(fmt.Sprintf("a loop without a node kills %d commands, then claims, starts and records each", count), plain)
+			b.noteFloor(fmt.Sprintf("the same for %d commands with their login files", count), withLogins)
+			b.noteFloor(fmt.Sprintf("failover of %d apps inside the node, which start no process", count), inside)
 		}
 		return ours, theirs
 	}

@@ -22,7 +22,7 @@ import (
 var (
 	runs  = flag.Int("runs", 0, "measure so many failovers of each kind, and other things a few times")
 	write = flag.Bool("write", false, "write the tables into the docs")
-	quick = flag.Bool("quick", false, "only compare the ratios with those in docs/measurements.md")
+	quick = flag.Bool("quick", false, "only compare the ratios with those in docs/dev/benchmarks.md")
 )
 
 func measures(t *testing.T) {
@@ -31,8 +31,21 @@ func measures(t *testing.T) {
 	}
 }
 
-// comparison is one row of the main table. The goal is the highest ratio that is good enough, unless it has a unit.
-type comparison struct{ what, unit, peer, goal string }
+// comparison is a figure of regent, and the figure of a peer by which it is divided.
+type comparison struct {
+	what, unit, peer string
+	place            place
+}
+
+// place says where the manual shows a comparison.
+type place int
+
+const (
+	downtime      place = iota // among the downtimes, beside the peer's figure
+	downtimeAlone              // the same, but only developers care about the peer's figure
+	besidePeer                 // in the comparison with Erlang
+	idleCost                   // in the table that idleVoters fills
+)
 
 // suite measures regent and its peer for some rows. The results have one series for each row.
 type suite struct {
@@ -42,24 +55,24 @@ type suite struct {
 }
 
 var suites = []suite{
-	{"kill", []comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang", "1.6"}}, failovers(processApp)},
-	{"inside", []comparison{{"the same for an app inside the node", "ms", "Erlang", ""}}, failovers(goApp)},
-	{"50-commands", []comparison{{"the same for 50 commands, until the last starts", "ms", "their bare start", "2"}}, manyCommands(50)},
-	{"300-commands", []comparison{{"the same for 300 commands", "ms", "their bare start", "2"}}, manyCommands(300)},
-	{"run", []comparison{{"kill -9 of `regent run` on nodes, until a standby's command starts", "ms", "kill -9 of a node", "1.2"}}, runFailovers},
-	{"takeover", []comparison{{"start of `regent takeover`, until the new process starts", "ms", "the gap between the instances", "2"}}, takeovers},
-	{"stop", []comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", ""}}, stops},
-	{"boot", []comparison{{"first boot of three nodes, until they work", "ms", "Erlang", ""}}, boots},
+	{"kill", []comparison{{"kill -9 of the owner, until the new process starts", "ms", "Erlang", downtime}}, failovers(processApp)},
+	{"details", nil, details},
+	{"inside", []comparison{{"kill -9 of the owner, until an app inside the node runs again", "ms", "Erlang", besidePeer}}, failovers(goApp)},
+	{"50-commands", []comparison{{"kill -9 of the owner of 50 commands, until the last starts", "ms", "their bare start", downtimeAlone}}, manyCommands(50)},
+	{"300-commands", []comparison{{"kill -9 of the owner of 300 commands, until the last starts", "ms", "their bare start", downtimeAlone}}, manyCommands(300)},
+	{"run", []comparison{{"kill -9 of `regent run` on nodes, until a standby's command starts", "ms", "kill -9 of a node", downtimeAlone}}, runFailovers},
+	{"takeover", []comparison{{"start of `regent takeover`, until the new process starts", "ms", "the gap between the instances", downtime}}, takeovers},
+	{"stop", []comparison{{"stop of the owner, until the new process starts", "ms", "etcd lock", downtime}}, stops},
+	{"boot", []comparison{{"first boot of three nodes, until they work", "ms", "Erlang", besidePeer}}, boots},
 	{"idle", []comparison{
-		{"idle voter, CPU", "% of a core", "etcd", "2"},
-		{"idle voter, written to disk", "GB a day", "etcd", "1.65 GB"},
-		{"idle voter, memory", "MB", "etcd", ""},
+		{"idle voter, CPU", "% of a core", "etcd", idleCost},
+		{"idle voter, written by the process", "GB a day", "etcd", idleCost},
+		{"idle voter, memory", "MB", "etcd", idleCost},
 	}, idleVoters},
 	{"1000-apps", []comparison{
-		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", ""},
-		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", ""},
+		{"first boot, until 1000 apps inside the nodes run", "ms", "Erlang", besidePeer},
+		{"kill -9 of their owner, until all 1000 run again", "ms", "Erlang", besidePeer},
 	}, manyApps},
-	{"details", nil, details},
 }
 
 func newFullLab(t *testing.T) *lab {
@@ -73,22 +86,14 @@ func newFullLab(t *testing.T) *lab {
 	return b
 }
 
-// noRatio stands for a ratio whose divisor is zero.
-const noRatio = "-"
-
 func TestCompare(t *testing.T) {
 	measures(t)
 	b, done := newFullLab(t), 0
-	tab := &table{name: "peers", head: []string{"what", "unit", "regent", "peer or floor", "its figure", "goal", "ratio"}}
 	for _, s := range suites {
 		t.Run(s.name, func(t *testing.T) {
 			ours, theirs := s.measure(b.in(t), *runs)
 			for i, c := range s.rows {
-				ratio := noRatio
-				if theirs[i].median() > 0 {
-					ratio = fmt.Sprintf("%.2f", ours[i].median()/theirs[i].median())
-				}
-				tab.add(t, c.what, c.unit, ours[i].String(), c.peer, theirs[i].String(), c.goal, ratio)
+				b.report.compare(t, c, ours[i], theirs[i])
 			}
 			done++
 		})
@@ -96,10 +101,10 @@ func TestCompare(t *testing.T) {
 	if done < len(suites) { // the tables would lose rows
 		return
 	}
-	tab.write(t)
-	b.details.write(t)
-	b.idlers.write(t)
-	(&table{name: "machine", head: []string{"machine", "versions"}, rows: [][]string{{machine(), versions()}}}).write(t)
+	b.report.machine.add(t, machine(), versions())
+	for _, tab := range b.report.tables() {
+		tab.write(t)
+	}
 }
 
 // worseMax is how much worse than the recorded ratio a new one may be.
@@ -111,7 +116,7 @@ func TestRatiosHaveNotBecomeWorse(t *testing.T) {
 	if !*quick {
 		t.Skip("SKIPPED: measures for three minutes: make bench-quick")
 	}
-	b, recorded := newFullLab(t), (&table{name: "peers"}).read(t)
+	b, recorded := newFullLab(t), newReport().ratios.read(t)
 	var first []map[string]float64
 	for _, s := range suites {
 		first = append(first, b.worseRatios(s, *runs, recorded))
@@ -142,7 +147,7 @@ func (b *lab) worseRatios(s suite, n int, recorded map[string]string) map[string
 		}
 		was, err := strconv.ParseFloat(recorded[c.what], 64)
 		if err != nil {
-			b.t.Fatalf("docs/measurements.md has no ratio for %q. Run: make bench", c.what)
+			b.t.Fatalf("docs/dev/benchmarks.md has no ratio for %q. Run: make bench", c.what)
 		}
 		ratio := ours[i].least() / theirs[i].median()
 		b.t.Logf("%s: %v %s, %s %v: ratio %.2f at best, recorded %.2f", c.what, ours[i], c.unit, c.peer, theirs[i], ratio, was)
@@ -172,12 +177,12 @@ func failovers(k kind) func(*lab, int) (ours, theirs []series) {
 		defer e.end()
 		theirs = []series{inMS(e.measure(n))}
 		if k == processApp {
-			b.note("floor: kill -9 of a node, until the kernel has ended it", inMS(c.ends))
-			b.note("the same for Erlang", inMS(e.ends))
+			b.noteFloor("kill -9 of a node, until the kernel has ended it", inMS(c.ends))
+			b.noteFloor("the same for Erlang", inMS(e.ends))
 		}
 		if k == processApp && !*quick {
 			_, withLogin := b.leastFailovers(1, n)
-			b.note("floor: a loop without a node kills one command, writes the proof and the claim, and starts it with its login files", withLogin)
+			b.noteFloor("a loop without a node kills one command, writes the proof and the claim, and starts it with its login files", withLogin)
 		}
 		return ours, theirs
 	}
@@ -193,23 +198,23 @@ func takeovers(b *lab, n int) (ours, theirs []series) {
 		rig.Check(b.t, c.command("version").Run())
 		versions = append(versions, millis(time.Since(begin)))
 	}
-	b.note("floor: `regent version`", versions)
+	b.noteFloor("`regent version`", versions)
 	return []series{inMS(times)}, []series{inMS(gaps)}
 }
 
-// details measures the times that belong to no row of the main table.
+// details measures the times that belong to no comparison.
 func details(b *lab, n int) (_, _ []series) {
 	c := b.regent(processApp)
-	b.note("kill -9 of an owner that also leads the store, until the new process starts", inMS(c.measure((n+1)/2, true, syscall.SIGKILL)))
-	b.note("floor: one compare-and-set on three voters", inMS(c.writes(3*n)))
+	b.noteDowntime("kill -9 of an owner that also leads the store, until the new process starts", inMS(c.measure((n+1)/2, true, syscall.SIGKILL)))
+	b.noteFloor("one compare-and-set on three voters", inMS(c.writes(3*n)))
 	c.end()
-	b.note("floor: one synced write to a file", inMS(b.syncedWrites(3*n)))
+	b.noteFloor("one synced write to a file", inMS(b.syncedWrites(3*n)))
 	var starts series
 	for range n {
 		start := b.bareStart(1)
 		starts = append(starts, millis(start))
 	}
-	b.note("floor: start of a bare process, without regent", starts)
+	b.noteFloor("start of a bare process, without regent", starts)
 	return nil, nil
 }
 

@@ -1,10 +1,10 @@
 // Package bench measures regent beside Erlang/OTP and etcd, in one run on one host.
 //
-//	make bench         writes the tables of docs/measurements.md
+//	make bench         writes the tables of docs/measurements.md and docs/dev/benchmarks.md
 //	make bench-run     writes only the tables about regent run
 //	make bench-quick   fails if regent has become much slower than these tables say
 //
-// This measures one row of the main table, and writes nothing:
+// This measures one comparison, and writes nothing:
 //
 //	go test ./tests/bench -v -runs=4 -run TestCompare/takeover
 //

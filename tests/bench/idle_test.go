@@ -19,7 +19,7 @@ const (
 // cost has one figure for each node of a cluster. It covers all processes of the node, but not its apps.
 type cost struct {
 	cpu                       series // % of a core
-	written                   series // GB a day
+	written                   series // GB a day, by the processes; the file system adds more
 	memory, private, resident series // MB; memory is the proportional set size
 }
 
@@ -39,15 +39,17 @@ func idleVoters(b *lab, n int) (ours, theirs []series) {
 	} else if costs[4].written.median() < 10*costs[3].written.median()+0.1 {
 		b.t.Error("the clients of the bare servers write nothing")
 	}
-	for i, what := range []string{"voter", "etcd", "Erlang", "floor: the NATS server of a voter alone", "floor: the same, with a client that only renews and sends heartbeats"} {
-		b.noteIdle(what, costs[i])
+	for i, what := range []string{"voter", "etcd", "Erlang"} {
+		b.report.idle.add(b.t, costs[i].row(what)...)
 	}
+	b.report.idleFloors.add(b.t, costs[3].row("the NATS server of a voter alone")...)
+	b.report.idleFloors.add(b.t, costs[4].row("the same, with a client that only renews and sends heartbeats")...)
 	return []series{costs[0].cpu, costs[0].written, costs[0].memory}, []series{costs[1].cpu, costs[1].written, costs[1].memory}
 }
 
-func (b *lab) noteIdle(what string, c cost) {
+func (c cost) row(what string) []string {
 	cell := func(s series) string { return series{s.median()}.String() }
-	b.idlers.add(b.t, what, cell(c.cpu), cell(c.written), cell(c.memory), cell(c.private))
+	return []string{what, cell(c.cpu), cell(c.written), cell(c.memory), cell(c.private)}
 }
 
 // bareServers starts three embedded servers that hold the records and the history, without any node.

@@ -19,10 +19,9 @@ import (
 
 // lab is a directory with the compiled programs that the benchmarks run.
 type lab struct {
-	t       *testing.T
-	dir     string
-	details *table // the times that have no peer
-	idlers  *table // the idle costs that are not in the main table
+	t      *testing.T
+	dir    string
+	report *report
 }
 
 func newLab(t *testing.T, programs ...string) *lab {
@@ -30,8 +29,7 @@ func newLab(t *testing.T, programs ...string) *lab {
 	leftover.RemoveAfter(t)
 	b := &lab{
 		t, t.TempDir(),
-		&table{name: "times", head: []string{"what", "ms"}},
-		&table{name: "idle", head: []string{"what", "CPU, % of a core", "written, GB a day", "memory, MB", "private memory, MB"}},
+		newReport(),
 	}
 	for _, program := range programs {
 		rig.Check(t, os.Symlink(rig.Build(t, "./"+program), b.path(filepath.Base(program))))
@@ -56,7 +54,11 @@ func (b *lab) tempDir(name string) string {
 	return dir
 }
 
-func (b *lab) note(what string, ms series) { b.details.add(b.t, what, ms.String()) }
+func (b *lab) noteFloor(what string, ms series) { b.report.floors.add(b.t, what, ms.String()) }
+
+func (b *lab) noteDowntime(what string, ms series) {
+	b.report.downtimes.add(b.t, what, ms.String(), "")
+}
 
 // syncedWrites measures how long the disk needs for a small write.
 func (b *lab) syncedWrites(n int) (times []time.Duration) {

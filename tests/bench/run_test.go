@@ -44,7 +44,7 @@ func runFailovers(b *lab, n int) (ours, theirs []series) {
 	ours = []series{b.job(c.command().Env).failovers(n)}
 	c.end()
 	if !*quick {
-		b.note("kill -9 of `regent run` on one NATS server, until a standby's command starts", b.jobOnNATS().failovers(n))
+		b.noteDowntime("kill -9 of `regent run` on one NATS server, until a standby's command starts", b.jobOnNATS().failovers(n))
 	}
 	return ours, theirs
 }

@@ -25,17 +25,24 @@ import (
 type effort struct {
 	what              string
 	time, cpu, memory series // ms, ms, MB
+	amongDowntimes    bool   // the manual has this figure from TestCompare
 }
 
 func (e *effort) add(took, cpu time.Duration, memory float64) {
 	e.time, e.cpu, e.memory = append(e.time, millis(took)), append(e.cpu, millis(cpu)), append(e.memory, memory)
 }
 
+// scaleTables returns the table of the costs at the large size, for users, and that of their growth, for developers.
+func scaleTables() (costs, growth *table) {
+	head := []string{"size", "job", "time, ms", "CPU, ms", "memory, MB"}
+	return &table{name: "large", head: head}, &table{name: "growth", head: head}
+}
+
 // TestScale measures the same jobs at the usual size and at ten times that size.
 func TestScale(t *testing.T) {
 	measures(t)
 	b, complete := newLab(t, "cmd/regent", "tests/bench/stamp", "tests/bench/peak"), true
-	tab := &table{name: "scale", head: []string{"size", "job", "time, ms", "CPU, ms", "memory, MB"}}
+	costs, growth := scaleTables()
 	for _, s := range []struct {
 		name, unit string
 		usual      int
@@ -46,21 +53,26 @@ func TestScale(t *testing.T) {
 		{"commands", "commands", 30, commandEfforts},
 		{"events", "events", 10_000, readerEfforts},
 	} {
-		rows := len(tab.rows)
+		rows := len(growth.rows)
 		t.Run(s.name, func(t *testing.T) {
 			usual, large := inTurns(b.in(t), s.usual, s.measure)
-			cell := func(usual, large series) string {
-				return fmt.Sprintf("%v → %v: **%.1f**", series{usual.median()}, series{large.median()}, large.median()/usual.median())
+			figure := func(s series) string { return series{s.median()}.String() }
+			factor := func(usual, large series) string {
+				return fmt.Sprintf("%s × **%.1f**", figure(usual), large.median()/usual.median())
 			}
 			for i, u := range usual {
-				l := large[i]
-				tab.add(t, fmt.Sprintf("%d → %d %s", s.usual, 10*s.usual, s.unit), u.what, cell(u.time, l.time), cell(u.cpu, l.cpu), cell(u.memory, l.memory))
+				l, size := large[i], fmt.Sprintf("%d %s", 10*s.usual, s.unit)
+				growth.add(t, fmt.Sprintf("%d → %s", s.usual, size), u.what, factor(u.time, l.time), factor(u.cpu, l.cpu), factor(u.memory, l.memory))
+				if !l.amongDowntimes {
+					costs.add(t, size, l.what, figure(l.time), figure(l.cpu), figure(l.memory))
+				}
 			}
 		})
-		complete = complete && len(tab.rows) > rows
+		complete = complete && len(growth.rows) > rows
 	}
 	if complete {
-		tab.write(t)
+		costs.write(t)
+		growth.write(t)
 	}
 }
 
@@ -149,8 +161,10 @@ func apartEfforts(b *lab, count int) []effort {
 func commandEfforts(b *lab, count int) []effort {
 	c, took := b.bootMany(processApp, count)
 	defer c.end()
-	return []effort{c.bootEffort(took), c.idleEffort(), c.commandEffort("app0029", "status"),
-		c.effortOf("kill -9 of the owner", c.nodes[1:], func() time.Duration { return c.failOverMany(count) })}
+	efforts := []effort{c.bootEffort(took), c.idleEffort(), c.commandEffort("app0029", "status")}
+	kill := c.effortOf("kill -9 of the owner", c.nodes[1:], func() time.Duration { return c.failOverMany(count) })
+	kill.amongDowntimes = true
+	return append(efforts, kill)
 }
 
 func readerEfforts(b *lab, count int) []effort {

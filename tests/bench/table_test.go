@@ -44,9 +44,9 @@ func (s series) String() string {
 	return fmt.Sprintf("**%s** (%s to %s, n=%d)", number(s.median()), number(s.least()), number(slices.Max(s)), len(s))
 }
 
-const page = "../../docs/measurements.md"
+var pages = []string{"../../docs/measurements.md", "../../docs/dev/benchmarks.md"}
 
-// table is a table in the page. Two HTML comments mark its place.
+// table is a table in one of the pages. Two HTML comments mark its place.
 type table struct {
 	name string
 	head []string
@@ -70,22 +70,27 @@ func (tab *table) String() string {
 	return b.String()
 }
 
-// cut splits the page into the text before the table, the table, and the rest.
-func (tab *table) cut(t *testing.T) (before, old, after string) {
+// cut finds the page with the table. It splits that page into the text before the table, the table, and the rest.
+func (tab *table) cut(t *testing.T) (page, before, old, after string) {
 	t.Helper()
-	text, err := os.ReadFile(page)
 	begin, end := "<!-- measured: "+tab.name+" -->\n", "<!-- end -->\n"
-	before, rest, found := strings.Cut(string(text), begin)
-	old, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
-		t.Fatalf("%s has no place for the table %q: %v", page, tab.name, err)
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, rest, _ := strings.Cut(string(text), begin)
+		if old, after, found := strings.Cut(rest, end); found {
+			return page, before + begin, old, end + after
+		}
 	}
-	return before + begin, old, end + after
+	t.Fatalf("none of %v has a place for the table %q", pages, tab.name)
+	return "", "", "", ""
 }
 
 // read returns the last cell of each row in the page, by the first cell.
 func (tab *table) read(t *testing.T) map[string]string {
-	_, old, _ := tab.cut(t)
+	_, _, old, _ := tab.cut(t)
 	last := map[string]string{}
 	for line := range strings.Lines(old) {
 		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
@@ -97,7 +102,7 @@ func (tab *table) read(t *testing.T) map[string]string {
 // write replaces the table in the page, if the flag -write is set.
 func (tab *table) write(t *testing.T) {
 	t.Helper()
-	if before, _, after := tab.cut(t); *write {
+	if page, before, _, after := tab.cut(t); *write {
 		if err := os.WriteFile(page, []byte(before+tab.String()+after), 0o644); err != nil {
 			t.Fatal(err)
 		}

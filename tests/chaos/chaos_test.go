@@ -16,14 +16,17 @@ func TestChaos(t *testing.T) {
 		t.Skip("SKIPPED: breaks clusters for minutes, as root: make chaos, make chaos-short")
 	}
 	need(t)
-	found := runRows(t, "rows", slices.Concat(hostRows(), processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows()))
-	if !runRows(t, "stalls", slices.Concat(stallRows(), failedStallRows())) && !found {
+	found := false
+	for _, g := range groups() {
+		found = runRows(t, g.rows, g.tables) || found
+	}
+	if !found {
 		t.Fatalf("no row matches -row=%s", *only)
 	}
 }
 
-// runRows runs the chosen rows of one table of the manual. With -write, it replaces that table if all its rows have run.
-func runRows(t *testing.T, name string, rows []row) (found bool) {
+// runRows runs the chosen rows of one group. With -write, it replaces the tables if all rows have run.
+func runRows(t *testing.T, rows []row, tables []table) (found bool) {
 	var results []result
 	for i := range rows {
 		rw := &rows[i]
@@ -42,7 +45,9 @@ func runRows(t *testing.T, name string, rows []row) (found bool) {
 		})
 	}
 	if *write && !t.Failed() && len(results) == len(rows) {
-		replace(t, name, table(results))
+		for _, tab := range tables {
+			replace(t, tab.mark, tab.markdown(results))
+		}
 	}
 	return found
 }

@@ -56,7 +56,9 @@ func (r *result) columns() []string {
 	return []string{r.row.what, fmt.Sprint(r.overlaps), fmt.Sprint(r.killed), start, nobody, rest, ops, fmt.Sprint(r.starts)}
 }
 
-var headings = []string{"fault", "overlaps", "healthy apps killed", "new start after, s", "gap, s", "at rest after, s", "test writes (refused, unknown)", "starts"}
+const newStart = "new start after, s"
+
+var headings = []string{"fault", "overlaps", "healthy apps killed", newStart, "gap, s", "at rest after, s", "test writes (refused, unknown)", "starts"}
 
 func (r *result) String() string {
 	c := r.columns()
@@ -70,33 +72,76 @@ func (r *result) String() string {
 		r.row.name, c[1], c[2], c[3], c[4], c[5], c[6], r.starts, strings.Join(r.notes, "; "))
 }
 
-// table returns all results in Markdown.
-func table(results []result) string {
+// table is a table of results in the documents.
+type table struct {
+	mark    string
+	columns []string // some of the headings
+}
+
+// groups are all faults, with the tables that show their results.
+func groups() []group {
+	others := slices.DeleteFunc(slices.Clone(headings), func(h string) bool { return h == newStart })
+	return []group{
+		{hostRows(), []table{{"lost hosts", []string{"fault", newStart}}, {"hosts", others}}},
+		{slices.Concat(processRows(), networkRows(), storeRows(), diskRows(), talkRows(), appRows()), []table{{"rows", headings}}},
+		{slices.Concat(stallRows(), failedStallRows()), []table{{"stalls", headings}}},
+	}
+}
+
+type group struct {
+	rows   []row
+	tables []table
+}
+
+func (tab table) markdown(results []result) string {
 	var b strings.Builder
 	line := func(cells []string) { b.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
-	line(headings)
-	line(slices.Repeat([]string{"---"}, len(headings)))
+	line(tab.columns)
+	line(slices.Repeat([]string{"---"}, len(tab.columns)))
 	for _, r := range results {
-		line(r.columns())
+		var cells []string
+		for _, heading := range tab.columns {
+			cells = append(cells, r.columns()[slices.Index(headings, heading)])
+		}
+		line(cells)
 	}
 	return b.String()
 }
 
-// replace puts text between two marks in docs/measurements.md.
+// cutPage finds the page with a mark. It splits that page into the text before the table, the table, and the rest.
+func cutPage(t *testing.T, mark string) (page, before, old, after string) {
+	t.Helper()
+	begin, end := "<!-- measured: "+mark+" -->\n", "<!-- end -->\n"
+	for _, page := range []string{"../../docs/measurements.md", "../../docs/dev/faults.md"} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, rest, _ := strings.Cut(string(text), begin)
+		if old, after, found := strings.Cut(rest, end); found {
+			return page, before + begin, old, end + after
+		}
+	}
+	t.Fatalf("no page has a place for the table %q", mark)
+	return "", "", "", ""
+}
+
+// replace writes a table into its page.
 func replace(t *testing.T, mark, text string) {
 	t.Helper()
-	const path = "../../docs/measurements.md"
-	page, err := os.ReadFile(path)
-	if err != nil {
+	page, before, _, after := cutPage(t, mark)
+	if err := os.WriteFile(page, []byte(before+text+after), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	begin := "<!-- measured: " + mark + " -->\n"
-	before, rest, ok := strings.Cut(string(page), begin)
-	_, after, ok2 := strings.Cut(rest, "<!-- end -->\n")
-	if !ok || !ok2 {
-		t.Fatalf("%s has no place for %s", path, mark)
-	}
-	if err := os.WriteFile(path, []byte(before+begin+text+"<!-- end -->\n"+after), 0o644); err != nil {
-		t.Fatal(err)
+}
+
+// TestChaos would notice a missing table only after it has run all its faults.
+func TestPagesFitTheTables(t *testing.T) {
+	for _, g := range groups() {
+		for _, tab := range g.tables {
+			if page, _, old, _ := cutPage(t, tab.mark); !strings.HasPrefix(old, tab.markdown(nil)+"| "+g.rows[0].what+" |") {
+				t.Errorf("in %s, the table %q has other columns or faults. Run: make chaos CHAOSFLAGS=-write", page, tab.mark)
+			}
+		}
 	}
 }

@@ -365,7 +365,7 @@ func TestCommandsDocumented(t *testing.T) {
 		})
 	}
 	typed := map[string]bool{"regent": true}
-	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z]+)(?: ([a-z]+))?").FindAllStringSubmatch(read(t, reference), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^## regent ([a-z]+)(?: ([a-z]+))?`).FindAllStringSubmatch(read(t, "docs/commands.md"), -1) {
 		typed[m[1]], typed[m[2]] = true, true
 	}
 	command := regexp.MustCompile(`(?m)(?:^\s*(?:\$ )?|[^a-zA-Z0-9_/ -]|&& )regent ([a-z]+)\b(?: ([a-z]+)\b)?`)
@@ -399,20 +399,20 @@ func fieldOf(lit *ast.CompositeLit, field string) ast.Expr {
 	return nil
 }
 
-// TestSecurityClaimsAreTested checks that each test in SECURITY.md exists, and that SECURITY.md
+// TestSecurityClaimsAreTested checks that each test in docs/dev/security.md exists, and that the page
 // names each test of tests/security.
 func TestSecurityClaimsAreTested(t *testing.T) {
-	page, err := os.ReadFile("../../SECURITY.md")
+	page, err := os.ReadFile("../../docs/dev/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
 	if len(named) < 10 {
-		t.Fatalf("SECURITY.md names %d tests", len(named))
+		t.Fatalf("docs/dev/security.md names %d tests", len(named))
 	}
 	for _, n := range named {
 		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./embedded", "./manager", "./manager/internal/keys", "./manager/web", "./manager/run/private"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
-			t.Errorf("SECURITY.md: there is no test %s", n[1])
+			t.Errorf("docs/dev/security.md: there is no test %s", n[1])
 		}
 	}
 	files, _ := filepath.Glob("../security/*_test.go")
@@ -423,7 +423,7 @@ func TestSecurityClaimsAreTested(t *testing.T) {
 		}
 		for _, test := range regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing`).FindAllStringSubmatch(string(src), -1) {
 			if !strings.Contains(string(page), test[1]) {
-				t.Errorf("SECURITY.md does not name the test %s", test[1])
+				t.Errorf("docs/dev/security.md does not name the test %s", test[1])
 			}
 		}
 	}

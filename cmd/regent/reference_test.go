@@ -1,32 +1,45 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v4"
 )
 
-// TestReferenceIsCurrent compares the tables of docs/reference.md with the code. With -rewrite it
-// updates the tables.
+// TestReferenceIsCurrent compares docs/commands.md and the tables of docs/reference.md with the code.
+// With -rewrite it updates them.
 func TestReferenceIsCurrent(t *testing.T) {
-	const page = "../../docs/reference.md"
+	t.Setenv("REGENT_CLUSTER", "") // it would be the default of --cluster
+	checkGenerated(t, "../../docs/commands.md", map[string]string{
+		"index":            commandIndex(newRoot()),
+		"connection flags": flagTable(connectionFlagRows()),
+		"commands":         commandSections(newRoot()),
+	})
+	checkGenerated(t, "../../docs/reference.md", map[string]string{
+		"app states":  constantTable(t, "policy/status/document.go", "AppState", "state"),
+		"node states": constantTable(t, "policy/status/document.go", "NodeState", "state"),
+		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),
+		"proofs":      constantTable(t, "policy/death.go", "Proof", "proof"),
+		"alerts":      alertTable(t),
+	})
+}
+
+func checkGenerated(t *testing.T, page string, tables map[string]string) {
+	t.Helper()
 	src, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := string(src)
-	for name, table := range map[string]string{
-		"commands":    commandTables(newRoot()),
-		"app states":  constantTable(t, "policy/status/document.go", "AppState", "state"),
-		"node states": constantTable(t, "policy/status/document.go", "NodeState", "state"),
-		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),
-	} {
+	for name, table := range tables {
 		begin, end := "<!-- generated: "+name+" -->\n", "<!-- end: "+name+" -->\n"
 		before, rest, ok := strings.Cut(text, begin)
 		old, after, ok2 := strings.Cut(rest, end)
@@ -45,38 +58,36 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-// commandTables has one table for each section of the help.
-func commandTables(root *cobra.Command) string {
-	var tables []string
-	for _, g := range root.Groups() {
-		var table strings.Builder
-		table.WriteString(fmt.Sprintf("| %s | meaning |\n|---|---|\n", strings.TrimSuffix(g.Title, ":")))
-		for _, c := range root.Commands() {
-			if c.GroupID == g.ID {
-				table.WriteString(commandRows(c))
+// alertTable lists the alert rules. Words in capitals replace the labels and values that Prometheus fills in.
+func alertTable(t *testing.T) string {
+	t.Helper()
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert, For  string
+				Labels      struct{ Severity string }
+				Annotations struct{ Summary, Description string }
 			}
 		}
-		tables = append(tables, table.String())
 	}
-	return strings.Join(tables, "\n")
-}
-
-// commandRows describes a command or its subcommands, with the arguments before the first flag.
-func commandRows(c *cobra.Command) (rows string) {
-	if c.Hidden {
-		return ""
+	src, err := os.ReadFile("../../packaging/monitoring/alerts.yaml")
+	if err := cmp.Or(err, yaml.Unmarshal(src, &file)); err != nil {
+		t.Fatal(err)
 	}
-	for _, sub := range c.Commands() {
-		rows += commandRows(sub)
+	placeholder := regexp.MustCompile(`\{\{ \$(?:labels\.|value \| humanize)?(\w+) \}\}`)
+	command := regexp.MustCompile(`([Rr]un): (regent [^.]+)`)
+	cell := func(text string) string {
+		text = placeholder.ReplaceAllStringFunc(text, func(p string) string { return strings.ToUpper(placeholder.ReplaceAllString(p, "$1")) })
+		return command.ReplaceAllString(inMarkdown(text), "$1 `$2`")
 	}
-	if rows != "" {
-		return rows
+	var b strings.Builder
+	b.WriteString("| alert | severity | fires after | message | what to do |\n|---|---|---|---|---|\n")
+	for _, g := range file.Groups {
+		for _, r := range g.Rules {
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", r.Alert, r.Labels.Severity, cmp.Or(r.For, "0s"), cell(r.Annotations.Summary), cell(r.Annotations.Description))
+		}
 	}
-	use := strings.TrimPrefix(c.Parent().CommandPath()+" "+c.Use, "regent ")
-	for _, flag := range []string{" -", " [-", " (-", " [FLAGS]"} {
-		use, _, _ = strings.Cut(use, flag)
-	}
-	return fmt.Sprintf("| `%s` | %s |\n", strings.ReplaceAll(use, "|", `\|`), c.Short)
+	return b.String()
 }
 
 // constantTable lists the constants of a type, each with the comment at the end of its line.

@@ -53,7 +53,7 @@ func newConfig() *Config {
 func (c *Config) keys() []key {
 	return []key{
 		{"rules", oneOf(&c.Rules, policy.ErlangRules, policy.RegentRules),
-			"Chooses some [defaults of apps](#rules)."},
+			"Whether apps get [regent's defaults or Erlang's](#rules)."},
 		{"sync", block([]key{
 			{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
 				"A starting node waits for these nodes, and exits if one is missing."},
@@ -67,21 +67,21 @@ func (c *Config) keys() []key {
 		{"permissions", permissions(&c.Permissions),
 			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
-			"Messaging disconnects a node that is silent for this long. Apps are not affected."},
+			"For [messages between nodes](embed.md#how-do-nodes-send-messages): a node that is silent for this long is disconnected. This moves no app."},
 		{"hosts", hosts(&c.Hosts),
-			"The address for the part of a node name after the `@`."},
+			"The address of a host, which is the part of a node name after the `@`. You need no entry if DNS knows the host."},
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
 		{"lease", durationByStore(&c.Lease, c.defaultLease(false), c.defaultLease(true)).at(&c.at.lease),
-			"If a machine is lost, failover takes about this long or longer. Slow disks and networks need more, up to `10m`."},
+			"How long the other nodes wait before they take over the apps of a lost machine. Slow disks and networks [need more](#which-lease-do-i-need), up to `10m`."},
 		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
-			"Apps survive an outage of the store of this length. If you shorten `lease`, shorten this too."},
+			"Apps keep running if the store does not answer for this long, as when the voters elect a leader. This time is a part of `lease`, so shorten both together."},
 		{"watchdog", text(&c.Watchdog, "a device such as /dev/watchdog"),
 			"A device that [resets the machine](apps.md#what-if-a-process-cant-be-killed) if an app can't be killed. It adds 11 s to this node's lease."},
 		{"servers", servers(c),
 			"The [voters](#voters) at the first boot."},
 		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),
-			"One more voter, which runs no app."},
+			"One more voter, which runs no app. It gives a cluster of two machines its third vote."},
 		{"replace_voter_after", timeout(&c.ReplaceVoterAfter, time.Second),
 			"A spare node [replaces a voter](maintenance.md#changing-voters) that is down for this long. `infinity` turns that off."},
 		{"allow_exec", boolean(&c.AllowExec),
@@ -112,8 +112,8 @@ type Ports struct{ Client, Cluster int }
 
 func (c *Config) portKeys() []key {
 	return []key{
-		{"client", integer(&c.Ports.Client, 1, maxPort).at(&c.at.clientPort), "The first [port](#ports) for clients."},
-		{"cluster", integer(&c.Ports.Cluster, 1, maxPort).at(&c.at.clusterPort), "The first port for other voters."},
+		{"client", integer(&c.Ports.Client, 1, maxPort).at(&c.at.clientPort), "The [port](#ports) on which a voter listens for nodes, commands and apps."},
+		{"cluster", integer(&c.Ports.Cluster, 1, maxPort).at(&c.at.clusterPort), "The port on which a voter listens for other voters."},
 	}
 }
 
@@ -125,8 +125,8 @@ type Address struct {
 
 func (a *Address) keys() []key {
 	return []key{
-		{"client", hostPort(&a.Client), "Where clients reach this node."},
-		{"cluster", hostPort(&a.Cluster), "Where other voters reach this node."},
+		{"client", hostPort(&a.Client), "Where nodes, commands and apps reach NODE. It overrides `hosts` and `ports`."},
+		{"cluster", hostPort(&a.Cluster), "Where other voters reach NODE."},
 	}
 }
 
@@ -200,11 +200,11 @@ func (a *App) keys() []key {
 	return append([]key{
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
 		{"unit", unit(&a.Unit), "A [systemd unit](services.md) that runs instead of a command."},
-		{"floating_ip", floatingIPs(&a.FloatingIPs), "Addresses that move with the app. An app may have nothing else."},
+		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](services.md). An app can consist of addresses alone, without `command` or `unit`."},
 		{"env", variables(&a.Env), "Environment variables."},
-		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory, if not the node's."},
+		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory. By default it is that of the node."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
-		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
+		{"group", text(&a.Group, "a group"), "The main group of the command. By default it is that of `user`."},
 		{"limits", block([]key{
 			{"memory", byteCount(&a.Limits.Memory, 8<<20), "The app is killed if it needs more [memory](apps.md#how-do-i-limit-an-app)."},
 			{"cpu", processors(&a.Limits.CPU), "How many processors the app may keep busy, such as `0.5`."},
@@ -212,21 +212,21 @@ func (a *App) keys() []key {
 			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "How many processes and threads the app may have."},
 		}), ""},
 		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](recipes.md#where-does-my-app-keep-its-state). By default it does."},
-		{"args", bind(&a.Args, "anything", plain, (*decoder).arguments), "The app gets this value as JSON."},
+		{"args", bind(&a.Args, "anything", plain, (*decoder).arguments), "The app gets this value as JSON, in `REGENT_ARGS`. Arguments of the program belong in `command`."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
-			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
+			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. With `temporary`, the node keeps running. `regent start --type TYPE` overrides the type."},
 		{"ready", appCheck(&a.Checks.Ready, "READY=1"), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
 		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes."},
-		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts the app")), "This check finds an app that hangs."},
-		{"eligible", appCheck(&a.Checks.Eligible, "", retries(&a.Checks.Eligible, "the owner hands the app over")), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) takes no app."},
+		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts the app")), "The node repeats this check while the app runs, and restarts an app that hangs."},
+		{"eligible", appCheck(&a.Checks.Eligible, "", retries(&a.Checks.Eligible, "the owner hands the app over")), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) does not take this app, not even in a failover. It still runs other apps."},
 		{"stop", inline([]key{
-			{"signal", signal(&a.Stop.Signal), "Asks the app to stop."},
-			{"timeout", stopTimeout(a), "After this time the node kills the app. Without this key, a planned stop of a `unit` gets the unit's own `TimeoutStopSec`. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
+			{"signal", signal(&a.Stop.Signal), "The signal that asks the app to stop."},
+			{"timeout", stopTimeout(a), "If the app has not stopped after this time, the node kills it. Without this key, a planned stop of a `unit` gets the unit's own `TimeoutStopSec`. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
 		}), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline([]key{
-			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
-			{"within", duration(&a.Restart.Within, time.Millisecond), "The period for `restart.max`. Pauses, waiting for `ready`, and hangs don't count."},
+			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app within `restart.within`. Then `on_crash_loop` decides. Failed restarts count too."},
+			{"within", duration(&a.Restart.Within, time.Millisecond), "The period in which the node counts restarts. Its clock stands still during the pause before a restart, while the node waits for `ready`, and while the app hangs."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
 		}), ""},
 		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#when-may-an-app-with-after-start), on any node."},
@@ -249,16 +249,16 @@ func (a *App) specKeys() []key {
 		{"on_crash_loop", crashLoop(a),
 			"After `restart.max` restarts, the app moves to its next node, stops in the whole cluster, or [ends its node](apps.md#what-happens-when-an-app-crashes)."},
 		{"start_type", either(&a.FullStart, "full", "otp"),
-			"`full`: the app is told that a failover started it. `otp`: only an app with start phases is told."},
-		{"start_phases", startPhases(&a.StartPhases), "The start phases, in order."},
+			"`full`: after a failover, `REGENT_START_TYPE` is `failover`. `otp`: as in Erlang, it is `normal` unless the app has start phases."},
+		{"start_phases", startPhases(&a.StartPhases), "The steps of the app's start, in order, [as in Erlang](erlang.md#start-types-and-phases)."},
 		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
 	}
 }
 
 func (ip *FloatingIP) keys() []key {
 	return []key{
-		{"address", ipAddress(&ip.Address), "Short form: `floating_ip: 10.0.0.9/24`."},
-		{"interface", text(&ip.Interface, "a network interface"), "By default, the interface whose subnet contains the address."},
+		{"address", ipAddress(&ip.Address), "The address. If you need no `interface`, write only `floating_ip: 10.0.0.9/24`."},
+		{"interface", text(&ip.Interface, "a network interface"), "The network interface that gets the address. By default it is the one whose subnet contains the address."},
 	}
 }
 
@@ -276,9 +276,9 @@ type Stop struct {
 
 func (c *Cleanup) keys() []key {
 	return []key{
-		{"command", command(&c.Command), "[Runs after each instance](apps.md#how-do-i-remove-what-an-app-leaves-behind). Short form: `cleanup: [...]`."},
+		{"command", command(&c.Command), "A command that [removes what the app leaves behind](apps.md#how-do-i-remove-what-an-app-leaves-behind), such as a mount. It runs each time that the app has ended. Short form: `cleanup: [...]`."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "After this time the cleanup is killed and has failed. This time is a part of the `lease`."},
-		{"on_failure", either(&c.Blocks, "block", "continue"), "`block`: after a failed cleanup, no node starts the app until `regent reset`."},
+		{"on_failure", either(&c.Blocks, "block", "continue"), "`block`: after a failed cleanup, no node starts the app until `regent reset`. `continue`: other nodes may start it."},
 	}
 }
 

@@ -71,27 +71,122 @@ func defaultOf(k key) string {
 
 // table formats the keys as a table. withErlangRules has the same keys, with the defaults that apply
 // under Erlang's rules.
-func table(keys, withErlangRules []key) string {
+func table(prefix string, keys, withErlangRules []key) string {
 	var b strings.Builder
-	b.WriteString("| key | value | default | meaning |\n|---|---|---|---|\n")
+	b.WriteString("| key | value | default | meaning | a change needs |\n|---|---|---|---|---|\n")
 	for i, k := range keys {
 		value := defaultOf(k)
 		if other := defaultOf(withErlangRules[i]); other != value {
 			value += "; `rules: erlang`: " + other
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.name, k.allowed, value, k.meaning)
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", k.name, k.allowed, value, k.meaning, stepFor(prefix, k.name))
 	}
 	return b.String()
 }
 
+// step is what a running cluster needs to get the new value of a key.
+type step string
+
+const (
+	byApply       step = "`config apply`"
+	byReload      step = "`reload`"
+	byAppRestart  step = "`reload`, restarts the app"
+	byNodeRestart step = "restart of the node"
+	byVoters      step = "`voters`"
+	byPermit      step = "`permit`"
+)
+
+// stepFor asks the functions that decide a reload. The prefix is "apps.APP." for a key of a distributed app.
+func stepFor(prefix, name string) step {
+	name, _, _ = strings.Cut(name, ".")
+	switch advice := Advice(prefix + name); {
+	case prefix == "" && (name == "rules" || name == "distributed"), prefix != "" && findKey(new(App).specKeys(), name) != nil:
+		return byApply
+	case needsRestart(prefix + name):
+		return byAppRestart
+	default:
+		return stepOfAdvice(advice)
+	}
+}
+
+func stepOfAdvice(advice string) step {
+	switch {
+	case advice == "":
+		return byReload
+	case strings.Contains(advice, "regent config apply"):
+		return byApply
+	case strings.Contains(advice, "regent voters"):
+		return byVoters
+	case strings.Contains(advice, "regent permit"):
+		return byPermit
+	case advice == "Restart the node":
+		return byNodeRestart
+	}
+	return step(advice)
+}
+
+// TestReloadDoesWhatTheReferenceSays changes each key of a node that runs an app.
+func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
+	const (
+		lists = "distributed: [{app: web, nodes: [n1@a, n2@b, n3@c]}, {app: db, nodes: [n1@a, n2@b, n3@c]}]\n"
+		apps  = "apps: {db: {command: [db]}, part: {}, web: {command: [web], user: u, cleanup: [rm]}}\n"
+	)
+	values := map[string]string{
+		"rules": "erlang", "sync": "{optional: [n2@b], timeout: 1s}", "distributed": "[{app: web, nodes: [n3@c, n2@b, n1@a]}, {app: db, nodes: [n1@a]}]",
+		"permissions": "{web: false}", "net_ticktime": "9s", "hosts": "{a: 10.0.0.1}", "ports": "{client: 1}", "addresses": "{n1@a: {client: 'a:1'}}",
+		"lease": "9s", "kv_outage": "1s", "watchdog": "/dev/watchdog", "servers": "[n1@a]", "arbiter": "n4@d", "replace_voter_after": "1m",
+		"allow_exec": "true", "cookies": "{far@x: {file: f, server: x}}", "application_env": "{web: {a: b}}",
+
+		"command": "[new]", "unit": "new.service", "floating_ip": "10.0.0.9/24", "env": "{A: b}", "dir": "/srv", "user": "v", "group": "g",
+		"limits": "{files: 99}", "nats": "false", "args": "1", "type": "transient, on_crash_loop: next_node", "ready": "notify", "start_timeout": "9s",
+		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
+		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
+		"start_type": "otp", "start_phases": "[go]", "with": "[db]",
+	}
+	check := func(prefix, name, format string) {
+		t.Run(prefix+name, func(t *testing.T) {
+			if values[name] == "" {
+				t.Fatal("add a value for this key to the test")
+			}
+			stored := files{"old.yaml": lists + apps, "new.yaml": fmt.Sprintf(format, name, values[name])}
+			if name == "unit" { // a unit has no command
+				stored["old.yaml"] = lists + "apps: {web: {unit: old.service}}"
+			}
+			old := mustLoad(t, stored, "old.yaml")
+			node := Running{Config: old, Specs: old.Specs, Runs: []policy.App{"web"}, Check: func(App) error { return nil }}
+			node.Lease, _ = old.Timing(false)
+			changes := PlanReload(node, mustLoad(t, stored, "old.yaml", "new.yaml")).Changes
+			if len(changes) == 0 {
+				t.Fatal("a reload sees no change")
+			}
+			last := changes[len(changes)-1] // "rules" also changes defaults, which come first
+			got := stepOfAdvice(last.Advice)
+			if last.Effect == Restarts {
+				got = byAppRestart
+			}
+			if want := stepFor(prefix, name); got != want {
+				t.Errorf("the reference says %q, but a reload does this: %+v", want, changes)
+			}
+		})
+	}
+	for _, k := range newConfig().keys() {
+		if k.name != "apps" {
+			check("", k.name, "%s: %s")
+		}
+	}
+	for _, k := range new(App).keys() {
+		check("apps.web.", k.name, "apps: {web: {%s: %s}}")
+	}
+}
+
 func keysTable() string {
 	keys := slices.DeleteFunc(flatten("", newConfig().keys()), func(k key) bool { return strings.HasPrefix(k.name, "apps.") })
-	return table(keys, keys)
+	return table("", keys, keys)
 }
 
 func appKeysTable() string {
 	regent, erlang := newApp("", policy.RegentRules), newApp("", policy.ErlangRules)
-	return table(flatten("", regent.keys()), flatten("", erlang.keys()))
+	return table("apps.APP.", flatten("", regent.keys()), flatten("", erlang.keys()))
 }
 
 func TestEveryConfigKeyIsDocumented(t *testing.T) {

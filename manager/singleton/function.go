@@ -27,14 +27,18 @@ type function struct {
 	lost   bool                    // the function was told of the loss, so its deadline can't move later
 	at     time.Duration           // the deadline
 
-	// The kernel ignores kill for the first process of a container. Then wake ends a SIGSTOP, and a timer of Go ends the process.
-	kill, wake         *samehost.KillTimer
+	// The kernel ignores kill for the first process of a container. Then wake ends a SIGSTOP, and the process exits.
+	kill, wake         *leaseclock.Signal
 	stopWarn, stopExit func()
 }
 
 func newFunction(ctx context.Context, fn func(context.Context, uint64) error, c candidate.Config, log *slog.Logger) (*function, error) {
-	kill, noKill := samehost.NewKillTimer()
-	wake, noWake := samehost.NewWakeTimer()
+	kill, noKill := leaseclock.NewKill()
+	wake, noWake := leaseclock.NewWake(func() {
+		if os.Getpid() == 1 {
+			os.Exit(1)
+		}
+	})
 	f := &function{ctx: ctx, fn: fn, config: c, log: log, kill: kill, wake: wake}
 	if err := errors.Join(noKill, noWake); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		f.close()

@@ -73,3 +73,13 @@ func TestKillTimerCanBeDisarmed(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// The kernel's timer is set early, so a running process must postpone it.
+func TestKillTimerSparesARunningProcessUntilItsDeadline(t *testing.T) {
+	t.Parallel()
+	began := Boottime()
+	cmd, _ := startTimerChild(t, "10s")
+	if err := cmd.Wait(); err == nil || Boottime()-began < 8200*time.Millisecond {
+		t.Fatalf("ended with %v after %v", err, Boottime()-began)
+	}
+}

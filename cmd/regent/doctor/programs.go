@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -48,12 +49,15 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 			continue
 		}
 		for _, p := range manager.ExamineApp(c, app.Name) {
-			if running != nil && (!filepath.IsAbs(p.Name) || slices.Contains(running.Programs, p)) {
+			sameForNode := p.Fault != checkup.NotPermitted && (filepath.IsAbs(p.Name) || p.Key == "floating_ip")
+			if running != nil && (!sameForNode || slices.Contains(running.Programs, p)) {
 				continue
 			}
 			check := brokenProgram(name, "this machine", p)
 			if permitted, known := c.Permissions[app.Name]; known && !permitted || app.Local && running != nil {
 				check.Result = Warning
+			} else if p.Fault == checkup.NotPermitted {
+				check.Result = Warning // the node may have more rights than this command
 			}
 			checks = append(checks, check)
 		}
@@ -84,9 +88,9 @@ func brokenProgram(name, host string, p checkup.Program) Check {
 		return failed(name, fmt.Sprintf("on %s, create the directory of apps.%s.dir. Run: mkdir -p DIR", host, p.App), "app %s: its working directory is missing", p.App)
 	case checkup.Escapes:
 		return warning(name, config.EscapeHint, "app %s: %s", p.App, config.Escape(p.Name).Warning())
-	case checkup.BadUnit:
+	case checkup.BadUnit, checkup.Unusable, checkup.NotPermitted:
 		cause, fix, _ := strings.Cut(p.Why, ". ")
-		return failed(name, "on "+host+": "+fix, "app %s: %s", p.App, cause)
+		return failed(name, "on "+host+": "+cmp.Or(fix, "repair that, "+orFix), "app %s: %s", p.App, cause)
 	case checkup.NoUser:
 		return failed(name, fmt.Sprintf("on %s, create the user and group of apps.%s. Run: useradd --system USER", host, p.App), "app %s: its user or group does not exist", p.App)
 	}

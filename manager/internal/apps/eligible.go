@@ -28,7 +28,7 @@ func (r *Reloader) WatchEligibility(ctx context.Context, cluster string) {
 			ctx, cancel := context.WithCancel(ctx)
 			checked, stop = wanted, func() { cancel(); checks.Wait() }
 			for _, app := range wanted {
-				w, host := r.Runners.workload(r.Agent.Config(), *app), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool}
+				w, host := workload.Of(r.Runners.definition(r.Agent.Config(), *app)), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool}
 				report := func(err error) { r.Agent.Post(machine.EligibilityChecked{App: app.Name, Err: err}) }
 				checks.Go(func() {
 					w.WatchEligibility(ctx, host, run.Start{App: app.Name, Node: st.Node, Cluster: cluster}, report)

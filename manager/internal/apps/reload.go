@@ -88,25 +88,21 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 	}
 	running.Check = func(app config.App) error {
 		spec, _ := c.Spec(app.Name)
-		w := r.Runners.workload(c, app)
+		def := r.Runners.definition(c, app)
+		def.Runs = slices.Contains(st.Instances, app.Name)
+		w := workload.Of(def)
 		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
-		return samehost.AwaitDisk(time.Second, func() error { return checkStart(w) })
+		return samehost.AwaitDisk(time.Second, func() error {
+			problems := w.Problems()
+			if len(problems) > 0 && problems[0].Key == "limits" {
+				return fmt.Errorf("%w. If these are the node's first limits, restart the node", problems.Err())
+			}
+			return problems.Err()
+		})
 	}
 	return config.PlanReload(running, c), nil
-}
-
-// checkStart returns why the app could not start now.
-func checkStart(w workload.Workload, ignored ...string) error {
-	if !w.HasProcesses() {
-		ignored = append(ignored, "cleanup")
-	}
-	problems := w.Problems().Without("ready", "health", "eligible").Without(ignored...)
-	if len(problems) > 0 && problems[0].Key == "limits" {
-		return fmt.Errorf("%w. If these are the node's first limits, restart the node", problems.Err())
-	}
-	return problems.Err()
 }
 
 // CheckRestart returns why an app that runs here could not start again.
@@ -118,7 +114,9 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 	if !configured {
 		return nil
 	}
-	return samehost.AwaitDisk(time.Second, func() error { return checkStart(r.Runners.workload(r.Agent.Config(), *app), "floating_ip") })
+	def := r.Runners.definition(r.Agent.Config(), *app)
+	def.Runs = true
+	return samehost.AwaitDisk(time.Second, func() error { return workload.Of(def).Problems().Err() })
 }
 
 // Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
@@ -297,11 +295,7 @@ func (r *Reloader) WatchPrograms(ctx context.Context) {
 				continue
 			}
 			if app, ok := used.App(a.Name); ok {
-				ignored := []string{"cleanup", "limits"}
-				if a.Node == "" {
-					ignored = append(ignored, "command", "unit")
-				}
-				if err := checkStart(r.Runners.workload(used, *app), ignored...); err != nil {
+				if err := workload.Of(r.Runners.definition(used, *app)).Problems().Err(); err != nil {
 					broken[a.Name] = err.Error()
 				}
 			}

@@ -157,16 +157,16 @@ func (a *Runners) makeRunners() {
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
 	for _, app := range a.defs.All() {
-		if w := a.workload(a.defs.Config, app); w.Defined() {
+		if w := workload.Of(a.definition(a.defs.Config, app)); w.Defined() {
 			b := w.Build(host, a.cleanups[app.Name])
 			a.runners[app.Name], a.cleanups[app.Name], a.cleanupErrors[app.Name] = b.Runner, b.Cleanup, b.CleanupError
 		}
 	}
 }
 
-// workload describes an app of c, which need not be the configuration in use. Any goroutine may call it.
-func (a *Runners) workload(c *config.Config, app config.App) workload.Workload {
-	return workload.Of(Definitions{Config: c, InGo: a.defs.InGo}.of(app, a.Guard.ID))
+// definition completes an app of c, which need not be the configuration in use. Any goroutine may call it.
+func (a *Runners) definition(c *config.Config, app config.App) workload.Definition {
+	return Definitions{Config: c, InGo: a.defs.InGo}.of(app, a.Guard.ID)
 }
 
 // markBroken sets the field Broken of each app whose command could not start now.
@@ -182,11 +182,11 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		if !configured {
 			continue
 		}
-		w, found := a.workload(a.defs.Config, *def), make(chan workload.Problems, 1)
+		w, found := workload.Of(a.definition(a.defs.Config, *def)), make(chan workload.Problems, 1)
 		err := samehost.AwaitDisk(time.Until(deadline), func() error {
-			problems := w.Problems().Without("ready", "health", "eligible")
+			problems := w.Problems()
 			if found <- problems; !w.HasProcesses() {
-				return problems.Without("cleanup").Err()
+				return problems.Err()
 			}
 			return cmp.Or(problems.Err(), checkDisk())
 		})

@@ -78,7 +78,7 @@ func (b command) limitProblems() Problems {
 	if b.NodeRun == "" { // the answer depends on the node's own cgroup
 		return nil
 	}
-	return problemIf(osproc.Limits{Limits: b.Limits, NodeRun: b.NodeRun}.Check(), "limits", "", "")
+	return unusableIf(osproc.Limits{Limits: b.Limits, NodeRun: b.NodeRun}.Check(), "limits", "")
 }
 
 func (b command) runner(s *site) run.Runner { return s.withLogin(s.processRunner(b.process())) }

@@ -2,17 +2,39 @@ package workload
 
 import (
 	"context"
-	"slices"
+	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/policy"
 )
 
 // checks are the keys ready, health and eligible. The body's runner runs the first two.
 type checks struct{ Definition }
 
 func (c checks) problems() Problems {
-	return slices.Concat(c.programProblems("ready", c.Checks.Ready.Exec), c.programProblems("health", c.Checks.Health.Exec), c.programProblems("eligible", c.Checks.Eligible.Exec))
+	afterStart := append(c.problemsOf("ready", c.Checks.Ready), c.problemsOf("health", c.Checks.Health)...)
+	if mayMount(c.App) || c.groupMayMount() {
+		afterStart = c.unlessMountedLater(afterStart)
+	}
+	return append(afterStart, c.problemsOf("eligible", c.Checks.Eligible)...)
+}
+
+func (c checks) problemsOf(key string, check policy.Check) Problems {
+	file := check.CAFile
+	if file == "" {
+		return c.programProblems(key, check.Exec)
+	}
+	if !filepath.IsAbs(file) {
+		file = filepath.Join(c.Dir, file)
+	}
+	_, err := os.Stat(file)
+	if err != nil {
+		err = fmt.Errorf("%s: ca_file: %w", key, err)
+	}
+	return unusableIf(err, key, file)
 }
 
 // WatchEligibility repeats the check "eligible" until ctx ends. The Host needs only its Guard and its Pool.

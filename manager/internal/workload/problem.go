@@ -1,7 +1,9 @@
 package workload
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/regent/regent/manager/run/osproc"
@@ -15,6 +17,8 @@ type Problem struct {
 	Name  string // of the program, unit or address
 	Fault checkup.Fault
 	Err   error // the cause and the way out; everybody may read it, so it quotes no arguments
+
+	mountable bool // the file may lie on a mount that only the owner has
 }
 
 // Problems are in the order of the parts: body, resources, checks.
@@ -28,14 +32,9 @@ func (all Problems) Err() error {
 	return all[0].Err
 }
 
-// Without leaves out the problems of these keys.
-func (all Problems) Without(keys ...string) Problems {
-	return slices.DeleteFunc(all, func(p Problem) bool { return slices.Contains(keys, p.Key) })
-}
-
 // ForDoctor returns the problems in the form that "regent doctor" gets.
 func (all Problems) ForDoctor(app policy.App) (found []checkup.Program) {
-	for _, p := range all.Without("limits", "floating_ip") {
+	for _, p := range all {
 		entry := checkup.Program{App: app, Key: p.Key, Name: p.Name, Fault: p.Fault}
 		switch p.Fault {
 		case checkup.Missing, checkup.NotExecutable, checkup.NoInterpreter: // the fault says it all
@@ -58,6 +57,14 @@ func problemIf(err error, key, name string, fault checkup.Fault) Problems {
 		return nil
 	}
 	return Problems{{Key: key, Name: name, Fault: fault, Err: err}}
+}
+
+// unusableIf is problemIf for things other than programs and units.
+func unusableIf(err error, key, name string) Problems {
+	if errors.Is(err, fs.ErrPermission) {
+		return problemIf(err, key, name, checkup.NotPermitted)
+	}
+	return problemIf(err, key, name, checkup.Unusable)
 }
 
 // program returns a command with the app's user, directory and environment.

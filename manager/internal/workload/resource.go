@@ -36,7 +36,13 @@ func (c cleanup) Refusal() error {
 	return canCleanUp(c.Definition)
 }
 
-func (c cleanup) Problems() Problems { return c.programProblems("cleanup", c.Cleanup.Command) }
+func (c cleanup) Problems() Problems {
+	all := c.programProblems("cleanup", c.Cleanup.Command)
+	if c.groupMayMount() { // the app's own mounts come too late: Take needs the program
+		return c.unlessMountedLater(all)
+	}
+	return all
+}
 
 func (cleanup) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if h.cleanup == nil {
@@ -60,7 +66,7 @@ func (addresses) Refusal() error { return nil }
 
 func (a addresses) Problems() (all Problems) {
 	for _, ip := range a {
-		all = append(all, problemIf(floatingip.Check(ip), "floating_ip", ip.Address.Addr().String(), "")...)
+		all = append(all, unusableIf(floatingip.Check(ip), "floating_ip", ip.Address.Addr().String())...)
 	}
 	return all
 }

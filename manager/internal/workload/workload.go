@@ -20,6 +20,7 @@ type Definition struct {
 	Config  *config.Config         // has the app's group
 	InGo    func() run.Application // nil: the node's program has not registered the app
 	NodeRun policy.Nonce           // empty: this process is no running node
+	Runs    bool                   // the app runs on this node, so its mounts are there
 	Hurry   bool                   // somebody waits for Problems, so a slow daemon counts as a problem
 }
 

@@ -104,8 +104,7 @@ func (none) problems() Problems { return nil }
 
 func (b none) runner(s *site) run.Runner {
 	if b.checksNeedProcesses() {
-		b.Command = []string{"sleep", "2147483647"} // only the runner of commands has such checks
-		return s.processRunner(b.process())
+		return osproc.Idle{Runner: s.processRunner(b.process())}
 	}
 	return s.goRunner(func() run.Application {
 		return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })

@@ -182,7 +182,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		Store: n.store, Append: n.store.AppendEvents, Publish: n.bus.PublishHeartbeat, Pulse: n.bus.PublishPulse,
 		Journal: n.dir.Journal, Save: n.dir.State.Save,
 		Runners: defs.Runners, Cleanups: defs.Cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm, Conflict: n.store.SingletonConflict,
-		BeforeWrite: n.handovers.BeforeWrite,
+		BeforeWrite: n.handovers.BeforeWrite, Unfit: n.reloader.Unfit,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
@@ -544,7 +544,7 @@ func (n *Node) startTasks(ctx context.Context) {
 			}
 		})
 	}
-	go n.reloader.WatchPrograms(ctx)
+	go n.reloader.WatchProblems(ctx, clock{})
 	go n.reloader.WatchFiles(ctx) // nobody waits for these two, because a file may be on a mount that hangs
 	if !n.opts.Shared {
 		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.Path, n.log) })

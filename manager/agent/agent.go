@@ -56,7 +56,7 @@ type Metrics interface {
 	CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite and Pulse are required.
+// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite, Unfit and Pulse are required.
 type Dependencies struct {
 	Store    Store
 	Journal  *Journal
@@ -73,6 +73,8 @@ type Dependencies struct {
 
 	// BeforeWrite is called before each write of a record, outside of the loop. It must return soon.
 	BeforeWrite func(context.Context, policy.Record)
+	// Unfit reports whether this machine lacks something that the app needs. It is called outside of the loop, and may hang.
+	Unfit func(policy.App) bool
 }
 
 // Store has the cluster's records. Package kv explains the methods.

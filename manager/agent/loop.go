@@ -358,6 +358,7 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.CleanupDetached{Run: a.Run})
 		})
 	}
+	unfit := l.examineAfter(a.App, i)
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
 		l.active.Delete(a.App)
@@ -369,11 +370,37 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}
 		if e := i.Result(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, Unfit: !e.Normal && unfit(), Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		}
 	})
+}
+
+// examineMax is how long the report of a failure waits for Unfit.
+const examineMax = 500 * time.Millisecond
+
+// examineAfter asks Unfit as soon as an instance has failed, because the cause may be gone after the cleanup.
+// A stop or a lost lease is no failure, and its report must not wait. Call the result once, after the instance's end.
+func (l *loop) examineAfter(app policy.App, i *run.Instance) (unfit func() bool) {
+	answer := make(chan bool, 1)
+	go func() {
+		<-i.Gone()
+		ordered := errors.Is(context.Cause(i.Ending()), run.ErrStopped) || errors.Is(i.Killed(), run.ErrFenced)
+		answer <- !ordered && l.Unfit != nil && l.Unfit(app)
+	}()
+	return func() bool {
+		for begun := time.Now(); ; {
+			select {
+			case found := <-answer:
+				return found
+			case <-time.After(l.config.Lease.Kill / 3): // the node must confirm a kill in time
+				if i.Killed() != nil || time.Since(begun) > examineMax {
+					return false
+				}
+			}
+		}
+	}
 }
 
 // reportStuck tells the state machine if a process survives SIGKILL, and logs that once a minute.

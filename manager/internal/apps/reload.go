@@ -282,34 +282,6 @@ func (r *Reloader) WatchFiles(ctx context.Context) {
 	}
 }
 
-// programsEvery is how often a standby checks that its programs are still there. With many apps it checks less often.
-const programsEvery = 10 * time.Second
-
-// WatchPrograms tells the state machine which commands of its standby apps could not start, until ctx ends.
-func (r *Reloader) WatchPrograms(ctx context.Context) {
-	self := r.Roster.Self
-	for pause, brokenBefore := programsEvery, true; bus.SleepToBeat(ctx, pause); {
-		begun, used, broken := time.Now(), r.Agent.Config(), map[policy.App]string{}
-		for _, a := range r.Agent.Status().Apps {
-			if a.Node == self || !slices.Contains(a.StartedOn, self) {
-				continue
-			}
-			if app, ok := used.App(a.Name); ok {
-				if err := workload.Of(r.Runners.definition(used, *app)).Problems().Err(); err != nil {
-					broken[a.Name] = err.Error()
-				}
-			}
-		}
-		r.mu.Lock()
-		if used == r.Agent.Config() && (brokenBefore || len(broken) > 0) { // after a reload, the result is outdated
-			brokenBefore = len(broken) > 0
-			r.Agent.Post(machine.ProgramsChecked{Broken: broken})
-		}
-		r.mu.Unlock()
-		pause = max(programsEvery, min(1000*time.Since(begun), 2*time.Minute))
-	}
-}
-
 // describe compares the node with its files, which are nil if the node has none or can't read them.
 func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
 	used, a := r.Agent.Config(), r.Roster.Keys.Get()

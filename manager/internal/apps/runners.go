@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -10,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/manager/agent"
@@ -34,6 +33,8 @@ type Dirs struct {
 	data       string // the node's data directory
 	files      string
 	otherFiles string // for commands that run as another user
+
+	hadRoom atomic.Bool // see checkRoom
 }
 
 // OpenDirs refuses apps that can never run here, and creates empty directories for the others.
@@ -81,6 +82,20 @@ func recreateDir(dir string, mode os.FileMode) error {
 	return nil
 }
 
+// checkRoom returns an error until the data directory has once had room for the files of a start. After that it
+// writes nothing, so that an idle node leaves its disk alone.
+func (a *Dirs) checkRoom() error {
+	if a.hadRoom.Load() {
+		return nil
+	}
+	const startSize = 32 << 10 // bytes
+	file := filepath.Join(a.data, "room")
+	err := os.WriteFile(file, make([]byte, startSize), 0o600)
+	_ = os.Remove(file)
+	a.hadRoom.Store(err == nil)
+	return err
+}
+
 // Close removes the files outside the data directory.
 func (a *Dirs) Close() {
 	if a.otherFiles != a.files {
@@ -113,6 +128,8 @@ type Runners struct {
 
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
+
+	suspects suspects
 }
 
 // New makes a runner for each app, and starts the pool of idle processes.
@@ -167,33 +184,4 @@ func (a *Runners) makeRunners() {
 // definition completes an app of c, which need not be the configuration in use. Any goroutine may call it.
 func (a *Runners) definition(c *config.Config, app config.App) workload.Definition {
 	return Definitions{Config: c, InGo: a.defs.InGo}.of(app, a.Guard.ID)
-}
-
-// markBroken sets the field Broken of each app whose command could not start now.
-func (a *Runners) markBroken(apps []machine.AppConfig) {
-	const startSize = 32 << 10 // bytes that the files of one start need
-	checkDisk := sync.OnceValue(func() error {
-		file := filepath.Join(a.Dirs.data, "room")
-		return cmp.Or(os.WriteFile(file, make([]byte, startSize), 0o600), os.Remove(file))
-	})
-	deadline := time.Now().Add(time.Second) // a program may be on a mount that hangs
-	for i, app := range apps {
-		def, configured := a.defs.Config.App(app.App)
-		if !configured {
-			continue
-		}
-		w, found := workload.Of(a.definition(a.defs.Config, *def)), make(chan workload.Problems, 1)
-		err := samehost.AwaitDisk(time.Until(deadline), func() error {
-			problems := w.Problems()
-			if found <- problems; !w.HasProcesses() {
-				return problems.Err()
-			}
-			return cmp.Or(problems.Err(), checkDisk())
-		})
-		if errors.Is(err, samehost.ErrDiskHangs) {
-			return
-		} else if problems := <-found; err != nil {
-			apps[i].Broken, apps[i].Rechecked = err.Error(), len(problems) > 0 && problems[0].Key == "floating_ip"
-		}
-	}
 }

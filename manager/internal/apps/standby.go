@@ -1,0 +1,163 @@
+package apps
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/workload"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// How does the state machine learn whether this node could start an app? The node asks workload.Problems at its
+// boot, when an instance fails, and regularly as a standby.
+
+const (
+	standbyEvery = 10 * time.Second // how often a standby examines its apps; less often if that takes long
+	suspectEvery = time.Second      // the same for an app that has a problem
+)
+
+// suspects are the apps that have a problem, or have had one lately. An app stays for a while after its problem,
+// because the state machine may note the failure only after a cleanup.
+type suspects struct {
+	mu   sync.Mutex
+	apps map[policy.App]suspicion
+}
+
+type suspicion struct {
+	problem error     // nil: it is gone
+	seen    time.Time // when there last was a problem
+}
+
+// note records the result of an examination that began at the given time.
+func (s *suspects) note(app policy.App, problem error, began time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.apps == nil {
+		s.apps = map[policy.App]suspicion{}
+	}
+	switch seen := s.apps[app].seen; {
+	case problem != nil:
+		s.apps[app] = suspicion{problem, time.Now()}
+	case began.Sub(seen) > standbyEvery:
+		delete(s.apps, app)
+	case began.After(seen):
+		s.apps[app] = suspicion{nil, seen}
+	}
+}
+
+func (s *suspects) all() map[policy.App]suspicion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.apps)
+}
+
+// broken returns the text of each problem that is still there.
+func (s *suspects) broken() map[policy.App]string {
+	texts := map[policy.App]string{}
+	for app, suspect := range s.all() {
+		if suspect.problem != nil {
+			texts[app] = suspect.problem.Error()
+		}
+	}
+	return texts
+}
+
+func (s *suspects) hasProblem(app policy.App) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.apps[app].problem != nil
+}
+
+// examine notes and returns why an app could not start now.
+func (a *Runners) examine(c *config.Config, name policy.App, isOwner bool) (problem error) {
+	began := time.Now()
+	defer func() { a.suspects.note(name, problem, began) }()
+	app, configured := c.App(name)
+	if !configured {
+		return nil
+	}
+	w := workload.Of(a.definition(c, *app))
+	if !w.Defined() {
+		return nil
+	}
+	problems := w.Problems()
+	if isOwner && !a.suspects.hasProblem(name) { // an unmount must not look like a repair
+		problems = problems.Lasting()
+	}
+	if len(problems) == 0 && w.HasProcesses() {
+		return a.Dirs.checkRoom()
+	}
+	return problems.Err()
+}
+
+// markBroken sets the field Broken of each app that could not start now.
+func (a *Runners) markBroken(apps []machine.AppConfig) {
+	c, turns := a.defs.Config, make(chan struct{}, 16) // an address or a unit takes many milliseconds
+	done := async.Go(func() {
+		async.Each(c.Apps, func(_ int, app config.App) {
+			turns <- struct{}{}
+			_ = a.examine(c, app.Name, false)
+			<-turns
+		})
+	})
+	async.ReceiveWithin(context.Background(), done, time.Second) // a program may be on a mount that hangs
+	broken := a.suspects.broken()
+	for i := range apps {
+		apps[i].Broken, apps[i].Rechecked = broken[apps[i].App]
+	}
+}
+
+// Unfit reports whether an app whose instance has just failed has a problem. WatchProblems then tells when it is gone.
+func (r *Reloader) Unfit(name policy.App) bool {
+	return r.Runners.examine(r.Agent.Config(), name, true) != nil
+}
+
+// WatchProblems tells the state machine which apps could not start here, until ctx ends.
+func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
+	nextRound := time.Now().Add(standbyEvery)
+	for pause := suspectEvery; bus.SleepToBeat(ctx, pause); {
+		begun, report, used := time.Now(), machine.ProgramsChecked{Began: clock.Now()}, r.Agent.Config()
+		isRound := begun.After(nextRound)
+		due := dueApps(r.Agent.Status(), r.Runners.suspects.all(), isRound)
+		for _, app := range due {
+			_ = r.Runners.examine(used, app.Name, app.Node == r.Roster.Self)
+		}
+		took := time.Since(begun)
+		if pause = suspectEvery; isRound {
+			nextRound = begun.Add(min(max(1000*took, standbyEvery), 2*time.Minute) - suspectEvery/2)
+		} else {
+			pause = min(max(50*took, suspectEvery), standbyEvery)
+		}
+		r.mu.Lock()
+		if len(due) > 0 && used == r.Agent.Config() { // after a reload, the result is outdated
+			report.Broken = r.Runners.suspects.broken()
+			r.Agent.Post(report)
+		}
+		r.mu.Unlock()
+	}
+}
+
+// dueApps returns the suspects that this node may have to run. A round adds the other suspects, and the apps
+// for which the node stands by.
+func dueApps(st *machine.Status, suspects map[policy.App]suspicion, isRound bool) (due []*status.App) {
+	for i := range st.Apps {
+		a := &st.Apps[i]
+		if _, suspect := suspects[a.Name]; suspect {
+			if isRound || a.Local() || slices.Contains(slices.Concat(a.Nodes...), st.Node) {
+				due = append(due, a)
+			}
+		} else if isRound && !a.Local() && a.Node != st.Node && slices.Contains(a.StartedOn, st.Node) {
+			due = append(due, a)
+		}
+	}
+	return due
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/internal/workload"
@@ -110,13 +111,20 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 	if !slices.Contains(r.Agent.Status().Instances, name) {
 		return nil
 	}
-	app, configured := r.Agent.Config().App(name)
-	if !configured {
-		return nil
+	c := r.Agent.Config()
+	members := c.Together(name) // they restart together
+	if len(members) == 0 {
+		members = []policy.App{name}
 	}
-	def := r.Runners.definition(r.Agent.Config(), *app)
-	def.Runs = true
-	return samehost.AwaitDisk(time.Second, func() error { return workload.Of(def).Problems().Err() })
+	return cmp.Or(async.Map(members, func(member policy.App) error {
+		app, configured := c.App(member)
+		if !configured {
+			return nil
+		}
+		def := r.Runners.definition(c, *app)
+		def.Runs = true
+		return samehost.AwaitDisk(time.Second, func() error { return workload.Of(def).Problems().Err() })
+	})...)
 }
 
 // Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.

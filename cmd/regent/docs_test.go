@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,12 +17,15 @@ import (
 // arguments.
 func TestTypedCommandsParse(t *testing.T) {
 	lines := typedInHelp(newRoot())
-	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md", "examples/*/README.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*"} {
 		files, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no documents %s (%v)", pattern, err)
 		}
 		for _, file := range files {
+			if info, err := os.Stat(file); err == nil && (info.IsDir() || info.Size() > 1<<20) {
+				continue // somebody has built the example
+			}
 			src, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -34,7 +38,7 @@ func TestTypedCommandsParse(t *testing.T) {
 			t.Errorf("%s: %s: %v", l.where, l.text, err)
 		}
 	}
-	if len(lines) < 60 {
+	if len(lines) < 400 {
 		t.Errorf("found only %d command lines: the test looks for the wrong thing", len(lines))
 	}
 }
@@ -44,11 +48,35 @@ func TestDocsCheckRejectsInvalidCommands(t *testing.T) {
 	for _, text := range []string{
 		"regent statsu", "regent cookie crads", "regent stop myapp --everywhere", "regent permit myapp",
 		"regent erl -sname", "regent nodes --json two many", "regent status     on one screen (--witch)",
+		"regent frobnicate --nonsense", "regent run job ./job", "regent pause --for soon", "regent drain",
 	} {
 		if err := (typed{text: text}).parse(); err == nil {
 			t.Errorf("%s: nothing is found wrong", text)
 		}
 	}
+}
+
+func TestDocsCheckFindsCommandsEverywhere(t *testing.T) {
+	const wrong = "regent status --nonsense"
+	finds := func(file, text string) {
+		t.Helper()
+		if !slices.ContainsFunc(typedIn(file, text), func(l typed) bool { return l.parse() != nil }) {
+			t.Errorf("%q: nothing is found wrong", text)
+		}
+	}
+	for _, before := range []string{
+		"", "$ ", "a$ sudo ", "sudo -u app ", "regent invite | ssh b sudo ", "regent apps; ", "true && ", "x=$(", "NO_COLOR=1 ", "bin/",
+		"ExecStart=/usr/bin/", "*/5 * * * * root ", "sudo systemd-run --scope -p Delegate=yes ", "To see it, run: ",
+	} {
+		for _, form := range []string{"```\n%s\n```\n", "1. Type:\n\n   ```\n   %s\n   ```\n", "Type `%s`.", "| a | `%s` |"} {
+			finds("page.md", fmt.Sprintf(form, before+wrong))
+		}
+		finds("example.sh", before+wrong)
+	}
+	finds("page.md", "Type `regent status\n--nonsense`.")
+	finds("page.md", "```\nregent status \\\n  --nonsense\n```\n")
+	finds("example.yaml", "# Type:\n#   "+wrong)
+	finds("Dockerfile", `ENTRYPOINT ["regent", "status", "--nonsense"]`)
 }
 
 // typed is a command line found in the documentation.
@@ -57,19 +85,33 @@ type typed struct {
 	inline      bool // quoted within a sentence, where the arguments may be left out
 }
 
-var (
-	fencedBlock = regexp.MustCompile("(?ms)^```[a-z]*\n(.*?)^```$")
-	inlineSpan  = regexp.MustCompile("`(regent [^`\n]+)`")
-	commandLine = regexp.MustCompile(`(?m)^\s*(?:\$ )?(regent .*)$`)
-	longFlag    = regexp.MustCompile(`--([a-z-]+)`)
+// A command begins a line, or follows a prompt, an operator of the shell, a hint, the times of a crontab, or an indent in a comment.
+// Wrappers such as sudo, with their flags, and a path may come before "regent".
+const (
+	commandStart = `(?:^|\$ |[|;&] |\$\(|((?:[Rr]un|See): )|^Exec\w+=|\* (?:root )?|^(?:#|%+)  |^ENTRYPOINT )[ \t]*`
+	wrappers     = `(?:(?:sudo|exec|env|nohup|systemd-run|ssh \S+|-u \S+|-\S+|\w+=\S*) )*(?:[\w./]*/)?`
 )
 
+var (
+	fencedBlock  = regexp.MustCompile("(?ms)^ *```[a-z]*\n(.*?)^ *```$")
+	inlineSpan   = regexp.MustCompile("`([^`]+)`")
+	commandLine  = regexp.MustCompile(`(?m)` + commandStart + wrappers + `(regent) \S`)
+	continuation = regexp.MustCompile(`\\\n\s*`)
+	longFlag     = regexp.MustCompile(`--([a-z-]+)`)
+)
+
+// typedIn returns the commands in the code of a page, or anywhere in another file.
 func typedIn(where, text string) (lines []typed) {
+	if filepath.Ext(where) != ".md" {
+		return commandLines(where, strings.NewReplacer(`["`, "", `", "`, " ", `"]`, "").Replace(text))
+	}
 	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
 		lines = append(lines, commandLines(where, block[1])...)
 	}
 	for _, m := range inlineSpan.FindAllStringSubmatch(fencedBlock.ReplaceAllString(text, ""), -1) {
-		lines = append(lines, typed{where, m[1], true})
+		for _, l := range commandLines(where, strings.Join(strings.Fields(m[1]), " ")) {
+			lines = append(lines, typed{where, l.text, true})
+		}
 	}
 	return lines
 }
@@ -83,8 +125,13 @@ func typedInHelp(cmd *cobra.Command) []typed {
 }
 
 func commandLines(where, text string) (lines []typed) {
-	for _, m := range commandLine.FindAllStringSubmatch(text, -1) {
-		lines = append(lines, typed{where, m[1], false})
+	text = continuation.ReplaceAllString(text, "")
+	for _, at := range commandLine.FindAllStringSubmatchIndex(text, -1) {
+		line, _, _ := strings.Cut(text[at[4]:], "\n")
+		if isHint := at[2] >= 0; isHint {
+			line, _, _ = strings.Cut(line, ". ")
+		}
+		lines = append(lines, typed{where, line, false})
 	}
 	return lines
 }
@@ -119,6 +166,8 @@ func (l typed) parse() error {
 		return fmt.Errorf("unknown command %q", args[0])
 	case l.inline && len(args) == 0 || help(cmd):
 		return nil
+	case cmd.Name() == "run" && !l.inline && (cmd.ArgsLenAtDash() != 1 || len(args) < 2):
+		return errors.New("want NAME -- COMMAND")
 	}
 	if err := cmd.ValidateArgs(args); err != nil {
 		return err
@@ -133,9 +182,9 @@ func help(cmd *cobra.Command) bool {
 
 // words splits a line like a shell, and stops at the end of the first command.
 func words(text string) (list []string) {
-	word := regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
+	word := regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s;)]+|[;)]`)
 	for _, w := range word.FindAllString(text, -1) {
-		if slices.Contains([]string{"#", "|", "&&", ";", ">", "&"}, w) {
+		if slices.Contains([]string{"#", "|", `\|`, "||", "&&", ";", ")", "<", ">", "&", "..."}, w) {
 			break
 		}
 		list = append(list, strings.Trim(w, `"'`))

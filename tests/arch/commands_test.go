@@ -12,6 +12,8 @@ import (
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
+	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
+	"docs/recipes.md":             "TestGuides in tests/integration",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/quickstart.md":          "TestQuickstart in tests/integration",
 	"docs/operations.md":          "TestNight… in tests/external; see TestOperationsCommandsAreRun",
@@ -19,10 +21,10 @@ var ranBy = map[string]string{
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",
 	"docs/nats.md":                "TestDeploy… in tests/external; TestTypedCommands and TestNATSCLI in tests/integration",
 	"docs/erlang.md":              "TestTypedCommands in tests/integration",
-	"docs/embed.md":               "TestTalk in tests/integration",
+	"docs/embed.md":               "TestHello in tests/examples; TestTalk in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/install.md":             "TestInstall in tests/install",
-	"docs/services.md":            "TestNginx in tests/install",
+	"docs/services.md":            "TestServicesGuide and TestNginx in tests/install",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/dev/scenarios.md":       "its go test lines are those of make test and make conformance, with other flags",

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/guide"
 )
 
 // TestOperationsCommandsAreRun checks that a test runs each regent command of the runbook,
@@ -73,6 +75,11 @@ func commandsRun(t *testing.T, page string) []string {
 	t.Helper()
 	_, everyday, _ := strings.Cut(page, "\n## Everyday\n")
 	lines := regexp.MustCompile(`(?m)^regent .*$`).FindAllString(fenced.FindString(everyday), -1)
+	for _, name := range []string{operations, maintenance} {
+		for _, step := range guide.Opening(read(t, name)).Steps { // see TestGuides
+			lines = append(lines, step.Line)
+		}
+	}
 	files, _ := filepath.Glob("../external/testdata/night/*.txt")
 	night := read(t, "tests/external/night_test.go")
 	for _, f := range files {

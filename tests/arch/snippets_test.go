@@ -13,7 +13,9 @@ import (
 const notConfiguration = "<!-- not a configuration -->"
 
 // block matches a fenced block with its language, and the line before it.
-var block = regexp.MustCompile("(?m)(?:^(.*)\n)?^```([a-z]*)\n((?s:.*?))^```$")
+var block = regexp.MustCompile("(?m)(?:^(.*)\n)?^ *```([a-z]*)\n((?s:.*?))^ *```$")
+
+var looksLikeConfig = regexp.MustCompile(`(?m)^ *(apps|distributed):`)
 
 // TestConfigsInDocsLoadWithoutWarnings checks that every configuration in the documents loads without a warning. Blocks
 // with commands or output have no language. Go code must also be in an example that is compiled.
@@ -22,10 +24,13 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			before, language, text := m[1], m[2], m[3]
+			if language == "" && looksLikeConfig.MatchString(text) {
+				language = "yaml"
+			}
 			switch language {
 			case "", "mermaid", "ini", "haproxy": // ini is for systemd; tests/integration runs the block for HAProxy
 			case "erlang", "yaml":
-				if before == notConfiguration {
+				if strings.TrimSpace(before) == notConfiguration {
 					continue
 				}
 				loads(t, name, text)

@@ -168,7 +168,10 @@ func (d *documented) typed(p page, heading string) {
 func (d *documented) everyday(p page) {
 	d.T.Helper()
 	for _, args := range p.commands("Everyday") {
-		if i := slices.Index(args, "*.config"); i >= 0 {
+		if i := slices.Index(args, "regent@a"); i >= 0 { // this cluster has other names and files
+			args[i] = "node1@lxw"
+		}
+		if i := slices.Index(args, "cluster.yaml"); i >= 0 {
 			files, _ := filepath.Glob(d.File("[^.]*.config"))
 			args = slices.Replace(args, i, i+1, files...)
 		}

@@ -1,0 +1,33 @@
+package examples
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/guide"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// TestHello runs the program at the top of docs/embed.md three times, and looks for the lines that the page shows.
+func TestHello(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	h := rig.NewHost(t)
+	page := h.Read(rig.Path("docs/embed.md"))
+	shown := regexp.MustCompile(`(?m)^hello from .*`).FindAllString(page, -1)
+	if len(shown) != 2 {
+		t.Fatalf("the page shows %q, want two lines", shown)
+	}
+	addresses := rig.NewAddresses(t, "node1@here", "node2@here", "node3@here")
+	h.Write("cluster.yaml", guide.Opening(page).Config+rig.LongLease+addresses.YAML())
+	nodes, clients := map[string]*rig.Process{}, map[string]string{}
+	for name, a := range addresses {
+		cmd := h.Command(rig.Build(t, "./tests/examples/hello"))
+		cmd.Env = append(cmd.Env, "NODE="+name)
+		nodes[name], clients[name] = rig.Start(t, cmd), a.Client
+	}
+	nodes["node1@here"].Says(shown[0])
+	h.Ready(clients, "hello")
+	nodes["node1@here"].Kill()
+	nodes["node2@here"].Says(shown[1])
+}

@@ -1,0 +1,63 @@
+//go:build linux
+
+package install
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/guide"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// installed follows the numbered steps of docs/install.md, and returns the machines and their configuration.
+func installed(t *testing.T) (c *cluster, config string) {
+	c = &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub")}
+	c.all = []*machine{c.a, c.b, c.c}
+	connect(t, c.hub, c.all...)
+	p := page{strings.Split(read(t, "docs/install.md"), "\n## "), map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}
+	for _, step := range []string{"1. Install the program", "3. Write the configuration", "4. Start the first machine", "5. Invite the others", "6. Start the app"} {
+		p.follow(t, step)
+	}
+	return c, c.a.run(t, "cat cluster.yaml") + "\n"
+}
+
+func (c *cluster) writeConfig(t *testing.T, config string) {
+	for _, m := range c.all {
+		m.run(t, "sudo tee /etc/regent/cluster.yaml", config)
+	}
+}
+
+// TestServicesGuide follows the first steps of docs/services.md in a running cluster, while nginx serves on all machines.
+// nginx must keep its process until the last line, and run again when that line ends. Then the test takes the way back.
+func TestServicesGuide(t *testing.T) {
+	t.Parallel()
+	c, config := installed(t)
+	for _, m := range c.all {
+		m.run(t, "sudo systemctl enable --now nginx")
+	}
+	const process, answers = "cat /run/nginx.pid", "bash -c ': </dev/tcp/10.0.0.9/80'"
+	before := c.a.run(t, process)
+	example := guide.Opening(read(t, "docs/services.md"))
+	c.writeConfig(t, example.AddTo(config))
+	for _, step := range example.Steps {
+		equal(t, "the process of nginx before "+step.Line, c.a.run(t, process), before)
+		out, err := c.a.try(step.Line)
+		if t.Logf("$ %s\n%s", step.Line, out); !step.Shows(rig.WithoutSlowNotices(out), err != nil) {
+			t.Fatalf("error: %v; the page shows:\n%s", err, step.Output)
+		}
+	}
+	if found := copies("nginx", c.all); len(found) != 1 || found[0] != c.a {
+		t.Fatalf("nginx runs on %d machines, want only a", len(found))
+	}
+	c.hub.awaits(t, answers, "")
+	c.a.awaits(t, "sudo regent status --check", "all is well")
+
+	c.a.run(t, "sudo regent stop web")
+	c.writeConfig(t, config)
+	c.a.run(t, "sudo regent config apply /etc/regent/cluster.yaml; sudo regent reload --all")
+	for _, m := range c.all {
+		m.run(t, recipe(t, "sudo regent release"))
+	}
+	c.a.run(t, "sudo systemctl enable --now nginx; sudo systemctl is-active nginx")
+}

@@ -1,0 +1,85 @@
+//go:build linux
+
+package integration
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/guide"
+	"github.com/regent/regent/tests/internal/natscli"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// TestGuides follows the example at the top of each guide, on one cluster with the file of docs/install.md.
+// The three machines are one here, and the test needs no root.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	addresses := rig.NewAddresses(t, "regent@a", "regent@b", "regent@c")
+	r := reader{h, strings.NewReplacer(
+		"sudo regent ", h.Program+" ", "sudo nats ", `"$nats" `, "sudo ", "", "/etc/regent/", "", "/etc/", "",
+		"10.0.0.", "127.0.0.", ", user: nobody", "", "    user: nobody\n", "", "/bin/sleep, infinity", "/bin/sh, myapp.sh",
+	)}
+	h.Write("myapp.conf", "")
+	h.Write("myapp.sh", `test -e myapp.conf && exec sleep infinity; echo "can't read /etc/myapp.conf"; exit 1`)
+	installed := readPage(t, "../../docs/install.md").blocks["3. Write the configuration"][0]
+	h.Write("cluster.yaml", r.local.Replace(installed)+rig.LongLease+addresses.YAML())
+	clients := map[string]string{}
+	for name, a := range addresses {
+		clients[name] = a.Client
+		h.Begin("node", "--sname", name, "--config", "cluster.yaml")
+	}
+	h.Ready(clients)
+	h.Must("start", "myapp")
+	for _, page := range []string{"monitoring", "recipes", "maintenance", "access", "operations", "api"} {
+		h.Ready(clients, "myapp")
+		h.UntilAll("myapp runs on a", clients, runsWhere("regent@a", ""))
+		switch page {
+		case "operations":
+			h.Remove("myapp.conf")
+			h.Run("restart", "myapp") // may or may not see the first crash
+		case "api":
+			if testing.Short() {
+				continue // the nats CLI is a download
+			}
+			h.Env = append(h.Env, "nats="+natscli.Path(t))
+		}
+		r.follow(page)
+	}
+	r.follow("apps")
+	r.follow("run")
+}
+
+// reader types the commands of a page.
+type reader struct {
+	*host
+	local *strings.Replacer // adapts the page to the test's machine
+}
+
+// onlyLooks matches the commands that the reader may repeat until the cluster has settled.
+var onlyLooks = regexp.MustCompile(`regent (status|why|doctor|logs|voters)\b`)
+
+func (r reader) follow(page string) {
+	r.T.Helper()
+	example := guide.Opening(r.Read(rig.Path("docs/" + page + ".md")))
+	if len(example.Steps) == 0 {
+		r.T.Fatalf("%s.md does not open with an example", page)
+	}
+	if example.Config = r.local.Replace(example.Config); example.Config != "" {
+		r.Write("cluster.yaml", example.AddTo(r.Read("cluster.yaml")))
+	}
+	for _, step := range example.Steps {
+		try := func() (string, bool) {
+			result := rig.Run(r.T, r.Command("/bin/sh", "-c", "exec 2>&1; "+r.local.Replace(step.Line)))
+			return result.Out, step.Shows(rig.WithoutSlowNotices(result.Out), result.Code != 0)
+		}
+		shown := page + ".md shows\n$ " + step.Line + "\n" + step.Output
+		if onlyLooks.MatchString(step.Line) {
+			rig.AwaitSeeing(r.T, shown, try)
+		} else if out, ok := try(); !ok {
+			r.T.Fatalf("%s\nbut the command prints\n%s", shown, out)
+		}
+	}
+}

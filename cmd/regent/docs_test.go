@@ -88,7 +88,7 @@ type typed struct {
 // A command begins a line, or follows a prompt, an operator of the shell, a hint, the times of a crontab, or an indent in a comment.
 // Wrappers such as sudo, with their flags, and a path may come before "regent".
 const (
-	commandStart = `(?:^|\$ |[|;&] |\$\(|((?:[Rr]un|See): )|^Exec\w+=|\* (?:root )?|^(?:#|%+)  |^ENTRYPOINT )[ \t]*`
+	commandStart = `(?:^|\$ |[|;&] |\$\(|((?:[Rr]un|See): )|^ *Exec\w+=|\* (?:root )?|^(?:#|%+)  |^ENTRYPOINT )[ \t]*`
 	wrappers     = `(?:(?:sudo|exec|env|nohup|systemd-run|ssh \S+|-u \S+|-\S+|\w+=\S*) )*(?:[\w./]*/)?`
 )
 
@@ -152,6 +152,9 @@ func (l typed) parse() error {
 		}
 		return nil
 	}
+	if l.inline {
+		rest = withSampleValues(cmd, rest)
+	}
 	if err := cmd.ParseFlags(rest); err != nil {
 		return err
 	}
@@ -173,6 +176,19 @@ func (l typed) parse() error {
 		return err
 	}
 	return cmd.ValidateRequiredFlags()
+}
+
+// withSampleValues completes a command in a sentence, which may write DUR for a duration, or end with the bare name of a flag.
+func withSampleValues(cmd *cobra.Command, args []string) []string {
+	for i, arg := range args {
+		if arg == "DUR" {
+			args[i] = "1s"
+		}
+		if f := cmd.Flag(strings.TrimPrefix(arg, "--")); i == len(args)-1 && f != nil && arg == "--"+f.Name {
+			args[i] += "=" + f.DefValue
+		}
+	}
+	return args
 }
 
 func help(cmd *cobra.Command) bool {

@@ -43,7 +43,6 @@ var notRun = map[string]string{
 	"make bench":          "needs a quiet machine",
 	"make bench-quick":    "make night calls it: it needs a quiet machine",
 	"make conformance":    "make night calls it: it compares times; make test plays the scenarios in virtual time",
-	"make race":           "make night calls it: it compiles everything once more, which takes minutes",
 	"make external":       "a part of make test SLOW=1",
 	"make chaos":          "CI runs its short form: make chaos-short",
 	"make chaos-run":      "make night calls it: it needs many rounds",

@@ -162,7 +162,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 # These need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client. The first two also
 # need kube-apiserver, for example from conda-forge's kubernetes-server.
 RUNS ?= 12
-bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md
+bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and docs/dev/benchmarks.md
 	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
@@ -171,8 +171,8 @@ bench-run: ## only the tables about regent run; takes three minutes
 bench-quick: ## fails if regent has become much slower than these tables say
 	go test ./tests/bench -v -count=1 -timeout 20m -runs=5 -quick -run TestRatios
 
-# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md, -row=A,B* runs
-# only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
+# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md and docs/dev/faults.md,
+# -row=A,B* runs only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
 chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"slices"
-	"time"
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -118,10 +117,6 @@ func (a *app) listed(n node.Name) bool {
 
 const noStateFile = "the data directory: its state file can't be written"
 
-// diskPatience is how long writes of the state file may fail before this node reports that it can't start
-// distributed apps.
-const diskPatience = time.Second
-
 // lacksDisk reports whether a broken or hanging disk keeps the app from starting here. A distributed app
 // starts only after its epoch is saved in the state file. A running app is not affected.
 func (m *Machine) lacksDisk(a *app) bool {
@@ -132,5 +127,5 @@ func (m *Machine) lacksDisk(a *app) bool {
 }
 
 func (m *Machine) hasBadDisk() bool {
-	return m.diskStuck() || m.disk.broken && m.basisPassed(m.disk.since.Add(diskPatience))
+	return m.basisPassed(m.disk.StuckAt()) || m.basisPassed(m.disk.GiveUpAt())
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/crashes"
 	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/internal/sorted"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that
@@ -76,8 +77,8 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	a.setSpec(ac.Spec)
 	a.fitness.FoundAtBoot(ac.Broken, ac.Rechecked)
 	a.fitness.InheritCleanup(ac.CleanupError)
-	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
-	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
+	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, m.disk.Permitted(ac.App, !ac.Denied)
+	sorted.Put(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
 	a.told.App, m.shown.apps = ac.App, nil
 	for _, mb := range m.members {
@@ -86,7 +87,8 @@ func (m *Machine) addApp(ac AppConfig) *app {
 		}
 	}
 	m.enlist(a)
-	m.disk.recallApp(a)
+	known := m.disk.Epochs(a.App)
+	a.seen, a.allotted, a.durable = known.Seen, known.Allotted, known.Allotted
 	return a
 }
 

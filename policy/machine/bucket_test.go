@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/disk"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -57,7 +58,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		const theirs = 7 * time.Second
 		r := newRig(t)
 		r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = policy.Duration(theirs) })
-		mem := r.m.disk.durable
+		mem := r.m.disk.Durable()
 		if mem.Longest != theirs {
 			t.Fatalf("memory = %+v", mem)
 		}
@@ -68,7 +69,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r.noWrite()
 		r.pass(50 * time.Millisecond)
 		r.write(OpRegister)
-		if got := r.m.disk.durable; got.Identity != bucketID || got.Longest != 0 {
+		if got := r.m.disk.Durable(); got.Identity != bucketID || got.Longest != 0 {
 			t.Errorf("memory = %+v, want none of the bucket before", got)
 		}
 	})
@@ -144,7 +145,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		}
 		r.disk = nil
 		r.step(Remembered{Req: d.Req})
-		r.pass(retryAfterFailedWrite - time.Millisecond)
+		r.pass(disk.RetryAfterFailure - time.Millisecond)
 		r.noWrite()
 		r.pass(50 * time.Millisecond)
 		r.step(Remembered{Req: r.disk[0].Req, OK: true})

@@ -58,7 +58,7 @@ func (m *Machine) reconsider(a *app) {
 	}
 	a.rec, a.last, a.damaged, a.missing = rec, rec, "", 0
 	a.seen, a.allotted, a.reserved, a.durable = rec.High, rec.High, 0, 0
-	m.disk.note(a)
+	m.disk.Allotted(a.memory())
 	m.markChanged()
 }
 

@@ -18,7 +18,9 @@ func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
 	if e > a.seen {
 		a.seen = e
 		a.allotted = max(a.allotted, e)
-		m.noteSoon(a)
+		if m.disk.SawEpochs(m.now, a.memory()) {
+			m.markDirty()
+		}
 		m.heartbeat.changed = m.heartbeat.changed || m.tellsEpoch(a)
 	}
 }
@@ -31,7 +33,7 @@ func (m *Machine) allotEpoch(a *app) policy.Epoch {
 	}
 	// A record may be below the floor: a node can create it just before it sees the bucket's new identity.
 	a.allotted = max(a.allotted, m.heardEpoch(a), m.bucket.floor) + 1
-	m.disk.note(a)
+	m.disk.Allotted(a.memory())
 	m.markDirty()
 	return a.allotted
 }
@@ -41,10 +43,10 @@ func (m *Machine) allotEpoch(a *app) policy.Epoch {
 func (m *Machine) reserveEpoch(a *app) bool {
 	if next := max(a.allotted, a.rec.High, m.bucket.floor) + 1; next > a.reserved {
 		a.reserved = next
-		m.disk.note(a)
+		m.disk.Allotted(a.memory())
 		m.markDirty()
 	}
-	return a.durable >= a.reserved && !m.disk.broken
+	return a.durable >= a.reserved && !m.disk.Broken()
 }
 
 // heardEpoch returns the app's highest epoch in the heartbeats of live nodes. As a shortcut, it returns

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/sorted"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -224,7 +225,7 @@ func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 		mb.said = slices.Delete(mb.said, i, i+1)
 	default:
 		said = new(ab)
-		putSorted(&mb.said, said, func(ab *AppHeartbeat) policy.App { return ab.App })
+		sorted.Put(&mb.said, said, func(ab *AppHeartbeat) policy.App { return ab.App })
 	}
 	if a != nil {
 		a.setReport(mb.name, said)

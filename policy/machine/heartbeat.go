@@ -241,7 +241,7 @@ func (m *Machine) details() Heartbeat {
 	b := Heartbeat{
 		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
-		Identity: m.bucket.identity, Memory: m.disk.remembers(), Vouches: m.mayWrite(),
+		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.recently(m.overdueAt), Answers: m.recently(m.answeredAt),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(),

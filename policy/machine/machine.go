@@ -38,7 +38,6 @@
 package machine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,6 +46,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/clock"
+	"github.com/regent/regent/policy/internal/disk"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -125,7 +125,7 @@ type Machine struct {
 	past      pastSessions
 	bucket    bucket
 	longest   time.Duration // the longest lease of any node, this one's included; without Lease.Grace
-	disk      disk
+	disk      disk.State
 	heartbeat heartbeats
 	agenda    agenda
 	shown     shown
@@ -179,7 +179,7 @@ func New(cfg Config, now Instant) *Machine {
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
 		longest:              max(cfg.Lease.TTL, cfg.Memory.Longest),
 		self:                 newMember(cfg.Self),
-		disk:                 disk{wanted: cfg.Memory.clone(), durable: cfg.Memory},
+		disk:                 disk.New(cfg.Memory, cfg.Lease.TTL),
 		memberOf:             map[node.Name]*member{},
 		appOf:                map[policy.App]*app{},
 		undistributedRecords: map[policy.App]policy.Record{},
@@ -303,18 +303,6 @@ func firstWhere[T any](list []*T, is func(*T) bool) *T {
 		return list[i]
 	}
 	return nil
-}
-
-// putSorted adds or replaces v in a list that is sorted by name. It reports whether the list changed.
-func putSorted[T comparable, N cmp.Ordered](list *[]T, v T, name func(T) N) bool {
-	i, found := slices.BinarySearchFunc(*list, v, func(a, b T) int { return cmp.Compare(name(a), name(b)) })
-	if !found {
-		*list = slices.Insert(*list, i, v)
-		return true
-	}
-	changed := (*list)[i] != v
-	(*list)[i] = v
-	return changed
 }
 
 // ErrInvariant is wrapped by every error of Check. It means a bug in this package.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/sorted"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -44,7 +45,7 @@ func (m *Machine) member(n node.Name) *member {
 	if mb == nil {
 		mb = newMember(n)
 		m.memberOf[n] = mb
-		putSorted(&m.members, mb, func(mb *member) node.Name { return mb.name })
+		sorted.Put(&m.members, mb, func(mb *member) node.Name { return mb.name })
 	}
 	return mb
 }

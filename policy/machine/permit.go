@@ -121,7 +121,7 @@ func (m *Machine) learnPermit(c policy.Record) {
 	if !said {
 		return
 	}
-	m.disk.notePermit(PermitMemory{App: name, Permitted: permitted})
+	m.disk.SawPermit(PermitMemory{App: name, Permitted: permitted})
 	if a := m.appOf[name]; a != nil && !a.permitCalled && a.permitted != permitted {
 		a.permitted, m.heartbeat.changed = permitted, true
 		m.touch(a)

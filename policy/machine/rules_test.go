@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/disk"
 )
 
 // The tests in this file check the rules of docs/dev/protocol.md. Two rules are tested elsewhere: when
@@ -523,7 +524,7 @@ func TestNewEpochIsAboveAllKnownOnes(t *testing.T) {
 		if w := r.m.Status().Waiting; len(w) != 1 || !strings.Contains(w[0], "data directory") {
 			t.Errorf("waiting = %q", w)
 		}
-		r.pass(retryAfterFailedWrite)
+		r.pass(disk.RetryAfterFailure)
 		for len(r.disk) > 0 {
 			d := r.disk[0]
 			r.disk = r.disk[1:]

@@ -57,7 +57,7 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords
 	})
 	switch {
-	case s.State == status.AppStopped && m.phase == PhaseUp && !m.bucket.ready && m.disk.remembers(): // it may start when the records are read
+	case s.State == status.AppStopped && m.phase == PhaseUp && !m.bucket.ready && m.disk.Remembers(): // it may start when the records are read
 		s.State, s.Cause = status.AppWaiting, status.CauseStore
 	case s.State != status.AppWaiting && s.State != status.AppFailingOver:
 	case a.rec != nil && m.cannotReadStore() && !m.session.valid(m.now):

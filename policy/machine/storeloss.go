@@ -159,7 +159,7 @@ func (m *Machine) decideTrust() {
 		// Keep waiting even if other nodes trust the bucket: they may not have noticed the rollback.
 	case m.knowsBucket() || m.vouched() || m.firstBoot() || m.quarantineOver():
 		b.trusted = true
-		m.disk.trust(b.identity)
+		m.disk.Trust(b.identity)
 		for _, mb := range m.members {
 			if n := mb.value.Node; n != nil {
 				m.noteLease(n.Lease())
@@ -194,7 +194,7 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 		switch mb, self := m.member(n), n == m.cfg.Self; {
 		case !self && (!mb.isUp() || !mb.known):
 			doubts = append(doubts, string(n)+" has not answered yet")
-		case self && m.disk.remembers(), !self && mb.heartbeat.Memory:
+		case self && m.disk.Remembers(), !self && mb.heartbeat.Memory:
 			doubts = append(doubts, string(n)+" remembers another bucket")
 		}
 	}
@@ -210,7 +210,7 @@ func (m *Machine) quarantine() time.Duration {
 // quarantineOver reports whether all instances that the old bucket allowed have ended. A node that knows of no earlier
 // bucket knows of no witnesses either.
 func (m *Machine) quarantineOver() bool {
-	if !m.bucket.notFirst && !m.disk.remembers() && !m.anyMember(func(mb *member) bool { return mb.heartbeat.Memory }) {
+	if !m.bucket.notFirst && !m.disk.Remembers() && !m.anyMember(func(mb *member) bool { return mb.heartbeat.Memory }) {
 		return m.passed(m.bucket.since.Add(m.quarantine()))
 	}
 	return m.outlived(m.bucket.since, 0)
@@ -218,5 +218,5 @@ func (m *Machine) quarantineOver() bool {
 
 // mayWrite reports whether the bucket is trusted, and its identity is on disk.
 func (m *Machine) mayWrite() bool {
-	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.durable.Identity.Same(m.bucket.identity)
+	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.Durable().Identity.Same(m.bucket.identity)
 }

@@ -31,7 +31,7 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, "the specification to be stored")
 	case !b.trusted:
 		out = append(out, m.describeNewBucketWait())
-	case m.disk.broken || m.diskStuck():
+	case m.disk.Broken() || m.basisPassed(m.disk.StuckAt()):
 		out = append(out, noStateFile)
 	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
 		out = append(out, "the end of the lease that this node had before its restart")

@@ -54,7 +54,7 @@ type report struct {
 
 func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 	if n == m.cfg.Self {
-		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.session.valid(m.now)}
+		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.lease.Valid(m.now)}
 		if a.run != nil {
 			r.Began, r.PID = a.run.beganWall, a.run.pid
 		}

@@ -88,8 +88,8 @@ func (m *Machine) touchNode(mb *member) {
 func (m *Machine) decideAgenda() {
 	g, b := &m.agenda, &m.bucket
 	now := basis{
-		m.phase, m.session.id, b.identity, m.spec.rev, m.spec.adopted,
-		m.session.valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", b.maybeSetBack, m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
+		m.phase, m.lease.Session(), b.identity, m.spec.rev, m.spec.adopted,
+		m.lease.Valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", b.maybeSetBack, m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
 	}
 	if now != g.basis {
 		m.heartbeat.changed = m.heartbeat.changed || now.setBack
@@ -97,11 +97,11 @@ func (m *Machine) decideAgenda() {
 		m.heartbeat.allEpochs = now.setBack || m.isAmongFirst()
 		m.touchAll()
 	}
-	if g.stirred || g.nodes || g.troubleAt != m.past.troubleAt || len(g.held) == 0 || g.due != 0 && m.basisPassed(g.due) {
+	if g.stirred || g.nodes || g.troubleAt != m.lease.TroubleAt() || len(g.held) == 0 || g.due != 0 && m.basisPassed(g.due) {
 		for _, a := range g.held {
 			m.enlist(a)
 		}
-		g.held, g.stirred, g.due, g.troubleAt = nil, false, 0, m.past.troubleAt
+		g.held, g.stirred, g.due, g.troubleAt = nil, false, 0, m.lease.TroubleAt()
 	}
 	if g.nodes {
 		for _, a := range m.apps {

@@ -110,7 +110,7 @@ func (m *Machine) checkClaim(a *app, s policy.Slot) {
 // valid session and is not stopping it.
 func (m *Machine) checkNewOwner(a *app) {
 	owner := a.rec.Owner
-	if a.run.stopping() || owner.Empty() || m.mine(owner) || !m.session.valid(m.now) {
+	if a.run.stopping() || owner.Empty() || m.mine(owner) || !m.lease.Valid(m.now) {
 		return
 	}
 	m.alarm(a, "usurped "+string(owner.Nonce), audit.Event{

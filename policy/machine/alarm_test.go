@@ -201,6 +201,6 @@ func TestUnrenewedSessionEndsIfBucketIsReplaced(t *testing.T) {
 	r.write(OpRenew)
 	r.records = map[policy.Key]policy.Record{}
 	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2}})
-	r.pass(r.m.quarantine() + 100*time.Millisecond)
+	r.pass(r.m.lease.Quarantine() + 100*time.Millisecond)
 	r.write(OpRegister)
 }

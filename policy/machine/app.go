@@ -200,7 +200,7 @@ func (m *Machine) onlyWatches(a *app) bool {
 
 // mayWriteApps reports whether this node may change the records of apps.
 func (m *Machine) mayWriteApps() bool {
-	return m.active() && !m.session.bucketGone && m.mayWrite() && m.spec.settled()
+	return m.active() && !m.lease.BucketGone() && m.mayWrite() && m.spec.settled()
 }
 
 // write sends a new value of the app's record. The callback edits a copy of the current value.
@@ -223,7 +223,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 }
 
 func (m *Machine) slot() policy.Slot {
-	return policy.Slot{Node: m.cfg.Self, Session: m.session.id, SRev: m.session.rev}
+	return policy.Slot{Node: m.cfg.Self, Session: m.lease.Session(), SRev: m.lease.Rev()}
 }
 
 // appWriteAccepted handles an acknowledged write to an app's record.

@@ -184,7 +184,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 	t.Run("another bucket: run on until the deadline, claim nothing, then register", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
-		deadline := r.m.session.deadline
+		deadline := r.m.lease.Deadline().At
 		seen := r.now
 		another(r)
 		r.records = map[policy.Key]policy.Record{}
@@ -223,7 +223,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		if w := r.m.Status().Waiting; len(w) != 1 || !strings.Contains(w[0], "set back") {
 			t.Errorf("waiting = %q", w)
 		}
-		r.now = r.m.session.deadline
+		r.now = r.m.lease.Deadline().At
 		r.step(Tick{})
 		if r.killed() != run {
 			t.Error("killed another run")
@@ -328,7 +328,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		}
 		r.fenceNow()
 		r.step(Exited{Run: run})
-		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 		if !slices.Contains(ops(r.writes), OpRegister) {
 			t.Errorf("writes %v, and needs no snapshot for that", ops(r.writes))
 		}
@@ -337,7 +337,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r, run, lost := forgets(t)
 		r.ownRenew = true
 		r.rev = lost.Rev - 1
-		for r.now < r.m.bucket.aheadAt.Add(r.m.quarantine()) {
+		for r.now < r.m.bucket.aheadAt.Add(r.m.lease.Quarantine()) {
 			if !r.trusts() {
 				t.Fatal("too early")
 			}
@@ -352,7 +352,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r, _, _ := forgets(t)
 		r.ownRenew = true
 		r.step(Viewed{View: policy.View{Lost: "no connection"}})
-		r.pass(3 * r.m.quarantine())
+		r.pass(3 * r.m.lease.Quarantine())
 		if !r.trusts() {
 			t.Error("does not act on it any more")
 		}

@@ -104,7 +104,7 @@ func (m *Machine) nextGoesFirst(a *app) bool {
 func (m *Machine) sendClaim(a *app) {
 	old := a.rec
 	c := &claim{
-		session: m.session.id, countsAsStart: a.countsAsStart(), spec: a.specVersion,
+		session: m.lease.Session(), countsAsStart: a.countsAsStart(), spec: a.specVersion,
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
 	c.startType, c.from = m.startType(a)

@@ -99,7 +99,7 @@ func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 		rec.From, rec.Error = n3, "boom"
 		c := r.put(rec)
 		r.ok(r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil)))
-		if s := r.start(); s.Epoch != 5 || s.Session != r.m.session.id || s.StartType != policy.StartNormal {
+		if s := r.start(); s.Epoch != 5 || s.Session != r.m.lease.Session() || s.StartType != policy.StartNormal {
 			t.Errorf("start = %+v", s)
 		}
 	})

@@ -61,7 +61,7 @@ func (in CleanupDetached) apply(m *Machine) {
 // onlyCleanupsLeft reports whether this node has lost its session, and waits only for detached cleanups.
 func (m *Machine) onlyCleanupsLeft() bool {
 	needsNode := func(a *app) bool { return a.Spec != nil && a.run != nil && !a.run.detached }
-	return m.session.id == "" && !slices.ContainsFunc(m.apps, needsNode)
+	return m.lease.Session() == "" && !slices.ContainsFunc(m.apps, needsNode)
 }
 
 func (in CleanupFailed) apply(m *Machine) {
@@ -153,7 +153,7 @@ func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 
 // owesBlock reports whether this node must release the app before it closes its session.
 func (m *Machine) owesBlock(a *app) bool {
-	return m.ownsByClaim(a) && m.uncleanNote(m.head(a)).Blocks && m.session.valid(m.now)
+	return m.ownsByClaim(a) && m.uncleanNote(m.head(a)).Blocks && m.lease.Valid(m.now)
 }
 
 // mayRemoveNote reports whether the cleanup has now succeeded here, or an operator resets the app although its node is dead.

@@ -58,7 +58,7 @@ func TestNodeWithFailedCleanupTakesNoApp(t *testing.T) {
 func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.at.Add(r.lease().TTL)
+	expires := r.m.lease.DeadlineByStore().Add(-r.lease().Fence()).Add(r.lease().TTL)
 	if left := expires.Sub(r.m.KillDeadline()); left < time.Second+r.lease().Kill {
 		t.Errorf("the warden has only %v", left)
 	}
@@ -78,7 +78,7 @@ func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.at.Add(r.lease().TTL)
+	expires := r.m.lease.DeadlineByStore().Add(-r.lease().Fence()).Add(r.lease().TTL)
 	r.fenceNow()
 	r.killed()
 	r.jump(r.lease().Kill)
@@ -91,7 +91,7 @@ func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 func TestShortHangsLeaveTheTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
-	expires := r.m.session.acked.at.Add(r.lease().TTL)
+	expires := r.m.lease.DeadlineByStore().Add(-r.lease().Fence()).Add(r.lease().TTL)
 	r.fenceNow()
 	r.step(CleanupBegun{Run: r.killed()})
 	for hang := range 2 {
@@ -109,7 +109,7 @@ func TestNodeGetsTimeToLaunchManyCleanups(t *testing.T) {
 		c.Lease.Launch = launch
 	}))
 	r.owns()
-	expires := r.m.session.acked.at.Add(r.lease().TTL)
+	expires := r.m.lease.DeadlineByStore().Add(-r.lease().Fence()).Add(r.lease().TTL)
 	r.fenceNow()
 	r.killed()
 	if left := r.m.KillDeadline().Sub(r.now); left < r.lease().Kill+launch {

@@ -97,7 +97,7 @@ func (m *Machine) mayBeOrderedToStart(a *app) bool {
 
 // isNews reports whether this node was a part of the cluster when the app's order was given.
 func (m *Machine) isNews(a *app) bool {
-	return m.session.id != "" && m.orderRecord(policy.Key{Kind: policy.KeyRun, Name: m.runOrder(a).Name}).rev > m.session.firstRev
+	return m.lease.Session() != "" && m.orderRecord(policy.Key{Kind: policy.KeyRun, Name: m.runOrder(a).Name}).rev > m.lease.FirstRev()
 }
 
 func (m *Machine) followStart(a *app, o *policy.Order) {
@@ -129,12 +129,12 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 func (m *Machine) followAsNewStandby(a *app) {
 	take, atStart := a.take, a.silence.atStart
 	m.followOrder(a)
-	a.take, a.silence.atStart, a.noTakeoverIn = take, atStart, m.session.id
+	a.take, a.silence.atStart, a.noTakeoverIn = take, atStart, m.lease.Session()
 }
 
 func (m *Machine) followStop(a *app, o *policy.Order) {
 	refusal := refuseStopped(a, o)
-	if justBooted := a.followed == 0 && !m.isNews(a) && !m.past.fenced; justBooted && a.boot == bootHolds {
+	if justBooted := a.followed == 0 && !m.isNews(a) && !m.lease.EverLost(); justBooted && a.boot == bootHolds {
 		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "--start and -eval don't end a stop: " + refusal.Reason})
 	}
 	a.followed, a.intent = o.Serial, nil

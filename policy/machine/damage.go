@@ -72,7 +72,7 @@ func (m *Machine) mayRunUnseen(a *app) bool {
 	if a.Spec == nil || a.rec != nil || m.neverRecorded(a) {
 		return false
 	}
-	return a.missing == 0 || m.now < a.missing.Add(m.quarantine()) || !m.pulsesEnded(a.missing, a.rev)
+	return a.missing == 0 || m.now < a.missing.Add(m.lease.Quarantine()) || !m.pulsesEnded(a.missing, a.rev)
 }
 
 // decideMissing handles an app without a usable record. If there never was one, a start creates it.
@@ -132,7 +132,7 @@ func (m *Machine) leavesCreationToOther(a *app) bool {
 	creates := func(mb *member, ab *AppHeartbeat) bool {
 		return mb.name < m.cfg.Self && mb.isUp() && ab.Started && !mb.heartbeat.Hidden
 	}
-	return a.intent == nil && m.anyReport(a, creates) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL/2))
+	return a.intent == nil && m.anyReport(a, creates) && !m.passed(m.lease.Began().Add(m.cfg.Lease.TTL/2))
 }
 
 // recreate writes a lost record again, with an epoch far above every one that anybody remembers. The new
@@ -159,7 +159,7 @@ func (m *Machine) recreate(a *app) {
 // for a limited time (see quarantine).
 func (m *Machine) unrecorded(a *app) bool {
 	return a.rec == nil && !a.newer && a.claim != nil && a.run != nil &&
-		m.session.valid(m.now) && !m.session.bucketGone && m.mayWrite()
+		m.lease.Valid(m.now) && !m.lease.BucketGone() && m.mayWrite()
 }
 
 // reassert writes the claim of a running instance again, with a new epoch.

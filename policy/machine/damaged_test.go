@@ -25,7 +25,7 @@ var unusableRecords = map[string]policy.Record{
 // is lost (lease plus fence time).
 func (r *rig) nearQuarantine() {
 	r.t.Helper()
-	r.pass(r.m.quarantine() - 20*time.Millisecond)
+	r.pass(r.m.lease.Quarantine() - 20*time.Millisecond)
 }
 
 // The app's record is damaged twice. In between it was valid, so another node may have started the
@@ -114,7 +114,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 			r.step(Exited{Run: run, Reason: "exit 1"})
 			r.refuse(back)
 			r.reread()
-			r.pass(r.m.quarantine() + 100*time.Millisecond)
+			r.pass(r.m.lease.Quarantine() + 100*time.Millisecond)
 			r.noStart()
 			w := r.write(OpRecreate)
 			if w.Write.Expect != c.Rev || w.Write.Record.App.Want != policy.WantStopped {
@@ -131,7 +131,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		p := r.follow()
 		r.put(ownedBy(p, 2))
 		r.call(VerbStop, everywhere)
-		r.pass(2 * r.m.quarantine())
+		r.pass(2 * r.m.lease.Quarantine())
 		r.quiet()
 		r.pending()
 		r.put(ownedBy(p, 5))
@@ -146,7 +146,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		p := r.follow()
 		r.put(ownedBy(p, 2))
 		r.call(VerbStop, everywhere)
-		r.pass(2 * r.m.quarantine())
+		r.pass(2 * r.m.lease.Quarantine())
 		p.ends(policy.SessionDead)
 		r.ok(r.write(OpRecreate))
 		if err := r.answer(); err != nil {
@@ -188,7 +188,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		if err := r.answer(); err == nil || err.Kind != RefuseOvertaken {
 			t.Errorf("stop: %v", err)
 		}
-		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 		r.ok(r.write(OpRecreate))
 		r.write(OpClaim)
 	})
@@ -197,7 +197,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		r.follow()
 		r.store(damagedRecord)
 		r.call(VerbStop, everywhere)
-		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 		w := r.write(OpRecreate)
 		r.step(Command{ID: 2, Verb: VerbStart, App: theApp})
 		r.ok(w)
@@ -243,7 +243,7 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 		r.ok(r.write(OpAsk))
 		r.store(damagedRecord)
 		r.pending()
-		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 		r.ok(r.write(OpRecreate))
 		r.ok(r.write(OpClaim))
 		r.step(Started{Run: r.start().Run})
@@ -320,7 +320,7 @@ func TestFormerOwnerRepairsARolledBackRecord(t *testing.T) {
 	r.ok(r.write(OpRelease))
 	r.put(free(9))
 	r.put(*old.App)
-	r.pass(r.m.quarantine() + 50*time.Millisecond)
+	r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 	if w := r.ok(r.write(OpRecreate)); !w.App.Owner.Empty() {
 		t.Errorf("written anew: %+v", w.App)
 	}
@@ -340,7 +340,7 @@ func TestAppWithALostRecordKeepsItsSpec(t *testing.T) {
 	if err == nil || err.Kind != RefuseInUse || !strings.Contains(err.Reason, "damaged") {
 		t.Errorf("config: %v", err)
 	}
-	r.pass(r.m.quarantine() + time.Millisecond)
+	r.pass(r.m.lease.Quarantine() + time.Millisecond)
 	r.call(VerbConfig, out)
 	r.ok(r.write(OpSpec))
 	if err := r.answer(); err != nil {

@@ -56,7 +56,7 @@ func (m *Machine) reportDeath(mb *member, old, rec *policy.SessionRecord) {
 
 // reportReturn is called before a new session begins. It says so if this process was reported as down.
 func (m *Machine) reportReturn() {
-	if m.past.id != "" && m.past.id == m.self.reportedDead {
+	if m.lease.LatestSession() != "" && m.lease.LatestSession() == m.self.reportedDead {
 		m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self, Detail: "back with a new lease: the node was cut off or frozen, not dead"})
 	}
 }

@@ -22,7 +22,7 @@ func (a *app) memory() AppMemory {
 
 // noteLease remembers the longest lease in this bucket.
 func (m *Machine) noteLease(ttl time.Duration) {
-	m.longest = max(m.longest, ttl)
+	m.lease.SawLease(ttl)
 	if m.disk.SawLease(ttl) {
 		m.markDirty()
 	}

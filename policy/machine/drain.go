@@ -153,7 +153,7 @@ func (m *Machine) noteAppsToMove(c *call) {
 // drainResult reports whether all apps are proved gone from node n, and run elsewhere if they can.
 func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) {
 	if mb := m.memberOf[n]; mb != nil && !mb.isUp() && mb.liveSession() != nil { // it may not know of the drain, and claim an app
-		return m.passed(c.at.Add(commandTimeout + m.longest)), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
+		return m.passed(c.at.Add(commandTimeout + m.lease.Longest())), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
 	}
 	empty := m.hasSettled(n)
 	for _, a := range m.apps {

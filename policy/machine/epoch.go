@@ -78,7 +78,7 @@ func (m *Machine) contradicted(a *app) bool {
 	if !a.reported.Impossible(max(a.allotted, 1)) { // its node may have fallen silent before this node could write
 		heard = max(heard, a.reported)
 	}
-	if doubted := a.doubtedAt >= max(a.since, m.session.began) && a.doubtedRev == a.rev; !doubted {
+	if doubted := a.doubtedAt >= max(a.since, m.lease.Began()) && a.doubtedRev == a.rev; !doubted {
 		if heard <= a.rec.High {
 			return false
 		}
@@ -103,7 +103,7 @@ func (m *Machine) runsElsewhere(a *app) bool {
 
 // mayHoldLease reports whether a node may still have the lease that it had at its last heartbeat.
 // If the node's record names another session, the record may have been rolled back. Then the lease
-// counts as held until the node has been silent for m.quarantine().
+// counts as held until the node has been silent for m.lease.Quarantine().
 func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 	if lease := mb.liveSession(); lease != nil && lease.Session == mb.heartbeat.Session {
 		return true
@@ -121,9 +121,9 @@ func (m *Machine) awaitsHeartbeats(a *app) bool {
 		case mb.known && mb.behindAt == 0, mb.liveSession() == nil:
 			return false
 		case !mb.known:
-			return !m.passed(m.bucket.since.Add(m.longest))
+			return !m.passed(m.bucket.since.Add(m.lease.Longest()))
 		}
-		return mb.isUp() && a.listed(mb.name) && !m.passed(mb.behindAt.Add(m.longest))
+		return mb.isUp() && a.listed(mb.name) && !m.passed(mb.behindAt.Add(m.lease.Longest()))
 	})
 }
 

@@ -77,7 +77,7 @@ func TestImpossibleEpochsAreIgnored(t *testing.T) {
 		r := newRig(t)
 		r.put(free(policy.EpochMax))
 		r.call(VerbStart)
-		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.pass(r.m.lease.Quarantine() + 50*time.Millisecond)
 		r.ok(r.write(OpRecreate))
 	})
 	for _, e := range []policy.Epoch{1 << 40, 5} {
@@ -122,7 +122,7 @@ func TestFloorOutlastsALossOfData(t *testing.T) {
 			r.write(OpRegister)
 			after.Snapshot, after.Seq = true, r.rev
 			r.step(Viewed{View: after})
-			r.pass(3 * r.m.quarantine())
+			r.pass(3 * r.m.lease.Quarantine())
 			r.write(OpRegister)
 			if got := r.m.allotEpoch(r.m.appOf[theApp]); got <= policy.EpochGap {
 				t.Errorf("the next epoch is %d, which a lost record may have had", got)

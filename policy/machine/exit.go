@@ -1,9 +1,10 @@
 package machine
 
 import (
+	"slices"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"slices"
 )
 
 // Exit codes with which the state machine ends a node.
@@ -55,10 +56,10 @@ func (m *Machine) decideClose() {
 		m.dropClaims(c.reason)
 	}
 	switch {
-	case m.session.id == "" || m.passed(c.gone.Add(2*m.cfg.Lease.Request)):
+	case m.lease.Session() == "" || m.passed(c.gone.Add(2*m.cfg.Lease.Request)):
 		m.leave()
-	case m.self.req == nil && m.passed(m.self.notBefore) && !m.session.bucketGone:
-		m.writeOwn(OpClose, m.session.id, m.session.rev)
+	case m.self.req == nil && m.passed(m.self.notBefore) && !m.lease.BucketGone():
+		m.writeOwn(OpClose, m.lease.Session(), m.lease.Rev())
 	}
 }
 
@@ -69,7 +70,7 @@ func (m *Machine) passOnEnded() {
 		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) {
 			continue
 		}
-		if m.session.valid(m.now) && (m.owesBlock(a) || m.passOnDue(a)) && m.passed(a.notBefore) {
+		if m.lease.Valid(m.now) && (m.owesBlock(a) || m.passOnDue(a)) && m.passed(a.notBefore) {
 			m.release(a)
 		}
 	}
@@ -87,11 +88,11 @@ func (m *Machine) passOnDue(a *app) bool {
 }
 
 func (m *Machine) leave() {
-	event := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Session: m.past.id, Detail: m.closing.reason}
+	event := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Session: m.lease.LatestSession(), Detail: m.closing.reason}
 	if m.closing.closed != "" {
 		event.Session, event.Op = m.closing.closed, string(OpClose)
 	}
-	m.session = session{}
+	m.lease.Close()
 	m.emit(event)
 	m.exit(m.closing.code, m.closing.reason, m.closing.hint)
 }

@@ -193,7 +193,7 @@ func (m *Machine) awaitsBetter(a *app) bool {
 	unheard := func(mb *member) bool {
 		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveSession() != nil && (!mb.isUp() || !mb.known)
 	}
-	return m.anyMember(unheard) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL))
+	return m.anyMember(unheard) && !m.passed(m.lease.Began().Add(m.cfg.Lease.TTL))
 }
 
 // failbackIsHeld reports whether a pause or the setting "failback" keeps this node from asking for the app.
@@ -203,7 +203,7 @@ func (m *Machine) failbackIsHeld(a *app) bool {
 }
 
 func (m *Machine) failbackWait(a *app) (time.Duration, string) {
-	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.session.began), m.now.Sub(m.past.troubleAt), a.rec.Failbacks)
+	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.lease.Began()), m.now.Sub(m.lease.TroubleAt()), a.rec.Failbacks)
 	for _, b := range m.groupOrSelf(a) {
 		if longer := b.fitness.ReturnAt().Sub(m.now); longer > max(wait, 0) {
 			wait, setting = longer, status.WaitsForEligible

@@ -62,7 +62,7 @@ func (m *Machine) watchOwner(a *app) {
 		return
 	}
 	if s := a.rec.Owner.Session; a.silence.session != s {
-		a.silence = silence{session: s, since: m.now, held: m.session.id == "", atStart: a.silence.atStart}
+		a.silence = silence{session: s, since: m.now, held: m.lease.Session() == "", atStart: a.silence.atStart}
 	}
 	m.noteHeldFailover(a)
 }

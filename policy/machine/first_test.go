@@ -61,7 +61,7 @@ func TestFirstStartWaitsForBetterNodes(t *testing.T) {
 		{"one not permitted", func(r *rig) { r.join(n1).says(func(a *AppHeartbeat) { a.Unable = status.StandingDenied }) }},
 		{"one that closes", func(r *rig) { p := r.join(n1); p.phase = PhaseClosing; p.speak() }},
 		{"one that is suspected", func(r *rig) { r.join(n1).suspected() }},
-		{"one that was never heard", func(r *rig) { r.pass(r.m.longest); r.frozen(n1, nil) }},
+		{"one that was never heard", func(r *rig) { r.pass(r.m.lease.Longest()); r.frozen(n1, nil) }},
 	} {
 		t.Run("not for "+tc.name, func(t *testing.T) {
 			r := newRig(t)

@@ -36,7 +36,7 @@ func (in Hangs) apply(m *Machine) {
 // markHangs runs while the node closes. This node stays the owner, because the instance is still alive.
 func (m *Machine) markHangs() {
 	for _, a := range m.apps {
-		if !m.ownsByClaim(a) || a.claim.hang == nil || a.req != nil || !m.session.valid(m.now) {
+		if !m.ownsByClaim(a) || a.claim.hang == nil || a.req != nil || !m.lease.Valid(m.now) {
 			continue
 		}
 		h := a.claim.hang

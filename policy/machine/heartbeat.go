@@ -231,7 +231,7 @@ func (m *Machine) sendDirect(to []node.Name, ask bool) {
 
 func (m *Machine) send(b Heartbeat, to []node.Name) {
 	m.heartbeat.n++
-	b.Node, b.Process, b.Session, b.N = m.cfg.Self, m.cfg.Process, m.session.id, m.heartbeat.n
+	b.Node, b.Process, b.Session, b.N = m.cfg.Self, m.cfg.Process, m.lease.Session(), m.heartbeat.n
 	b.Phase, b.Hidden, b.Seq = m.phase, m.cfg.Hidden, m.bucket.seq
 	m.do(SendHeartbeat{Heartbeat: b, To: to})
 }
@@ -242,7 +242,7 @@ func (m *Machine) details() Heartbeat {
 		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
-		Disk: m.cfg.Disk, Overdue: m.recently(m.overdueAt), Answers: m.recently(m.answeredAt),
+		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(),
 	}

@@ -122,7 +122,7 @@ func (m *Machine) anyBecomesDistributed() bool {
 // cutOff reports whether this node may have missed a change of the specification. Such a node refuses to
 // start a local app, but a start from its boot options waits instead.
 func (m *Machine) cutOff() bool {
-	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.past.fenced && m.session.id == "")
+	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.lease.EverLost() && m.lease.Session() == "")
 }
 
 // notAdmittedInTime reports whether a command has timed out waiting for a local app's first start.
@@ -152,7 +152,7 @@ func (m *Machine) announceLocalApps() string {
 			a.announced, a.admitted = 0, false
 			continue
 		}
-		a.announced = cmp.Or(a.announced, m.past.writes)
+		a.announced = cmp.Or(a.announced, m.lease.Writes())
 		names = append(names, string(a.App))
 	}
 	return strings.Join(names, " ")
@@ -169,7 +169,7 @@ func (m *Machine) admits(a *app) bool {
 		return m.spec.settled() && !m.cutOff()
 	}
 	own := m.bucket.mirror[m.self.key].Node
-	if a.announced == 0 || own == nil || own.Session != m.session.id || own.Seq < a.announced {
+	if a.announced == 0 || own == nil || own.Session != m.lease.Session() || own.Seq < a.announced {
 		m.bucket.watched = true
 		return false
 	}
@@ -188,14 +188,14 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 		acts := mb.liveSession() != nil || mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0
 		return acts && (!mb.heartbeat.Identity.Same(m.bucket.identity) || mb.heartbeat.Spec < m.spec.adopted)
 	}
-	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.quarantine()+m.cfg.Lease.Grace))
+	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.lease.Quarantine()+m.cfg.Lease.Grace))
 }
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
 func (m *Machine) mayRunLocally(a *app) bool {
 	// Until the mirror has caught up with the specification and with this node's registration, it may
 	// lack a session record that lists the app as local.
-	if m.bucket.seq < m.spec.adopted || m.bucket.seq < m.session.firstRev {
+	if m.bucket.seq < m.spec.adopted || m.bucket.seq < m.lease.FirstRev() {
 		m.bucket.watched = true
 		return true
 	}

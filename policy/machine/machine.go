@@ -47,6 +47,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/internal/disk"
+	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -121,10 +122,8 @@ type Machine struct {
 
 	phase     NodePhase
 	closing   closing
-	session   session
-	past      pastSessions
+	lease     lease.State
 	bucket    bucket
-	longest   time.Duration // the longest lease of any node, this one's included; without Lease.Grace
 	disk      disk.State
 	heartbeat heartbeats
 	agenda    agenda
@@ -133,9 +132,7 @@ type Machine struct {
 	firstListed []node.Name // see findFirstListed
 	wardenFails bool        // only for display
 
-	remarks    status.Remarks
-	overdueAt  Instant // when this node last sent a pulse
-	answeredAt Instant // when this node last answered a pulse
+	remarks status.Remarks
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name
@@ -177,7 +174,7 @@ func New(cfg Config, now Instant) *Machine {
 	}
 	m := &Machine{
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
-		longest:              max(cfg.Lease.TTL, cfg.Memory.Longest),
+		lease:                lease.New(cfg.Lease, cfg.Memory.Longest),
 		self:                 newMember(cfg.Self),
 		disk:                 disk.New(cfg.Memory, cfg.Lease.TTL),
 		memberOf:             map[node.Name]*member{},
@@ -234,7 +231,7 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds())
+	return min(m.wakeAt, m.heartbeat.wake(), m.lease.Ends(m.moment()))
 }
 
 // Decided changes whenever the Status may have changed.
@@ -327,13 +324,13 @@ func (m *Machine) checkApp(a *app) error {
 		return errors.New("its run is not registered")
 	case r.state >= runKilled:
 		return nil
-	case m.session.id == "" && m.phase != PhaseLeft:
+	case m.lease.Session() == "" && m.phase != PhaseLeft:
 		return errors.New("it runs without a session")
-	case m.phase != PhaseLeft && m.now >= m.session.deadline:
+	case m.phase != PhaseLeft && m.now >= m.lease.Deadline().At:
 		return errors.New("it runs past the deadline of its session")
 	case c == nil || c.nonce != r.nonce:
 		return errors.New("it runs without its claim")
-	case c.session != m.session.id:
+	case c.session != m.lease.Session():
 		return errors.New("its claim belongs to another session")
 	case a.durable < c.epoch && c.progress >= startBegun && r.epoch == c.epoch:
 		return errors.New("its epoch was not made durable before its start")

@@ -82,7 +82,7 @@ func (m *Machine) live(s policy.Slot) bool { return !s.Empty() && !m.ended(s) }
 
 // mine reports whether a slot names this node's current session.
 func (m *Machine) mine(s policy.Slot) bool {
-	return s.Node == m.cfg.Self && m.session.id != "" && s.Session == m.session.id
+	return s.Node == m.cfg.Self && m.lease.Session() != "" && s.Session == m.lease.Session()
 }
 
 // learnNode takes a new value of a node's session record. Each change, also one to a lower
@@ -109,7 +109,7 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	if c.Node == nil {
 		if mb == m.self && !c.Newer {
-			m.session.rev, m.session.renewAt = c.Rev, m.now // the next renewal repairs the record
+			m.lease.SawDamage(m.now, c.Rev)
 		}
 		return
 	}

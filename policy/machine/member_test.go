@@ -94,7 +94,7 @@ func TestExpireSession(t *testing.T) {
 		r.writes = nil
 		r.pass(r.lease().TTL)
 		r.wantsState(OpExpire, c, policy.SessionExpired)
-		if r.m.session.id != "" || r.killed() != run {
+		if r.m.lease.Session() != "" || r.killed() != run {
 			t.Error("it was to have no session")
 		}
 	})

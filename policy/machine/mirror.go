@@ -98,7 +98,8 @@ func (b *bucket) noteRevision(k policy.Key, rev policy.Revision, now Instant) {
 func (m *Machine) replaceMirror(v policy.View) {
 	b := &m.bucket
 	if b.lost != "" {
-		b.lost, m.past.troubleAt = "", m.now
+		b.lost = ""
+		m.lease.MirrorReturned(m.now)
 	}
 	m.markDirty()
 	b.mirror, b.floor = map[policy.Key]policy.Record{}, max(b.floor, v.Floor)

@@ -217,7 +217,7 @@ func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
 // mayOrder reports whether this node may write an order. It needs a lease, because a store without a quorum
 // may apply a write much later.
 func (m *Machine) mayOrder() bool {
-	return m.phase == PhaseUp && m.bucket.lost == "" && (m.session.valid(m.now) || m.cfg.Hidden)
+	return m.phase == PhaseUp && m.bucket.lost == "" && (m.lease.Valid(m.now) || m.cfg.Hidden)
 }
 
 // decideOrders writes new orders, ends those whose time is over, and writes lost ones again.
@@ -307,7 +307,7 @@ func (m *Machine) hasExpired(r *orderRecord) bool {
 	if !o.Is(policy.OrderPause) && !o.Is(policy.OrderDrain) || o.Until == 0 || r.newer {
 		return false
 	}
-	byDate := o.Node == m.cfg.Self || !m.memberOf[o.Node].isUp() && r.rev < m.session.firstRev
+	byDate := o.Node == m.cfg.Self || !m.memberOf[o.Node].isUp() && r.rev < m.lease.FirstRev()
 	return m.passed(r.since.Add(o.Until.Sub(o.At)+time.Second)) || byDate && m.passed(m.now.Add(o.Until.Sub(m.cfg.Wall())))
 }
 

@@ -93,7 +93,7 @@ func (m *Machine) equalDoesNotClaim(a *app) bool {
 	if a.yielding.rev != a.rev {
 		a.yielding = yielding{rev: a.rev, since: m.now}
 	}
-	return m.passed(a.yielding.since.Add(2 * m.quarantine()))
+	return m.passed(a.yielding.since.Add(2 * m.lease.Quarantine()))
 }
 
 // firstStart holds the wait before an app's first start (FirstWait). This node waits for better nodes
@@ -176,7 +176,7 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 		}
 		return m.isAble(a, n, lacks...)
 	}
-	until := m.session.began.Add(m.cfg.Lease.TTL / 2)
+	until := m.lease.Began().Add(m.cfg.Lease.TTL / 2)
 	return m.now < until && !a.rec.Owner.Empty() && slices.ContainsFunc(a.Spec.Nodes(), registers) && !m.passed(until)
 }
 

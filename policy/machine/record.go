@@ -137,7 +137,7 @@ func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revis
 const usualServerEvery = 10
 
 func (m *Machine) transmit(r *request) {
-	r.write.Alt = r.write.Alt || m.session.viaOtherServer && (r.op != OpRenew || m.past.writes%usualServerEvery != 0)
+	r.write.Alt = r.write.Alt || m.lease.ViaOtherServer() && (r.op != OpRenew || m.lease.Writes()%usualServerEvery != 0)
 	r.writeID = m.nextRequest(r)
 	m.do(Write{Req: r.writeID, Op: r.op, Write: r.write})
 }
@@ -179,7 +179,7 @@ func (in Wrote) apply(m *Machine) {
 		m.accepted(r, in.Rev)
 	case policy.OutcomeRefused:
 		if r.op == OpRenew {
-			m.session.pulses.refused = r.write.Expect
+			m.lease.Refused(r.write.Expect)
 		}
 		m.resolveByReading(r)
 	default:
@@ -212,8 +212,8 @@ const repeatMax = 3
 func (m *Machine) unanswered(r *request) {
 	r.unanswered++
 	switch {
-	case r.op == OpRenew && m.session.valid(m.now):
-		m.repeat(r, m.session.viaOtherServer || m.now.Sub(m.session.acked.at) >= m.cfg.Lease.Fence()/3)
+	case r.op == OpRenew && m.lease.Valid(m.now):
+		m.repeat(r, m.lease.ViaOtherServer() || m.now >= m.lease.OverdueAt())
 	case r.unanswered <= repeatMax:
 		m.repeat(r, false)
 	default:
@@ -252,7 +252,7 @@ func (m *Machine) continueRequest(s *record) {
 	case r.readID != 0 || !r.ofSession() && m.throttle.full():
 	case m.passed(r.again):
 		r.readID = m.nextRequest(r)
-		m.do(Read{Req: r.readID, Key: s.key, Alt: m.session.viaOtherServer})
+		m.do(Read{Req: r.readID, Key: s.key, Alt: m.lease.ViaOtherServer()})
 	}
 }
 

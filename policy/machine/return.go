@@ -22,7 +22,7 @@ func (m *Machine) hasReturned(a *app, n node.Name) bool {
 	if n != m.cfg.Self {
 		return m.reportOf(a, n).Returned
 	}
-	return (!a.respecified() || a.noTakeoverIn != m.session.id) && (!a.rec.Pinned || a.take == takeOnStart)
+	return (!a.respecified() || a.noTakeoverIn != m.lease.Session()) && (!a.rec.Pinned || a.take == takeOnStart)
 }
 
 // tellsReturn reports whether the heartbeats say that this node has returned. They say it only if it matters.
@@ -34,13 +34,13 @@ func (m *Machine) tellsReturn(a *app) bool {
 // expireReturn ends a return when this node has had no right to the app for equalsWait. Otherwise the
 // node would take the app much later, when a still better node goes down.
 func (m *Machine) expireReturn(a *app, noRight bool) {
-	if !noRight || !a.respecified() || a.noTakeoverIn == m.session.id || !m.candidate(a, m.cfg.Self) {
+	if !noRight || !a.respecified() || a.noTakeoverIn == m.lease.Session() || !m.candidate(a, m.cfg.Self) {
 		a.passedOver = 0
 		return
 	}
 	a.passedOver = cmp.Or(a.passedOver, m.now)
 	if m.passed(a.passedOver.Add(equalsWait)) {
-		a.passedOver, a.noTakeoverIn = 0, m.session.id
+		a.passedOver, a.noTakeoverIn = 0, m.lease.Session()
 	}
 }
 
@@ -71,7 +71,7 @@ func (m *Machine) relist(a *app, s *policy.Spec) {
 	takes := a.rec != nil && !a.rec.Owner.Empty() && m.judgeTakeover(a) != hasNoRight
 	wasListed := a.listed(m.cfg.Self)
 	a.setSpec(s)
-	a.noTakeoverIn = m.session.id
+	a.noTakeoverIn = m.lease.Session()
 	switch {
 	case !a.listed(m.cfg.Self):
 		a.take = takeNone // this node may not run the app any more

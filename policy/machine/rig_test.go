@@ -415,7 +415,7 @@ func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Wr
 		if s[0].Nonce == "new" && s[1].Nonce != "" {
 			s[0].Nonce = s[1].Nonce
 		}
-		if s[0].Session == r.m.session.id && slices.Contains(r.own, s[1].SRev) {
+		if s[0].Session == r.m.lease.Session() && slices.Contains(r.own, s[1].SRev) {
 			s[0].SRev = s[1].SRev // a lease renewal may have changed the session's revision
 		}
 	}
@@ -458,7 +458,7 @@ func (r *rig) mySlot(epoch policy.Epoch, nonce policy.Nonce) policy.Slot {
 // fenceNow lets the lease run out.
 func (r *rig) fenceNow() {
 	r.t.Helper()
-	r.now = max(r.now, r.m.session.deadline)
+	r.now = max(r.now, r.m.lease.Deadline().At)
 	r.step(Tick{})
 }
 

@@ -19,7 +19,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		w, sent := r.write(OpRenew), r.now
 		r.jump(100 * time.Millisecond)
 		r.ok(w)
-		if got, want := r.m.session.deadline, sent.Add(r.lease().Fence()); got != want {
+		if got, want := r.m.lease.Deadline().At, sent.Add(r.lease().Fence()); got != want {
 			t.Errorf("deadline %v, want %v", got, want)
 		}
 		r.jump(sent.Add(r.lease().Renew).Sub(r.now))
@@ -28,7 +28,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 	t.Run("only a renewal moves the deadline", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.owns()
-		deadline := r.m.session.deadline
+		deadline := r.m.lease.Deadline().At
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
 		r.store(r.commit(w)) // the mirror shows that the write was applied
@@ -36,8 +36,8 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		r.snapshot()
 		r.edit(func(rec *policy.AppRecord) { rec.Since = 1 })
 		r.step(Heard{Heartbeat: Heartbeat{Node: n2, Process: "x", N: 1, Phase: PhaseUp}})
-		if r.m.session.deadline != deadline {
-			t.Errorf("deadline moved by %v", r.m.session.deadline.Sub(deadline))
+		if r.m.lease.Deadline().At != deadline {
+			t.Errorf("deadline moved by %v", r.m.lease.Deadline().At.Sub(deadline))
 		}
 	})
 	t.Run("an acknowledgement of a repeat counts from the first sending", func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		r.jump(r.lease().Request)
 		r.unknown(w)
 		r.ok(r.write(OpRenew))
-		if got, want := r.m.session.deadline, sent.Add(r.lease().Fence()); got != want {
+		if got, want := r.m.lease.Deadline().At, sent.Add(r.lease().Fence()); got != want {
 			t.Errorf("deadline %v, want %v", got, want)
 		}
 	})
@@ -70,9 +70,9 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		run, _ := r.owns()
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
-		r.now = r.m.session.deadline
+		r.now = r.m.lease.Deadline().At
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev + 1})
-		if r.killed() != run || r.m.session.valid(r.now) {
+		if r.killed() != run || r.m.lease.Valid(r.now) {
 			t.Error("revived")
 		}
 	})
@@ -137,7 +137,7 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 		run, _ := r.owns()
-		r.now = r.m.session.deadline - 1
+		r.now = r.m.lease.Deadline().At - 1
 		r.step(Tick{})
 		if len(r.kills) > 0 {
 			t.Error("killed early")
@@ -153,7 +153,7 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 	t.Run("whatever input comes at the deadline", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
-		r.now = r.m.session.deadline
+		r.now = r.m.lease.Deadline().At
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "x", N: 1}})
 		if r.killed() != run {
 			t.Error("killed another run")
@@ -164,7 +164,7 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		run, _ := r.owns()
 		r.ahead += r.lease().TTL
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "x", N: 1}})
-		if r.killed() != run || r.m.session.id != "" {
+		if r.killed() != run || r.m.lease.Session() != "" {
 			t.Error("went on")
 		}
 		if end := r.now.Add(r.lease().Late + r.lease().Kill); r.m.KillDeadline() != end {
@@ -214,25 +214,25 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		r.ahead += r.lease().TTL
 		c := r.commit(w)
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
-		if r.m.session.valid(r.now) {
+		if r.m.lease.Valid(r.now) {
 			t.Fatal("valid since who knows when")
 		}
 	})
 	t.Run("it rejoins with a new session and must claim again", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, c := r.owns()
-		before := r.m.session.id
+		before := r.m.lease.Session()
 		r.fenceNow()
 		r.killed()
 		r.writes = nil
 		r.step(Exited{Run: run})
 		r.ok(r.write(OpRegister))
-		if r.m.session.id == before {
+		if r.m.lease.Session() == before {
 			t.Error("the same session")
 		}
 		r.noStart()
 		r.ok(r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil)))
-		if s := r.start(); s.Epoch != 6 || s.Session != r.m.session.id {
+		if s := r.start(); s.Epoch != 6 || s.Session != r.m.lease.Session() {
 			t.Errorf("start = %+v", s)
 		}
 	})
@@ -255,8 +255,8 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		rec.State = policy.SessionExpired
 		c.Node = &rec
 		r.step(r.change(c))
-		if r.killed() != run || r.m.session.id != "" {
-			t.Errorf("session %+v", r.m.session)
+		if r.killed() != run || r.m.lease.Session() != "" {
+			t.Errorf("session %+v", r.m.lease)
 		}
 		r.noWrite()
 	})
@@ -506,7 +506,7 @@ func TestNewEpochIsAboveAllKnownOnes(t *testing.T) {
 		r.put(free(9))
 		r.call(VerbStart)
 		r.quiet() // the node waits, because the record's epoch is lower than the epoch that n3 remembers
-		r.pass(r.m.quarantine())
+		r.pass(r.m.lease.Quarantine())
 		if e := r.write(OpClaim).Write.Record.App.Owner.Epoch; e != 21 {
 			t.Errorf("epoch %d", e)
 		}

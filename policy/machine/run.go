@@ -123,7 +123,7 @@ func (m *Machine) touchRun(id InstanceID) *app {
 // acknowledged and belong to the current, valid session. Its epoch must be on disk.
 func (m *Machine) startOwned(a *app) {
 	switch c := a.claim; {
-	case c == nil || a.run != nil || c.state == claimReleased || !m.session.valid(m.now) || c.session != m.session.id:
+	case c == nil || a.run != nil || c.state == claimReleased || !m.lease.Valid(m.now) || c.session != m.lease.Session():
 	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
 	case !m.turnToStart(a):
 	case c.state != claimActive && a.reasserting():

@@ -4,54 +4,24 @@ import (
 	"fmt"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/lease"
 )
 
-// session is this node's own session. The node may run distributed apps only while valid() is true. A
-// session becomes valid when the store acknowledges its registration or a renewal.
-type session struct {
-	id             policy.Session // empty: none
-	rev            policy.Revision
-	firstRev       policy.Revision // revision of the registration
-	began          Instant
-	deadline       Instant // send time of the last acknowledged renewal or answered pulse, plus Lease.Fence; 0: none yet
-	wallEnd        int64   // deadline on the wall clock, in Unix milliseconds
-	acked          moment  // when the last acknowledged renewal was sent
-	renewAt        Instant
-	ackedRev       policy.Revision // revision of the last acknowledged renewal
-	bucketGone     bool            // the bucket is gone, so the session can't be renewed and ends at its deadline
-	viaOtherServer bool            // the last renewal went through another server than usual: use that one for everything
-	pulses         pulses
-	stalledAt      Instant // since when a renewal is overdue; 0: none is. Only for display
-}
-
-// pastSessions is what this process keeps from one session to the next.
-type pastSessions struct {
-	id       policy.Session // the latest session
-	writes   uint64         // counts the writes of the session record
-	fenced   bool           // this process has lost a session
-	deadline Instant        // when the apps of the latest session must be gone
-	stall    lastingStall
-
-	troubleAt Instant // when this node last came back from a late renewal or a lost mirror
-}
-
-func (s *session) valid(now Instant) bool { return s.id != "" && now < s.deadline }
-
 // active reports whether this node is up and holds its lease.
-func (m *Machine) active() bool { return m.phase == PhaseUp && m.session.valid(m.now) }
+func (m *Machine) active() bool { return m.phase == PhaseUp && m.lease.Valid(m.now) }
 
 // decideSession registers a session if there is none, or renews it.
 func (m *Machine) decideSession() {
 	m.decideDuplicate()
 	m.decidePulse()
 	m.noteStall()
-	switch s := &m.session; {
+	switch {
 	case m.phase == PhaseLeft || m.self.req != nil || m.self.newer:
-	case s.id == "" && m.mayRegister():
+	case m.lease.Session() == "" && m.mayRegister():
 		m.writeOwn(OpRegister, policy.Session(m.cfg.NewID()), m.self.rev)
-	case s.id == "" || s.bucketGone || m.phase == PhaseClosing && !m.anyRun():
-	case (m.announcementDue() || m.passed(s.renewAt)) && m.passed(m.self.notBefore):
-		m.writeOwn(OpRenew, s.id, s.rev)
+	case m.lease.Session() == "" || m.lease.BucketGone() || m.phase == PhaseClosing && !m.anyRun():
+	case (m.announcementDue() || m.passed(m.lease.RenewAt())) && m.passed(m.self.notBefore):
+		m.writeOwn(OpRenew, m.lease.Session(), m.lease.Rev())
 	}
 }
 
@@ -71,11 +41,11 @@ func (m *Machine) mayRegister() bool {
 // writeOwn registers, renews or closes a session of this node.
 func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 	c := &m.cfg
-	m.past.writes++
+	seq := m.lease.NextWrite()
 	rec := &policy.SessionRecord{
 		Node: c.Self, Session: id, Process: c.Process, State: policy.SessionLive,
 		Host: c.Host, PID: c.PID, StartTime: c.Started, UID: c.UID, Groups: c.Groups,
-		TTL: policy.Duration(c.Lease.TTL), Seq: m.past.writes, Local: m.announceLocalApps(),
+		TTL: policy.Duration(c.Lease.TTL), Seq: seq, Local: m.announceLocalApps(),
 	}
 	switch {
 	case op == OpRegister:
@@ -86,26 +56,24 @@ func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 		rec.Since = m.self.value.Node.Since
 	}
 	if op != OpClose {
-		m.nameWitnesses(rec)
+		m.lease.NameWitnesses(rec, c.Disk, m.surveyPanel())
 	}
 	m.put(&m.self.record, op, policy.Record{Node: rec}, expect)
 }
 
 // sessionAccepted handles the acknowledgement of a write to a session record.
 func (m *Machine) sessionAccepted(r *request, value policy.Record) {
-	s := &m.session
 	switch r.op {
 	case OpRegister:
 		m.beginSession(value.Node.Session, value.Rev)
-		m.extendLease(r)
+		m.extendLease(r, value.Rev)
 	case OpRenew:
-		if value.Node.Session == s.id {
-			s.rev = value.Rev
-			m.extendLease(r)
+		if value.Node.Session == m.lease.Session() {
+			m.extendLease(r, value.Rev)
 		}
 	case OpClose:
 		m.closing.closed = value.Node.Session
-		m.session = session{}
+		m.lease.Close()
 	}
 	m.learnNode(value)
 	if r.op == OpRegister || r.op == OpRenew {
@@ -115,28 +83,20 @@ func (m *Machine) sessionAccepted(r *request, value policy.Record) {
 
 func (m *Machine) beginSession(id policy.Session, rev policy.Revision) {
 	m.reportReturn()
-	m.past.id = id
-	m.session = session{id: id, rev: rev, firstRev: rev, began: m.now, pulses: m.session.pulses}
+	m.lease.Begin(m.now, id, rev)
 	m.heartbeat.changed = true
 }
 
-// extendLease extends the session after an acknowledged renewal. The lease starts when the renewal was sent.
-func (m *Machine) extendLease(r *request) {
-	s, fence := &m.session, m.cfg.Lease.Fence()
-	if s.deadline == 0 || m.now > s.renewAt.Add(m.cfg.Lease.Suspicion()) {
-		m.past.troubleAt = m.now
-	}
-	s.acked, s.viaOtherServer = moment{r.sent, r.wall}, r.write.Alt
-	s.pulses.noteAcknowledged()
-	m.moveDeadline(s.acked)
-	s.renewAt = r.sent.Add(m.cfg.Lease.Renew)
+// extendLease handles an acknowledged registration or renewal.
+func (m *Machine) extendLease(r *request, rev policy.Revision) {
+	m.lease.Renewed(m.now, lease.Renewal{Sent: lease.Moment{At: r.sent, Wall: r.wall}, Rev: rev, ViaOtherServer: r.write.Alt})
 	took := m.now.Sub(r.sent)
 	if took > slack {
 		m.stall = span{r.sent, m.now}
 	}
 	wasSlow := m.throttle.slow // one slow renewal may be an election, and the lease must then survive the next election
 	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); wasSlow && m.throttle.slow {
-		s.renewAt = r.sent.Add(min(3*took, fence/2)) // renew less often, so that a slow store can answer all nodes in time
+		m.lease.SlowDown(took)
 	}
 	m.fenceIfDue()
 }
@@ -145,7 +105,7 @@ func (m *Machine) extendLease(r *request) {
 // becomes valid only with its first acknowledged renewal.
 func (m *Machine) adoptSession(r *request) {
 	rec := m.self.liveSession()
-	if r.op == OpRegister && rec != nil && rec.Session == r.write.Record.Node.Session && m.session.id == "" && m.phase == PhaseUp {
+	if r.op == OpRegister && rec != nil && rec.Session == r.write.Record.Node.Session && m.lease.Session() == "" && m.phase == PhaseUp {
 		m.beginSession(rec.Session, m.self.rev)
 	}
 }
@@ -154,9 +114,7 @@ func (m *Machine) adoptSession(r *request) {
 // renewal, it could hide a stop or takeover. The node then reads its apps' records directly from the
 // store.
 func (m *Machine) rereadOwned(rev policy.Revision) {
-	s := &m.session
-	before := s.ackedRev
-	s.ackedRev = rev
+	before := m.lease.ExpectInMirror(rev)
 	if before == 0 || m.bucket.seq >= before && m.bucket.lost == "" {
 		return
 	}
@@ -171,18 +129,13 @@ func (m *Machine) rereadOwned(rev policy.Revision) {
 // learnOwnSession handles a new value of this node's own session record. If another node has ended
 // the session, this node gives it up.
 func (m *Machine) learnOwnSession(old policy.Record) {
-	s, rec := &m.session, m.self.value.Node
+	rec := m.self.value.Node
 	if m.self.liveSession() == nil || rec.Process == m.cfg.Process {
 		m.self.foreignRenewals = 0
 	} else if old.Node != nil && old.Node.Process == rec.Process {
 		m.self.foreignRenewals++
 	}
-	switch {
-	case s.id == "" || s.bucketGone || rec.Session == s.id && rec.State == policy.SessionClosed:
-		// Nothing to do: there is no session in this bucket, or this node has closed the session itself.
-	case rec.Session == s.id && !rec.State.Over():
-		s.rev = m.self.rev
-	case m.self.rev >= s.rev: // equal revisions mean that the store was rolled back and reused one
+	if m.lease.SawRecord(rec, m.self.rev) {
 		m.fence(fmt.Sprintf("its session was ended by others (%s)", rec.State))
 	}
 }
@@ -194,14 +147,14 @@ const foreignRenewalsMax = 2
 // decideDuplicate ends this node if another process uses its name. A node with a session stays. Of
 // two without one, the process with the lower ID stays.
 func (m *Machine) decideDuplicate() {
-	if m.session.id != "" || m.phase == PhaseClosing || m.phase == PhaseLeft {
+	if m.lease.Session() != "" || m.phase == PhaseClosing || m.phase == PhaseLeft {
 		return
 	}
 	mb := m.self
 	alive := mb.process != "" && mb.heartbeat.Phase != PhaseLeft && mb.count >= aliveMin &&
 		mb.lastHeardAt.Sub(mb.firstHeardAt) > m.cfg.Lease.Suspicion() && m.now.Sub(mb.lastHeardAt) <= m.cfg.Lease.Suspicion()
 	goesFirst := mb.heartbeat.Session != "" || mb.process < m.cfg.Process
-	renews := mb.foreignRenewals >= foreignRenewalsMax && !m.past.fenced
+	renews := mb.foreignRenewals >= foreignRenewalsMax && !m.lease.EverLost()
 	if alive && goesFirst || renews {
 		m.exit(exitDuplicate, fmt.Sprintf("another node seems to use the name %s", m.cfg.Self), "stop the other node or choose another name")
 	}

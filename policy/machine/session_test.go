@@ -30,8 +30,8 @@ func TestRegisterSession(t *testing.T) {
 			t.Errorf("register writes %+v at %d", got, w.Write.Expect)
 		}
 		r.ok(w)
-		if !r.m.session.valid(r.now) || r.heartbeat.Session != got.Session {
-			t.Errorf("session %+v, heartbeat %q after OK", r.m.session, r.heartbeat.Session)
+		if !r.m.lease.Valid(r.now) || r.heartbeat.Session != got.Session {
+			t.Errorf("session %+v, heartbeat %q after OK", r.m.lease, r.heartbeat.Session)
 		}
 	})
 	for _, state := range []policy.SessionState{policy.SessionClosed, policy.SessionExpired, policy.SessionDead} {
@@ -64,7 +64,7 @@ func TestRegisterSession(t *testing.T) {
 	t.Run("live record of this node process after its fence", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		s, _ := r.starting()
-		before := r.m.session.id
+		before := r.m.lease.Session()
 		r.fenceNow()
 		if id := r.killed(); id != s.Run {
 			t.Errorf("killed run %d, want %d", id, s.Run)
@@ -124,8 +124,8 @@ func TestRegisterSession(t *testing.T) {
 		c := r.commit(w)
 		r.unknown(w)
 		r.reread()
-		if r.m.session.id != c.Node.Session || r.m.session.valid(r.now) {
-			t.Fatalf("session %+v, want adopted and not valid", r.m.session)
+		if r.m.lease.Session() != c.Node.Session || r.m.lease.Valid(r.now) {
+			t.Fatalf("session %+v, want adopted and not valid", r.m.lease)
 		}
 		renew := r.write(OpRenew) // the node claims nothing until this renewal is acknowledged
 		if renew.Write.Expect != c.Rev {
@@ -134,7 +134,7 @@ func TestRegisterSession(t *testing.T) {
 		sent := r.now
 		r.jump(100 * time.Millisecond)
 		r.ok(renew)
-		if got, want := r.m.session.deadline, sent.Add(r.lease().Fence()); got != want {
+		if got, want := r.m.lease.Deadline().At, sent.Add(r.lease().Fence()); got != want {
 			t.Errorf("deadline %v, want %v", got, want)
 		}
 		r.write(OpClaim)
@@ -153,7 +153,7 @@ func TestRegisterSession(t *testing.T) {
 		}
 		r.commit(w) // the first write is applied after all; its answer is ignored
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
-		if r.m.session.id != "" {
+		if r.m.lease.Session() != "" {
 			t.Error("a late acknowledgement made a session")
 		}
 	})
@@ -186,14 +186,14 @@ func TestRenewSession(t *testing.T) {
 			r.putNode(foreign)
 			r.refuse(w)
 			r.reread()
-			if r.killed() != run || r.m.session.id != "" || r.m.appOf[theApp].claim != nil {
-				t.Errorf("session %+v, claim %+v", r.m.session, r.m.appOf[theApp].claim)
+			if r.killed() != run || r.m.lease.Session() != "" || r.m.appOf[theApp].claim != nil {
+				t.Errorf("session %+v, claim %+v", r.m.lease, r.m.appOf[theApp].claim)
 			}
 		}
 	})
 	t.Run("refused, still mine: adopt the revision, renew again", func(t *testing.T) {
 		r := newRig(t, manualRenew)
-		deadline := r.m.session.deadline
+		deadline := r.m.lease.Deadline().At
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
 		r.unheard = true
@@ -205,7 +205,7 @@ func TestRenewSession(t *testing.T) {
 		if again := r.write(OpRenew); again.Write.Expect != c.Rev {
 			t.Errorf("renew expects %d, want %d", again.Write.Expect, c.Rev)
 		}
-		if r.m.session.deadline != deadline {
+		if r.m.lease.Deadline().At != deadline {
 			t.Error("a read moved the deadline")
 		}
 	})

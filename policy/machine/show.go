@@ -62,9 +62,9 @@ func (m *Machine) Status() Status {
 
 func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
-		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.session.viaOtherServer || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
-		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
-		Stall: m.stallStatus(), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
+		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.lease.ViaOtherServer() || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
+		Session: m.lease.Session(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
+		Stall: m.lease.Stall(m.now, m.bucket.seq, m.hindrances()), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
 	s.Files, s.Specs = m.fileProblems(), m.spec.current.Specs
 	s.Nodes = append(s.Nodes, m.selfStatus())
@@ -88,7 +88,7 @@ func (m *Machine) status(cache *statusCache) Status {
 func (m *Machine) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
-		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
+		Session: m.lease.Session(), Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
 		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(),
 	}
@@ -145,22 +145,6 @@ func (m *Machine) downSince(mb *member) policy.Time {
 		return rec.Death.At
 	}
 	return 0
-}
-
-// stallStatus returns nil unless this node's renewals are overdue.
-func (m *Machine) stallStatus() *status.Stall {
-	s, l := &m.session, m.cfg.Lease
-	if past := m.past.stall; s.id == "" && past.since != 0 && past.seq == m.bucket.seq {
-		return &status.Stall{ForMS: m.now.Sub(past.since).Milliseconds()}
-	}
-	if s.stalledAt == 0 {
-		return nil
-	}
-	end := s.deadline
-	if m.pulsesCount() && m.silentWitness() == "" {
-		end = s.acked.at.Add(l.PulsesFor() + l.Fence())
-	}
-	return &status.Stall{ForMS: m.now.Sub(s.stalledAt).Milliseconds(), LeftMS: max(end.Sub(m.now), 0).Milliseconds()}
 }
 
 // fileProblems compares the files of all nodes that are up.

@@ -60,7 +60,7 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 	case s.State == status.AppStopped && m.phase == PhaseUp && !m.bucket.ready && m.disk.Remembers(): // it may start when the records are read
 		s.State, s.Cause = status.AppWaiting, status.CauseStore
 	case s.State != status.AppWaiting && s.State != status.AppFailingOver:
-	case a.rec != nil && m.cannotReadStore() && !m.session.valid(m.now):
+	case a.rec != nil && m.cannotReadStore() && !m.lease.Valid(m.now):
 		s.State, s.FailoverAt, s.Error = status.AppBlocked, 0, fmt.Sprintf("no quorum: %s can't reach the store", m.cfg.Self)
 	case s.Cause == status.CauseNobody && broken >= 0:
 		s.State, s.Error = status.AppBlocked, s.Candidates[broken].Sentence()

@@ -74,7 +74,7 @@ func (m *Machine) lastStall() span {
 // If somebody saw that the owner's processes were gone, it was due as soon as the store would take it.
 func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
 	proved, timedOut, stall := owner.since, a.silence.since.Add(a.timeout()), m.lastStall()
-	due := a.silence.since.Add(m.longest)
+	due := a.silence.since.Add(m.lease.Longest())
 	if rec := owner.value.Node; rec != nil && rec.Death.Proof != policy.ProofLease && proved < stall.to.Add(slack) {
 		due = min(due, stall.from)
 	}

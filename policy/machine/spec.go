@@ -75,7 +75,7 @@ func (m *Machine) decideSpec() {
 		return
 	}
 	s := &m.spec
-	s.joined = s.joined || m.session.id != ""
+	s.joined = s.joined || m.lease.Session() != ""
 	if !m.mayWriteShared(&s.record) {
 		return
 	}
@@ -109,7 +109,7 @@ func (m *Machine) decideDigest() {
 	// digest for the same specification.
 	usesStored := func(mb *member) bool { return mb.canOwn() && rec.Digest != "" && mb.heartbeat.Digest == rec.Digest }
 	switch {
-	case m.session.id != "" || m.cfg.Hidden || m.phase == PhaseClosing:
+	case m.lease.Session() != "" || m.cfg.Hidden || m.phase == PhaseClosing:
 	case rec == nil: // the cluster's specification is not read yet
 	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
 	case rec.Applied && s.adopted > 0: // this node will adopt the stored specification
@@ -144,7 +144,7 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 // know what was applied or loaded, while this node has only its files.
 func (m *Machine) othersRememberSpec() bool {
 	remembers := func(mb *member) bool { return mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0 }
-	return m.spec.adopted == 0 && m.anyMember(remembers) && !m.passed(m.bucket.since.Add(2*m.quarantine()))
+	return m.spec.adopted == 0 && m.anyMember(remembers) && !m.passed(m.bucket.since.Add(2*m.lease.Quarantine()))
 }
 
 func (m *Machine) writeOwnSpec() {
@@ -157,7 +157,7 @@ func (m *Machine) writeOwnSpec() {
 		own.Serial, own.Before = max(own.Serial, rec.NextSerial()), slices.Concat(rec.Before, own.Before)
 		own.Follow(rec.Digest)
 	}
-	own.Node, own.Session = m.cfg.Self, m.session.id
+	own.Node, own.Session = m.cfg.Self, m.lease.Session()
 	m.put(&m.spec.record, OpSpec, policy.Record{Config: &own}, m.spec.rev)
 }
 

@@ -83,7 +83,7 @@ func (m *Machine) decideChange() {
 	if c.Apply != nil {
 		c.Apply = new(c.Apply.WithVoters(m.cfg.Cluster, s.current.Voters))
 	}
-	connected := m.session.valid(m.now) || m.cfg.Hidden
+	connected := m.lease.Valid(m.now) || m.cfg.Hidden
 	if c.isIn(s.stored()) && len(s.open) == 0 && connected && m.bucket.lost == "" { // an old mirror proves nothing
 		s.written()
 		m.markDirty()
@@ -98,7 +98,7 @@ func (m *Machine) decideChange() {
 	}
 	old := s.stored()
 	rec := *old
-	rec.Node, rec.Session = m.cfg.Self, m.session.id
+	rec.Node, rec.Session = m.cfg.Self, m.lease.Session()
 	// Use at least the wall-clock time as the serial. A node that is cut off may remember a higher serial
 	// from a lost bucket, and this change must supersede that one too.
 	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
@@ -127,7 +127,7 @@ func (m *Machine) noteChange(rec *policy.SpecRecord) {
 	if len(s.changes) == 0 || !s.readable() || !s.changes[0].isIn(rec) {
 		return
 	}
-	if rec.Session == m.session.id && rec.Node == m.cfg.Self { // otherwise another node has made the same change
+	if rec.Session == m.lease.Session() && rec.Node == m.cfg.Self { // otherwise another node has made the same change
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: s.changes[0].Detail})
 	}
 	s.written()
@@ -168,7 +168,7 @@ func (m *Machine) changeResult(c *call) (bool, *Refusal) {
 	case c.writtenRev == 0 && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):
 		m.dropChange(c, notWritten(noQuorum, m.spec.hasOpenWrite()))
 		return false, nil // dropChange has answered the call
-	case c.writtenRev == 0 || m.spec.stored() == nil || m.session.id != "" && m.spec.adopted < c.writtenRev || m.anyBecomesDistributed():
+	case c.writtenRev == 0 || m.spec.stored() == nil || m.lease.Session() != "" && m.spec.adopted < c.writtenRev || m.anyBecomesDistributed():
 		return false, nil
 	case !c.isIn(m.spec.stored()):
 		return true, &Refusal{RefuseOvertaken, "another specification was applied"}

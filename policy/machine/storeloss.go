@@ -3,10 +3,10 @@ package machine
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/lease"
 )
 
 // What does a node do when its store is gone?
@@ -19,45 +19,34 @@ import (
 //     its session ends at the deadline. It writes nothing until no old instance can run
 //     (decideTrust). Then the nodes write the records again, with higher epochs.
 
-// leaseEnds returns when the lease runs out, by the boot clock or the wall clock, whichever is sooner.
-// The boot clock stops while a virtual machine is paused, and only the wall clock is corrected later.
-func (m *Machine) leaseEnds() Instant {
-	s := &m.session
-	if s.id == "" || s.deadline == 0 {
-		return never
-	}
-	return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))
-}
-
 // Fence returns the deadline of the session, or 0 if it has none.
-func (m *Machine) Fence() Instant { return m.session.deadline }
+func (m *Machine) Fence() Instant { return m.lease.Deadline().At }
 
 // FenceByWall returns that deadline in Unix milliseconds. It comes first if a virtual machine was paused.
-func (m *Machine) FenceByWall() int64 { return m.session.wallEnd }
+func (m *Machine) FenceByWall() int64 { return m.lease.Deadline().Wall }
 
 // FenceByStore returns the deadline that the session would have without pulses, or 0 if it has none.
-func (m *Machine) FenceByStore() Instant {
-	return min(m.session.deadline, m.session.acked.at.Add(m.cfg.Lease.Fence()))
-}
+func (m *Machine) FenceByStore() Instant { return m.lease.DeadlineByStore() }
 
 // fenceIfDue gives up the session at its deadline, without asking anybody.
 func (m *Machine) fenceIfDue() {
-	if m.now < m.leaseEnds() {
+	if m.now < m.lease.Ends(m.moment()) {
 		return
 	}
-	m.past.deadline = min(m.past.deadline, m.now)
-	m.noteStallGoesOn()
-	m.fence("the lease ran out", m.causeOfLoss())
+	m.fence("the lease ran out", m.lease.RanOut(m.now, lease.Circumstances{
+		Mirror: m.bucket.seq, MaybeSetBack: m.bucket.maybeSetBack, HearsOthers: m.anyMember((*member).isUp),
+		ThawedAt: m.freeze.to, FrozenFor: m.freeze.to.Sub(m.freeze.from), Shortage: m.cfg.Shortage,
+	}))
 }
 
 // fence gives up the session: it kills the distributed apps and forgets all claims. Records may
 // still name this node as the owner, but a new session must claim the apps again.
 func (m *Machine) fence(why string, causes ...string) {
-	if m.session.id == "" {
+	if m.lease.Session() == "" {
 		return
 	}
-	m.emit(audit.Event{Type: audit.Fenced, Node: m.cfg.Self, Session: m.session.id, Detail: strings.Join(append([]string{why}, causes...), ": ")})
-	m.session, m.past.fenced = session{}, true
+	m.emit(audit.Event{Type: audit.Fenced, Node: m.cfg.Self, Session: m.lease.Session(), Detail: strings.Join(append([]string{why}, causes...), ": ")})
+	m.lease.Lose()
 	if m.self.req != nil && m.self.req.op != OpRegister {
 		m.forget(m.self.req)
 	}
@@ -83,15 +72,10 @@ func (m *Machine) dropClaims(why string) {
 // Lease.Cleanup is added only when all cleanups are detached. If the node hangs before that, its warden
 // needs this time to run the cleanups itself.
 func (m *Machine) KillDeadline() Instant {
-	switch {
-	case m.past.deadline == 0 || !m.anyDistributedRuns():
+	if !m.anyDistributedRuns() {
 		return 0
-	case m.onlyCleanupsLeft():
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Cleanup)
-	case m.session.id == "":
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Launch)
 	}
-	return m.past.deadline.Add(m.cfg.Lease.Late)
+	return m.lease.KillAt(m.onlyCleanupsLeft())
 }
 
 // cannotReadStore reports whether this node's copy of the records has been out of date for so long that the
@@ -103,7 +87,7 @@ func (m *Machine) cannotReadStore() bool {
 // mayMissChanges reports whether this node renews its lease through another server, and its own server has not
 // delivered that renewal yet. That server may be cut off. The next change that it delivers makes the node decide again.
 func (m *Machine) mayMissChanges() bool {
-	behind := m.session.viaOtherServer && m.bucket.seq < m.session.ackedRev
+	behind := m.lease.Bypasses(m.bucket.seq)
 	m.bucket.watched = m.bucket.watched || behind
 	return behind
 }
@@ -112,10 +96,7 @@ func (m *Machine) mayMissChanges() bool {
 // can't be renewed any more, so running distributed apps continue only until its deadline.
 func (m *Machine) newBucket(id policy.Identity) {
 	m.bucket = bucket{identity: id, floor: m.bucket.floor, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
-	if m.session.id != "" && m.session.deadline == 0 {
-		m.session = session{} // a session that was never renewed has no apps and no deadline
-	}
-	m.session.bucketGone = m.session.id != ""
+	m.lease.BucketReplaced()
 	for _, k := range m.keys() {
 		if r := m.recordOf(k); r != nil {
 			r.value, r.rev, r.newer, r.open = policy.Record{}, 0, false, nil
@@ -148,11 +129,11 @@ func (m *Machine) decideTrust() {
 	switch b := &m.bucket; {
 	case !b.ready:
 	case b.maybeSetBack:
-		if m.passed(b.since.Add(m.quarantine())) {
+		if m.passed(b.since.Add(m.lease.Quarantine())) {
 			m.storeWasSetBack()
 		}
 	case b.trusted:
-		if b.ahead > 0 && b.lost == "" && m.passed(b.aheadAt.Add(m.quarantine())) {
+		if b.ahead > 0 && b.lost == "" && m.passed(b.aheadAt.Add(m.lease.Quarantine())) {
 			m.storeWasSetBack() // after so long the missing write will not come
 		}
 	case b.wasSetBack && (b.lost != "" || !m.quarantineOver()):
@@ -201,17 +182,11 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 	return doubts
 }
 
-// quarantine returns how long to wait after a bucket or record is lost. After that time, every instance
-// that ran under the lost data has ended, unless pulses keep it alive: see outlived.
-func (m *Machine) quarantine() time.Duration {
-	return m.longest + m.cfg.Lease.LongestFence()
-}
-
 // quarantineOver reports whether all instances that the old bucket allowed have ended. A node that knows of no earlier
 // bucket knows of no witnesses either.
 func (m *Machine) quarantineOver() bool {
 	if !m.bucket.notFirst && !m.disk.Remembers() && !m.anyMember(func(mb *member) bool { return mb.heartbeat.Memory }) {
-		return m.passed(m.bucket.since.Add(m.quarantine()))
+		return m.passed(m.bucket.since.Add(m.lease.Quarantine()))
 	}
 	return m.outlived(m.bucket.since, 0)
 }

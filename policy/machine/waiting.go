@@ -15,7 +15,7 @@ func (m *Machine) waitingFor() []string {
 	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
-	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
+	case b.lost != "" && (!b.ready || m.lease.Session() == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
 		out = append(out, status.WaitsForStore+": "+b.lost)
 	case !b.ready:
 		out = append(out, status.WaitsForStore+" to answer")
@@ -23,17 +23,17 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
 	case m.spec.newer:
 		out = append(out, "the specification: "+policy.ByNewer)
-	case m.self.newer && m.session.id == "":
+	case m.self.newer && m.lease.Session() == "":
 		out = append(out, "its own lease: "+policy.ByNewer)
-	case !m.spec.settled() && m.session.id != "" && m.spec.stored() != nil:
+	case !m.spec.settled() && m.lease.Session() != "" && m.spec.stored() != nil:
 		out = append(out, "the nodes that may still use the specification of "+string(m.spec.stored().Node))
-	case !m.spec.settled() && m.session.id != "":
+	case !m.spec.settled() && m.lease.Session() != "":
 		out = append(out, "the specification to be stored")
 	case !b.trusted:
 		out = append(out, m.describeNewBucketWait())
 	case m.disk.Broken() || m.basisPassed(m.disk.StuckAt()):
 		out = append(out, noStateFile)
-	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
+	case m.lease.Session() == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
 		out = append(out, "the end of the lease that this node had before its restart")
 	}
 	return out
@@ -41,7 +41,7 @@ func (m *Machine) waitingFor() []string {
 
 func (m *Machine) describeNewBucketWait() string {
 	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
-	if m.now > m.bucket.since.Add(m.quarantine()) && m.cfg.Lease.Grace > 0 {
+	if m.now > m.bucket.since.Add(m.lease.Quarantine()) && m.cfg.Lease.Grace > 0 {
 		text = fmt.Sprintf("more nodes, or at most %v, in case an old copy of an app still runs: these records are new to this node", m.cfg.Lease.Grace)
 	}
 	if doubts := m.firstBootDoubts(); len(doubts) > 0 {

@@ -236,7 +236,7 @@ const (
 
 var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
-		{inMachine + "session.go", "s.rev = value.Rev\n\t\t\tm.extendLease(r)", "s.rev = value.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r)"},
+		{inMachine + "session.go", "\t\t\tm.extendLease(r,", "\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r,"},
 	}},
 	{name: "orders: a boot ends a stop", by: `stop`, edits: []edit{
 		{inMachine + "clusterstart.go", "case o.Is(policy.OrderStop) && (a.started", "case o.Is(policy.OrderStop) && m.isNews(a) && (a.started"},
@@ -257,7 +257,7 @@ var teeth = []tooth{
 		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
 	}},
 	{name: "a registration that was read prolongs", by: `I[1248]`, edits: []edit{
-		{inMachine + "session.go", "m.beginSession(rec.Session, m.self.rev)\n", "m.beginSession(rec.Session, m.self.rev)\nr.sent, r.wall = m.now, int64(m.cfg.Wall())\nm.extendLease(r)\n"},
+		{inMachine + "session.go", "m.beginSession(rec.Session, m.self.rev)\n", "m.beginSession(rec.Session, m.self.rev)\nr.sent, r.wall = m.now, int64(m.cfg.Wall())\nm.extendLease(r, m.self.rev)\n"},
 	}},
 	{name: "a group stops in any order", by: `G1`, edits: []edit{
 		{inMachine + "run.go", " && m.turnToStop(a)", ""},
@@ -276,11 +276,11 @@ var teeth = []tooth{
 		{inMachine + "failover.go", "policy.Record{Node: &rec}, mb.rev)\n", "policy.Record{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
-		{inMachine + "witness.go", "max(m.cfg.Lease.TTL, rec.Lease())", "m.cfg.Lease.TTL"},
-		{inMachine + "witness.go", "max(lease, time.Duration(rec.TTL))", "lease+time.Duration(rec.TTL)-rec.Lease()"},
+		{inParts + "lease/witness.go", "max(l.terms.TTL, rec.Lease())", "l.terms.TTL"},
+		{inParts + "lease/witness.go", "max(l.Of(rec), time.Duration(rec.TTL))", "l.Of(rec)+time.Duration(rec.TTL)-rec.Lease()"},
 	}},
 	{name: "expire only with a session", by: `I5`, edits: []edit{
-		{inMachine + "failover.go", "\tcase m.leaseIsOver(", "\tcase m.session.id != \"\" && m.leaseIsOver("},
+		{inMachine + "failover.go", "\tcase m.leaseIsOver(", "\tcase m.lease.Session() != \"\" && m.leaseIsOver("},
 	}},
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
@@ -308,8 +308,8 @@ var teeth = []tooth{
 		{inMachine + "record.go", "in.Req || r.resolving {", "in.Req || r.resolving && r.op != OpClaim {"},
 	}},
 	{name: "resumed without a new claim", by: `I2`, edits: []edit{
-		{inMachine + "member.go", "s.Node == m.cfg.Self && m.session.id != \"\" && s.Session == m.session.id", "s.Node == m.cfg.Self && m.session.id != \"\""},
-		{inMachine + "owner.go", "\ta.claim = nil\n\tif m.mayClaim(a)", "\tif a.rec.Owner.Session != m.session.id {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.session.id}\n\t\tm.markDirty()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.mayClaim(a)"},
+		{inMachine + "member.go", "s.Node == m.cfg.Self && m.lease.Session() != \"\" && s.Session == m.lease.Session()", "s.Node == m.cfg.Self && m.lease.Session() != \"\""},
+		{inMachine + "owner.go", "\ta.claim = nil\n\tif m.mayClaim(a)", "\tif a.rec.Owner.Session != m.lease.Session() {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.lease.Session()}\n\t\tm.markDirty()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.mayClaim(a)"},
 	}},
 	{name: "released before the app is gone", by: `A1/A3`, edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
@@ -318,7 +318,7 @@ var teeth = []tooth{
 		{inMachine + "owner.go", "c.state = claimReleased", "c.state, c.end = claimActive, nil"},
 	}},
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
-		{inMachine + "takeover.go", "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: m.allotEpoch(a), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a, a.claim, nil)\n\t}\n}"},
+		{inMachine + "takeover.go", "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: m.allotEpoch(a), nonce: policy.Nonce(m.cfg.NewID()), session: m.lease.Session()}\n\t\tm.start(a, a.claim, nil)\n\t}\n}"},
 	}},
 	{name: "an own landed claim can't be claimed", by: `I5|why: .*starting: that would pass`, edits: []edit{
 		{inMachine + "claim.go", "\tcase m.owns(a):\n\t\treturn true\n", ""},
@@ -363,7 +363,7 @@ var teeth = []tooth{
 		{"policy/specrecord.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
-		{inMachine + "return.go", "(!a.respecified() || a.noTakeoverIn != m.session.id) && ", ""},
+		{inMachine + "return.go", "(!a.respecified() || a.noTakeoverIn != m.lease.Session()) && ", ""},
 	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
 		{inMachine + "alarm.go", "return seen || ", "return true || seen || "},
@@ -395,10 +395,10 @@ var teeth = []tooth{
 		{inMachine + "epoch.go", " && !e.Impossible(max(a.allotted, 1))", ""},
 	}},
 	{name: "a host that slept stops nothing", by: `sleep|I[14]`, edits: []edit{
-		{inMachine + "storeloss.go", "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
+		{inParts + "lease/deadline.go", "min(d.At, now.At.Add(time.Duration(d.Wall-now.Wall)*time.Millisecond))", "d.At"},
 	}},
 	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
-		{inMachine + "session.go", "moment{r.sent, r.wall}", "moment{r.sent, int64(m.cfg.Wall())}"},
+		{inMachine + "session.go", "Wall: r.wall}", "Wall: int64(m.cfg.Wall())}"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
 		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{{IsNode: true}})"},
@@ -536,7 +536,7 @@ var packageTeeth = []tooth{
 		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
 	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestNodeWritesOnlyToATrustedBucket", edits: []edit{
-		{inMachine + "machine.go", "max(cfg.Lease.TTL, cfg.Memory.Longest)", "cfg.Lease.TTL"},
+		{inParts + "lease/lease.go", "max(terms.TTL, longest)", "terms.TTL"},
 	}},
 	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed", edits: []edit{
 		{fileChecker, "h != knew && ", "(h != knew || known) && "},
@@ -627,7 +627,7 @@ var packageTeeth = []tooth{
 		{inMachine + "showcache.go", "cloneEach(m.members)", "m.members"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
-		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
+		{inParts + "lease/deadline.go", "\td := l.session.deadline\n", "\td := &l.session.deadline\n\tif d.Wall > now.Wall {\n\t\td.Wall = now.Wall + d.At.Sub(now.At).Milliseconds()\n\t}\n"},
 	}},
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfANodeThatCannotRead", edits: []edit{
 		{inMachine + "damage.go", "\tcase m.unheardLeaseHolder(a):\n", "\tcase false:\n"},
@@ -723,7 +723,7 @@ var packageTeeth = []tooth{
 		{inMachine + "failure.go", "Curable: e.unfit", "Curable: false"},
 	}},
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
-		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
+		{inMachine + "local.go", "m.bucket.seq < m.lease.FirstRev()", "false"},
 	}},
 	{name: "reload: the files decide whether an app is local", pkg: "tests/machinetest", by: "TestReloadCannotMakeADistributedAppLocal", edits: []edit{
 		{inMachine + "reload.go", "\tac.Spec = a.Spec\n", ""},

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -93,6 +94,16 @@ func TestWallClockOnlyShortensALease(t *testing.T) {
 	for step, want := range map[int]time.Duration{-60: terms.Fence(), 2: terms.Fence().Truncate(time.Millisecond) - 2*time.Second} {
 		if got := l.Ends(Moment{at(0).At, at(step).Wall}).Sub(at(0).At); got != want {
 			t.Errorf("after a step of %d s, %v are left, want %v", step, got, want)
+		}
+	}
+}
+
+func TestSlewedDateIsNotReportedAsAStep(t *testing.T) {
+	for percentEarly, step := range map[time.Duration]bool{8: false, 50: true} {
+		l, _ := registered(Panel{})
+		now := l.Deadline().At.Add(-terms.Fence() * percentEarly / 100)
+		if got := l.RanOut(now, Circumstances{Shortage: func() policy.Shortage { return "" }}); strings.Contains(got, "set ahead") != step {
+			t.Errorf("%d %% early: %s", percentEarly, got)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/node"
@@ -78,7 +79,7 @@ func (l *State) causeOfLoss(now clock.Instant, c Circumstances) string {
 	s, t := &l.session, l.terms
 	waited, silent := now.Sub(s.acked.At).Round(100*time.Millisecond), l.silentWitness(now)
 	switch {
-	case now.Add(t.Late) < s.deadline.At:
+	case now.Add(t.Late+now.Sub(s.acked.At)/100*slew.MaxPercent) < s.deadline.At: // more than a time service can gain by slewing
 		return "the machine was suspended, or its clock was set ahead"
 	case s.bucketGone || c.MaybeSetBack || s.pulses.refused == s.rev:
 		return "the store has lost records"

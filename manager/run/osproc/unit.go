@@ -57,3 +57,6 @@ func KeptUnits() []string { return unit.Kept() }
 
 // ReleaseUnit gives such a unit back to systemd.
 func ReleaseUnit(ctx context.Context, name string) error { return unit.Release(ctx, name) }
+
+// BootWarning returns lines that warn if a released unit can start by itself, or "".
+func BootWarning(ctx context.Context, name string) string { return unit.BootWarning(ctx, name) }

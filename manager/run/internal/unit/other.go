@@ -20,3 +20,5 @@ func Stopping(context.Context, string) string { return "" }
 func Kept() []string { return nil }
 
 func Release(context.Context, string) error { return errNoSystemd }
+
+func BootWarning(context.Context, string) string { return "" }

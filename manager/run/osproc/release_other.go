@@ -1,8 +1,0 @@
-//go:build !linux
-
-package osproc
-
-import "context"
-
-// BootWarning returns "", because only Linux has units.
-func BootWarning(context.Context, string) string { return "" }

@@ -107,6 +107,13 @@ func (f filter) copy(to, from reflect.Value, field string) {
 // Status returns a copy of the status without the errors and the output of apps.
 func Status(d *status.Document) *status.Document {
 	clean := filtered(d, ownText)
+	for i, n := range d.Nodes {
+		for j, r := range n.Remarks {
+			if r.Kind == status.RemarkMount || r.Kind == status.RemarkAdopting { // other kinds may quote an error
+				clean.Nodes[i].Remarks[j].Text = r.Text
+			}
+		}
+	}
 	for _, a := range clean.Apps {
 		if a.LastExit != nil {
 			a.LastExit.Reason = a.LastExit.PublicReason()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 func TestEventsOfNewerNodesKeepNoFreeText(t *testing.T) {
@@ -17,6 +18,13 @@ func TestEventsOfNewerNodesKeepNoFreeText(t *testing.T) {
 	got, err := json.Marshal(Events(events))
 	if err != nil || strings.Contains(string(got), "SECRET") || !strings.Contains(string(got), `"app":"web"`) || !strings.Contains(string(got), "rpc (removed)") {
 		t.Errorf("%s, %v", got, err)
+	}
+}
+
+func TestOnlyKnownRemarksKeepTheirText(t *testing.T) {
+	remarks := status.Remarks{{Kind: status.RemarkMount, Text: "srv.mount"}, {Kind: "newer", Text: "SECRET"}}
+	if got := Status(&status.Document{Nodes: []status.Node{{Remarks: remarks}}}).Nodes[0].Remarks; got[0] != remarks[0] || got[1].Text != Removed {
+		t.Error(got)
 	}
 }
 

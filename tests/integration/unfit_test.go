@@ -45,7 +45,7 @@ func TestMissingProgramOfACheckOrCleanupStopsNoApp(t *testing.T) {
 			says("no other node", "drain", "node1@lxw")
 
 			define("node1@lxw", "/bin/ture")
-			says("could not start with the new settings", "reload", "--yes")
+			says("could not start with the new settings", "reload", "--yes", "--on", "node1@lxw")
 
 			if err := os.Symlink("/bin/true", program); err != nil {
 				t.Fatal(err)

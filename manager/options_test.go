@@ -220,7 +220,7 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := apps.New(apps.Settings{Dirs: dirs, Guard: g, Logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}, n.opts.definitions())
+	all := apps.New(apps.Settings{Dirs: dirs, Guard: g, Log: n.log, Logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}, n.opts.definitions())
 	defer all.Close()
 	_, defs := all.First()
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {

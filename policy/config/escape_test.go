@@ -16,10 +16,12 @@ func TestFindEscape(t *testing.T) {
 		"docker":      {"docker run --rm x", "docker compose up", "tini -- docker start -a x", "runuser -u bob -- docker run x", "taskset -c 0,1 docker run x"},
 		"podman":      {"podman run --rm x", "podman --log-level debug run --cgroups=enabled x", "podman start -a x"},
 		"ssh":         {"ssh host ./bot", "sshpass -f file ssh host ./bot"},
+		"dockerd":     {"dockerd", "/usr/sbin/dockerd -H fd://"},
+		"libvirtd":    {"env A=b libvirtd --timeout 120"},
 		"/etc/init.d": {"/etc/init.d/nginx start"},
 		"sudo":        {"sudo -u bob ./bot", "nohup sudo podman run --cgroups=split x"},
 		"": {
-			"./bot", "bot --driver docker", "env A=b bot ssh", "nice -n 5 bot sudo", "/opt/docker/bot", "sshd -D", "dockerd", "bot -c systemctl", "sh start.sh docker",
+			"./bot", "bot --driver docker", "env A=b bot ssh", "nice -n 5 bot sudo", "/opt/docker/bot", "sshd -D", "dockerize", "bot -c systemctl", "sh start.sh docker",
 			"podman run --cgroups=split x", "podman run --cgroups split x", "podman pull x", "ssh -N -L 1:a:2 host", "ssh -NL 1:a:2 host", "ssh -fN host", "systemctl is-active x", "env", "sh -c",
 		},
 	} {

@@ -19,6 +19,7 @@ type view struct {
 
 	bucket    policy.Identity // empty before the first Look
 	bucketAt  time.Duration   // no candidate has renewed a lease in an earlier bucket after this time
+	slewWait  time.Duration   // how much later bucketAt may be, if the clock of the server runs fast
 	contactAt time.Duration   // the bucket certainly existed at this time
 
 	term       Term
@@ -58,7 +59,7 @@ func (v *view) restartOver() time.Duration {
 
 // freeAt returns the time from which no other candidate can be running the command, unless the record changes.
 func (v *view) freeAt() time.Duration {
-	at := max(v.bucketAt+v.longest, v.seenAt)
+	at := max(v.bucketAt+v.slewWait+v.longest, v.seenAt)
 	switch at = max(at, v.restartOver()); {
 	case v.doubted:
 		return max(at, v.seenAt+v.longest)
@@ -92,6 +93,9 @@ func (m *Machine) adopt(s Stored, lost bool) {
 		return
 	}
 	v.doubted = lost || s.Record.Bucket != v.bucket
+	if !v.doubted { // its writer has waited for the owner from an earlier bucket, or is that owner
+		v.slewWait = 0
+	}
 	v.high, v.longest = max(v.high, s.Record.Epoch), max(v.longest, time.Duration(s.Record.TTL))
 }
 
@@ -167,17 +171,18 @@ func TwoClusters() End {
 // enterBucket handles the first bucket that the candidate sees, and each bucket that replaces it.
 func (m *Machine) enterBucket(l Looked) {
 	v := &m.view
-	v.bucketAt = m.now.Boot - slew.Elapsed(max(l.BucketAge, 0)) // the clock of the server may run fast
+	age := max(l.BucketAge, 0)
+	v.bucketAt, v.slewWait = m.now.Boot-age, age-slew.Elapsed(age)
 	if v.bucket != "" {
 		switch {
 		case l.Bucket.Same(v.bucket): // only the creation time is new: NATS has restarted, or has restored a backup
-		case v.bucketAt+v.longest < v.contactAt: // both buckets have existed at the same time
+		case v.bucketAt+v.slewWait+v.longest < v.contactAt: // both buckets have existed at the same time
 			m.endWith(TwoClusters())
 			m.lose()
 		default:
 			m.warn("%s: NATS has lost its records, or they were replaced", m.Name)
 		}
-		v.bucketAt = m.now.Boot // this candidate knows that a lease may remain, so it does not rely on the server's clock
+		v.bucketAt, v.slewWait = m.now.Boot, 0 // this candidate knows that a lease may remain, so it does not rely on the server's clock
 	}
 	v.bucket = l.Bucket
 	if m.adopt(l.Stored, false); v.doubted && v.Rev > 0 {

@@ -17,7 +17,7 @@ var singletonTeeth = []tooth{
 	singletonTooth("2: an owned record is free a little early", twoAtOnce, "view.go", "v.seenAt+time.Duration(v.Record.TTL))", "v.seenAt+time.Duration(v.Record.TTL)*99/100)"),
 	singletonTooth("2: a standby waits for its own lease", twoAtOnce, "view.go", "v.seenAt+time.Duration(v.Record.TTL))", "v.seenAt+min(time.Duration(v.Record.TTL), 3*time.Second))"),
 	singletonTooth("2: a doubtful record is free", twoAtOnce, "view.go", "return max(at, v.seenAt+v.longest)", "return at"),
-	singletonTooth("3: a new candidate claims in a young bucket", twoAtOnce, "view.go", "max(v.bucketAt+v.longest, v.seenAt)", "v.seenAt"),
+	singletonTooth("3: a new candidate claims in a young bucket", twoAtOnce, "view.go", "max(v.bucketAt+v.slewWait+v.longest, v.seenAt)", "v.seenAt"),
 	singletonTooth("4: the acknowledgement starts the command", twoAtOnce, "owner.go", "\t\tm.request.lookAt = 0\n", "\t\tm.confirmClaim(m.view.Rev)\n"),
 	singletonTooth("5: the deadline counts from the acknowledgement", twoAtOnce, "owner.go", "sent, sent.Boot+m.Lease.Fence()", "m.now, m.now.Boot+m.Lease.Fence()"),
 	singletonTooth("5: a late acknowledgement moves the deadline", "deadline", "owner.go", "case m.now.Boot < c.deadline:", "default:"),

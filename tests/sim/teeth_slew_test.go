@@ -13,5 +13,10 @@ var slewTeeth = []tooth{
 	{name: "slew: leases miss a suspend", pkg: "manager/internal/leaseclock", by: "TestClockCountsSuspendsButNoSlew", edits: []edit{
 		{fileLeaseClock, "_RAW) + known", "_RAW)"},
 	}},
-	singletonTooth("slew: the server knows the age of the bucket", twoAtOnce, "view.go", "slew.Elapsed(max(l.BucketAge, 0))", "max(l.BucketAge, 0)"),
+	{name: "slew: the server knows the age of the bucket", pkg: "tests/sim/singleton", by: "TestFastServerCausesNoSecondCopy", edits: []edit{
+		{inCandidate + "view.go", "age-slew.Elapsed(age)", "0"},
+	}},
+	{name: "slew: the server knows the age of the term", pkg: "tests/sim/singleton", by: "TestFastServerCausesNoSecondCopy", edits: []edit{
+		{inCandidate + "view.go", "slew.Elapsed(max(l.TermAge, 0))", "max(l.TermAge, 0)"},
+	}},
 }

@@ -10,7 +10,7 @@ import (
 
 // Remark is what a node has noticed about an app on its own machine. No node decides anything by it.
 type Remark struct {
-	App  policy.App  `json:"app"`
+	App  policy.App  `json:"app"` // empty: the remark is about no app
 	Kind RemarkKind  `json:"kind"`
 	Text string      `json:"text"` // the cause, and after the first full stop the way out; it quotes no secret
 	Time policy.Time `json:"time"`
@@ -24,6 +24,9 @@ const (
 	RemarkMount    RemarkKind = "mount"    // the start of the app's unit mounts a disk that nothing unmounts
 	RemarkAdopting RemarkKind = "adopting" // the unit ran before it became an app, and has not stopped yet
 	RemarkKilled   RemarkKind = "killed"   // a planned stop has ended in a kill
+
+	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
+	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 )
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
@@ -71,7 +74,7 @@ func (d *Document) RemarkLines(fits func(Node, Remark) bool) (lines []string) {
 			if !r.IsTrouble() {
 				where += " at " + d.TimeText(r.Time)
 			}
-			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", r.App, where, r.Text)))
+			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", cmp.Or(r.App, "systemd"), where, r.Text)))
 		}
 	}
 	return lines

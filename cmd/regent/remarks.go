@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -33,7 +32,9 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 	if a := before.FindApp(r.App); a != nil {
 		witness = cmp.Or(witness, a.Node)
 		if r.Verb == service.VerbStart {
-			c.heedRemarks(ctx, n, before, a)
+			c.warnOnce(before.RemarkLines(func(_ status.Node, r status.Remark) bool {
+				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && r.Kind == status.RemarkMount
+			}))
 		}
 	}
 	if before.FindNode(witness).State != status.NodeUp {
@@ -45,16 +46,6 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 				return r.Kind != status.RemarkAdopting && !slices.Contains(before.FindNode(n.Name).Remarks, r)
 			}))
 		}
-	}
-}
-
-// heedRemarks comes before a start. It names the trouble of the app's group, and waits for copies that ran before they became apps.
-func (c *client) heedRemarks(ctx context.Context, n node.Name, doc *status.Document, a *status.App) {
-	inGroup := func(r status.Remark) bool { return r.App == a.Name || slices.Contains(a.Together, r.App) }
-	c.warnOnce(doc.RemarkLines(func(_ status.Node, r status.Remark) bool { return inGroup(r) && r.IsTrouble() }))
-	stillRuns := func(_ status.Node, r status.Remark) bool { return inGroup(r) && r.Kind == status.RemarkAdopting }
-	for doc != nil && doc.RemarkLines(stillRuns) != nil && bus.Sleep(ctx, retryPause) {
-		doc = c.statusOf(ctx, n)
 	}
 }
 

@@ -51,6 +51,8 @@ func FindEscape(command []string) Escape {
 			value = other[1] != ""
 		case harmless.MatchString(line), name == "podman" && !podmanDo.MatchString(line):
 			return ""
+		case strings.HasPrefix(line, "snap run docker.dockerd"):
+			return "dockerd"
 		case strings.HasPrefix(word, "/etc/init.d/"):
 			return "/etc/init.d"
 		case escapes.MatchString(name), Escape(name).KeepsGuests():

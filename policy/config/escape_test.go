@@ -16,7 +16,7 @@ func TestFindEscape(t *testing.T) {
 		"docker":      {"docker run --rm x", "docker compose up", "tini -- docker start -a x", "runuser -u bob -- docker run x", "taskset -c 0,1 docker run x"},
 		"podman":      {"podman run --rm x", "podman --log-level debug run --cgroups=enabled x", "podman start -a x"},
 		"ssh":         {"ssh host ./bot", "sshpass -f file ssh host ./bot"},
-		"dockerd":     {"dockerd", "/usr/sbin/dockerd -H fd://"},
+		"dockerd":     {"dockerd", "/usr/bin/snap run docker.dockerd", "/usr/sbin/dockerd -H fd://"},
 		"libvirtd":    {"env A=b libvirtd --timeout 120"},
 		"/etc/init.d": {"/etc/init.d/nginx start"},
 		"sudo":        {"sudo -u bob ./bot", "nohup sudo podman run --cgroups=split x"},

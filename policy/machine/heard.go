@@ -116,7 +116,8 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	if !b.Full {
 		b.Config = cmp.Or(b.Config, old.Config)
 	}
-	if !mb.known || mb.behindAt != 0 || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) {
+	if !mb.known || mb.behindAt != 0 || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) ||
+		!slices.Equal(old.Remarks, b.Remarks) {
 		m.touchNode(mb)
 	}
 	if b.Full {

@@ -62,7 +62,7 @@ type Heartbeat struct {
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
-	Remarks     status.Remarks `json:"remarks,omitempty"`      // only for display
+	Remarks     status.Remarks `json:"remarks,omitempty"`
 }
 
 // Brief returns the heartbeat without its details.

@@ -210,7 +210,7 @@ func (m *Machine) localCopy(a *app) node.Name {
 			return mb.name
 		}
 	}
-	return ""
+	return earlierCopy(m, a)
 }
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its

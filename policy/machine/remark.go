@@ -3,10 +3,11 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// Remarked sets or withdraws a remark of this node: see status.Remarks.With. The machine adds the time, and only shows it.
+// Remarked sets or withdraws a remark of this node: see status.Remarks.With. The machine adds the time.
 type Remarked status.Remark
 
 func (in Remarked) apply(m *Machine) {
@@ -14,7 +15,25 @@ func (in Remarked) apply(m *Machine) {
 	if now := m.remarks.With(status.Remark(in)); !slices.Equal(now, m.remarks) {
 		m.remarks = now
 		m.markChanged()
+		m.touchNode(m.self)
 	}
+}
+
+// earlierCopy returns a node that still stops a unit of the app's group, which ran before it became an app. Like a local copy,
+// that unit has no lease, and no other copy may start beside it.
+func earlierCopy(m *Machine, a *app) node.Name {
+	stops := func(r status.Remark) bool {
+		return r.Kind == status.RemarkAdopting && (r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App))
+	}
+	if slices.ContainsFunc(m.remarks, stops) {
+		return m.cfg.Self
+	}
+	for _, mb := range m.members {
+		if slices.ContainsFunc(mb.heartbeat.Remarks, stops) && (mb.isUp() || mb.liveSession() != nil) {
+			return mb.name
+		}
+	}
+	return ""
 }
 
 func (mb *member) remarks() status.Remarks {

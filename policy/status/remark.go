@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Remark is what a node has noticed about an app on its own machine. No node decides anything by it.
+// Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting affects decisions: it delays claims.
 type Remark struct {
 	App  policy.App  `json:"app"` // empty: the remark is about no app
 	Kind RemarkKind  `json:"kind"`
@@ -49,7 +49,9 @@ func (all Remarks) With(r Remark) Remarks {
 		return all
 	}
 	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() })
-	if at < 0 {
+	if r.Kind == RemarkAdopting {
+		at = 0
+	} else if at < 0 {
 		at = len(all)
 	}
 	return slices.Insert(all, at, r)

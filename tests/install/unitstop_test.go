@@ -40,10 +40,11 @@ func TestPlannedStopsGiveAUnitItsTime(t *testing.T) {
 	t.Log("the node takes a unit over")
 	m.asRoot(t, "systemctl start db later; until rm /tmp/db; do sleep 0.1; done; systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")
+	m.asRoot(t, "regent start db")
 	saved("db")
 
 	t.Log("a restart, a stop during a start, and a reload that takes a unit over")
-	m.asRoot(t, "regent start db; regent start starting >/dev/null 2>&1 &")
+	m.asRoot(t, "regent start starting >/dev/null 2>&1 &")
 	m.awaits(t, "ls /tmp", "starting")
 	m.configure(t, apps+"\nlater: {unit: later.service}")
 	out := m.says(t, "sudo regent stop starting & sudo regent reload --yes & sudo regent restart db; wait",

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -158,9 +159,10 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	for _, w := range c.Warnings {
 		r.Runners.Log.Warn("reload: "+w.Message, "at", w.Position.String(), "hint", w.Hint)
 	}
-	await = r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
+	keepers := slices.Collect(maps.Values(r.Runners.units))
+	restarted := r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
 	r.tell(r.describe(c, nil))
-	return plan.Changes, await, nil
+	return plan.Changes, func() error { return cmp.Or(restarted(), awaitAdoptions(ctx, keepers)) }, nil
 }
 
 // record writes the changes into the node's log, and their keys into the history.

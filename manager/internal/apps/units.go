@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -14,7 +15,8 @@ import (
 
 type keeper struct {
 	keeping
-	end context.CancelFunc
+	end     context.CancelFunc
+	adopted chan struct{} // closed after the first round
 }
 
 // keeping is the part of an app's configuration that the keeper of its unit knows.
@@ -24,8 +26,18 @@ type keeping struct {
 	ownTime     bool
 }
 
+// awaitAdoptions waits until the units that ran before they became apps have stopped.
+func awaitAdoptions(ctx context.Context, keepers []keeper) error {
+	for _, k := range keepers {
+		if !async.Receive(ctx, k.adopted) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
 // keepUnits takes the units of this node's apps from systemd, and stops those that run. It does so before an app is started,
-// because a unit that runs on a standby would be a second copy.
+// because a unit that runs on a standby would be a second copy. It does not wait for these stops: a remark holds the app back.
 func (a *Runners) keepUnits() {
 	kept := map[string]keeper{}
 	var added []func()
@@ -41,22 +53,35 @@ func (a *Runners) keepUnits() {
 			continue
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		kept[app.Unit] = keeper{wanted, cancel}
+		adopted, announced := make(chan struct{}), make(chan struct{}, 1)
+		kept[app.Unit] = keeper{wanted, cancel, adopted}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
 		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Log: log}
 		k.Remark = func(kind status.RemarkKind, text string) {
 			if ctx.Err() == nil {
 				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
 			}
+			if kind == status.RemarkAdopting {
+				async.Offer(announced, struct{}{})
+			}
 		}
-		added = append(added, func() { k.Keep(ctx) })
+		added = append(added, func() {
+			go func() {
+				k.Keep(ctx)
+				k.Remark(status.RemarkAdopting, "") // also that of an earlier keeper
+				close(adopted)
+			}()
+			<-announced
+		})
 	}
 	for unit, old := range a.units {
 		if old.end(); kept[unit].end == nil {
 			a.Log.Warn("no app has this unit any longer, but it still can't start", "unit", unit, "hint", "run: regent release "+unit)
 		}
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
-		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
+		if kept[unit].app != old.app {
+			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
+		}
 	}
 	var firstRounds sync.WaitGroup
 	for _, keep := range added {

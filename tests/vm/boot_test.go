@@ -24,12 +24,24 @@ cp $(find kernel -name 'softdog.ko*' -o -name 'watchdog.ko*') "$KERNEL"
 cp kernel/boot/vmlinuz-* "$KERNEL/vmlinuz"
 `
 
-// packRoot adds regent, busybox and the modules to $ROOT, and packs it.
+// fetchChrony unpacks Debian's chrony into $KERNEL. An installed one would change the clock of the host.
+const fetchChrony = `
+test -e "$KERNEL/chronyd" && exit
+cd "$ROOT/.."
+apt-get download chrony
+dpkg-deb -x chrony_*.deb chrony
+cp chrony/usr/bin/chronyc chrony/usr/sbin/chronyd "$KERNEL"
+`
+
+// guestMark is in the command line of the guest's kernel.
+const guestMark = "regent_test_guest=1"
+
+// packRoot adds regent, busybox, chrony and the modules to $ROOT, and packs it.
 const packRoot = `
 go build -buildvcs=false -ldflags '-s -w' -o "$ROOT/bin/regent" ../../cmd/regent
 cd "$ROOT"
 mkdir -p dev etc modules proc root sys tmp var/run
-cp "$(command -v busybox)" bin
+cp "$(command -v busybox)" "$KERNEL"/chrony? bin
 cp "$KERNEL"/*.ko* modules
 for library in $(ldd bin/* 2>/dev/null | grep -o ' /[^ ]*\|/lib64/[^ ]*'); do cp --parents "$library" .; done
 printf 'root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n' > etc/passwd
@@ -59,7 +71,7 @@ poweroff -f
 const succeeded = "the script has ended with status 0"
 
 // boot runs a shell script as root in a new virtual machine. It returns the text of the console when the
-// script has ended or the machine was reset. The machine has regent, busybox, /modules/watchdog.ko and
+// script has ended or the machine was reset. The machine has regent, busybox, chrony, /modules/watchdog.ko and
 // /modules/softdog.ko. For each given package below tests/, it also has the program PACKAGE.test.
 func boot(t *testing.T, script string, packages ...string) string {
 	t.Helper()
@@ -91,6 +103,7 @@ func boot(t *testing.T, script string, packages ...string) string {
 	must(os.WriteFile(filepath.Join(root, "init"), []byte(initScript), 0o755))
 	must(os.WriteFile(filepath.Join(root, "script"), []byte(script), 0o644))
 	shell(fetchKernel)
+	shell(fetchChrony)
 	for _, p := range packages {
 		shell(`go test -c -vet=off -ldflags '-s -w' -o "$ROOT/bin/" ../` + p)
 	}
@@ -98,7 +111,7 @@ func boot(t *testing.T, script string, packages ...string) string {
 	// Emulation is slow, but needs no privileges and also works inside another virtual machine. With
 	// -icount the machine's clock counts instructions, so a busy host causes no timeouts.
 	console := shell(`exec qemu-system-x86_64 -accel tcg -icount shift=0,sleep=off -m 1G -nodefaults -display none -serial stdio -no-reboot \
-		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1 no_timer_check'`)
+		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1 no_timer_check ` + guestMark + `'`)
 	t.Log(console)
 	return console
 }

@@ -350,6 +350,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		i.HoldCleanup()
 	}
 	l.workers.Go(func() { l.reportStuck(a, i) })
+	l.workers.Go(func() { l.reportReplaced(a.App, i) })
 	if l.Cleanups[a.App] != nil {
 		l.workers.Go(func() {
 			<-i.Gone()

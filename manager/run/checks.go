@@ -61,7 +61,7 @@ func (i *Instance) EndChecks() { i.endChecks() }
 
 // Ready reports whether the start is complete, and the instance has not begun to end.
 func (i *Instance) Ready() bool {
-	return async.Closed(i.started) && !async.Closed(i.gone) && i.ending.Err() == nil
+	return async.Closed(i.started) && !async.Closed(i.gone) && i.ending.Err() == nil && i.interrupted() == ""
 }
 
 func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) bool {
@@ -83,6 +83,10 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe) {
 	health, began := policy.Health{}, time.Now()
 	for err := range Attempts(ctx, c.Health, probe) {
+		if i.sitOut(ctx) { // the app gets the time of a start again, but no ready check runs
+			health, began, c.StartTimeout, c.Ready = policy.Health{}, time.Now(), c.StartLimit(), policy.Check{}
+			continue
+		}
 		var hangs bool
 		health, hangs = c.CountHealth(health, err, time.Since(began))
 		i.showCheck(health.Problem)
@@ -153,7 +157,9 @@ func (i *Instance) Conditions() <-chan policy.Condition { return i.conditions }
 // ShowStatus sets the text with which the app describes itself.
 func (i *Instance) ShowStatus(text string) { i.show(&i.condition.StatusText, shortLine(text)) }
 
-func (i *Instance) showCheck(text string) { i.show(&i.condition.Check, shortLine(text)) }
+func (i *Instance) showCheck(text string) {
+	i.show(&i.condition.Check, shortLine(cmp.Or(i.interrupted(), text)))
+}
 
 func (i *Instance) show(field *string, text string) {
 	i.mu.Lock()

@@ -108,6 +108,10 @@ type Instance struct {
 	conditions  chan policy.Condition
 	condition   policy.Condition // guarded by mu
 
+	interruption   atomic.Pointer[interruption] // see AllowInterruptions
+	wasInterrupted atomic.Bool
+	replaced       chan string
+
 	launched              time.Time
 	extended              chan struct{}
 	startUntil, stopUntil atomic.Int64 // what the app has asked for, as durations since launched
@@ -182,7 +186,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.stopping, i.endStop = context.WithCancel(context.Background())
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
-	i.endChecks = func() {}
+	i.endChecks, i.replaced = func() {}, make(chan string, 1)
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
@@ -243,6 +247,12 @@ func (i *Instance) PID() int { return int(i.pid.Load()) }
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
 func (i *Instance) MarkStuck(pid int) { async.Offer(i.stuck, pid) }
+
+// MarkReplaced reports the path of a program that still runs, but has been replaced on disk, or "". It never blocks.
+func (i *Instance) MarkReplaced(path string) { async.Offer(i.replaced, path) }
+
+// Replaced delivers the paths of MarkReplaced.
+func (i *Instance) Replaced() <-chan string { return i.replaced }
 
 // Ending returns a context that ends with the first Stop or Kill.
 func (i *Instance) Ending() context.Context { return i.ending }

@@ -103,7 +103,8 @@ var unitFaults = []fault{
 	}},
 	{"stop of the unit on the owner", true, func(t *testing.T, c *cluster) {
 		_, _ = c.a.try("sudo systemctl stop nginx")
-		c.b.awaits(t, "sudo regent events", "nginx.service has stopped")
+		c.b.awaits(t, "! sudo regent status --check", "stopped through systemd")
+		c.a.run(t, "sudo systemctl start nginx")
 	}},
 	{"crash of the unit", false, func(t *testing.T, c *cluster) {
 		c.a.asRoot(t, "kill -9 $(cat /run/nginx.pid)")

@@ -101,3 +101,13 @@ func TestMountsOfUnitsAreNamed(t *testing.T) {
 	m.asRoot(t, "systemctl enable srv-db.mount")
 	m.awaits(t, "sudo regent status --check", "all is well")
 }
+
+func TestWorkersThatAStopLeaves(t *testing.T) {
+	t.Parallel()
+	const unit = "[Service]\nKillMode=process\n" + `ExecStart=/bin/sh -c '(trap "$$ON_TERM" TERM; touch /tmp/%N; while :; do sleep 0.2; done) & wait'` + "\n"
+	m := alone(t, `kind: {unit: kind.service, ready: {exec: [rm, /tmp/kind]}, env: {ON_TERM: "sleep 0.5; touch /tmp/saved; exit"}}
+		deaf: {unit: deaf.service, ready: {exec: [rm, /tmp/deaf]}}`, "kind.service\n"+unit, "deaf.service\n"+unit+"TimeoutStopSec=2")
+	m.startApps(t, "kind", "deaf")
+	m.asRoot(t, "regent stop kind; test -e /tmp/saved")
+	m.says(t, "sudo regent stop deaf", "killed in a planned stop", "KillMode")
+}

@@ -149,6 +149,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	if err := r.startCommand(i, c, call); err != nil {
 		return run.Result{StopErr: r.stopError(c.killAndReap())}, err
 	}
+	go c.watchProgram(i)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
 	stopped := i.Ending().Err() != nil

@@ -106,6 +106,9 @@ func Release(ctx context.Context, name string) error {
 		if err := withService(ctx, name, forever, service.stop); err != nil {
 			return err
 		}
+		for _, c := range companions {
+			_ = withService(ctx, c.of(name), WorkMax, service.dismiss) // a companion that stays does no harm
+		}
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))

@@ -5,18 +5,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
 )
 
+// routine matches what systemd says at each end of a unit. It would push the cause out of the app's last lines.
+var routine = regexp.MustCompile(`^Failed to start |: (Failed with result|Consumed .* CPU time|Deactivated successfully|Control process exited|Can't open PID file .*\(yet\?\))`)
+
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
 // It waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
 func followJournal(name string) (end func()) {
 	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
 	read := func(ctx context.Context, flags ...string) {
-		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE")...)
+		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE,_PID")...)
 		out, err := cmd.StdoutPipe()
 		if err != nil || cmd.Start() != nil {
 			return
@@ -32,7 +36,9 @@ func followJournal(name string) (end func()) {
 			if json.Unmarshal(e["MESSAGE"], &text) != nil && json.Unmarshal(e["MESSAGE"], &raw) == nil { // it is not plain UTF-8
 				text = string(raw)
 			}
-			fmt.Println(text)
+			if string(e["_PID"]) != `"1"` || !routine.MatchString(text) {
+				fmt.Println(text)
+			}
 			from = "--after-cursor=" + strings.Trim(string(e["__CURSOR"]), `"`)
 		}
 	}

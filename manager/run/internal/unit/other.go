@@ -22,3 +22,5 @@ func Kept() []string { return nil }
 func Release(context.Context, string) error { return errNoSystemd }
 
 func BootWarning(context.Context, string) string { return "" }
+
+func Interruption(string) string { return "" }

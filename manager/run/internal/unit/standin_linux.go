@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
 )
@@ -52,6 +51,8 @@ func StandIn(name string, env []string, stopTimeout time.Duration, ownTime bool,
 		code = 0
 	} else if code = exitNotStopped; errors.Is(err, ErrKilled) {
 		code = exitKilled
+	} else if errors.Is(err, errWorkers) {
+		code = exitWorkers
 	}
 	endJournal()
 	if _ = lock.Close(); !hasStarted {
@@ -108,24 +109,6 @@ func (st state) ending(name string) error {
 		return fmt.Errorf("%s has failed (%s)", name, st.result)
 	}
 	return errors.New(name + " has stopped, or systemd has skipped its start")
-}
-
-// watch returns nil when ctx ends, and an error when the unit does. "systemctl restart" is no end: the gate is open. systemd
-// gets a question only if the main process is gone, so the unit survives a hang of systemd.
-func watch(ctx context.Context, name string, st *state) error {
-	for unit := samehost.Unit(name); async.Sleep(ctx, tick); {
-		if st.runsIn(unit.Processes()) {
-			continue
-		}
-		now, err := stateOf(ctx, name)
-		if err == nil {
-			*st = now
-		}
-		if ctx.Err() == nil && (err != nil || !st.busy && !st.runsIn(unit.Processes())) {
-			return cmp.Or(err, st.ending(name))
-		}
-	}
-	return nil
 }
 
 // tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,

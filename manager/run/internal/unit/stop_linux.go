@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -28,13 +33,25 @@ func (s service) stopAndSee() (state, error) {
 	names := append(st.sockets, s.name)
 	if err == nil && !s.stopped(st) {
 		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil || st.active == "deactivating" {
-			st, err = s.await(s.stopped)
+			st, err = s.awaitStop()
 		}
 	}
 	for _, name := range names {
 		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
 	}
 	return st, err
+}
+
+// awaitStop waits for a stop job. In a shutdown, the job may wait for the node or for an earlier member of the group, which
+// wait for this unit. The group's order then wins.
+func (s service) awaitStop() (state, error) {
+	begin := time.Now()
+	return s.await(func(st state) bool {
+		if st.busy && st.active == "active" && time.Since(begin) > orderMax && s.shutsDown() {
+			_, _ = s.StopUnitContext(s.ctx, s.name, "ignore-dependencies", nil)
+		}
+		return s.stopped(st)
+	})
 }
 
 // stopped reports whether the unit has stopped, and helps if its stop is stuck. A seal can remove the cgroup before systemd has
@@ -56,6 +73,8 @@ func stopInOwnTime(ctx context.Context, name string, last state) error {
 		switch {
 		case err == nil && (end.result == "timeout" || end.result == "signal" && end.status == int(unix.SIGKILL)):
 			return ErrKilled
+		case err == nil:
+			return last.endWorkers(ctx)
 		case !errors.Is(err, errSilent), ctx.Err() != nil:
 			return err
 		}
@@ -65,6 +84,30 @@ func stopInOwnTime(ctx context.Context, name string, last state) error {
 			return err
 		}
 	}
+}
+
+// endWorkers gives SIGTERM and some time to the processes that a stop leaves with KillMode=process or none.
+func (st state) endWorkers(ctx context.Context) error {
+	if !strings.HasSuffix(st.cgroup, ".service") {
+		return nil
+	}
+	_ = filepath.WalkDir(st.cgroup, func(dir string, _ fs.DirEntry, _ error) error {
+		pids, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
+		for word := range strings.FieldsSeq(string(pids)) {
+			if pid, _ := strconv.Atoi(word); pid > 1 {
+				_ = unix.Kill(pid, unix.SIGTERM)
+			}
+		}
+		return nil
+	})
+	ctx, cancel := context.WithTimeout(ctx, min(st.stopTime, workersMax))
+	defer cancel()
+	for !samehost.Cgroup(st.cgroup).Empty() {
+		if !async.Sleep(ctx, tick/10) {
+			return errWorkers
+		}
+	}
+	return nil
 }
 
 // Stopping says for people what a stop in the unit's own time waits for.

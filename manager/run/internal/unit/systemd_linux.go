@@ -58,6 +58,11 @@ type state struct {
 	stopTime                                             time.Duration // TimeoutStopSec
 	sockets                                              []string
 	commands                                             [][]string // of ExecStart
+
+	transient               bool
+	invocation              string // each start has another
+	activeFrom, activeUntil uint64 // microseconds since the boot
+	requires, before        []string
 }
 
 func property[T any](all map[string]any, name string) T {
@@ -71,6 +76,9 @@ func (s service) state() (state, error) {
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
 	st.cgroup, st.mainPID, st.status = cgroupRoot+text("ControlGroup"), int(property[uint32](all, "MainPID")), int(property[int32](all, "ExecMainStatus"))
 	st.outdated, st.successCodes = property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
+	st.transient, st.invocation = property[bool](all, "Transient"), string(property[[]byte](all, "InvocationID"))
+	st.activeFrom, st.activeUntil = property[uint64](all, "ActiveEnterTimestampMonotonic"), property[uint64](all, "ActiveExitTimestampMonotonic")
+	st.requires, st.before = append(property[[]string](all, "Requires"), property[[]string](all, "BindsTo")...), property[[]string](all, "Before")
 	job := property[[]any](all, "Job")
 	st.busy = len(job) > 0 && job[0] != uint32(0)
 	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
@@ -138,6 +146,9 @@ func (s service) start() (state, error) {
 		}
 	}
 	if err != nil {
+		return st, err
+	}
+	if err := s.accompany(); err != nil {
 		return st, err
 	}
 	return s.await(func(st state) bool { return !st.busy })

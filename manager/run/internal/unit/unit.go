@@ -23,6 +23,20 @@ const (
 	forever   = time.Duration(1<<63 - 1) // somebody else limits the time
 )
 
+// How long a unit waits for others.
+const (
+	startWait   = 30 * time.Second // for its start, after somebody has stopped it through systemd
+	upgradeWait = 10 * time.Minute // the same, while packages are being installed
+	orderMax    = 5 * time.Second  // in a shutdown, for the units that systemd stops first
+	workersMax  = 10 * time.Second // for the processes that its stop has left
+
+	InterruptionMax = 2 * upgradeWait // health checks pause this long for the stop, the wait and the start
+)
+
+func waitIsOver(stoppedFor time.Duration, installing bool) bool {
+	return stoppedFor >= upgradeWait || stoppedFor >= startWait && !installing
+}
+
 // Keeper takes one unit from systemd.
 type Keeper struct {
 	Name        string
@@ -35,10 +49,13 @@ type Keeper struct {
 // ErrKilled means that a unit was killed while systemd stopped it.
 var ErrKilled = errors.New("the unit has not stopped within its TimeoutStopSec, or somebody has sent SIGKILL")
 
+var errWorkers = errors.New("the unit's stop has left processes (KillMode), and they have ignored SIGTERM")
+
 // The exit codes of a stand-in after SIGTERM, if the unit has not stopped by itself.
 const (
 	exitKilled     = 251
 	exitNotStopped = 252
+	exitWorkers    = 253
 )
 
 // StopError returns why a unit was killed in its stop, from the exit code of its stand-in. It is nil after a clean stop.
@@ -46,6 +63,8 @@ func StopError(exitCode int) error {
 	switch exitCode {
 	case exitKilled:
 		return ErrKilled
+	case exitWorkers:
+		return errWorkers
 	case exitNotStopped:
 		return errors.New("systemd has refused to stop the unit, or does not answer")
 	}

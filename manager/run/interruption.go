@@ -1,0 +1,47 @@
+package run
+
+import (
+	"context"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+)
+
+// interruption tells when somebody else has stopped an app on purpose, and will start it again.
+type interruption struct {
+	cause func() string
+	limit time.Duration
+}
+
+// AllowInterruptions is for an app that others may stop and start. While cause() returns a text, the instance shows that
+// text and is not ready. Its health checks don't count meanwhile, up to the limit. cause() must not block.
+func (i *Instance) AllowInterruptions(cause func() string, limit time.Duration) {
+	i.interruption.Store(&interruption{cause, limit})
+	go func() {
+		for shown := ""; async.Sleep(i.ending, 200*time.Millisecond) && !async.Closed(i.gone); {
+			if text := cause(); text != shown {
+				shown = text
+				i.wasInterrupted.Store(true)
+				i.showCheck("")
+			}
+		}
+	}()
+}
+
+func (i *Instance) interrupted() string {
+	if in := i.interruption.Load(); in != nil {
+		return in.cause()
+	}
+	return ""
+}
+
+// sitOut waits for the end of an interruption, and reports whether there was one since the last call.
+func (i *Instance) sitOut(ctx context.Context) bool {
+	for begin := time.Now(); i.interrupted() != "" && async.Sleep(ctx, 100*time.Millisecond); {
+		i.wasInterrupted.Store(true)
+		if limit := i.interruption.Load().limit; time.Since(begin) > limit {
+			i.MarkUnhealthy("it was interrupted, and has not come back within " + limit.String())
+		}
+	}
+	return i.wasInterrupted.Swap(false)
+}

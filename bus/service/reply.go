@@ -39,6 +39,8 @@ type ReloadReply struct {
 
 	Cookie string          `json:"cookie"` // fingerprint of the cookie that is the key of the hashes
 	Hashes config.Settings `json:"hashes"` // of the settings that the node used when the request came
+
+	Files *config.Survey `json:"files,omitempty"` // only with a new plan; an older node leaves it out
 }
 
 // PageReply says where the node's page is.

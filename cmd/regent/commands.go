@@ -58,7 +58,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
 	section("See what happens:", newStatus(), newUI(), newTop(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newNotify(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
-	section("Set up and maintain:", newInit(), newInvite(), newJoin(), newDoctor(), newReport(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newRelease(), newVersion())
+	section("Set up and maintain:", newInit(), newInvite(), newJoin(), newDoctor(), newReport(), newApply(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newRelease(), newVersion())
 	root.AddCommand(newDemoApp())
 	finish(root)
 	return root

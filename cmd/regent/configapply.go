@@ -22,7 +22,8 @@ func newConfigApply() *cobra.Command {
 		Use:         "apply FILE…",
 		Annotations: changes(access.Admin),
 		Short:       "Change node lists, failover timeouts and rules in the whole cluster",
-		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
+		Long: `This is one step of "regent apply", which is the usual way to change a cluster.
+It changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
   - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases",
     "start_type" and "with"

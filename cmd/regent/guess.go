@@ -42,7 +42,7 @@ var otherWords = []struct{ words, purpose, command string }{
 	{"unpause unfreeze continue", "end a pause", "resume"},
 	{"cleanup clear reset-failed", "forget the crashes of an app", "reset APP"},
 	{"refresh reread reconfigure daemon-reload", "read the configuration files again", "reload"},
-	{"apply", "give the cluster new lists of nodes", "config apply FILE"},
+	{"deploy sync", "make the cluster match its files", "apply"},
 	{"quorum raft", "see the voters", "voters"},
 	{"lock flock exec singleton elect", "run a command on exactly one machine", "run NAME -- COMMAND"},
 	{"agent server serve daemon", "run a node", "node --sname NAME --config FILE"},

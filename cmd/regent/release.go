@@ -16,7 +16,7 @@ func newRelease() *cobra.Command {
 		Use:   "release UNIT... | --all",
 		Short: "Give a unit back to systemd",
 		Long: `A unit that has been an app can't start without regent. This command undoes that on this machine.
-First stop the app, remove it from the configuration, and reload. Then run the command as root on each machine.
+First remove the app from the files, and run "regent apply". Then run this command as root on each machine.
 
 The unit stays stopped. If the next boot can start it, the command warns, and says how to prevent that.`,
 		Example: `  regent release nginx.service

@@ -35,10 +35,12 @@ func newReload() *cobra.Command {
 		Annotations: changes(access.Admin),
 		Short:       "Make nodes read their configuration files again",
 		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
+This is one step of "regent apply", which is the usual way to change a cluster.
   - The node adds new apps. It drops removed apps, unless they are started.
   - An app restarts on its node if its command, environment, user, limits, cleanup, or its
     check "ready" or "health" has changed. The command shows the difference and asks first.
     A change of the check "eligible" restarts nothing. docs/configuration.md lists each key.
+  - A running unit that becomes an app stops until you start the app. The command asks first.
   - The output names each change that is not applied, and says what to do.
 If a file has an error, nothing changes. "kill -HUP" reloads one node without asking.
 
@@ -61,7 +63,7 @@ file has an error.`,
 		},
 	}
 	cmd.Flags().BoolVar(&f.all, "all", false, "reload all nodes that are up")
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "restart apps without asking")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "restart apps and stop units without asking")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the difference")
 	markFlagsExclusive(cmd, "on", "all")
 	f.bind(cmd)
@@ -82,6 +84,22 @@ func (p nodePlan) has(effects ...config.Effect) bool {
 
 func (p nodePlan) restarts() bool { return p.has(config.Restarts) }
 
+// stoppedUnits returns the units that run without regent, and that the reload stops.
+func (p nodePlan) stoppedUnits() []config.RunningUnit {
+	return slices.DeleteFunc(slices.Clone(p.survey().Running), func(u config.RunningUnit) bool { return !u.Stops })
+}
+
+func (p nodePlan) survey() *config.Survey { return cmp.Or(p.Files, &config.Survey{}) }
+
+// mayStopUnit reports whether an older node, which does not name its running units, may take one.
+func (p nodePlan) mayStopUnit() bool {
+	return p.Files == nil && slices.ContainsFunc(p.Changes, func(c config.Change) bool {
+		return c.Effect == config.Added && c.Detail == "" || c.Effect.Applies() && strings.HasSuffix(c.Key, ".unit")
+	})
+}
+
+func (p nodePlan) stopsUnit() bool { return len(p.stoppedUnits()) > 0 }
+
 func (p nodePlan) changes(app policy.App) bool {
 	return slices.ContainsFunc(p.Changes, func(c config.Change) bool { return c.Effect.Applies() && config.AppOf(c.Key) == app })
 }
@@ -92,7 +110,10 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 		return err
 	}
 	plans := c.planReloads(ctx, nodes)
-	if err := f.show(plans); err != nil {
+	if !f.all && plans[0].err == nil && plans[0].Plan == "" {
+		return failure("reload on "+string(nodes[0]), "%s", readsNoFiles).withHint("restart the node")
+	}
+	if err := showReloads(f.command, plans, nodePlan.text); err != nil {
 		return err
 	}
 	var unusable error
@@ -107,12 +128,20 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	if err := cmp.Or(refuseFailedSettings(doc, plans), printf(f.command, "%s", effects)); err != nil {
 		return err
 	}
-	plans = slices.DeleteFunc(plans, func(p nodePlan) bool { return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) })
+	plans = slices.DeleteFunc(plans, func(p nodePlan) bool {
+		return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) && !p.stopsUnit()
+	})
 	if f.dryRun {
 		return cmp.Or(printf(f.command, "This is a dry run: nothing was changed.\n"), unusable)
 	}
-	if (moves || slices.ContainsFunc(plans, nodePlan.restarts)) && !f.yes {
-		if err := confirmRestart(f.command); err != nil {
+	question := ""
+	if slices.ContainsFunc(plans, nodePlan.stopsUnit) {
+		question = "Reload, and stop these units?"
+	} else if moves || slices.ContainsFunc(plans, nodePlan.restarts) {
+		question = "Reload, and restart these apps?"
+	}
+	if question != "" && !f.yes {
+		if err := confirm(f.command, question); err != nil {
 			return err
 		}
 	}
@@ -126,10 +155,10 @@ func refuseFailedSettings(doc *status.Document, plans []nodePlan) error {
 			hasThem := slices.ContainsFunc(plans, func(p nodePlan) bool { return p.node == n && !p.changes(a.Name) })
 			if hasThem && slices.ContainsFunc(plans, func(p nodePlan) bool { return p.changes(a.Name) }) {
 				if a.State == status.AppStarting && a.Node == n {
-					return failure("reload", "nothing was changed: %s is still starting on %s", a.Name, n).
+					return failure("", "nothing was changed: %s is still starting on %s", a.Name, n).
 						withHint("wait until it runs, then run the command again. To watch it, run: regent status --watch")
 				}
-				return failure("reload", "nothing was changed: %s does not work on %s, which has reloaded its files already. See: regent why %[1]s", a.Name, n).
+				return failure("", "nothing was changed: %s does not work on %s, which has reloaded its files already. See: regent why %[1]s", a.Name, n).
 					withHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
 			}
 		}
@@ -201,13 +230,13 @@ func (p *nodePlan) readDetails() {
 	}
 }
 
-// show prints the plans. It returns an error if a node has no plan.
-func (f *reloadFlags) show(plans []nodePlan) error {
+// showReloads prints the plans. It returns an error if a node has no plan.
+func showReloads(cmd *cobra.Command, plans []nodePlan, textOf func(nodePlan) string) error {
 	var errs []error
 	var texts []string
 	nodesWith := map[string][]node.Name{}
 	for _, p := range plans {
-		what := "reload on " + string(p.node)
+		what := title(cmd) + " on " + string(p.node)
 		switch e, _ := errors.AsType[*ExitError](p.err); {
 		case e != nil && errors.Is(e, service.ErrNoNode):
 			errs = append(errs, e.withHint("the node is down, or runs an older regent that can't reload. Nothing was changed. See: regent nodes"))
@@ -218,31 +247,22 @@ func (f *reloadFlags) show(plans []nodePlan) error {
 		case len(p.Errors) > 0:
 			errs = append(errs, usage(what, "%s: the configuration has an error", strings.Join(p.Errors, ", ")).
 				withHint("nothing was changed. The log of that node has the message. Or run on its machine: regent config check FILE"))
-		case p.Plan == "" && !f.all:
-			errs = append(errs, failure(what, "%s", readsNoFiles).withHint("restart the node"))
 		default:
-			text := p.text()
-			if nodesWith[text] = append(nodesWith[text], p.node); len(nodesWith[text]) == 1 {
+			text := textOf(p)
+			if nodesWith[text] = append(nodesWith[text], p.node); len(nodesWith[text]) == 1 && text != "" {
 				texts = append(texts, text)
 			}
 		}
 	}
 	for _, text := range texts {
-		errs = append(errs, printf(f.command, "%s:%s\n", status.Join(nodesWith[text], ", "), text))
+		errs = append(errs, printf(cmd, "%s:%s\n", status.Join(nodesWith[text], ", "), text))
 	}
 	return joinErrors(errs)
 }
 
 const readsNoFiles = "the node has no files that it can read again"
 
-func (p nodePlan) text() string {
-	switch {
-	case p.Plan == "":
-		return " not reloaded: " + readsNoFiles
-	case len(p.Changes) == 0:
-		return " no change"
-	}
-	var lines []string
+func (p nodePlan) changeLines() (lines []string) {
 	for _, c := range p.Changes {
 		line := fmt.Sprintf("%s: %s", cmp.Or(effectWords[c.Effect], string(c.Effect)), c.Key)
 		if c.Detail != "" {
@@ -251,34 +271,52 @@ func (p nodePlan) text() string {
 		if c.Advice != "" {
 			line += ". " + c.Advice
 		}
-		lines = append(lines, oneLine(line))
+		lines = append(lines, line)
 	}
+	return lines
+}
+
+func (p nodePlan) text() string {
+	if p.Plan == "" {
+		return " not reloaded: " + readsNoFiles
+	}
+	lines := p.changeLines()
 	for _, c := range p.Changes {
 		line := string(config.AppOf(c.Key)) + " runs there, and will restart"
 		if c.Also != "" {
 			line += " together with " + c.Also
 		}
-		if line = oneLine(line); c.Effect == config.Restarts && !slices.Contains(lines, line) {
+		if c.Effect == config.Restarts && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
+	}
+	for _, u := range p.stoppedUnits() {
+		lines = append(lines, fmt.Sprintf("%s runs there, and will stop: it then runs only as the app %s. To do that with one restart, run instead: regent apply", u.Unit, u.App))
+	}
+	if p.mayStopUnit() {
+		lines = append(lines, "If a new app is a unit that runs there, the unit will stop. That node's regent is too old to tell")
+	}
+	if units := p.survey().Unreleased; len(units) > 0 {
+		lines = append(lines, config.UnreleasedText(units...))
 	}
 	if !p.detailed && p.has(config.Changed, config.Restarts, config.Unusable) {
 		lines = append(lines, "To see the values, run on that machine: regent reload --dry-run")
 	}
-	return "\n  " + strings.Join(lines, "\n  ")
+	return cmp.Or(indented(lines), " no change")
 }
 
 var effectWords = map[config.Effect]string{config.Restarts: "changed", config.NotApplied: "not applied", config.Unusable: "not applied"}
 
-// confirmRestart returns nil if the user agrees.
-func confirmRestart(cmd *cobra.Command) error {
+// confirm returns nil if the user agrees.
+func confirm(cmd *cobra.Command, question string) error {
 	if in, ok := cmd.InOrStdin().(*os.File); !ok || !isTerminal(in) {
-		return failure("reload", "nothing was changed: apps would restart, and there is no terminal to ask").withHint("to restart them, add --yes")
+		return failure(title(cmd), "nothing was changed: there is no terminal to ask %q", question).withHint("to agree, add --yes")
 	}
-	fmt.Fprint(cmd.ErrOrStderr(), "Reload, and restart these apps? [y/N] ")
+	defer waitsForUser(cmd.Context())()
+	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
 	answer, _ := runInterruptibly(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return failure("reload", "nothing was changed")
+		return failure(title(cmd), "nothing was changed")
 	}
 	return nil
 }

@@ -16,6 +16,9 @@ var stoppingVerbs = []string{
 	service.VerbStart, service.VerbStop, service.VerbRestart, service.VerbTakeover, service.VerbDrain, service.VerbPermit, service.VerbReload, service.VerbConfig,
 }
 
+// foretold are the remarks whose cause a command has named before its request.
+var foretold = []status.RemarkKind{status.RemarkAdopting, status.RemarkUnstarted, status.RemarkUnreleased}
+
 // watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
 func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {
 	if !slices.Contains(stoppingVerbs, r.Verb) || r.Verb == service.VerbReload && r.Plan == "" {
@@ -43,7 +46,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 	return func() {
 		if after := c.statusOf(ctx, witness); after != nil {
 			c.warnOnce(after.RemarkLines(func(n status.Node, r status.Remark) bool {
-				return r.Kind != status.RemarkAdopting && !slices.Contains(before.FindNode(n.Name).Remarks, r)
+				return !slices.Contains(foretold, r.Kind) && !slices.Contains(before.FindNode(n.Name).Remarks, r)
 			}))
 		}
 	}

@@ -163,7 +163,7 @@ func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string 
 		after = "That changes nothing in the cluster"
 	case command == "rpc", command == "spawn":
 		after = "The function may still run on the node"
-	case command == "cookie rotate", command == "restore":
+	case command == "apply", command == "cookie rotate", command == "restore":
 		after = "The work may then be half done. To finish it, run the command again"
 	}
 	if timeout > 0 {

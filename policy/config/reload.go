@@ -188,12 +188,16 @@ func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
 	case wanted == nil, old != nil && len(node.compareApp(old, wanted)) == 0:
 		return Change{}
 	case keepCleanups && wanted.cleanupTime() > old.cleanupTime():
-		return Change{Effect: NotApplied, Advice: "The cleanup of " + string(wanted.Name) + " does not fit into the lease that the node runs with. Restart the node"}
+		return Change{Effect: NotApplied, Advice: adviceOnLease(wanted.Name)}
 	}
 	if err := node.Check(*wanted); err != nil {
 		return Change{Effect: Unusable, Advice: string(wanted.Name) + " could not start with the new settings. Fix them, then reload again", Detail: err.Error()}
 	}
 	return Change{}
+}
+
+func adviceOnLease(app policy.App) string {
+	return "The cleanup of " + string(app) + " does not fit into the lease that the node runs with. Restart the node"
 }
 
 func fromTo(a, b string) string { return cmp.Or(a, "(not set)") + " -> " + cmp.Or(b, "(not set)") }

@@ -80,7 +80,8 @@ func AppOf(key string) policy.App {
 const comparedAppsMax = 100
 
 // Compared returns the settings that are usually the same on all nodes: the timing, the ports, and one
-// entry "apps.APP" for each app that has a command. A client node needs no timing and no ports in its files.
+// entry "apps.APP" for each app that has a command. Its addresses have an entry of their own, because they must be the same.
+// A client node needs no timing and no ports in its files.
 func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	s := Settings{"lease": (lease.TTL - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
 	if c.ClientOnly(self) {
@@ -102,6 +103,9 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	}
 	for i, a := range apps {
 		s[appKey(a.Name)] = texts[i]
+		if len(a.FloatingIPs) > 0 { // without the interfaces, whose names may differ
+			s[appKey(a.Name)+".floating_ip"] = join(union(convert(a.FloatingIPs, func(ip FloatingIP) string { return ip.Address.Addr().String() })), plain)
+		}
 	}
 	return s
 }

@@ -109,7 +109,7 @@ func (d *Document) trouble(a *App) string {
 func (d *Document) weaknesses() []string {
 	all := slices.Concat(d.Notices(), d.OrderLines())
 	for _, p := range d.Files {
-		if p.RestartFails { // other differences may be intended
+		if p.isMistake() { // other differences may be intended
 			all = append(all, OneLine(p.Text+". "+p.Hint))
 		}
 	}

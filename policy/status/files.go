@@ -62,7 +62,7 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 	holders := map[setting][]node.Name{}
 	for _, n := range nodes {
 		for _, key := range slices.Sorted(maps.Keys(files[n].Hashes)) {
-			if s := (setting{key, files[n].Cookie}); uses(n, key) {
+			if s := (setting{key, files[n].Cookie}); uses(n, appOfAddresses(key)) {
 				holders[s] = append(holders[s], n)
 			}
 		}
@@ -91,6 +91,19 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		problems[i].Text += " in " + listOf(p.Keys)
 	}
 	return problems
+}
+
+// appOfAddresses turns "apps.APP.floating_ip" into "apps.APP", and leaves other keys as they are.
+func appOfAddresses(key string) string {
+	if strings.Count(key, ".") < 2 {
+		return key
+	}
+	return strings.TrimSuffix(key, ".floating_ip")
+}
+
+// isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node.
+func (p FileProblem) isMistake() bool {
+	return p.RestartFails || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfAddresses(key) != key })
 }
 
 // FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings

@@ -26,3 +26,16 @@ func TestNoAdviceToSpreadSettingsThatDontWork(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesAnAddressThatDiffers(t *testing.T) {
+	for address, named := range map[string]bool{"same": false, "typo": true} {
+		files := map[node.Name]*policy.Files{
+			"a@h": {Hashes: map[string]string{"apps.web": "1", "apps.web.floating_ip": "same"}},
+			"b@h": {Hashes: map[string]string{"apps.web": "2", "apps.web.floating_ip": address}},
+		}
+		d := Document{Quorum: Quorum{OK: true}, Files: CompareFiles(files, func(_ node.Name, key string) bool { return key == "apps.web" })}
+		if reasons := strings.Join(d.Check().Reasons, "\n"); strings.Contains(reasons, "b@h differs") != named {
+			t.Errorf("%s: %q", address, reasons)
+		}
+	}
+}

@@ -38,5 +38,8 @@ func Mounts(c *config.Config, known []Check) (checks []Check) {
 
 func trouble(name string, app policy.App, text string) Check {
 	cause, fix, _ := strings.Cut(status.OneLine(text), ". ")
+	if app == "" {
+		return warning(name, fix, "%s", cause)
+	}
 	return failed(name, fix, "app %s: %s", app, cause)
 }

@@ -54,6 +54,8 @@ type Reloader struct {
 	shown  []shownPlan
 	told   machine.FilesRead // what the state machine knows
 	closed bool
+
+	stopped []stoppedUnit // see remarkUnstarted
 }
 
 // shownPlan keeps the files as an operator has seen them. They may change while the operator decides.
@@ -152,6 +154,9 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	if err := r.Runners.Dirs.prepareOtherUsers(plan.Config); err != nil {
 		return nil, nil, err
 	}
+	for _, u := range r.runningUnits(c, plan.Config) {
+		r.stopped = append(r.stopped, stoppedUnit{u, time.Now()})
+	}
 	r.Runners.defs.Config = plan.Config
 	r.Runners.makeRunners()
 	configs, defs := r.Runners.describe()
@@ -236,6 +241,8 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 	if err != nil {
 		r.Runners.Log.Warn("reload: the configuration has errors", "err", err)
 		reply.Errors, details.Errors = config.DescribeErrors(err)
+	} else {
+		reply.Files = r.survey(p.files, plan)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,8 +269,9 @@ func stampOf(c *config.Config, cookie string) (stamp string) {
 	return stamp
 }
 
-// WatchFiles keeps the state machine informed about the files on disk, until ctx ends.
+// WatchFiles keeps the state machine informed about the files on disk, and about the units that they leave stopped, until ctx ends.
 func (r *Reloader) WatchFiles(ctx context.Context) {
+	go r.watchUnits(ctx)
 	var next, trusted time.Time
 	var shown []status.FileProblem
 	var seen string

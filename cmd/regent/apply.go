@@ -1,0 +1,228 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/rollout"
+	"github.com/regent/regent/policy/status"
+)
+
+type applyFlags struct {
+	target
+	yes, dryRun bool
+}
+
+func newApply() *cobra.Command {
+	var f applyFlags
+	cmd := &cobra.Command{
+		Use:         "apply",
+		Annotations: changes(access.Admin),
+		Short:       "Make the cluster match its configuration files",
+		Long: `Copy the changed file to all machines, and run this command on one of them. It checks that the
+files of the nodes agree, shows what will stop, restart and start, asks, and does it.
+  - A distributed app starts if nobody has ever started it. If its unit already runs, the unit
+    stops on all its machines, and starts on one.
+  - A changed app restarts if it needs to. A removed app stops.
+  - An app moves only if its node is no longer in its list.
+  - An app that somebody has stopped stays stopped.
+The command restarts no node. It names the keys that need that, and the nodes that are down.
+If the command is interrupted, run it again.
+
+Exit code 1: the files differ, you did not agree, a step has failed, or the settings of an app
+need a restart of the nodes. Exit code 2: a file has an error.`,
+		Example: `  regent apply --dry-run
+  regent apply
+  regent apply --yes`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return usage("apply", "the command takes no file, because each node reads its own").withHint("copy the file to all machines, and run: regent apply")
+			}
+			return nil
+		},
+		RunE: func(*cobra.Command, []string) error { return f.runWithStatus(f.apply) },
+	}
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't ask")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would happen")
+	f.bind(cmd)
+	return cmd
+}
+
+func (f *applyFlags) apply(ctx context.Context, c *client, doc *status.Document) error {
+	if !doc.Quorum.OK {
+		return failure("apply", "nothing was changed: %s", doc.Quorum.Problem())
+	}
+	reloads := c.planReloads(ctx, answeringNodes(doc))
+	if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
+		return err
+	}
+	plan, err := decide(doc, reloads)
+	if err != nil {
+		return err
+	}
+	if err := printf(f.command, "%s%s", paragraph("This will:", plan.Effects), paragraph("Note:", plan.Notes)); err != nil {
+		return err
+	}
+	switch {
+	case f.dryRun:
+		return printf(f.command, "This is a dry run: nothing was changed.\n")
+	case plan.Empty():
+		return cmp.Or(unfinished(plan), printf(f.command, "There is nothing to apply.\n"))
+	case !f.yes:
+		if err := c.confirmPlan(ctx, plan); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(c.carryOut(ctx, doc, plan, reloads), unfinished(plan))
+}
+
+func unfinished(plan rollout.Plan) error {
+	if len(plan.Waiting) == 0 {
+		return nil
+	}
+	return failure("apply", "the settings of %s are not applied yet", status.Join(plan.Waiting, ", ")).withHint("restart the nodes as the note says, and run the command again")
+}
+
+func paragraph(heading string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return heading + indented(lines) + "\n"
+}
+
+func indented(lines []string) string {
+	var text strings.Builder
+	for _, line := range lines {
+		text.WriteString("\n  " + oneLine(line))
+	}
+	return text.String()
+}
+
+// textForApply leaves out what a reload alone would not apply. The plan has that.
+func (p nodePlan) textForApply() string {
+	if p.Plan == "" {
+		return p.text()
+	}
+	p.Changes = slices.DeleteFunc(slices.Clone(p.Changes), func(c config.Change) bool { return c.Effect == config.NotApplied })
+	return indented(p.changeLines())
+}
+
+// surveyed returns the nodes that have described their files.
+func surveyed(reloads []nodePlan) (nodes []rollout.Node) {
+	for _, p := range reloads {
+		if p.Files != nil {
+			nodes = append(nodes, rollout.Node{Survey: *p.Files, Name: p.node, Changes: p.Changes, InUse: p.Hashes})
+		}
+	}
+	return nodes
+}
+
+func decide(doc *status.Document, reloads []nodePlan) (rollout.Plan, error) {
+	nodes := surveyed(reloads)
+	if err := cmp.Or(checkComparable(reloads), refuseFailedSettings(doc, reloads)); err != nil {
+		return rollout.Plan{}, err
+	}
+	plan, refusals := rollout.Decide(doc, nodes)
+	var errs []error
+	for _, r := range refusals {
+		errs = append(errs, failure("apply", "nothing was changed: %s", r.Cause).withHint(r.Hint))
+	}
+	return plan, joinErrors(errs)
+}
+
+func checkComparable(reloads []nodePlan) error {
+	for _, p := range reloads {
+		switch {
+		case p.Plan != "" && p.Files == nil:
+			return failure("apply", "nothing was changed: %s runs an older regent, which can't compare its files", p.node).
+				withHint("upgrade that node. Until then, use regent config apply FILE, regent reload --all and regent start APP")
+		case p.Cookie != reloads[0].Cookie:
+			return failure("apply", "nothing was changed: %s and %s use different cookies, so their files can't be compared", reloads[0].node, p.node).
+				withHint("to finish the change of the cookie, run: regent cookie rotate")
+		}
+	}
+	if len(surveyed(reloads)) == 0 {
+		return failure("apply", "no node has files that it can read again").withHint("run regent config apply FILE, and restart the nodes one at a time")
+	}
+	return nil
+}
+
+// confirmPlan asks the user. That may take long, so it then checks that the plan still holds.
+func (c *client) confirmPlan(ctx context.Context, shown rollout.Plan) error {
+	if err := confirm(c.command, "Apply these changes?"); err != nil {
+		return err
+	}
+	doc, err := c.status(ctx)
+	if err != nil {
+		return err
+	}
+	if now, err := decide(doc, c.planReloads(ctx, answeringNodes(doc))); err != nil || !slices.Equal(now.Effects, shown.Effects) {
+		return failure("apply", "nothing was changed: the cluster or its files have changed since the question").withHint("run the command again")
+	}
+	return nil
+}
+
+func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
+	err := c.reconfigure(ctx, doc, plan, reloads)
+	if err != nil {
+		plan.Start, plan.Move = plan.Rescue(surveyedOrAsBefore(c.planReloads(ctx, answeringNodes(doc)), reloads)), nil
+	}
+	errs := []error{err}
+	for _, s := range plan.Start { // one app that fails must not keep the others down
+		if ctx.Err() == nil {
+			errs = append(errs, c.startInCluster(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type}))
+		}
+	}
+	for _, m := range plan.Move {
+		err := c.ask(ctx, m.To, service.Request{Verb: service.VerbTakeover, App: m.App}, nil)
+		if err == nil {
+			err = printf(c.command, "%s has moved to %s\n", m.App, m.To)
+		}
+		errs = append(errs, err)
+	}
+	if errors.Join(errs...) != nil || ctx.Err() != nil {
+		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
+	}
+	return cmp.Or(joinErrors(errs), context.Cause(ctx))
+}
+
+// surveyedOrAsBefore assumes that a node without a new answer still runs its units.
+func surveyedOrAsBefore(now, before []nodePlan) []rollout.Node {
+	for i := range now {
+		now[i].Files = cmp.Or(now[i].Files, before[i].Files)
+	}
+	return surveyed(now)
+}
+
+// reconfigure does the steps before the starts. The lists come before the reloads: if the cluster refuses them, no unit has stopped.
+func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
+	for _, s := range plan.Stop {
+		if _, err := c.order(ctx, doc, service.Request{Verb: service.VerbStop, App: s.App, Cluster: true, Reason: s.Reason}); err != nil {
+			return err
+		}
+		if err := printf(c.command, "stopped %s\n", s.App); err != nil {
+			return err
+		}
+	}
+	if plan.Specs != nil {
+		if err := c.ask(ctx, doc.NodeForOrders(), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {
+			return err
+		}
+		if err := printf(c.command, "the cluster has the new lists, timeouts and rules\n"); err != nil {
+			return err
+		}
+	}
+	var due []nodePlan
+	for _, n := range plan.Reload {
+		due = append(due, reloads[slices.IndexFunc(reloads, func(p nodePlan) bool { return p.node == n })])
+	}
+	return c.applyReloads(ctx, due)
+}

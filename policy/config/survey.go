@@ -1,0 +1,78 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Survey is what a node tells a command about its files. It reveals no command, user or environment.
+type Survey struct {
+	Specs        []policy.Spec `json:"specs,omitempty"`
+	ClusterSpecs []policy.Spec `json:"cluster_specs,omitempty"`
+	OtherLists   bool          `json:"other_lists,omitempty"` // the node has not reloaded Specs, which say whose units it takes
+	Hashes       Settings      `json:"hashes"`                // of OwnSettings
+
+	Apps    []policy.App                `json:"apps,omitempty"` // the node could run these apps with the files
+	After   map[policy.App][]policy.App `json:"after,omitempty"`
+	Dropped []policy.App                `json:"dropped,omitempty"` // the node defines these apps, and the files don't
+	Waiting []policy.App                `json:"waiting,omitempty"` // their cleanups need a longer lease, and so a restart of the node
+
+	Running    []RunningUnit `json:"running,omitempty"`
+	Unreleased []string      `json:"unreleased,omitempty"` // units that regent has taken from systemd, and that the files don't name
+}
+
+// RunningUnit is a unit of the files that runs without regent.
+type RunningUnit struct {
+	App   policy.App `json:"app"`
+	Unit  string     `json:"unit"`
+	Stops bool       `json:"stops"` // a reload stops it
+}
+
+// Survey describes the files for which r was planned, without the hashes and without what only the machine knows.
+func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
+	s := Survey{Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
+	for _, a := range files.Apps {
+		if a.Defined() || inGo(a.Name) {
+			s.Apps = append(s.Apps, a.Name)
+		}
+		if len(a.After) > 0 {
+			s.After = put(s.After, a.Name, a.After)
+		}
+		held := slices.ContainsFunc(r.Changes, func(c Change) bool { return c.Effect == NotApplied && c.Advice == adviceOnLease(a.Name) })
+		if held || !slices.Equal(files.Together(a.Name), r.Config.Together(a.Name)) {
+			s.Waiting = append(s.Waiting, a.Name)
+		}
+	}
+	for _, a := range used.Apps {
+		if a.Defined() && !slices.Contains(s.Apps, a.Name) {
+			s.Dropped = append(s.Dropped, a.Name)
+		}
+	}
+	return s
+}
+
+// TakesUnit reports whether a node with this configuration takes a unit from systemd.
+func (c *Config) TakesUnit(self node.Name, unit string) bool {
+	return unit != "" && slices.ContainsFunc(c.Apps, func(a App) bool {
+		if a.Unit != unit {
+			return false
+		}
+		spec, distributed := c.Spec(a.Name)
+		return !distributed || slices.Contains(spec.Nodes(), self)
+	})
+}
+
+// IsSpecKey reports whether a key of a local app would belong to the specification if the app were distributed.
+func IsSpecKey(key string) bool {
+	return findKey(new(App).specKeys(), key[strings.LastIndex(key, ".")+1:]) != nil
+}
+
+// UnreleasedText says what to do about units that are no longer apps.
+func UnreleasedText(units ...string) string {
+	words := strings.ReplaceAll(strings.Join(units, " "), `\`, `\\`) // for a shell
+	return fmt.Sprintf("regent still blocks %s, which the files no longer name. Run there: regent release %s", strings.Join(units, " and "), words)
+}

@@ -1,0 +1,139 @@
+package rollout
+
+// Which apps start?
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+func neverStarted(a *status.App) bool {
+	return a.Order == nil && a.Epoch == 0 && !inUse(a) && a.StoppedBy == "" && a.LastExit == nil
+}
+
+func stoppedByPlan(a *status.App) bool {
+	return a.Order.Is(policy.OrderStop) && a.Order.Reason == reasonResume
+}
+
+// planStarts begins with the services that the plan takes down. It refuses if one of them would stay down.
+func (p *planner) planStarts() {
+	apps := collect(p.nodes, func(n Node) []policy.App { return n.Apps })
+	for _, app := range apps {
+		if !p.goesDown(app) {
+			continue
+		}
+		if obstacle := p.start(app); obstacle != "" {
+			p.refuse("remove the cause, and run the command again. Or do it step by step, with regent config apply, regent reload and regent start",
+				"%s would stop, and not start again: %s", app, obstacle)
+		}
+	}
+	for i := range p.Start {
+		p.Start[i].Resumes = true
+	}
+	for _, app := range apps {
+		if obstacle := p.start(app); obstacle != "" && !slices.Contains(p.Waiting, app) {
+			p.note("%s is not started: %s", app, obstacle)
+		}
+	}
+	for _, s := range p.wanted {
+		if !slices.Contains(apps, s.App) && policy.FindSpec(p.old, s.App) == nil {
+			p.note("%s is not started: no node has a command or a unit for it under apps", s.App)
+		}
+	}
+}
+
+func (p *planner) goesDown(app policy.App) bool {
+	return slices.Contains(p.interrupted, app) || p.where(func(n Node) bool { return n.stopsUnitOf(app) }) != nil
+}
+
+// start adds the start of an app's group if that is due, after the apps that it needs. It returns why the group won't run, or "".
+func (p *planner) start(app policy.App) (obstacle string) {
+	group := p.group(app)
+	head := group[0]
+	if known, seen := p.obstacles[head]; seen {
+		return known
+	}
+	p.obstacles[head] = ""
+	if !slices.ContainsFunc(group, p.needsStart) {
+		if p.doc.Lacks(p.status(app)) {
+			p.note("%s should run, but does not at present. See: regent why %[1]s", app)
+		}
+		return ""
+	}
+	for _, member := range group {
+		if obstacle = p.obstacle(member); obstacle != "" {
+			p.obstacles[head] = obstacle
+			return obstacle
+		}
+	}
+	s := Start{App: head, Group: group}
+	if o := p.status(head).Order; o.Is(policy.OrderStart) && o.Member == "" {
+		s.Type = o.Type
+	}
+	p.Start = append(p.Start, s)
+	p.describeStart(group)
+	return ""
+}
+
+// needsStart reports whether an app would not run without a start.
+func (p *planner) needsStart(app policy.App) bool {
+	a := p.status(app)
+	repaired := a.Cause == status.CauseEnded && p.where(func(n Node) bool { return n.changes(app) }) != nil
+	return !a.ShouldRun() || p.stops(app) || a.State == status.AppFailed || repaired
+}
+
+func (p *planner) obstacle(app policy.App) string {
+	a, hosts := p.status(app), p.hosts(app)
+	isUnit := p.where(func(n Node) bool { return n.Hashes["apps."+string(app)+".unit"] != "" }) != nil
+	switch {
+	case !a.ShouldRun() && !neverStarted(a) && !stoppedByPlan(a):
+		return fmt.Sprintf("%s was stopped, or has ended. To start it, run: regent start %[1]s", app)
+	case slices.Contains(p.Waiting, app):
+		return fmt.Sprintf("%s needs a restart of the nodes", app)
+	case len(hosts) == 0:
+		return fmt.Sprintf("each node of %s is down, is drained or has no permission", app)
+	case policy.FindSpec(p.wanted, app) == nil && !p.mayStartLocal(app):
+		return fmt.Sprintf("it is not in distributed, so each node would run a copy. If you want that, run: regent start %s", app)
+	case isUnit && neverStarted(a) && len(p.absent(app)) > 0:
+		return fmt.Sprintf("the unit of %s may run on %s, where no node answers. Start that node, or take it out of the list", app, join(p.absent(app)))
+	}
+	for _, needed := range collect(p.nodes, func(n Node) []policy.App { return n.After[app] }) {
+		if obstacle := p.start(needed); obstacle != "" {
+			return fmt.Sprintf("it needs %s: %s", needed, obstacle)
+		}
+	}
+	return ""
+}
+
+// mayStartLocal reports whether the start of a local app adds no second copy. Somebody may have forgotten its list.
+func (p *planner) mayStartLocal(app policy.App) bool {
+	isNew := p.doc.FindApp(app) == nil
+	return isNew && len(p.doc.KnownNodes()) == 1 || p.status(app).Order.Is(policy.OrderStart) ||
+		p.where(func(n Node) bool { return n.defines(app) && !n.stopsUnitOf(app) }) == nil
+}
+
+func (p *planner) describeStart(group []policy.App) {
+	hosts, s := p.hosts(group[0]), policy.FindSpec(p.wanted, group[0])
+	if s == nil {
+		p.effect("start %s on %s", group[0], join(hosts))
+		return
+	}
+	best := p.where(func(n Node) bool {
+		return slices.Contains(hosts, n.Name) && slices.ContainsFunc(s.Groups, func(equals []node.Name) bool {
+			return slices.Contains(equals, hosts[0]) && slices.Contains(equals, n.Name)
+		})
+	})
+	p.effect("start %s on %s", join(group), status.Join(best, " or "))
+	for _, app := range group {
+		if serving := p.where(func(n Node) bool { return n.stopsUnitOf(app) }); serving != nil && !slices.Contains(serving, hosts[0]) {
+			p.note("%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list", app, serving[0])
+		}
+		if others := p.where(func(n Node) bool { return n.runsUnitOf(app) && !p.isFor(n, app) }); others != nil {
+			p.note("the unit of %s keeps running on %s, which is not in its list. If that is a second copy, stop it there", app, join(others))
+		}
+	}
+}

@@ -1,0 +1,83 @@
+//go:build linux
+
+package integration
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// TestApply takes apps through their whole life with "regent apply". They must start exactly as often as the command says.
+func TestApply(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.Configure("c.yaml", inOrder+announcer, three...)
+	m.threeWith("c.yaml")
+	m.Ready(clients, "myapp")
+	original, starts := m.Read("c.yaml"), ""
+	edit := func(old, new string) { m.Write("c.yaml", strings.ReplaceAll(m.Read("c.yaml"), old, new)) }
+	add := func(app, more string) {
+		edit("distributed: [", "distributed: [{app: "+app+", nodes: [node2@lxw, node3@lxw]}, ")
+		edit("apps:\n", "apps:\n  "+app+": {"+more+"command: [sh, -c, 'echo $REGENT_NODE "+app+" >>starts; exec sleep 1000']}\n")
+	}
+	says := func(code int, command string, words ...string) {
+		t.Helper()
+		r := m.Run(strings.Fields(command)...)
+		t.Logf("$ regent %s\n%s%s", command, r.Out, r.ErrOut)
+		if r.Code != code || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(r.Out+r.ErrOut, w) }) {
+			t.Fatalf("exit code %d, want %d and %q", r.Code, code, words)
+		}
+	}
+	started := func(lines ...string) {
+		t.Helper()
+		starts += strings.Join(lines, "\n") + "\n"
+		m.Until("these starts: "+starts, clients["node1@lxw"], func(manager.ClusterStatus) bool {
+			got, _ := os.ReadFile(m.File("starts"))
+			return slices.Equal(slices.Sorted(strings.Lines(string(got))), slices.Sorted(strings.Lines(starts)))
+		})
+		rig.Await(t, "nothing to apply", func() bool { return strings.Contains(m.Run("apply").Out, "nothing to apply") })
+	}
+	started("node1@lxw first")
+	says(2, "apply c.yaml", "takes no file")
+
+	add("api", "after: [db], ")
+	add("db", "")
+	edit("V: first", "V: second")
+	says(0, "apply --dry-run", "restart myapp on node1@lxw", "start db on node2@lxw\n  start api")
+	says(1, "apply", "nothing was changed", "--yes")
+	says(0, "apply --yes", "api runs on node2@lxw")
+	started("node1@lxw second", "node2@lxw db", "node2@lxw api")
+
+	edit("after: [db]", "with: [db]")
+	says(0, "apply --yes", "stop db: its group changes")
+	started("node2@lxw db", "node2@lxw api")
+
+	edit("nodes: [node2@lxw, node3@lxw]", "nodes: [node1@lxw, node3@lxw]")
+	says(0, "apply --yes", "move db, api to node1@lxw")
+	started("node1@lxw db", "node1@lxw api")
+
+	edit("env:", "evn:")
+	says(2, "apply --yes", "c.yaml:", "evn", "nothing was changed")
+
+	says(0, "stop myapp")
+	m.Write("c.yaml", original)
+	says(0, "apply --yes", "stop db: the files no longer have it", "myapp was stopped")
+	m.Until("only myapp is left", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return len(d.Apps) == 1 && len(d.Files) == 0 })
+
+	t.Log("an app returns, and the command is interrupted before its start")
+	add("db", "")
+	says(0, "config apply c.yaml")
+	says(0, "reload --on node3@lxw")
+	says(0, "apply --yes", "db runs on node2@lxw")
+	started("node2@lxw db")
+
+	add("disk", "cleanup: ['true'], ")
+	edit("apps:\n", "allow_exec: true\napps:\n")
+	says(1, "apply --yes", "disk need a longer lease", "allow_exec is not applied")
+	m.Until("db runs on", clients["node1@lxw"], rig.RunsOn("db", "node2@lxw"))
+}

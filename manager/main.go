@@ -2,6 +2,7 @@ package manager
 
 import (
 	"github.com/regent/regent/manager/internal/guard"
+	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
@@ -13,6 +14,7 @@ import (
 // Without Main, a program can only run apps in Go, and has no warden.
 func Main() {
 	osproc.Main()
+	mount.Main()
 	warden.Main(guard.NewCertifier)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
@@ -30,6 +31,7 @@ import (
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/manager/internal/link"
+	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/internal/turns"
 	"github.com/regent/regent/manager/internal/voter"
@@ -250,6 +252,8 @@ func (n *Node) openDisk(context.Context) (err error) {
 	if err := firstrelease.MoveGroups(n.dir.Path, filepath.Join(n.dir.Path, datadir.GroupsDir)); err != nil {
 		return err
 	}
+	unmounted := async.Go(func() { mount.FinishEarlierRuns(filepath.Join(n.dir.Path, datadir.GroupsDir), n.log) })
+	defer func() { <-unmounted }()
 	// Kill leftover apps before any other step can fail: other nodes may run them by now.
 	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.Path, datadir.GroupsDir), n.opts.Name, n.log); err != nil {
 		return err

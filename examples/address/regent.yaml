@@ -9,7 +9,7 @@ distributed:
 
 apps:
   files:
-    # For a shared disk, replace "--bind /srv/site" with the device.
+    # This is not safe for a shared disk. Use the key mount for that: see docs/disks.md.
     command: [sh, -c, "mount --bind /srv/site /srv/www && exec sleep infinity"]
     ready: {exec: [mountpoint, -q, /srv/www]}
     cleanup:

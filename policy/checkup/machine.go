@@ -74,7 +74,8 @@ const (
 	NoInterpreter Fault = "no_interpreter"
 	NoDirectory   Fault = "no_directory"
 	NoUser        Fault = "no_user"
-	Escapes       Fault = "escapes" // the program can start, but regent can't stop its work
+	Unguarded     Fault = "unguarded" // the disk can be mounted, but has neither mmp nor a watchdog
+	Escapes       Fault = "escapes"   // the program can start, but regent can't stop its work
 	BadUnit       Fault = "bad_unit"
 	Unusable      Fault = "unusable"      // something else that the app needs, such as an address
 	NotPermitted  Fault = "not_permitted" // like Unusable, but the examining process only lacks a right

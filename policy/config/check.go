@@ -72,6 +72,7 @@ func (d *decoder) finishApps(c *Config) {
 		return // included apps may be undefined or form a cycle
 	}
 	d.checkUnitsAndAddresses(c)
+	d.checkMounts(c)
 	d.checkUnits(c)
 	var withoutCommand []string
 	for _, s := range c.Specs {

@@ -55,18 +55,21 @@ func (c *Config) KillGrace(app policy.App, lease policy.Lease) time.Duration {
 
 // cleanupTime returns how long the cleanup may take. The app may be nil.
 func (a *App) cleanupTime() time.Duration {
-	if a == nil || len(a.Cleanup.Command) == 0 {
+	if a == nil {
 		return 0
 	}
-	return a.Cleanup.Timeout
+	if len(a.Cleanup.Command) == 0 {
+		return a.unmountTime()
+	}
+	return a.Cleanup.Timeout + a.unmountTime()
 }
 
 // longestCleanup returns how long a node needs to clean up after all its apps. Local apps are included,
 // because a command can make them distributed while the node runs.
 func (c *Config) longestCleanup() (longest time.Duration) {
 	for _, a := range c.Apps {
-		if len(a.Cleanup.Command) > 0 {
-			longest = max(longest, a.Cleanup.Timeout, c.CleanupTime(c.Together(a.Name)...))
+		if a.cleanupTime() > 0 {
+			longest = max(longest, a.cleanupTime(), c.CleanupTime(c.Together(a.Name)...))
 		}
 	}
 	return longest + 2*c.CleanupLaunch() // once for the node, and once for the warden if the node hangs

@@ -14,7 +14,7 @@ type FloatingIP struct {
 }
 
 // Defined reports whether the files say what to run. Otherwise a Go program must register the app.
-func (a App) Defined() bool { return a.HasProcesses() || len(a.FloatingIPs) > 0 }
+func (a App) Defined() bool { return a.HasProcesses() || len(a.FloatingIPs) > 0 || len(a.Mounts) > 0 }
 
 // floatingIPs returns the field for one entry or a list. An entry is an address, or a mapping.
 func floatingIPs(dst *[]FloatingIP) field {

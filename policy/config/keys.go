@@ -148,6 +148,7 @@ type App struct {
 	Command     []string // see Defined
 	Unit        string   // a systemd unit that runs instead of a command
 	FloatingIPs []FloatingIP
+	Mounts      []Mount
 	Env         map[string]string
 	Dir         string
 	User, Group string
@@ -201,6 +202,7 @@ func (a *App) keys() []key {
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
 		{"unit", unit(&a.Unit), "A [systemd unit](services.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](services.md). An app can consist of addresses alone, without `command` or `unit`."},
+		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md). An app can consist of disks alone."},
 		{"env", variables(&a.Env), "Environment variables."},
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory. By default it is that of the node."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},

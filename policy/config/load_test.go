@@ -117,7 +117,7 @@ const rich = `
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
      {never, [{start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
-     {web, [{unit, "nginx.service"}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
+     {web, [{unit, "nginx.service"}, {mount, [{device, "LABEL=www"}, {path, "/srv/www"}, {type, xfs}, {options, "nodev"}]}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
      {secure, [{cleanup, [{command, ["x"]}, {on_failure, block}]}, {eligible, [{tcp, ":22"}, {retries, 1}]}, {ready, [{http, "https://localhost"}, {ca_file, "/etc/ca.pem"}]}, {health, [{http, "https://localhost"}, {skip_verify, true}]}]},
      {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
@@ -166,7 +166,7 @@ apps:
   other:
     takeover: never
   never: {start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
-  web: {unit: nginx.service, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
+  web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   secure: {cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
   part: {start_phases: [{go: 1}]}
   local: {command: [x], with: [], after: [other]}

@@ -26,6 +26,7 @@ var ranBy = map[string]string{
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/install.md":             "TestInstall in tests/install",
 	"docs/services.md":            "TestServicesGuide and TestNginx in tests/install",
+	"docs/disks.md":               "TestPostgresOnExt4 in tests/install",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/dev/scenarios.md":       "its go test lines are those of make test and make conformance, with other flags",

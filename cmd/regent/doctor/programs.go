@@ -86,6 +86,9 @@ func brokenProgram(name, host string, p checkup.Program) Check {
 		return failed(name, "install the interpreter. To see its name, run on "+host+": head -1 "+file, "%s is a script, and its interpreter is missing", what)
 	case checkup.NoDirectory:
 		return failed(name, fmt.Sprintf("on %s, create the directory of apps.%s.dir. Run: mkdir -p DIR", host, p.App), "app %s: its working directory is missing", p.App)
+	case checkup.Unguarded:
+		return warning(name, "set the key watchdog. Or, for ext4, stop the app and run: tune2fs -O mmp "+file,
+			"app %s: if all processes of regent are killed together, two machines can mount %s", p.App, p.Name)
 	case checkup.Escapes:
 		return warning(name, config.EscapeHint, "app %s: %s", p.App, config.Escape(p.Name).Warning())
 	case checkup.BadUnit, checkup.Unusable, checkup.NotPermitted:

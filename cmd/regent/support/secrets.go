@@ -36,7 +36,7 @@ var publicSettings = []string{
 	"Address.Client", "Address.Cluster", "Foreign.File", "Foreign.Cluster",
 	"Spec.App", "Spec.Groups", "Spec.Takeover", "Spec.OnCrashLoop", "Spec.Rules", "Spec.Together", "Phase.Name", "Phase.Of", "Failback.Window",
 	"App.Name", "App.Unit", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.After", "App.Takeover", "App.OnCrashLoop",
-	"FloatingIP.Interface", "Check.TCP", "Check.CAFile", "Stop.Signal",
+	"FloatingIP.Interface", "Mount.Device", "Mount.Path", "Mount.Type", "Check.TCP", "Check.CAFile", "Stop.Signal",
 }
 
 // A filter returns what a report shows of a text. The field has the form "Type.Field".

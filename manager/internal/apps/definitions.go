@@ -48,7 +48,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 			After: a.After,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
-		if c.CleanupBlocks = a.Cleanup.Blocks; a.Checks.Eligible.IsSet() {
+		if c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0; a.Checks.Eligible.IsSet() {
 			c.EligibleRetries = a.Checks.Eligible.Retries
 		}
 		if d.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {

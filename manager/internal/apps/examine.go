@@ -62,6 +62,9 @@ func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
 		def.Hurry = true
 		w := workload.Of(def)
 		broken = append(broken, w.Problems().ForDoctor(app.Name)...)
+		for _, device := range w.UnguardedDisks() {
+			broken = append(broken, checkup.Program{App: app.Name, Key: "mount", Name: device, Fault: checkup.Unguarded})
+		}
 		if name := w.Escape(); name != "" {
 			broken = append(broken, checkup.Program{App: app.Name, Key: "command", Name: string(name), Fault: checkup.Escapes})
 		}

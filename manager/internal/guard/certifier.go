@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/floatingip"
+	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/internal/wardenconn"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
@@ -106,6 +107,9 @@ func (c *Certifier) Prepare() {
 // Certify implements warden.Certifier.
 func (c *Certifier) Certify(ctx context.Context) error {
 	floatingip.RemoveLeftovers()
+	if err := mount.FinishRun(ctx, c.watched.Process, c.log); err != nil {
+		return err
+	}
 	if !async.Receive(ctx, c.Conn.Connected) {
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}

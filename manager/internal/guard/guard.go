@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/internal/datadir"
+	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
@@ -86,6 +87,11 @@ func Start(s Settings) (*Guard, error) {
 		return nil, WardenError{err}
 	}
 	return g, nil
+}
+
+// Prove reports whether a node of this host is gone, with its apps and its mounts.
+func (g *Guard) Prove(rec policy.SessionRecord) bool {
+	return g.Prover.Prove(rec) && !mount.Pending(rec.Process)
 }
 
 // Arm tells the kernel and the warden when to kill this process if it hangs.

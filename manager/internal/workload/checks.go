@@ -19,7 +19,7 @@ func (c checks) problems() Problems {
 	if mayMount(c.App) || c.groupMayMount() {
 		afterStart = c.unlessMountedLater(afterStart)
 	}
-	return append(afterStart, c.problemsOf("eligible", c.Checks.Eligible)...)
+	return append(c.unlessOnDisks(afterStart), checks{c.offDisks()}.problemsOf("eligible", c.Checks.Eligible)...)
 }
 
 func (c checks) problemsOf(key string, check policy.Check) Problems {
@@ -39,6 +39,6 @@ func (c checks) problemsOf(key string, check policy.Check) Problems {
 
 // WatchEligibility repeats the check "eligible" until ctx ends. The Host needs only its Guard and its Pool.
 func (w Workload) WatchEligibility(ctx context.Context, h Host, s run.Start, report func(error)) {
-	r := &osproc.Runner{Command: w.def.program(nil), Groups: h.Guard.Recorder(), Pool: h.Pool}
+	r := &osproc.Runner{Command: w.def.offDisks().program(nil), Groups: h.Guard.Recorder(), Pool: h.Pool}
 	r.Watch(ctx, w.def.Checks.Eligible, s, report)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // The program of a check may lie on a mount that comes with the app. A standby can't see such a program, and is
-// fit all the same. regent does not know these mounts, so it recognises them by their empty mount points.
+// fit all the same. disks.go handles the key "mount". regent recognises other mounts by their empty mount points.
 
 // mayMount reports whether the start of an app may mount something. A unit can require mounts, and any other
 // app needs a cleanup to remove its mount.

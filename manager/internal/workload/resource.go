@@ -19,13 +19,13 @@ type Resource interface {
 
 // resourceKinds has a function for each kind of resource, which returns an app's resources of that kind.
 // An instance takes them in this order.
-var resourceKinds = []func(Definition) []Resource{cleanupOf, addressesOf}
+var resourceKinds = []func(Definition) []Resource{disksOf, cleanupOf, addressesOf}
 
 // cleanup is the promise that the app's cleanup command runs after the instance.
 type cleanup struct{ Definition }
 
 // cleanupOf gives every app a cleanup: one that was removed from the configuration may still have a failure.
-func cleanupOf(d Definition) []Resource { return []Resource{cleanup{d}} }
+func cleanupOf(d Definition) []Resource { return []Resource{cleanup{d.offDisks()}} }
 
 func (d Definition) hasCleanup() bool { return len(d.Cleanup.Command) > 0 }
 

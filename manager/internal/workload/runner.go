@@ -44,7 +44,7 @@ func (w Workload) Build(h Host, earlier run.Cleanup) Built {
 	h.Log = h.Log.With("app", string(w.def.Name))
 	s := &site{Host: h, def: w.def, resources: w.resources}
 	b := Built{Runner: w.body.runner(s)}
-	b.Cleanup, b.CleanupError = newCleanup(w.def, earlier, h.Guard.Groups.Path(), s.cleanupOutput)
+	b.Cleanup, b.CleanupError = s.buildCleanup(earlier)
 	s.cleanup = b.Cleanup
 	return b
 }
@@ -97,6 +97,7 @@ const poolSize = 2
 func (s *site) processRunner(c osproc.Command) *osproc.Runner {
 	s.Pool.Grow(poolSize)
 	r := &osproc.Runner{Command: c, Groups: s.Guard.Recorder(), Pool: s.Pool, Files: s.Files, Cleanup: s}
+	r.ArrangeFirst = len(s.def.Mounts) > 0
 	r.Limits = osproc.Limits{Limits: s.def.Limits, NodeRun: s.Guard.ID}
 	if c.User != (osproc.User{}) {
 		r.Files = s.OtherFiles

@@ -43,7 +43,7 @@ func Of(d Definition) Workload {
 
 // Problems returns why the app could not start on this machine now. It blocks if a disk hangs.
 func (w Workload) Problems() Problems {
-	all := w.body.problems()
+	all := w.def.unlessOnDisks(w.body.problems())
 	for _, r := range w.resources {
 		all = append(all, r.Problems()...)
 	}

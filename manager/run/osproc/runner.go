@@ -23,6 +23,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -39,6 +40,8 @@ type Runner struct {
 	Groups  Groups      // required
 	Pool    *Pool       // required
 	Cleanup run.Cleanup // may be nil
+	// ArrangeFirst says that Cleanup.Arrange may bring the program or its directory, as a mount does.
+	ArrangeFirst bool
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
 	Files string
 	// NATS writes the login of an instance into dir, with mode 0600. ctx ends before dir is removed.
@@ -92,6 +95,10 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := r.prepareLogin(i.Ending(), s, p); err != nil {
 		return run.Result{}, err
 	}
+	arrange := sync.OnceValue(func() error { return i.ArrangeCleanup(r.Cleanup, s) })
+	if r.ArrangeFirst && arrange() != nil {
+		return run.Result{}, arrange()
+	}
 	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.resolve(s, p.login, p.id) })
 	if err != nil {
 		return run.Result{}, err
@@ -101,7 +108,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 		return run.Result{}, err
 	}
 	defer endChecks()
-	if err := i.ArrangeCleanup(r.Cleanup, s); err != nil {
+	if err := arrange(); err != nil {
 		return run.Result{}, err
 	}
 	c := p.helper

@@ -80,6 +80,6 @@ func mountWarning(service string, disks []string) string {
 		return ""
 	}
 	return fmt.Sprintf("the start of %s mounts %s, and nothing unmounts it, so two machines can mount a shared disk at once and destroy its data. "+
-		"Remove a shared disk from fstab and the mount units, and see docs/services.md. If each machine has its own disk, mount it at boot",
+		"Remove a shared disk from fstab and the mount units, and give the app the key mount: see docs/disks.md. If each machine has its own disk, mount it at boot",
 		service, strings.Join(disks, ", "))
 }

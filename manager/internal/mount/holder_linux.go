@@ -1,0 +1,312 @@
+package mount
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/leaseclock"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/config"
+)
+
+const (
+	processName = "regent-mount"
+
+	termGrace  = time.Second     // how long another user of the disk may take to end in a planned stop
+	busyMax    = 5 * time.Second // how long a disk may stay busy
+	flushAhead = time.Second     // this long before the deadline, the holder shortens the work of a shutdown
+)
+
+// order is a message from the node to the holder. The end of the socket means that the lease is lost.
+type order struct {
+	Mounts   []config.Mount // only in the first order
+	Deadline time.Duration
+	Unmount  bool
+}
+
+// report is a message from the holder to the node.
+type report struct {
+	Event event
+	Text  string
+}
+
+type event int
+
+const (
+	noted    event = iota // Text is for the log
+	mounted               // Text is the error, if there is one
+	expired               // the holder has given up the lease
+	silenced              // all file systems are shut down
+)
+
+var mainCalled atomic.Bool
+
+// Refusal returns an error if this program can't start holders.
+func Refusal() error {
+	if !mainCalled.Load() {
+		return errors.New("mount needs a program that calls manager.Main first")
+	}
+	return nil
+}
+
+// Main must be called at the start of main. In a holder it never returns.
+func Main() {
+	if _, ok := samehost.StartedAs(processName); !ok {
+		mainCalled.Store(true)
+		return
+	}
+	signal.Notify(make(chan os.Signal, 1)) // only the node says when to end
+	unix.CloseOnExec(samehost.SocketFD)
+	if samehost.IsProtected() {
+		samehost.Protect()
+		samehost.ProtectSession()
+		go samehost.LockMemory()
+	}
+	h := &holder{file: recordFile{os.Stdin}, ending: make(chan struct{}, 1)}
+	h.record = h.file.read()
+	h.record.Holder = os.Getpid()
+	orders := json.NewDecoder(os.NewFile(samehost.SocketFD, "node"))
+	var first order
+	_ = orders.Decode(&first) // without it, the deadline has passed
+	h.deadline.Store(int64(first.Deadline))
+	if len(h.record.Volumes) > 0 {
+		h.inherit()
+	} else {
+		go h.follow(orders, first)
+		tell(mounted, textOf(h.mountAll(first.Mounts)))
+		<-h.ending
+	}
+	h.unmountAll()
+	syscall.Exit(0) // with the race detector, os.Exit pauses for a second
+}
+
+// tell never waits for the node. If the node is dead, a note goes to its standard error.
+func tell(e event, text string) {
+	line, _ := json.Marshal(report{e, text})
+	if unix.Send(samehost.SocketFD, line, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL) != nil && e == noted {
+		go fmt.Fprintf(os.Stderr, "%s: %q\n", processName, text)
+	}
+}
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+type holder struct {
+	file     recordFile
+	record   record
+	ending   chan struct{}
+	deadline atomic.Int64
+	lost     atomic.Bool
+
+	mu       sync.Mutex
+	disks    []*disk
+	mounting bool // a mount is under way, which nothing can shut down
+}
+
+func (h *holder) follow(orders *json.Decoder, o order) {
+	for {
+		h.deadline.Store(int64(o.Deadline))
+		if o.Unmount {
+			async.Offer(h.ending, struct{}{})
+		}
+		stopFlush, stopFence := leaseclock.At(o.Deadline-flushAhead, func() { go h.flush() }), leaseclock.At(o.Deadline, h.fence)
+		if orders.Decode(&o) != nil {
+			h.fence()
+			return
+		}
+		stopFlush()
+		stopFence()
+	}
+}
+
+// mayWrite looks at the clock itself, because a timer is late after the machine was frozen.
+func (h *holder) mayWrite() bool {
+	return !h.lost.Load() && samehost.Boottime() < time.Duration(h.deadline.Load())
+}
+
+func (h *holder) held() (_ []*disk, complete bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.disks, !h.mounting
+}
+
+func (h *holder) flush() {
+	disks, _ := h.held()
+	async.Each(disks, func(_ int, d *disk) { _ = d.flushMetadata() })
+}
+
+// fence shuts all file systems down at the same time. It may be repeated.
+func (h *holder) fence() {
+	if !h.lost.Swap(true) {
+		tell(expired, "")
+	}
+	disks, complete := h.held()
+	down := make([]bool, len(disks))
+	async.Each(disks, func(i int, d *disk) { down[i] = d.shutDown() })
+	if complete && !slices.Contains(down, false) {
+		tell(silenced, "")
+	}
+	async.Offer(h.ending, struct{}{})
+}
+
+// inherit takes over the disks of an earlier holder. Another machine may have them by now, so it saves nothing.
+func (h *holder) inherit() {
+	for _, v := range h.record.Volumes {
+		d := &disk{volume: v}
+		d.open(d.mounts())
+		h.disks = append(h.disks, d)
+	}
+	h.fence()
+}
+
+func (h *holder) mountAll(mounts []config.Mount) error {
+	for _, m := range mounts {
+		v, err := examineWithin(answerMax, m)
+		if err == nil {
+			err = h.prepare(v)
+		}
+		if err == nil {
+			err = h.mount(v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare makes sure that nothing on this machine uses the device or the path.
+func (h *holder) prepare(v volume) error {
+	if v.Contains(resolved(h.record.GroupsFile)) || v.Contains(recordsDir) {
+		return fmt.Errorf("a mount on %s would hide the node's own data. Use another path", v.Path)
+	}
+	if err := v.refuseMounted(self().mounts()); err != nil {
+		return err
+	}
+	for began := time.Now(); v.inUse(); time.Sleep(20 * time.Millisecond) {
+		if time.Since(began) > time.Second {
+			return fmt.Errorf("the device %s is in use, or already mounted in another mount namespace. Run: lsblk %s", v.Device, v.File)
+		}
+	}
+	// The cache may have blocks that the previous owner has changed since.
+	if err := v.withDevice(0, func(fd int) error { return unix.IoctlSetInt(fd, unix.BLKFLSBUF, 0) }); err != nil {
+		return fmt.Errorf("can't empty the cache of %s: %w", v.Device, err)
+	}
+	return os.MkdirAll(v.Path, 0o755)
+}
+
+func (h *holder) mount(v volume) error {
+	h.update(true)
+	defer h.update(false)
+	if err := h.save(v); err != nil {
+		return err
+	}
+	if !h.mayWrite() {
+		return errors.New("the lease has ended before the mount")
+	}
+	// With -w, a protected device is an error, and is not mounted read-only.
+	_, _, err := runTool("mount", h.file.File, "-i", "-n", "-w", "-t", v.Type, "-o", cmp.Or(v.Options, "defaults"), "--source", v.File, "--target", v.Path)
+	d := &disk{volume: v}
+	if mounts := v.mounts(); len(mounts) > 0 || err == nil {
+		d.Serial = v.serial()
+		d.open(mounts)
+		h.update(false, d)
+	}
+	if !h.mayWrite() {
+		h.fence()
+	}
+	if err = cmp.Or(err, h.save()); err != nil || d.root == nil {
+		return fmt.Errorf("can't mount %s: %w", v.Device, cmp.Or(err, errors.New("the mount has vanished")))
+	}
+	return nil
+}
+
+func (h *holder) update(mounting bool, added ...*disk) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mounting, h.disks = mounting, append(h.disks, added...)
+}
+
+// save records the disks that are mounted, and those that are about to be.
+func (h *holder) save(next ...volume) error {
+	h.record.Volumes = nil
+	for _, d := range h.disks {
+		h.record.Volumes = append(h.record.Volumes, d.volume)
+	}
+	h.record.Volumes = append(h.record.Volumes, next...)
+	return h.file.write(h.record)
+}
+
+// unmountAll removes the record, or leaves the failure in it.
+func (h *holder) unmountAll() {
+	h.record.Volumes = nil
+	for _, d := range slices.Backward(h.disks) {
+		if err := h.unmount(d); err != nil {
+			d.shutDown() // nobody watches the deadline after this process
+			h.record.Volumes = slices.Insert(h.record.Volumes, 0, d.volume)
+			h.record.Failure = fmt.Sprintf("can't unmount %s: %v", d.Path, err)
+		}
+	}
+	if len(h.record.Volumes) > 0 {
+		_ = h.file.write(h.record)
+	} else {
+		_ = os.Remove(h.record.path())
+	}
+}
+
+func (h *holder) unmount(d *disk) error {
+	var busySince time.Time
+	named := map[process]bool{}
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		if !h.mayWrite() {
+			h.fence()
+		}
+		busyFor := time.Since(cmp.Or(busySince, time.Now()))
+		users := d.users()
+		for _, p := range users {
+			if p == 1 || int(p) == os.Getppid() { // an app in Go may have left a file open in the node
+				continue
+			}
+			if !named[p] {
+				named[p] = true
+				tell(noted, fmt.Sprintf("ending %v, which uses %s", p, d.Path))
+				_ = unix.Kill(int(p), unix.SIGTERM)
+			}
+			if busyFor > termGrace || !h.mayWrite() {
+				_ = unix.Kill(int(p), unix.SIGKILL)
+			}
+		}
+		var err error
+		if h.mayWrite() && (len(users) == 0 || busyFor > busyMax) {
+			err = d.save()
+		}
+		if len(users) > 0 {
+			err = fmt.Errorf("it is busy: %v still uses it", users[0])
+		} else if err == nil {
+			if !h.mayWrite() {
+				h.fence()
+			}
+			err = d.unmount()
+		}
+		if err == nil || busyFor > busyMax {
+			return err
+		}
+		busySince = cmp.Or(busySince, time.Now())
+	}
+}

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -21,8 +22,9 @@ import (
 // boot, when an instance fails, and regularly as a standby.
 
 const (
-	standbyEvery = 10 * time.Second // how often a standby examines its apps; less often if that takes long
+	standbyEvery = 10 * time.Second // how often a standby examines its apps; less often with hundreds of them
 	suspectEvery = time.Second      // the same for an app that has a problem
+	answerMax    = 30 * time.Second // an examination that takes longer is a problem itself
 )
 
 // suspects are the apps that have a problem, or have had one lately. An app stays for a while after its problem,
@@ -123,17 +125,19 @@ func (r *Reloader) Unfit(name policy.App) bool {
 
 // WatchProblems tells the state machine which apps could not start here, until ctx ends.
 func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
-	nextRound := time.Now().Add(standbyEvery)
+	nextRound, looks := time.Now().Add(standbyEvery), slowLooks{}
 	for pause := suspectEvery; bus.SleepToBeat(ctx, pause); {
 		begun, report, used := time.Now(), machine.ProgramsChecked{Began: clock.Now()}, r.Agent.Config()
 		isRound := begun.After(nextRound)
 		due := dueApps(r.Agent.Status(), r.Runners.suspects.all(), isRound)
 		for _, app := range due {
-			_ = r.Runners.examine(used, app.Name, app.Node == r.Roster.Self)
+			if looks.hangs(app.Name, func() { _ = r.Runners.examine(used, app.Name, app.Node == r.Roster.Self) }) {
+				r.Runners.suspects.note(app.Name, errNoAnswer, begun)
+			}
 		}
 		took := time.Since(begun)
 		if pause = suspectEvery; isRound {
-			nextRound = begun.Add(min(max(1000*took, standbyEvery), 2*time.Minute) - suspectEvery/2)
+			nextRound = begun.Add(min(max(time.Duration(len(due))*standbyEvery/100, standbyEvery), 2*time.Minute) - suspectEvery/2)
 		} else {
 			pause = min(max(50*took, suspectEvery), standbyEvery)
 		}
@@ -144,6 +148,28 @@ func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
 		}
 		r.mu.Unlock()
 	}
+}
+
+var errNoAnswer = errors.New("the node can't look at the app's files. Look for a mount that hangs")
+
+// slowLooks has the examinations that have not ended in time. One that hangs must not hold up those of other apps.
+type slowLooks map[policy.App]slowLook
+
+type slowLook struct {
+	began time.Time
+	done  <-chan struct{}
+}
+
+// hangs calls examine(), unless the app's last call is still under way. It reports whether that call has exceeded answerMax.
+func (l slowLooks) hangs(app policy.App, examine func()) bool {
+	if last, ok := l[app]; ok && !async.Closed(last.done) {
+		return time.Since(last.began) > answerMax
+	}
+	l[app] = slowLook{time.Now(), async.Go(examine)}
+	if async.ReceiveWithin(context.Background(), l[app].done, examineMax) {
+		delete(l, app)
+	}
+	return false
 }
 
 // dueApps returns the suspects that this node may have to run. A round adds the other suspects, and the apps

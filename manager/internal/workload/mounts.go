@@ -50,7 +50,7 @@ func belowMountPoint(path string) bool {
 	}
 	defer func() { _ = f.Close() }()
 	_, err = f.Readdirnames(1)
-	forPrograms := dir == "/opt" || filepath.Dir(dir) == "/usr/local" || slices.Contains([]string{"bin", "sbin"}, filepath.Base(dir))
+	forPrograms := slices.Contains([]string{"/opt", "/home", "/root"}, dir) || filepath.Dir(dir) == "/usr/local" || slices.Contains([]string{"bin", "sbin"}, filepath.Base(dir))
 	return err == io.EOF && !forPrograms
 }
 

@@ -230,7 +230,11 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 	for i := range doc.Apps {
 		a := &doc.Apps[i]
 		inTransit := slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver}, a.State)
-		if a.Name == app || app == "" && inTransit && len(moving) < appsMax {
+		switch {
+		case a.Name != app && (app != "" || !inTransit || len(moving) >= appsMax):
+		case a.State == status.AppStopping && a.StatusText != "":
+			moving = append(moving, fmt.Sprintf("%s is stopping on %s: %s", a.Name, a.Node, status.OneLine(a.StatusText)))
+		default:
 			why := doc.Explain(a)
 			moving = append(moving, strings.Join(append([]string{why.Now, why.Rule}, why.Condition...), "; "))
 		}

@@ -45,7 +45,7 @@ func (m *Machine) decideClose() {
 	if m.phase != PhaseClosing {
 		return
 	}
-	if m.anyRun() || slices.ContainsFunc(m.apps, m.owesBlock) {
+	if m.anyRun() || slices.ContainsFunc(m.apps, m.owesBlock) || slices.ContainsFunc(m.remarks, isAdopting) {
 		m.passOnEnded()
 		m.markHangs()
 		return

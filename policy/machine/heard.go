@@ -259,7 +259,7 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 		mb.former = appendLimited(mb.former, mb.process, formerMax)
 	}
 	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
-	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{}, 0, 0
+	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{Remarks: mb.heartbeat.Remarks}, 0, 0 // see earlierCopy
 	m.replaceReports(mb, nil)
 	m.touchNode(mb)
 	if b.Edition == 0 || mb == m.self { // tell the new process about this node soon

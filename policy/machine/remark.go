@@ -20,21 +20,23 @@ func (in Remarked) apply(m *Machine) {
 }
 
 // earlierCopy returns a node that still stops a unit of the app's group, which ran before it became an app. Like a local copy,
-// that unit has no lease, and no other copy may start beside it.
+// that unit has no lease, and no other copy may start beside it. It outlives its node, too.
 func earlierCopy(m *Machine, a *app) node.Name {
 	stops := func(r status.Remark) bool {
-		return r.Kind == status.RemarkAdopting && (r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App))
+		return isAdopting(r) && (r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App))
 	}
 	if slices.ContainsFunc(m.remarks, stops) {
 		return m.cfg.Self
 	}
 	for _, mb := range m.members {
-		if slices.ContainsFunc(mb.heartbeat.Remarks, stops) && (mb.isUp() || mb.liveSession() != nil) {
+		if slices.ContainsFunc(mb.heartbeat.Remarks, stops) && !m.isForgotten(mb) {
 			return mb.name
 		}
 	}
 	return ""
 }
+
+func isAdopting(r status.Remark) bool { return r.Kind == status.RemarkAdopting }
 
 func (mb *member) remarks() status.Remarks {
 	if !mb.isUp() {

@@ -36,7 +36,7 @@ func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled }
 type Remarks []Remark
 
 // RemarksMax keeps heartbeats small.
-const RemarksMax = 16
+const RemarksMax = 64
 
 // With returns a copy in which r replaces the app's remark of the same kind. An empty text only removes that remark.
 func (all Remarks) With(r Remark) Remarks {

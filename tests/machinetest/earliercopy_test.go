@@ -32,6 +32,22 @@ func TestNoStartBesideAnEarlierCopy(t *testing.T) {
 	}
 }
 
+func TestEarlierCopyOutlivesItsNode(t *testing.T) {
+	aloneAndInGroup(t, func(a *machine.AppConfig) { a.Start = false }, func(c *checked) {
+		c.run(10 * time.Second)
+		c.node("n3").step(adopting("it is stopping"))
+		c.run(time.Second)
+		c.node("n2").call(startInCluster)
+		c.node("n3").kill()
+		c.run(2 * time.Minute)
+		c.wantStarts("", "")
+		c.wantWhy("n2", "regent forget n3@h")
+		c.node("n3").boot()
+		c.run(10 * time.Second)
+		c.wantStarts("n1", "n1")
+	})
+}
+
 func TestEarlierCopyStopsNoOwner(t *testing.T) {
 	aloneAndInGroup(t, func(*machine.AppConfig) {}, func(c *checked) {
 		c.run(10 * time.Second)
@@ -40,6 +56,7 @@ func TestEarlierCopyStopsNoOwner(t *testing.T) {
 		c.node("n1").boot()
 		c.node("n1").step(adopting("it is stopping"))
 		c.run(2 * time.Minute)
+		c.wantReply("n3", machine.Command{Verb: machine.VerbDrain, Node: "n2@h"}, "--force")
 		c.wantStarts("n1 n2", "n2")
 		c.node("n1").step(adopting(""))
 		c.run(time.Minute)

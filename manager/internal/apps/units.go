@@ -68,7 +68,7 @@ func (a *Runners) keepUnits() {
 		added = append(added, func() {
 			go func() {
 				k.Keep(ctx)
-				k.Remark(status.RemarkAdopting, "") // also that of an earlier keeper
+				async.Offer(announced, struct{}{})
 				close(adopted)
 			}()
 			<-announced

@@ -59,6 +59,7 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 			return k.adopt(ctx)
 		}
 	}
+	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
 	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(); return err })
 	return nil
@@ -85,6 +86,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		samehost.Unit(k.Name).Unseal()
+		k.Remark(status.RemarkAdopting, "")
 	}
 	if refusal == nil && !before.gated {
 		refusal = errNoGate(k.Name)
@@ -108,7 +110,6 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
 	}
 	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
 	k.Remark(status.RemarkAdopting, waiting+". It ran before it became an app")
-	defer k.Remark(status.RemarkAdopting, "")
 	err := stopInOwnTime(limited, k.Name, st)
 	if errors.Is(err, errSilent) && limited.Err() != nil {
 		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.StopTimeout)

@@ -1,5 +1,5 @@
 # The configuration of regent. All machines of a cluster need the same file.
-# After a change, run: regent apply
+# After a change, run: systemctl reload regent
 #
 # With no keys, this machine is a cluster of its own, without apps.
 # For three machines, fill in these keys before you start the node for the first time:

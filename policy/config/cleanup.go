@@ -15,6 +15,24 @@ type Cleanup struct {
 	Command []string // empty: the app has no cleanup
 	Timeout time.Duration
 	Blocks  bool // "on_failure: block"
+
+	bare    bool          // the key has no command, and only describes the stop of a oneshot unit
+	bareAt  tree.Position // until checkUnits has seen it
+	oneshot bool          // see Config.WithOneshots
+}
+
+// oneshotStopTime is the time for the stop of a oneshot unit whose app lacks the key cleanup.
+const oneshotStopTime = 3 * time.Second
+
+// Time returns how long the cleanup may take, or 0 if there is none.
+func (c Cleanup) Time() time.Duration {
+	switch {
+	case len(c.Command) > 0 || c.bare:
+		return c.Timeout
+	case c.oneshot:
+		return oneshotStopTime
+	}
+	return 0
 }
 
 // cleanup returns the field for the key "cleanup". Its value is a mapping, or just a command.
@@ -28,11 +46,11 @@ func cleanup(c *Cleanup) field {
 			command(&c.Command).read(d, v, what)
 		}
 		if len(c.Command) == 0 && len(d.errors) == 0 {
-			d.errorf(v.At, "cleanup has no command").Hint = "write {command: [PROGRAM, ARGUMENT], timeout: 1s}"
+			c.bare, c.bareAt = true, v.At
 		}
 		d.config.at.cleanup = cmp.Or(d.config.at.cleanup, v.At)
 	}
-	return f.printIfUnset(func() bool { return len(c.Command) == 0 }, "")
+	return f.printIfUnset(func() bool { return len(c.Command) == 0 && !c.bare }, "")
 }
 
 // CleanupTime returns how long the cleanups of these apps may take, one after the other.
@@ -58,10 +76,7 @@ func (a *App) cleanupTime() time.Duration {
 	if a == nil {
 		return 0
 	}
-	if len(a.Cleanup.Command) == 0 {
-		return a.unmountTime()
-	}
-	return a.Cleanup.Timeout + a.unmountTime()
+	return a.Cleanup.Time() + a.unmountTime()
 }
 
 // longestCleanup returns how long a node needs to clean up after all its apps. Local apps are included,
@@ -79,7 +94,7 @@ func (c *Config) longestCleanup() (longest time.Duration) {
 // at once. The first few fit into Lease.Kill.
 func (c *Config) CleanupLaunch() time.Duration {
 	const free, each = 4, 25 * time.Millisecond
-	count := c.countApps(func(a App) bool { return len(a.Cleanup.Command) > 0 })
+	count := c.countApps(func(a App) bool { return a.cleanupTime() > 0 })
 	return time.Duration(max(count-free, 0)) * each
 }
 

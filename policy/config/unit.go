@@ -2,6 +2,7 @@ package config
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/policy"
@@ -17,6 +18,21 @@ func (a App) HasProcesses() bool { return len(a.Command) > 0 || a.Unit != "" }
 // HasOwnStopTime reports whether the app is a unit whose own TimeoutStopSec limits a planned stop.
 func (a App) HasOwnStopTime() bool {
 	return a.Unit != "" && !a.StopTimeoutGiven && a.Stop.Timeout == DefaultStopTimeout
+}
+
+// IsOneshot reports whether the app is a unit whose stop is a part of its cleanup. See Config.WithOneshots.
+func (a App) IsOneshot() bool { return a.Cleanup.oneshot }
+
+// WithOneshots returns the configuration with what only systemd knows: which units have Type=oneshot. It does not change c.
+func (c *Config) WithOneshots(is func(App) bool) *Config {
+	for i, a := range c.Apps {
+		if a.Unit != "" && is(a) != a.IsOneshot() {
+			c = new(*c)
+			c.Apps = slices.Clone(c.Apps)
+			c.Apps[i].Cleanup.oneshot = !a.IsOneshot()
+		}
+	}
+	return c
 }
 
 // stopTimeout returns the field for stop.timeout. It prints no default for a unit, because that would override the unit's own time.
@@ -46,6 +62,9 @@ func unit(dst *string) field {
 func (d *decoder) checkUnits(c *Config) {
 	for i, a := range c.Apps {
 		c.Apps[i].StopTimeoutGiven = a.StopTimeoutGiven && a.Unit != ""
+		if c.Apps[i].Cleanup.bareAt = (tree.Position{}); a.Cleanup.bare && a.Unit == "" && len(a.Cleanup.Command) == 0 {
+			d.errorf(a.Cleanup.bareAt, "cleanup has no command").Hint = "write {command: [PROGRAM, ARGUMENT], timeout: 1s}"
+		}
 		refuse := func(given bool, key, setting string) {
 			if given && a.Unit != "" {
 				d.errorf(d.entryAt[entryID{"apps", string(a.Name)}], "%s is a unit, so it can't have %s", a.Name, key).Hint = "set " + setting + " in the unit. Run: systemctl edit " + a.Unit

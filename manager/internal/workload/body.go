@@ -116,6 +116,11 @@ func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Checks = d.Unit, d.Checks
 	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
+	if d.IsOneshot() {
+		c.Kind = osproc.OneshotUnit
+	} else if d.NodeRun != "" {
+		c.Kind = osproc.DaemonUnit
+	}
 	return c
 }
 

@@ -19,6 +19,9 @@ func canCleanUp(app Definition) error {
 func newCleanup(app Definition, earlier run.Cleanup, groupsFile string, output func(line string)) (_ run.Cleanup, failure string) {
 	c := &osproc.Cleanup{App: app.Name, Command: app.program(app.Cleanup.Command), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: disk.Replace}
 	c.Output, c.Order.InNode = output, app.InGo != nil
+	if app.IsOneshot() {
+		c.Unit, c.Timeout = app.Unit, app.Cleanup.Time()
+	}
 	group := app.Config.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]
 	if app.hasCleanup() || len(group) > 0 { // only these can wait, and CleanupLaunch looks at all apps
@@ -32,7 +35,7 @@ func newCleanup(app Definition, earlier run.Cleanup, groupsFile string, output f
 	if err := c.Failure(); err != nil {
 		return c, err.Error()
 	}
-	if !app.hasCleanup() {
+	if !app.hasCleanup() && !app.IsOneshot() {
 		return nil, ""
 	}
 	return c, ""

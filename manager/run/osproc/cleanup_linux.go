@@ -20,6 +20,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
@@ -29,6 +30,7 @@ import (
 type Cleanup struct {
 	App        policy.App
 	Command    Command // without Args: the app has no cleanup any longer, and Retry only forgets the failure
+	Unit       string  // a oneshot unit to stop before Command, which may then lack Args
 	Timeout    time.Duration
 	Order      samehost.CleanupOrder
 	GroupsFile string
@@ -52,6 +54,7 @@ type cleanupJob struct {
 	Args      []string
 	Env       []byte // joined by separator; a JSON string would lose bytes that are not UTF-8
 	IDs       []int
+	Unit      string `json:",omitempty"`
 }
 
 // CanCleanUp returns an error if this program can't run cleanups.
@@ -80,11 +83,11 @@ func (c *Cleanup) save(s run.Start) error {
 		return err
 	}
 	call, err := c.Command.resolve(s, NATS{}, id)
-	if err != nil {
+	if err != nil && (c.Unit == "" || !errors.Is(err, ErrNoCommand)) {
 		return err
 	}
 	dir, dirErr := filepath.Abs(call.dir)
-	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.path, dir, call.args, []byte(strings.Join(call.env, separator)), call.ids})
+	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.path, dir, call.args, []byte(strings.Join(call.env, separator)), call.ids, c.Unit})
 	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (c *Cleanup) save(s run.Start) error {
 
 // Arrange implements run.Cleanup. It gives up if the disk hangs.
 func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
-	if len(c.Command.Args) == 0 {
+	if len(c.Command.Args) == 0 && c.Unit == "" {
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancel(i.Ending())
@@ -154,7 +157,7 @@ func (c *Cleanup) Retry() error {
 		return err
 	}
 	failed := c.file().Failed()
-	if len(c.Command.Args) == 0 {
+	if len(c.Command.Args) == 0 && c.Unit == "" {
 		return os.RemoveAll(string(failed))
 	}
 	job := cleanupJob{Start: c.first().earlier.Start}
@@ -211,6 +214,14 @@ func (j *cleanupJob) run() error {
 	defer leaseclock.At(deadline, func() { cancel(timedOut) })()
 	result := make(chan error, 1)
 	go func() {
+		defer cancel(nil)
+		var unitErr error
+		if j.Unit != "" {
+			if unitErr = unit.CleanUp(ctx, j.Unit); j.Path == "" {
+				result <- unitErr
+				return
+			}
+		}
 		call := execCall{path: j.Path, dir: j.Dir, args: j.Args, env: strings.Split(string(j.Env), separator), ids: j.IDs}
 		f, err := call.once(ctx, cleanupOutputMax)
 		if err == nil && f.Status != 0 {
@@ -222,8 +233,7 @@ func (j *cleanupJob) run() error {
 		if text := []rune(strings.Join(words, " ")); err != nil && len(text) > 0 {
 			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))
 		}
-		result <- err
-		cancel(nil)
+		result <- cmp.Or(unitErr, err)
 	}()
 	<-ctx.Done()
 	for ; ; time.Sleep(100 * time.Microsecond) {

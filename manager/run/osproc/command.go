@@ -37,6 +37,8 @@ type Command struct {
 	Args []string
 	// Unit is a systemd service that runs instead of Args. Dir and User then apply only to the checks and the login.
 	Unit string
+	// Kind is the kind of Unit for which the node has prepared. A oneshot unit needs a Cleanup with this Unit.
+	Kind UnitKind
 
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory
@@ -55,7 +57,7 @@ func (c Command) Check() error {
 		return err
 	}
 	if c.Unit != "" {
-		return unit.Check(c.Unit, unit.WorkMax) // a start would wait as long
+		return unit.CheckAs(c.Unit, c.Kind, unit.WorkMax) // a start would wait as long
 	}
 	call, err := c.resolve(run.Start{}, NATS{}, id)
 	if err != nil {
@@ -87,7 +89,7 @@ var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs.
 type execCall struct {
-	path string // absolute path of the program; empty: args are Unit, StopTimeout and OwnStopTime
+	path string // absolute path of the program; empty: args are Unit, StopTimeout, OwnStopTime and Kind
 	args []string
 	env  []string
 	dir  string
@@ -101,7 +103,7 @@ type execCall struct {
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
 	if c.Unit != "" {
 		env := Command{Env: c.Env}.environment(nil, s, login).list()
-		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime)}, env: env}, unit.CheckMachine()
+		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime), string(c.Kind)}, env: env}, unit.CheckMachine()
 	}
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand

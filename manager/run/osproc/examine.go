@@ -47,7 +47,7 @@ func (c Command) Examine(hurry bool) (checkup.Fault, error) {
 	case err != nil:
 		return checkup.NoUser, err
 	case c.Unit != "" && hurry:
-		err = unit.Check(c.Unit, unit.AnswerMax)
+		err = unit.CheckAs(c.Unit, c.Kind, unit.AnswerMax)
 	default:
 		err = c.Check()
 	}

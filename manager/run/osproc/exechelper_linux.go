@@ -115,7 +115,7 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 	closeFilesOnExec()
 	if call.path == "" {
 		stopTimeout, _ := time.ParseDuration(call.args[1])
-		unit.StandIn(call.args[0], call.env, stopTimeout, call.args[2] == "true", func(pid int, failure string) {
+		unit.StandIn(call.args[0], unit.Kind(call.args[3]), call.env, stopTimeout, call.args[2] == "true", func(pid int, failure string) {
 			_, _ = fmt.Fprintf(socket, "%c%d %s", stepUnit, pid, failure)
 			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
 		})

@@ -136,7 +136,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
 func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Result, _ error) {
-	c.group.App, c.group.Local, c.group.Unit = s.App, s.Session == "", samehost.Unit(r.Command.Unit)
+	c.group.App, c.group.Local, c.group.Unit = s.App, s.Session == "", r.Command.sealed()
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
@@ -156,7 +156,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	if err := r.startCommand(i, c, call); err != nil {
 		return run.Result{StopErr: r.stopError(c.killAndReap())}, err
 	}
-	go c.watchProgram(i)
+	go r.watchProgram(i, c)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
 	stopped := i.Ending().Err() != nil

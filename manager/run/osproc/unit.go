@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/internal/unit"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -25,6 +26,31 @@ type UnitKeeper = unit.Keeper
 func UnitMountWarning(name string) string {
 	warning, _ := unit.MountWarning(context.Background(), name, unit.AnswerMax)
 	return warning
+}
+
+// UnitKind says how the work of a unit ends. Check accepts both kinds if it is empty.
+type UnitKind = unit.Kind
+
+// The kinds of units.
+const (
+	DaemonUnit  = unit.Daemon
+	OneshotUnit = unit.Oneshot
+)
+
+// UnitIsOneshot reports whether a unit can be an app of the kind OneshotUnit. In a hurry, it waits only briefly for systemd.
+func UnitIsOneshot(name string, hurry bool) bool {
+	if hurry {
+		return unit.IsOneshot(name, unit.AnswerMax)
+	}
+	return unit.IsOneshot(name, unit.WorkMax)
+}
+
+// sealed returns the unit that is killed with the stand-in, if any.
+func (c Command) sealed() samehost.Unit {
+	if c.Kind == OneshotUnit {
+		return ""
+	}
+	return samehost.Unit(c.Unit)
 }
 
 // startUnit makes the child the stand-in of the unit. A unit runs before its start is complete, so a stop does not kill it.

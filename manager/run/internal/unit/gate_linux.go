@@ -37,6 +37,9 @@ const (
 	gate      file = ".gate" // an exclusive lock opens the gate, and a shared one keeps it closed
 	inUse     file = ".used" // a node has a shared lock while its configuration names the unit
 	variables file = ".env"  // a stand-in has an exclusive lock, also while it stops the unit behind a closed gate
+
+	condition   file = ".open" // see meetCondition
+	halfStarted file = ".half" // see noteHalfStarted
 )
 
 func (f file) of(name string) string { return filepath.Join(filesDir, name+string(f)) }
@@ -68,6 +71,9 @@ func (s service) installGate() (state, error) {
 		return st, cmp.Or(err, st.refusal(s.name))
 	}
 	path, text := dropInOf(s.name), fmt.Sprintf(dropInFormat, s.name, gate.of(s.name), sliceOf(s.name), variables.of(s.name))
+	if st.isOneshot() || st.load != "loaded" {
+		text += fmt.Sprintf(conditionFormat, condition.of(s.name))
+	}
 	old, _ := os.ReadFile(path)
 	if string(old) != text {
 		_ = os.Mkdir(filepath.Dir(path), 0o755)
@@ -112,7 +118,7 @@ func Release(ctx context.Context, name string) error {
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))
-	for _, path := range []string{filepath.Dir(dropInOf(name)), gate.of(name), variables.of(name), inUse.of(name), filesDir} {
+	for _, path := range []string{filepath.Dir(dropInOf(name)), gate.of(name), variables.of(name), inUse.of(name), condition.of(name), halfStarted.of(name), emptyStartOf(name), filesDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	if err != nil || CheckMachine() != nil {

@@ -68,11 +68,12 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 // adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
 func (k Keeper) adopt(ctx context.Context) (err error) {
 	var before state
+	_ = os.Remove(emptyStartOf(k.Name)) // a killed cleanup leaves it
 	refusal := withService(ctx, k.Name, WorkMax, func(s service) (err error) { before, err = s.installGate(); return err })
 	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
 		return refusal
 	}
-	ran := before.runsOutsideSlice(k.Name)
+	ran := before.runsOutsideSlice(k.Name) || before.isOneshot() && before.active == "active"
 	if ran {
 		k.stopEarlierCopy(ctx, before)
 	} else {

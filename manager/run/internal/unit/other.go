@@ -24,3 +24,7 @@ func Release(context.Context, string) error { return errNoSystemd }
 func BootWarning(context.Context, string) string { return "" }
 
 func Interruption(string) string { return "" }
+
+func IsOneshot(string, time.Duration) bool { return false }
+
+func CheckAs(string, Kind, time.Duration) error { return errNoSystemd }

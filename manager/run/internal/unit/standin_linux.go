@@ -24,25 +24,30 @@ const tick = 100 * time.Millisecond
 
 // StandIn makes this process the stand-in of a unit, and never returns. It calls started() with the unit's main process, or
 // with the reason why the start has failed. SIGTERM stops the unit.
-func StandIn(name string, env []string, stopTimeout time.Duration, ownTime bool, started func(pid int, failure string)) {
+func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ownTime bool, started func(pid int, failure string)) {
 	ctx, _ := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // the other threads still have the node's priority
 		_ = unix.Setpriority(unix.PRIO_PGRP, 0, 20-priority)
 	}
 	endJournal := followJournal(name)
-	go tether(samehost.Unit(name))
+	if kind != Oneshot {
+		kind = Daemon
+		go tether(samehost.Unit(name))
+	}
 	lock, err := openGate(ctx, Keeper{name, stopTimeout, ownTime, slog.Default(), func(status.RemarkKind, string) {}}, env)
 	if err != nil {
 		endJournal()
 		started(0, err.Error())
 		os.Exit(1)
 	}
-	st, err := start(ctx, name)
+	st, err := start(ctx, name, kind)
 	hasStarted := err == nil
 	if hasStarted {
 		started(st.mainPID, "")
-		err = watch(ctx, name, &st)
+		err = watch(ctx, name, kind, &st)
+		noteHalfStarted(name, err != nil && kind == Oneshot) // only a failed start ends such a unit
 	}
+	_ = os.Remove(condition.of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	code := cmp.Or(st.status, 1)
 	if ctx.Err() == nil {
@@ -84,19 +89,24 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return lock, cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX))
+	return lock, cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX), meetCondition(k.Name))
 }
 
-func start(ctx context.Context, name string) (st state, err error) {
-	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(); return err })
+func start(ctx context.Context, name string, kind Kind) (st state, err error) {
+	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(kind); return err })
 	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
 		err = st.ending(name)
+	} else if err == nil {
+		noteHalfStarted(name, false)
 	}
 	return st, err
 }
 
 // runsIn reports whether the unit's work is among these processes. systemd does not know the main process of every unit.
 func (st state) runsIn(pids []int) bool {
+	if st.isOneshot() {
+		return st.active == "active" || st.active == "reloading"
+	}
 	return slices.Contains(pids, st.mainPID) || st.mainPID == 0 && st.active == "active" && len(pids) > 0
 }
 

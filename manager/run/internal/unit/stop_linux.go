@@ -36,6 +36,9 @@ func (s service) stopAndSee() (state, error) {
 			st, err = s.awaitStop()
 		}
 	}
+	if st.isOneshot() { // the cleanup must see a failure
+		return st, err
+	}
 	for _, name := range names {
 		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
 	}
@@ -57,11 +60,11 @@ func (s service) awaitStop() (state, error) {
 // stopped reports whether the unit has stopped, and helps if its stop is stuck. A seal can remove the cgroup before systemd has
 // seen it empty. systemd then waits for the whole TimeoutStopSec, unless a reload finds an empty cgroup.
 func (s service) stopped(st state) bool {
-	if st.active == "deactivating" && disk.Missing(st.cgroup) {
+	if st.active == "deactivating" && !st.isOneshot() && disk.Missing(st.cgroup) {
 		samehost.Unit(s.name).Unseal()
 		_, _ = os.MkdirAll(st.cgroup, 0o755), s.ReloadContext(s.ctx)
 	}
-	return !st.busy && (st.active == "inactive" || st.active == "failed")
+	return st.atRest()
 }
 
 // stopInOwnTime stops the unit, and lets systemd limit the time. Only systemd knows the limit: each step of a stop gets

@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -63,6 +64,21 @@ type state struct {
 	invocation              string // each start has another
 	activeFrom, activeUntil uint64 // microseconds since the boot
 	requires, before        []string
+
+	remains, refusesStop bool
+	fragment             string   // the unit's file
+	wants, parts         []string // parts are the services that stop with it
+	stopCommands         [][]string
+}
+
+func (st state) atRest() bool { return !st.busy && (st.active == "inactive" || st.active == "failed") }
+
+func commandsOf(all map[string]any, key string) (commands [][]string) {
+	for _, exec := range property[[][]any](all, key) {
+		args, _ := exec[1].([]string)
+		commands = append(commands, args)
+	}
+	return commands
 }
 
 func property[T any](all map[string]any, name string) T {
@@ -79,16 +95,16 @@ func (s service) state() (state, error) {
 	st.transient, st.invocation = property[bool](all, "Transient"), string(property[[]byte](all, "InvocationID"))
 	st.activeFrom, st.activeUntil = property[uint64](all, "ActiveEnterTimestampMonotonic"), property[uint64](all, "ActiveExitTimestampMonotonic")
 	st.requires, st.before = append(property[[]string](all, "Requires"), property[[]string](all, "BindsTo")...), property[[]string](all, "Before")
+	st.commands, st.stopCommands = commandsOf(all, "ExecStart"), append(commandsOf(all, "ExecStop"), commandsOf(all, "ExecStopPost")...)
+	st.remains, st.refusesStop = property[bool](all, "RemainAfterExit"), property[bool](all, "RefuseManualStop")
+	st.fragment, st.wants = text("FragmentPath"), property[[]string](all, "Wants")
+	st.parts = slices.DeleteFunc(property[[]string](all, "ConsistsOf"), func(name string) bool { return !strings.HasSuffix(name, ".service") })
 	job := property[[]any](all, "Job")
 	st.busy = len(job) > 0 && job[0] != uint32(0)
 	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
 	st.sockets, st.stopTime = socketsOf(all), forever
 	if micro := property[uint64](all, "TimeoutStopUSec"); micro < uint64(forever/time.Microsecond) {
 		st.stopTime = time.Duration(micro) * time.Microsecond
-	}
-	for _, exec := range property[[][]any](all, "ExecStart") {
-		args, _ := exec[1].([]string)
-		st.commands = append(st.commands, args)
 	}
 	return st, err
 }
@@ -113,8 +129,8 @@ func (st state) refusal(name string) error {
 		return fmt.Errorf("systemd can't load %s. Run: systemctl status %[1]s", name)
 	case st.id != name:
 		return fmt.Errorf("%s is an alias. Write unit: %s", name, st.id)
-	case st.kind == "oneshot":
-		return fmt.Errorf("%s has Type=oneshot, so its work may run elsewhere. Name the unit that has the processes", name)
+	case st.isOneshot() && st.oneshotRefusal(name) != nil:
+		return st.oneshotRefusal(name)
 	case strings.Contains(st.successCodes, skipCode):
 		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
 	}
@@ -138,8 +154,12 @@ func (s service) await(wanted func(state) bool) (state, error) {
 }
 
 // start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
-func (s service) start() (state, error) {
+func (s service) start(kind Kind) (state, error) {
 	st, err := s.state()
+	if err = cmp.Or(err, st.mismatch(s.name, kind)); err == nil && st.isOneshot() {
+		noteHalfStarted(s.name, true)
+		_ = s.ResetFailedUnitContext(s.ctx, s.name)
+	}
 	for _, name := range append(st.sockets, s.name) {
 		if err == nil {
 			_, err = s.StartUnitContext(s.ctx, name, "replace", nil)
@@ -173,15 +193,18 @@ func CheckMachine() error {
 }
 
 // Check returns why the unit could not start as an app now. It changes nothing, and gives systemd this much time.
-func Check(name string, limit time.Duration) error {
+func Check(name string, limit time.Duration) error { return CheckAs(name, AnyKind, limit) }
+
+// CheckAs is like Check, for a node that has prepared for one kind of unit.
+func CheckAs(name string, kind Kind, limit time.Duration) error {
 	if err := CheckMachine(); err != nil {
 		return err
 	}
 	return withService(context.Background(), name, limit, func(s service) error {
 		st, err := s.state()
-		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated {
+		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated && disk.Missing(emptyStartOf(name)) {
 			return cmp.Or(err, st.refusal(name), errNoGate(name))
 		}
-		return cmp.Or(err, st.refusal(name))
+		return cmp.Or(err, st.refusal(name), st.mismatch(name, kind))
 	})
 }

@@ -33,9 +33,20 @@ const (
 	InterruptionMax = 2 * upgradeWait // health checks pause this long for the stop, the wait and the start
 )
 
-func waitIsOver(stoppedFor time.Duration, installing bool) bool {
-	return stoppedFor >= upgradeWait || stoppedFor >= startWait && !installing
+// waitIsOver decides when regent starts a stopped unit. A package that has stopped a disabled unit does not start it.
+func waitIsOver(stoppedFor time.Duration, byPackage, installing bool) bool {
+	return stoppedFor >= upgradeWait || (byPackage || stoppedFor >= startWait) && !installing
 }
+
+// Kind says how the work of a unit ends.
+type Kind string
+
+// The kinds of units.
+const (
+	AnyKind Kind = ""
+	Daemon  Kind = "daemon"  // with its processes
+	Oneshot Kind = "oneshot" // by its ExecStop: see oneshot_linux.go
+)
 
 // Keeper takes one unit from systemd.
 type Keeper struct {

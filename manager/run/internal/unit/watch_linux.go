@@ -16,12 +16,12 @@ import (
 
 // watch returns nil when ctx ends, and an error when the unit crashes. A stop or a restart through systemd is no crash. systemd
 // gets a question only if the main process or the witness is gone, so the unit survives a hang of systemd.
-func watch(ctx context.Context, name string, st *state) error {
+func watch(ctx context.Context, name string, kind Kind, st *state) error {
 	for unit, seen := samehost.Unit(name), witnessOf(name); async.Sleep(ctx, tick); {
 		if os.SameFile(seen, witnessOf(name)) && st.runsIn(unit.Processes()) {
 			continue
 		}
-		if err := awaitReturn(ctx, name, st); err != nil && ctx.Err() == nil {
+		if err := awaitReturn(ctx, name, kind, st); err != nil && ctx.Err() == nil {
 			return err
 		}
 		seen = witnessOf(name)
@@ -30,10 +30,10 @@ func watch(ctx context.Context, name string, st *state) error {
 }
 
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
-func awaitReturn(ctx context.Context, name string, st *state) error {
+func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 	var stopped time.Time
 	var run string // the invocation that was stopped
-	for begin := time.Now(); ; async.Sleep(ctx, 2*tick) {
+	for begin, byPackage := time.Now(), installsPackages(); ; async.Sleep(ctx, 2*tick) {
 		now, err := stateOf(ctx, name)
 		if err == nil {
 			*st = now
@@ -57,9 +57,9 @@ func awaitReturn(ctx context.Context, name string, st *state) error {
 		case stopped.IsZero():
 			stopped, run = time.Now(), st.invocation
 			fmt.Printf("%s was stopped through systemd. regent starts it in %v, or after the installation of packages\n", name, startWait)
-		case waitIsOver(time.Since(stopped), installsPackages()) || requirementsAreBack(ctx, name, *st):
+		case waitIsOver(time.Since(stopped), byPackage, installsPackages()) || requirementsAreBack(ctx, name, *st):
 			fmt.Printf("nobody has started %s again, so regent does\n", name)
-			*st, err = start(ctx, name)
+			*st, err = start(ctx, name, kind)
 			return err
 		}
 	}

@@ -1,0 +1,149 @@
+package unit
+
+// The work of a oneshot unit is in the kernel, and only the unit's own ExecStop ends it. A seal or a tether would kill that
+// command. So such a unit has neither, and its stop is a step of the app's cleanup.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+const (
+	// The gate comes after the unit's own ExecCondition, in which drbd-promote@ does its work. A condition comes before it.
+	conditionFormat = "[Unit]\nConditionPathExists=%s\n"
+
+	// With this drop-in, a start does nothing but make the unit active.
+	emptyStart = "[Unit]\nConditionPathExists=\nAssertPathExists=\nStartLimitIntervalSec=0\n" +
+		"[Service]\nExecCondition=\nExecStartPre=\nExecStartPost=\nExecStart=\nExecStart=+/bin/true\n"
+)
+
+func emptyStartOf(name string) string {
+	return filepath.Join("/run/systemd/system", name+".d", "zzzz-regent-stop.conf")
+}
+
+func (st state) isOneshot() bool { return st.kind == "oneshot" }
+
+// IsOneshot reports whether the unit can be an app of the kind Oneshot. systemd gets this much time.
+func IsOneshot(name string, limit time.Duration) (is bool) {
+	if CheckMachine() == nil {
+		_ = withService(context.Background(), name, limit, func(s service) error {
+			st, err := s.state()
+			is = st.isOneshot() && st.refusal(name) == nil
+			return err
+		})
+	}
+	return is
+}
+
+// mismatch returns an error if the node has prepared for another kind of unit.
+func (st state) mismatch(name string, kind Kind) error {
+	if kind == AnyKind || st.isOneshot() == (kind == Oneshot) {
+		return nil
+	}
+	return fmt.Errorf("%s has Type=%s, but had not when the node read its configuration. Restart the node", name, st.kind)
+}
+
+// meetCondition makes a link that leads somewhere only while this process lives.
+func meetCondition(name string) error {
+	dir, err := unix.Open(filesDir, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(condition.of(name))
+	own := fmt.Sprintf("/proc/%d/fd/%d/%s", os.Getpid(), dir, filepath.Base(gate.of(name)))
+	return os.Symlink(own, condition.of(name))
+}
+
+// noteHalfStarted keeps for the cleanup whether the last start may have done only a part of its work.
+func noteHalfStarted(name string, is bool) {
+	if is {
+		_ = os.WriteFile(halfStarted.of(name), nil, 0o600)
+	} else {
+		_ = os.Remove(halfStarted.of(name))
+	}
+}
+
+// CleanUp makes sure that the stop commands of a oneshot unit have succeeded. If ctx ends first, they go on.
+func CleanUp(ctx context.Context, name string) error {
+	lock, err := variables.lock(name, unix.LOCK_EX) // keeps the Keeper away
+	for errors.Is(err, unix.EWOULDBLOCK) && async.Sleep(ctx, time.Millisecond) {
+		lock, err = variables.lock(name, unix.LOCK_EX)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
+	unit := samehost.Unit(name)
+	unit.Unseal()
+	err = withService(ctx, name, forever, service.undo)
+	for len(unit.Processes()) > 0 && async.Sleep(ctx, time.Millisecond) { // KillMode may leave some
+		unit.Seal()
+	}
+	if unit.Unseal(); ctx.Err() != nil {
+		return fmt.Errorf("the stop of %s has %w", name, context.Cause(ctx))
+	}
+	return err
+}
+
+func (s service) undo() error {
+	before, err := s.state()
+	if err != nil {
+		return err
+	}
+	half := before.active == "activating" || before.active != "active" && !disk.Missing(halfStarted.of(s.name))
+	noteHalfStarted(s.name, half)
+	st, err := s.stopAtOnce(before)
+	if err == nil && (half || before.active == "failed") {
+		st, err = s.repeatStop()
+	}
+	switch {
+	case err != nil:
+		return err
+	case half: // a stop may well fail if it finds nothing to undo
+		noteHalfStarted(s.name, false)
+		_ = s.ResetFailedUnitContext(s.ctx, s.name)
+	case st.active == "failed":
+		return fmt.Errorf("the stop of %s has failed (%s). If its work is gone, run: systemctl reset-failed %[1]s", s.name, st.result)
+	}
+	return nil
+}
+
+// stopAtOnce also stops the units that depend on this one, but does not wait for them.
+func (s service) stopAtOnce(st state) (state, error) {
+	if st.atRest() {
+		return st, nil
+	}
+	_, _ = s.StopUnitContext(s.ctx, s.name, "replace", nil)
+	if _, err := s.StopUnitContext(s.ctx, s.name, "ignore-dependencies", nil); err != nil {
+		return st, err
+	}
+	return s.await(state.atRest)
+}
+
+// repeatStop runs the stop commands of a stopped unit. systemd runs them only after a complete start, and only once.
+func (s service) repeatStop() (st state, err error) {
+	path := emptyStartOf(s.name)
+	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
+	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.ReloadContext(s.ctx))
+	if err == nil {
+		_, err = s.StartUnitContext(s.ctx, s.name, "ignore-dependencies", nil)
+	}
+	if err == nil {
+		st, err = s.await(func(st state) bool { return !st.busy })
+	}
+	if err != nil {
+		return st, err
+	}
+	return s.stopAtOnce(st)
+}

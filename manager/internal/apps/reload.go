@@ -80,6 +80,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		return config.Reload{}, fmt.Errorf("%w: no configuration", ErrConfig)
 	}
 	self, st := r.Roster.Self, r.Agent.Status()
+	c = WithOneshots(c, r.Agent.Config())
 	_, badLease := c.Timing(r.External)
 	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
 		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)

@@ -68,6 +68,13 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		}
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(holders), func(a, b setting) int { return strings.Compare(a.key+a.cookie, b.key+b.cookie) }) {
+		app, reporting := setting{appOfAddresses(s.key), s.cookie}, holders[s]
+		for _, n := range nodes { // a file may lack the address; an older node reports none, but has the same hash of the app
+			sameApp := func(other node.Name) bool { return files[other].Hashes[app.key] == files[n].Hashes[app.key] }
+			if app != s && slices.Contains(holders[app], n) && !slices.ContainsFunc(reporting, sameApp) {
+				holders[s] = append(holders[s], n)
+			}
+		}
 		groups, usual := map[string][]node.Name{}, ""
 		for _, n := range holders[s] {
 			hash := files[n].Hashes[s.key]
@@ -75,7 +82,7 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 				usual = hash
 			}
 		}
-		odd := slices.DeleteFunc(holders[s], func(n node.Name) bool { return files[n].Hashes[s.key] == usual })
+		odd := slices.DeleteFunc(slices.Clone(holders[s]), func(n node.Name) bool { return files[n].Hashes[s.key] == usual })
 		if len(odd) == 0 {
 			continue
 		}

@@ -28,14 +28,19 @@ func TestNoAdviceToSpreadSettingsThatDontWork(t *testing.T) {
 }
 
 func TestCheckNamesAnAddressThatDiffers(t *testing.T) {
-	for address, named := range map[string]bool{"same": false, "typo": true} {
-		files := map[node.Name]*policy.Files{
-			"a@h": {Hashes: map[string]string{"apps.web": "1", "apps.web.floating_ip": "same"}},
-			"b@h": {Hashes: map[string]string{"apps.web": "2", "apps.web.floating_ip": address}},
-		}
+	for name, c := range map[string]struct {
+		hashes map[string]string
+		named  bool
+	}{
+		"another key": {map[string]string{"apps.web": "2", "apps.web.floating_ip": "9"}, false},
+		"typo":        {map[string]string{"apps.web": "2", "apps.web.floating_ip": "8"}, true},
+		"forgotten":   {map[string]string{"apps.web": "2"}, true},
+		"older node":  {map[string]string{"apps.web": "1"}, false},
+	} {
+		files := map[node.Name]*policy.Files{"a@h": {Hashes: map[string]string{"apps.web": "1", "apps.web.floating_ip": "9"}}, "b@h": {Hashes: c.hashes}}
 		d := Document{Quorum: Quorum{OK: true}, Files: CompareFiles(files, func(_ node.Name, key string) bool { return key == "apps.web" })}
-		if reasons := strings.Join(d.Check().Reasons, "\n"); strings.Contains(reasons, "b@h differs") != named {
-			t.Errorf("%s: %q", address, reasons)
+		if reasons := strings.Join(d.Check().Reasons, "\n"); strings.Contains(reasons, "b@h differs") != c.named {
+			t.Errorf("%s: %q", name, reasons)
 		}
 	}
 }

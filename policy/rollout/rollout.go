@@ -48,7 +48,8 @@ type Start struct {
 	App     policy.App
 	Type    policy.RestartType
 	Group   []policy.App
-	Resumes bool // a service is down from an earlier step until this one
+	Home    node.Name // the best node, if the unit runs there now
+	Resumes bool      // a service is down from an earlier step until this one
 }
 
 // Move takes an app from a node that is no longer in its list.
@@ -66,9 +67,12 @@ func (p Plan) Empty() bool {
 }
 
 // Rescue returns the starts that bring services back after a step has failed. It needs new answers of the nodes.
+// A unit starts if it runs nowhere, or has stopped on its Home. So there are no more copies than before.
 func (p Plan) Rescue(now []Node) []Start {
 	return slices.DeleteFunc(slices.Clone(p.Start), func(s Start) bool {
-		return !s.Resumes || slices.ContainsFunc(now, func(n Node) bool { return slices.ContainsFunc(s.Group, n.stopsUnitOf) })
+		return !s.Resumes || slices.ContainsFunc(now, func(n Node) bool {
+			return (s.Home == "" || s.Home == n.Name) && slices.ContainsFunc(s.Group, n.stopsUnitOf)
+		})
 	})
 }
 

@@ -101,7 +101,10 @@ func TestDecide(t *testing.T) {
 		"the last app is removed":   {edits{all(withWeb, "apps: {}")}, "-db a@h b@h c@h", "keeps the list of db"},
 		"another order":             {edits{noWeb, all("a@h, b@h", "b@h, a@h")}, "a@h b@h c@h", "regent takeover db --to b@h"},
 		"the owner leaves the list": {edits{noWeb, all("a@h, b@h", "b@h")}, "a@h b@h c@h db>b@h", ""},
-		"the unit changes machines": {edits{all("web"+list, "web, nodes: [c@h, a@h]}\n")}, "b@h c@h a@h +web", "copies no data"},
+		"the unit changes machines": {edits{all("web"+list, "web, nodes: [c@h, a@h, b@h]}\n")}, "c@h a@h b@h +web", "copies no data"},
+		"a copy outside the list":   {edits{all("web"+list, "web, nodes: [a@h, c@h]}\n")}, refused, "runs on b@h, which is not"},
+		"equal nodes":               {edits{all("web"+list, "web, nodes: [[a@h, b@h, c@h]]}\n")}, refused, "without its data"},
+		"down, and may hold the IP": {edits{cDown, all("unit: web.service", "command: [web]")}, "a@h b@h", "may run on c@h"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene()
@@ -137,10 +140,11 @@ func stepsOf(p Plan) string {
 	return strings.Join(steps, " ")
 }
 
-func TestRescueStartsAUnitOnlyWhenItRunsNowhere(t *testing.T) {
+func TestRescueStartsAUnitOnlyWhereItHasStopped(t *testing.T) {
 	s := newScene()
 	plan, _ := Decide(&s.doc, s.nodes(t))
-	for i, want := range []bool{false, true} {
+	for i, want := range []bool{true, false} {
+		s := newScene()
 		s.used[i] = withWeb
 		if got := slices.ContainsFunc(plan.Rescue(s.nodes(t)), func(s Start) bool { return s.App == "web" }); got != want {
 			t.Errorf("after the reload of %s, web starts: %t", abc[i], got)

@@ -3,6 +3,7 @@ package rollout
 // Which apps start?
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -47,7 +48,7 @@ func (p *planner) planStarts() {
 }
 
 func (p *planner) goesDown(app policy.App) bool {
-	return slices.Contains(p.interrupted, app) || p.where(func(n Node) bool { return n.stopsUnitOf(app) }) != nil
+	return slices.Contains(p.interrupted, app) || p.serving(app) != nil
 }
 
 // start adds the start of an app's group if that is due, after the apps that it needs. It returns why the group won't run, or "".
@@ -74,6 +75,9 @@ func (p *planner) start(app policy.App) (obstacle string) {
 	if o := p.status(head).Order; o.Is(policy.OrderStart) && o.Member == "" {
 		s.Type = o.Type
 	}
+	if best := p.best(head); len(best) == 1 && slices.ContainsFunc(group, func(app policy.App) bool { return slices.Contains(p.serving(app), best[0]) }) {
+		s.Home = best[0]
+	}
 	p.Start = append(p.Start, s)
 	p.describeStart(group)
 	return ""
@@ -88,7 +92,8 @@ func (p *planner) needsStart(app policy.App) bool {
 
 func (p *planner) obstacle(app policy.App) string {
 	a, hosts := p.status(app), p.hosts(app)
-	isUnit := p.where(func(n Node) bool { return n.Hashes["apps."+string(app)+".unit"] != "" }) != nil
+	best, serving := p.best(app), p.serving(app)
+	unlisted := p.where(func(n Node) bool { return n.runsUnitOf(app) && !p.isFor(n, app) })
 	switch {
 	case !a.ShouldRun() && !neverStarted(a) && !stoppedByPlan(a):
 		return fmt.Sprintf("%s was stopped, or has ended. To start it, run: regent start %[1]s", app)
@@ -98,8 +103,13 @@ func (p *planner) obstacle(app policy.App) string {
 		return fmt.Sprintf("each node of %s is down, is drained or has no permission", app)
 	case policy.FindSpec(p.wanted, app) == nil && !p.mayStartLocal(app):
 		return fmt.Sprintf("it is not in distributed, so each node would run a copy. If you want that, run: regent start %s", app)
-	case isUnit && neverStarted(a) && len(p.absent(app)) > 0:
-		return fmt.Sprintf("the unit of %s may run on %s, where no node answers. Start that node, or take it out of the list", app, join(p.absent(app)))
+	case a.ShouldRun(): // the other cases are about taking a service over
+	case a.Epoch == 0 && len(p.absent(app)) > 0 && p.mayExistAlready(app):
+		return fmt.Sprintf("%s may run on %s without regent, and no node answers there. Start that node, or take it out of the list", app, join(p.absent(app)))
+	case unlisted != nil:
+		return fmt.Sprintf("the unit of %s runs on %s, which is not in its list. Stop it there, or add that node", app, join(unlisted))
+	case serving != nil && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
+		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
 	for _, needed := range collect(p.nodes, func(n Node) []policy.App { return n.After[app] }) {
 		if obstacle := p.start(needed); obstacle != "" {
@@ -116,24 +126,35 @@ func (p *planner) mayStartLocal(app policy.App) bool {
 		p.where(func(n Node) bool { return n.defines(app) && !n.stopsUnitOf(app) }) == nil
 }
 
-func (p *planner) describeStart(group []policy.App) {
-	hosts, s := p.hosts(group[0]), policy.FindSpec(p.wanted, group[0])
-	if s == nil {
-		p.effect("start %s on %s", group[0], join(hosts))
-		return
-	}
-	best := p.where(func(n Node) bool {
-		return slices.Contains(hosts, n.Name) && slices.ContainsFunc(s.Groups, func(equals []node.Name) bool {
-			return slices.Contains(equals, hosts[0]) && slices.Contains(equals, n.Name)
-		})
+// mayExistAlready reports whether a machine can hold a part of the app without regent.
+func (p *planner) mayExistAlready(app policy.App) bool {
+	return slices.ContainsFunc([]string{"unit", "mount", "floating_ip"}, func(key string) bool {
+		return p.where(func(n Node) bool { return n.Hashes["apps."+string(app)+"."+key] != "" }) != nil
 	})
-	p.effect("start %s on %s", join(group), status.Join(best, " or "))
-	for _, app := range group {
-		if serving := p.where(func(n Node) bool { return n.stopsUnitOf(app) }); serving != nil && !slices.Contains(serving, hosts[0]) {
-			p.note("%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list", app, serving[0])
+}
+
+// serving returns the nodes where the plan stops the app's unit.
+func (p *planner) serving(app policy.App) []node.Name {
+	return p.where(func(n Node) bool { return n.stopsUnitOf(app) })
+}
+
+// best returns the nodes of which one gets a distributed app at its start.
+func (p *planner) best(app policy.App) []node.Name {
+	hosts := p.hosts(app)
+	for _, equals := range cmp.Or(policy.FindSpec(p.wanted, app), &policy.Spec{}).Groups {
+		if slices.Contains(equals, cmp.Or(hosts...)) {
+			return slices.DeleteFunc(hosts, func(n node.Name) bool { return !slices.Contains(equals, n) })
 		}
-		if others := p.where(func(n Node) bool { return n.runsUnitOf(app) && !p.isFor(n, app) }); others != nil {
-			p.note("the unit of %s keeps running on %s, which is not in its list. If that is a second copy, stop it there", app, join(others))
+	}
+	return nil
+}
+
+func (p *planner) describeStart(group []policy.App) {
+	hosts := p.hosts(group[0])
+	p.effect("start %s on %s", join(group), cmp.Or(status.Join(p.best(group[0]), " or "), join(hosts)))
+	for _, app := range group {
+		if serving := p.serving(app); serving != nil && !slices.Contains(serving, hosts[0]) {
+			p.note("%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list", app, serving[0])
 		}
 	}
 }

@@ -69,6 +69,7 @@ var libraries = map[string][]string{
 	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
 	"go.yaml.in/yaml/v4":                       {"policy/config/tree"},
 	"github.com/coreos/go-systemd/v22/dbus":    {"manager/run/internal/unit"},
+	"github.com/godbus/dbus/v5":                {"manager/run/internal/unit"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/singleflight":           {"manager/internal/mount"},
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/floatingip"},

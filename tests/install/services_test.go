@@ -40,6 +40,10 @@ func TestServicesGuide(t *testing.T) {
 	before := c.a.run(t, process)
 	example := guide.Opening(read(t, "docs/services.md"))
 	c.writeConfig(t, example.AddTo(config))
+	c.b.run(t, "sudo sed -i s,0.9/,0.8/, /etc/regent/cluster.yaml")
+	c.a.fails(t, "sudo regent apply --yes", "the files of regent@b differ")
+	c.writeConfig(t, example.AddTo(config))
+	c.a.fails(t, "sudo regent reload --all", "nginx.service runs there, and will stop")
 	for _, step := range example.Steps {
 		equal(t, "the process of nginx before "+step.Line, c.a.run(t, process), before)
 		out, err := c.a.try(step.Line)
@@ -53,11 +57,18 @@ func TestServicesGuide(t *testing.T) {
 	c.hub.awaits(t, answers, "")
 	c.a.awaits(t, "sudo regent status --check", "all is well")
 
-	c.a.run(t, "sudo regent stop web")
 	c.writeConfig(t, config)
-	c.a.run(t, "sudo regent config apply /etc/regent/cluster.yaml; sudo regent reload --all")
+	contains(t, c.a.run(t, "sudo regent apply --yes"), "regent release nginx.service")
+	c.a.awaits(t, "sudo regent status", "regent release nginx.service")
 	for _, m := range c.all {
 		m.run(t, recipe(t, "sudo regent release"))
 	}
 	c.a.run(t, "sudo systemctl enable --now nginx; sudo systemctl is-active nginx")
+	c.a.awaits(t, "sudo regent status --check", "all is well")
+
+	t.Log("systemd's reload asks nothing, so the status names the unit that it has stopped")
+	c.writeConfig(t, example.AddTo(config))
+	c.a.run(t, "sudo systemctl reload regent")
+	c.a.awaits(t, "sudo regent status", "a reload has stopped nginx.service")
+	c.a.run(t, "sudo regent apply --yes; sudo systemctl is-active nginx")
 }

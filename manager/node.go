@@ -553,6 +553,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	if !n.opts.Shared {
 		tasks.Go(func() { traceSlowFailovers(ctx, n.agent, n.dir.Path, n.log) })
 	}
+	tasks.Go(func() { n.reloader.WatchNetworks(ctx) })
 	tasks.Go(func() { n.reloader.WatchEligibility(ctx, n.opts.Cluster) })
 	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
 	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })

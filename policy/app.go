@@ -65,6 +65,8 @@ type Restart struct {
 	Jitter  float64       // each pause grows by a random fraction, at most Jitter
 
 	KeepGrowing bool // the pause doubles until the app has run well, not only within one period
+
+	UnhealthyMax int // the app moves early when health checks have ended this many instances in a row; 0: never
 }
 
 // StartType tells an app why it is started (OTP: the first argument of Module:start/2).

@@ -74,6 +74,9 @@ func (d *decoder) finishApps(c *Config) {
 	d.checkUnitsAndAddresses(c)
 	d.checkMounts(c)
 	d.checkUnits(c)
+	for i := range c.Apps {
+		c.Apps[i].trimRestartGiven()
+	}
 	var withoutCommand []string
 	for _, s := range c.Specs {
 		if !apps[s.App].Defined() && len(withoutCommand) < maxReports {

@@ -173,6 +173,7 @@ type App struct {
 	Overlap        bool // a file says "takeover: overlap", which acts as "exclusive"
 
 	StopTimeoutGiven bool // the app is a unit, and a file sets "stop.timeout"
+	RestartGiven     bool // the app has a health check, and a file sets "restart" to its defaults
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -184,7 +185,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 		Type:        policy.Temporary,
 		Checks:      defaultChecks(),
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
-		Restart:     policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
+		Restart:     defaultRestart(),
 		Cleanup:     Cleanup{Timeout: time.Second},
 		Logs:        Logs{Size: 10 << 20, Files: 5},
 		Takeover:    policy.Exclusive,
@@ -219,14 +220,14 @@ func (a *App) keys() []key {
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. With `temporary`, the node keeps running. `regent start --type TYPE` overrides the type."},
 		{"ready", appCheck(&a.Checks.Ready, "READY=1"), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
 		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes."},
-		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts the app")), "The node repeats this check while the app runs, and restarts an app that hangs."},
+		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts or moves the app")), "The node repeats this check while the app runs, and restarts or moves an app that fails it."},
 		{"eligible", appCheck(&a.Checks.Eligible, "", retries(&a.Checks.Eligible, "the owner hands the app over")), "A node that fails [this check](apps.md#which-nodes-may-run-an-app) does not take this app, not even in a failover. It still runs other apps."},
 		{"stop", inline([]key{
 			{"signal", signal(&a.Stop.Signal), "The signal that asks the app to stop."},
 			{"timeout", stopTimeout(a), "If the app has not stopped after this time, the node kills it. Without this key, a planned stop of a `unit` gets the unit's own `TimeoutStopSec`. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
 		}), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
-		{"restart", inline([]key{
+		{"restart", restartLimit(a, []key{
 			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app within `restart.within`. Then `on_crash_loop` decides. Failed restarts count too."},
 			{"within", duration(&a.Restart.Within, time.Millisecond), "The period in which the node counts restarts. Its clock stands still during the pause before a restart, while the node waits for `ready`, and while the app hangs."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The pause before the first restart. It doubles with each restart."},

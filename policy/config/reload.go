@@ -152,6 +152,9 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 	a, b := *old, *wanted
 	a.Local = a.Local && b.Local // compare the same keys
 	b.Local = a.Local
+	if a.RestartGiven == b.RestartGiven { // print both, so that a new health check does not look like a change of restart
+		a.RestartGiven, b.RestartGiven = true, true
+	}
 	before, after := a.settings(), b.settings()
 	for _, key := range before.Differing(after) {
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], after[key])}

@@ -94,7 +94,7 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
-		a.StopTimeoutGiven = true // nodes of version 0.2.0 hash the default, too
+		a.StopTimeoutGiven, a.RestartGiven = true, true // nodes of version 0.2.0 hash the defaults, too
 		return printMap(a.settings(), plain)
 	})
 	if len(apps) > comparedAppsMax {

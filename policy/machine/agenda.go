@@ -183,6 +183,8 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	switch rec := a.rec; {
 	case a.Spec == nil:
 		return a.run == nil && !a.started || a.run.works()
+	case a.HasAddresses && a.fitness.DependsOnPeers():
+		return false
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)
 	case !held && m.pauseOf(a) != nil && !m.runsOnFirstChoice(a) || m.isDrained(a.home()), a.lacksPass() && a.claim != nil:

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"cmp"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -26,9 +28,9 @@ func (in EligibilityChecked) apply(m *Machine) {
 	}
 }
 
-// lacksPass reports whether the app has a check, and its last attempt on this node has not passed.
+// lacksPass reports whether the app has a check, and its last attempt on this node has not passed. Addresses bring a check of their own.
 func (a *app) lacksPass() bool {
-	return a.Spec != nil && a.EligibleRetries > 0 && a.fitness.CheckStanding() != ""
+	return a.Spec != nil && (a.EligibleRetries > 0 && a.fitness.CheckStanding() != "" || a.fitness.ReachStanding() != "")
 }
 
 // whyIneligible returns "" if the check passes, or if this node keeps the app all the same.
@@ -36,7 +38,7 @@ func (m *Machine) whyIneligible(a *app) status.Standing {
 	if !a.lacksPass() || m.keepsIneligible(a) {
 		return ""
 	}
-	return a.fitness.CheckStanding()
+	return cmp.Or(a.fitness.ReachStanding(), a.fitness.CheckStanding())
 }
 
 // keepsIneligible reports whether the app last ran in this process, and must not leave yet or can't. That includes

@@ -93,6 +93,7 @@ type AppHeartbeat struct {
 	Returned bool            `json:"returned,omitempty"` // see hasReturned
 	Stalled  bool            `json:"stalled,omitempty"`  // see takeover.stalled
 	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
+	Reach    policy.Reach    `json:"reach,omitzero"`
 	policy.Condition
 }
 
@@ -278,7 +279,7 @@ func (m *Machine) fullHeartbeat(to []node.Name) Heartbeat {
 }
 
 func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
-	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry()}
+	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry(), Reach: a.fitness.Reach()}
 	if m.tellsEpoch(a) {
 		ab.Epoch = a.seen
 	}

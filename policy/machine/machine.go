@@ -106,6 +106,7 @@ type AppConfig struct {
 	CleanupError    string           // why the last cleanup on this node has failed; empty: it has not
 	CleanupBlocks   bool             // after a failed cleanup, no node starts the app until a reset
 	EligibleRetries int              // after this many failures of the check "eligible" in a row, the owner hands over; 0: there is no check
+	HasAddresses    bool             // ReachProbed will tell whether clients could reach them here
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is

@@ -90,7 +90,7 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 	if a.run == nil {
 		return false, c
 	}
-	if c = a.run.condition; a.lacksPass() {
+	if c = a.run.condition; a.lacksPass() || a.fitness.WhyUnreachable() != "" {
 		c.Ineligible = a.fitness.CheckError()
 	}
 	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), c

@@ -59,6 +59,9 @@ func (m *Machine) redefine(ac AppConfig) {
 	inFiles := ac.Spec
 	ac.Spec = a.Spec
 	a.AppConfig, a.awaitsApply = ac, a.awaitsApply && inFiles != nil
+	if !a.HasAddresses {
+		a.fitness.DropReach()
+	}
 	if isNew {
 		a.fitness.InheritCleanup(ac.CleanupError)
 		m.introduce(a, inFiles)

@@ -25,6 +25,8 @@ const (
 	RemarkAdopting RemarkKind = "adopting" // the unit ran before it became an app, and has not stopped yet
 	RemarkKilled   RemarkKind = "killed"   // a planned stop has ended in a kill
 
+	RemarkSecondHolder RemarkKind = "second_holder" // another machine answers for a floating address of the app
+
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 )

@@ -44,7 +44,7 @@ var folders = []folder{
 	{"manager/internal/link", "connects a node to NATS and to the store", []string{"policy/...", "internal/resolve", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/firstrelease", "manager/internal/roster"}},
 	{"manager/internal/keys", "knows who may log in", []string{"policy/...", "bus/...", "kv", "embedded", "manager/run/...", "manager/internal/datadir", "manager/internal/link"}},
 	{"manager/internal/voter", "runs the server of a voter, repairs its copy, and changes the voters", []string{"policy/...", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/turns", "manager/internal/datadir", "manager/internal/roster", "manager/internal/link", "manager/internal/keys"}},
-	{"manager/internal/floatingip", "holds the addresses that move with an app", []string{"policy/config", "manager/run/..."}},
+	{"manager/internal/floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", "manager/run/..."}},
 	{"manager/internal/mount", "holds the disks that move with an app", []string{"policy/...", "manager/run/...", "manager/internal/leaseclock"}},
 	{"manager/internal/guard", "ends the apps of a node that is killed or hangs", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/wardenconn", "manager/internal/datadir", "manager/internal/floatingip", "manager/internal/mount"}},
 	{"manager/internal/workload", "says what an app consists of, and whether it could start here", []string{"policy/...", "manager/run/...", "manager/internal/keys", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/guard"}},

@@ -195,8 +195,7 @@ func TestExampleFloatingIP(t *testing.T) {
 	}
 }
 
-// TestAddressBesideKeepalived prints the table of "make chaos-address".
-func TestAddressBesideKeepalived(t *testing.T) {
+func needKeepalived(t *testing.T) {
 	if !*keepalived {
 		t.Skip("SKIPPED: needs root and keepalived: make chaos-address")
 	}
@@ -204,6 +203,11 @@ func TestAddressBesideKeepalived(t *testing.T) {
 		t.Fatal("keepalived is missing. Run: apt-get install keepalived")
 	}
 	need(t)
+}
+
+// TestAddressBesideKeepalived prints the table of "make chaos-address".
+func TestAddressBesideKeepalived(t *testing.T) {
+	needKeepalived(t)
 	labs := []*addressLab{newAddressLab(t, plan{}, "", ""), newKeepalivedLab(t)}
 	var table strings.Builder
 	table.WriteString("| fault | regent | keepalived |\n|---|---|---|\n")
@@ -257,6 +261,14 @@ vrrp_instance one {
 `
 
 func newKeepalivedLab(t *testing.T) *addressLab {
+	return keepalivedLabWith(t, func(c *cluster, h *host) string {
+		c.addLanes(h)
+		return fmt.Sprintf(keepalivedConfig, 102-h.i)
+	}, "10.77.0.9", "fd77::9")
+}
+
+// keepalivedLabWith takes a function that prepares a host, and returns its configuration.
+func keepalivedLabWith(t *testing.T, prepare func(*cluster, *host) string, addresses ...string) *addressLab {
 	c := &cluster{t: t, dir: t.TempDir(), nodes: []*member{nil}}
 	t.Cleanup(c.close)
 	open.mu.Lock()
@@ -274,10 +286,11 @@ func newKeepalivedLab(t *testing.T) *addressLab {
 		go func() { _ = cmd.Wait(); close(end) }()
 	}
 	for _, h := range c.net.hosts[1:] {
-		c.addLanes(h)
-		c.nodes = append(c.nodes, &member{host: h, config: c.write(h.name+".conf", fmt.Sprintf(keepalivedConfig, 102-h.i))})
+		c.nodes = append(c.nodes, &member{host: h, config: c.write(h.name+".conf", prepare(c, h))})
 		l.start(c.nodes[h.i])
 	}
-	l.pingers = []*pinger{c.ping(t, "10.77.0.9"), c.ping(t, "fd77::9")}
+	for _, address := range addresses {
+		l.pingers = append(l.pingers, c.ping(t, address))
+	}
 	return l
 }

@@ -45,7 +45,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 			App: a.Name, Spec: spec, Type: a.Type, Defined: workload.Of(d.of(a, "")).Defined(),
 			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
-			After: a.After,
+			After: a.After, HasAddresses: len(a.FloatingIPs) > 0,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		if c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0; a.Checks.Eligible.IsSet() {
@@ -53,6 +53,12 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 		}
 		if d.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
 			c.Restart.Jitter, c.Restart.KeepGrowing = 0.2, true
+		}
+		if a.MovesIfUnhealthy() {
+			c.Restart.UnhealthyMax = 2
+			if !a.HasProcesses() && len(a.Mounts) == 0 && d.InGo[string(a.Name)] == nil { // there is nothing that a restart could cure
+				c.Restart.UnhealthyMax = 1
+			}
 		}
 		if t, start := d.Start[a.Name]; start {
 			c.Start, c.Type = true, cmp.Or(t, c.Type)

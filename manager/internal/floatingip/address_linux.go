@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/google/nftables"
@@ -22,17 +22,37 @@ import (
 
 const (
 	lookEvery   = 200 * time.Millisecond
-	repairMax   = 3 * time.Second // how long an address may be unusable before its app counts as crashed
+	repairMax   = 3 * time.Second // how long an address may be unusable on a working link before its app counts as crashed
 	announceMax = 5 * time.Second // announcements never end, because a neighbour may have missed some
 )
 
 // address is a floating address on this machine.
 type address struct {
 	config.FloatingIP
-	link netlink.Link // as of the latest find
-	bits int          // the length of the prefix to add; 0: the whole address
-	gate *gate
-	left func() time.Duration // for how long the address may still answer
+	link     netlink.Link // as of the latest find
+	bits     int          // the length of the prefix that add has used last
+	inSubnet bool         // the machine has an address of its own in the same subnet
+	gate     *gate
+	left     func() time.Duration // for how long the address may still answer
+}
+
+// linkError says that the interface is down or missing. That is no crash: the app moves only if another node does better.
+type linkError struct{ error }
+
+// holdings has a holding for each address that this process holds.
+var holdings sync.Map
+
+type holding struct {
+	since time.Time
+	left  func() time.Duration
+}
+
+// heldFor returns for how long this process has held an address, or 0 if it may not answer for it now.
+func heldFor(ip netip.Addr) time.Duration {
+	if h, ok := holdings.Load(ip); ok && h.(holding).left() > 0 {
+		return time.Since(h.(holding).since)
+	}
+	return 0
 }
 
 // isFloating recognizes an address that renew has made.
@@ -42,11 +62,18 @@ func (a *address) ip() []byte { return a.Address.Addr().AsSlice() }
 
 // find chooses the interface, and reports whether the address is there.
 func (a *address) find() (present bool, _ error) {
-	var link netlink.Link
 	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL) // if addresses change meanwhile, there is an error and a result
+	if err != nil && len(all) == 0 {
+		return false, err
+	}
+	return a.findAmong(all)
+}
+
+func (a *address) findAmong(all []netlink.Addr) (present bool, err error) {
+	var link netlink.Link
 	if a.Interface != "" {
 		if link, err = netlink.LinkByName(a.Interface); err != nil {
-			return false, fmt.Errorf("interface %s: %w. See: ip link", a.Interface, err)
+			return false, linkError{fmt.Errorf("interface %s: %w. See: ip link", a.Interface, err)}
 		}
 	}
 	index, longest := 0, -1
@@ -60,20 +87,17 @@ func (a *address) find() (present bool, _ error) {
 			index, longest = other.LinkIndex, bits
 		}
 	}
-	if index == 0 && a.link != nil {
+	if a.inSubnet = index != 0; index == 0 && a.link != nil {
 		index = a.link.Attrs().Index // the machine's own address may be gone for a while
 	}
 	if link == nil && index != 0 {
 		link, err = netlink.LinkByIndex(index)
 	}
 	if link == nil {
-		return present, cmp.Or(err, errors.New("the address is outside every subnet of this machine. Correct it, or write {address: ADDRESS, interface: NAME}"))
-	}
-	if a.link == nil && index == 0 {
-		a.bits = a.Address.Bits() // it brings its own route
+		return present, linkError{cmp.Or(err, errors.New("the address is outside every subnet of this machine. Correct it, or write {address: ADDRESS, interface: NAME}"))}
 	}
 	if a.link = link; link.Attrs().RawFlags&unix.IFF_LOWER_UP == 0 {
-		return present, fmt.Errorf("the interface %s is down", link.Attrs().Name)
+		return present, linkError{fmt.Errorf("the interface %s is down", link.Attrs().Name)}
 	}
 	return present, nil
 }
@@ -107,6 +131,8 @@ func (h *Holder) take(i *run.Instance, ip config.FloatingIP) (hold func(), err e
 
 func (h *Holder) hold(i *run.Instance, a *address) {
 	defer a.release()
+	holdings.Store(a.Address.Addr(), holding{time.Now(), a.left})
+	defer holdings.Delete(a.Address.Addr())
 	var renewed time.Duration  // the deadline that the kernel knows
 	var leftThen time.Duration // what was left of it at that time; see keyTimeout
 	var announced time.Time
@@ -121,7 +147,9 @@ func (h *Holder) hold(i *run.Instance, a *address) {
 		if left := max(a.left(), 0); !present || deadline != renewed || left < leftThen*2/3 {
 			renewed, leftThen, err = deadline, left, cmp.Or(err, a.renew())
 		}
-		switch {
+		switch _, down := errors.AsType[linkError](err); {
+		case down:
+			worked, renewed, pause = time.Now(), 0, 0
 		case err != nil && time.Since(worked) > repairMax:
 			i.MarkUnhealthy(explain(a.FloatingIP, err).Error())
 		case err != nil:
@@ -149,15 +177,10 @@ func (a *address) renew() (err error) {
 		}
 		err = a.gate.openFor(a.left)
 	}
-	addr := &netlink.Addr{Flags: unix.IFA_F_NODAD, ValidLft: max(int(a.left().Seconds()+1.1), 1)}
-	// In a subnet of the machine, the prefix is left out. Otherwise the machine's own address could become a
-	// secondary of this one, and vanish with it.
-	size := a.Address.Addr().BitLen()
-	addr.IPNet = &net.IPNet{IP: a.ip(), Mask: net.CIDRMask(cmp.Or(a.bits, size), size)}
 	if err != nil || a.left() <= 0 {
 		return err
 	}
-	return netlink.AddrReplace(a.link, addr)
+	return a.add(max(int(a.left().Seconds()+1.1), 1))
 }
 
 // remove reports whether the address is certainly gone.

@@ -11,8 +11,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
+
+// Finding is what Watch knows about the addresses of one app.
+type Finding struct {
+	policy.ReachFinding
+	SecondHolder string // names another machine that answers for an address which this node holds
+}
 
 // Holder takes the addresses before each instance, and removes them after it.
 type Holder struct {

@@ -28,6 +28,9 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
+// neighbour changes the other end of eth0.
+var neighbour *netlink.Handle
+
 // inOwnNetwork runs the test again in a new network namespace, and returns true only there. The interface eth0 has
 // 10.0.0.1 and fd00::1. A neighbour has 10.0.0.2 and fd00::2.
 func inOwnNetwork(t *testing.T) bool {
@@ -49,7 +52,7 @@ func inOwnNetwork(t *testing.T) bool {
 	var err error
 	onOwnThread(func() { other, err = netns.New() })
 	must(t, err)
-	neighbour, err := netlink.NewHandleAt(other)
+	neighbour, err = netlink.NewHandleAt(other)
 	must(t, err)
 	must(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0", TxQLen: -1}, PeerName: "eth0", PeerNamespace: netlink.NsFd(other)}))
 	must(t, os.WriteFile("/proc/sys/net/ipv6/conf/eth0/accept_dad", []byte("0"), 0))
@@ -317,15 +320,20 @@ func TestLocksComeBackAfterAFlushOnAnOldKernel(t *testing.T) {
 	nothingLeft(t)
 }
 
-func TestAnInterfaceThatStaysDownEndsTheApp(t *testing.T) {
-	if inOwnNetwork(t) {
-		i := started(t, start(renewed, func() {}, both...))
-		must(t, netlink.LinkSetDown(linkOf(t, &netlink.Handle{}, "eth0")))
-		if r := i.Result(); r.Normal || !strings.Contains(r.Reason, "floating_ip") {
-			t.Errorf("the app has ended with %+v", r)
-		}
-		nothingLeft(t)
+func TestTheAppOutlastsAnInterfaceThatIsDown(t *testing.T) {
+	if !inOwnNetwork(t) {
+		return
 	}
+	i, eth0 := started(t, start(renewed, func() {}, both...)), linkOf(t, &netlink.Handle{}, "eth0")
+	must(t, netlink.LinkSetDown(eth0))
+	time.Sleep(repairMax + time.Second)
+	must(t, netlink.LinkSetUp(eth0))
+	await(t, "the addresses answer", func() bool { return answers("10.0.0.9") && answers("fd00::9") })
+	i.Stop()
+	if r := i.Result(); !r.Normal {
+		t.Errorf("the app has ended with %+v", r)
+	}
+	nothingLeft(t)
 }
 
 func TestBadAddressesFailTheStart(t *testing.T) {

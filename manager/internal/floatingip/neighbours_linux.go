@@ -2,10 +2,11 @@ package floatingip
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -49,21 +50,27 @@ func (a *address) announce() error {
 	if !a.hasNeighbours() || a.left() <= 0 { // a packet socket bypasses the gate
 		return nil
 	}
-	ip, index, mac := a.ip(), a.link.Attrs().Index, []byte(a.link.Attrs().HardwareAddr)
-	if a.Address.Addr().Is4() {
-		request := slices.Concat([]byte{0, unix.ARPHRD_ETHER, 8, 0, 6, 4, 0, 1}, mac, ip, make([]byte, 6), ip)
-		arp := binary.NativeEndian.Uint16([]byte{8, 6})
+	ip, index, from := a.Address.Addr(), a.link.Attrs().Index, mac(a.link.Attrs().HardwareAddr)
+	if ip.Is4() {
 		return send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(fd int) error {
-			return unix.Sendto(fd, request, unix.MSG_DONTWAIT, &unix.SockaddrLinklayer{Protocol: arp, Ifindex: index, Halen: 6, Addr: [8]byte{255, 255, 255, 255, 255, 255}})
+			return unix.Sendto(fd, arpRequest(from, ip, ip), unix.MSG_DONTWAIT, linkAddress(index, unix.ETH_P_ARP, everybody))
 		})
 	}
-	const advertisement, override, targetMAC = 136, 0x20, 2 // RFC 4861, 4.4
-	message := slices.Concat([]byte{advertisement, 0, 0, 0, override, 0, 0, 0}, ip, []byte{targetMAC, 1}, mac)
+	message := ndpMessage(advertisement, flagOverride|a.routerFlag(), ip, targetMAC, from)
 	return send(unix.AF_INET6, unix.SOCK_RAW, unix.IPPROTO_ICMPV6, func(fd int) error {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MULTICAST_HOPS, 255)
-		from := unix.PktInfo6(&unix.Inet6Pktinfo{Addr: [16]byte(ip), Ifindex: uint32(index)})
+		from := unix.PktInfo6(&unix.Inet6Pktinfo{Addr: ip.As16(), Ifindex: uint32(index)})
 		return unix.Sendmsg(fd, message, from, &unix.SockaddrInet6{Addr: [16]byte(net.IPv6linklocalallnodes)}, unix.MSG_DONTWAIT)
 	})
+}
+
+// routerFlag is as in the kernel's own answers. Hosts drop a gateway whose advertisement lacks the flag.
+func (a *address) routerFlag() byte {
+	text, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + a.link.Attrs().Name + "/forwarding")
+	if err != nil || strings.TrimSpace(string(text)) == "0" {
+		return 0
+	}
+	return flagRouter
 }
 
 // send fails only if there is no socket. A packet that is not sent is like one that is lost: the next one follows.

@@ -17,6 +17,7 @@ type State struct {
 	excluded  time.Duration   // see Exclude
 	doublings int             // how often the next pause is doubled
 	upSince   clock.Instant   // see Healthy; 0: the app is not
+	unhealthy int             // how many of the latest crashes in a row were failed health checks
 
 	summary Summary
 }
@@ -36,6 +37,20 @@ const (
 
 // Summary returns a copy for readers.
 func (s *State) Summary() Summary { return s.summary }
+
+// GivesUp is called for each crash, before Count. It reports whether the app moves at once, because restarts don't cure
+// its health check. An instance that has worked for longer than limit.Within was cured.
+func (s *State) GivesUp(now clock.Instant, limit policy.Restart, kind status.ExitKind, canMove func() bool) bool {
+	if kind != status.ExitUnhealthy || limit.UnhealthyMax == 0 {
+		s.unhealthy = 0
+		return false
+	}
+	if len(s.ends) == 0 || now.Add(-s.excluded).Sub(s.ends[len(s.ends)-1]) > limit.Within {
+		s.unhealthy = 0
+	}
+	s.unhealthy++
+	return s.unhealthy >= limit.UnhealthyMax && canMove()
+}
 
 // Count counts a crash against the restart limit, and returns when to restart the app. If the limit is exceeded, ok is
 // false and the count begins again.

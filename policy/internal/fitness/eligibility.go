@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -58,12 +59,16 @@ func (s *State) CheckStanding() status.Standing {
 }
 
 // CheckError returns why the last attempt has not passed, or "".
-func (s *State) CheckError() string { return s.eligibility.problem }
+func (s *State) CheckError() string { return cmp.Or(s.WhyUnreachable(), s.eligibility.problem) }
 
 // LeaveAt returns when an owner hands the app over. must is false until the check has failed often enough.
 func (s *State) LeaveAt(retries int) (at clock.Instant, must bool) {
-	return s.eligibility.leaveAt, s.eligibility.failures >= retries
+	at, must = s.eligibility.leaveAt, retries > 0 && s.eligibility.failures >= retries
+	if r := s.reach; r.standing == status.StandingIneligible && (!must || r.leaveAt < at) {
+		return r.leaveAt, true
+	}
+	return at, must
 }
 
 // ReturnAt returns when this node may ask for the app by priority.
-func (s *State) ReturnAt() clock.Instant { return s.eligibility.returnAt }
+func (s *State) ReturnAt() clock.Instant { return max(s.eligibility.returnAt, s.reach.returnAt) }

@@ -110,6 +110,7 @@ func (s *State) Reset() {
 	s.forgetFailure()
 	s.DropProblem()
 	s.eligibility.endWaits()
+	s.reach.endWaits()
 }
 
 // Reloaded is called when a member has got a new definition. The failure of another member stays.

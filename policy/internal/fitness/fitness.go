@@ -3,6 +3,7 @@
 //   - failure.go: the app has failed here. Only that file sets and clears this mark.
 //   - problem.go: the node has found that a start would fail.
 //   - eligibility.go: the check "eligible" does not pass.
+//   - reach.go: clients could not reach the app's addresses here.
 //   - cleanup.go: the cleanup of the last instance has failed.
 package fitness
 
@@ -12,5 +13,6 @@ type State struct {
 	recalled    bool // see FirstRecall
 	problem     problem
 	eligibility eligibility
+	reach       reach
 	cleanup     cleanup
 }

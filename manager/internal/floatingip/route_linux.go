@@ -1,0 +1,77 @@
+package floatingip
+
+// How do answers find the clients? Usually by the route of the machine's own address. While the machine has no
+// address in the subnet, the floating address brings the route. It must not harm an own address that comes later:
+//
+//   - IPv4 would make that address a secondary of the floating one, and delete both together. So the floating address
+//     never has a prefix. It is the source of a route of its own, which the kernel removes with it.
+//   - IPv6 would share one route between both, with the short life of the floating one. So that loses its prefix then.
+
+import (
+	"errors"
+	"net"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+const routeMetric = 1 << 16 // worse than the routes of network managers
+
+func (a *address) bringsRoute() bool {
+	return !a.inSubnet && a.Address.Bits() > 0 && !a.Address.IsSingleIP()
+}
+
+// add adds or renews the address, and its route.
+func (a *address) add(seconds int) error {
+	size := a.Address.Addr().BitLen()
+	bits := size
+	if a.bringsRoute() && a.Address.Addr().Is6() {
+		bits = a.Address.Bits()
+	}
+	if a.bits != 0 && a.bits != bits {
+		a.remove() // the kernel can't change a prefix
+	}
+	a.bits = bits
+	err := netlink.AddrReplace(a.link, &netlink.Addr{IPNet: &net.IPNet{IP: a.ip(), Mask: net.CIDRMask(bits, size)}, Flags: unix.IFA_F_NODAD, ValidLft: seconds})
+	if err != nil || !a.bringsRoute() || a.Address.Addr().Is6() {
+		return err
+	}
+	subnet := &net.IPNet{IP: a.Address.Masked().Addr().AsSlice(), Mask: net.CIDRMask(a.Address.Bits(), size)}
+	err = netlink.RouteAppend(&netlink.Route{
+		LinkIndex: a.link.Attrs().Index, Dst: subnet, Src: a.ip(), Scope: netlink.SCOPE_LINK, Priority: routeMetric, Protocol: unix.RTPROT_KERNEL,
+	})
+	if errors.Is(err, unix.EEXIST) {
+		return nil
+	}
+	return err
+}
+
+// routing says which way the answers to a neighbour of the address would take.
+type routing int
+
+const (
+	routedHere routing = iota
+	routedElsewhere
+	notRouted
+)
+
+// routing takes all addresses of the machine.
+func (a *address) routing(all []netlink.Addr) routing {
+	index := a.link.Attrs().Index
+	isOwn := func(o netlink.Addr) bool {
+		return o.LinkIndex == index && !isFloating(o) && o.IP.IsGlobalUnicast() && addrOf(o.IP).Is4() == a.Address.Addr().Is4()
+	}
+	if a.bringsRoute() || slices.ContainsFunc(all, isOwn) {
+		return routedHere
+	}
+	neighbour := a.ip()
+	neighbour[len(neighbour)-1] ^= 1
+	switch routes, err := netlink.RouteGet(neighbour); {
+	case errors.Is(err, unix.ENETUNREACH):
+		return notRouted
+	case len(routes) > 0 && routes[0].Type == unix.RTN_UNICAST && routes[0].LinkIndex != index:
+		return routedElsewhere
+	}
+	return routedHere
+}

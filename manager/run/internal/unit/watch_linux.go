@@ -40,9 +40,11 @@ func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 		}
 		runs := st.runsIn(samehost.Unit(name).Processes())
 		switch {
-		case ctx.Err() != nil, err != nil && !runs:
+		case ctx.Err() != nil, err != nil && !runs && witnessOf(name) != nil:
 			return cmp.Or(ctx.Err(), err)
-		case err != nil:
+		case time.Since(begin) > InterruptionMax && (st.active == "activating" || !runs && st.active != "deactivating"): // a stop has its own limit
+			return fmt.Errorf("%s was stopped through systemd, and has not come back within %v", name, InterruptionMax)
+		case err != nil: // systemd may be in the same upgrade
 		case st.busy || st.active == "deactivating" && runs:
 			if st.active == "active" && time.Since(begin) > orderMax {
 				hurryNode(ctx, name)
@@ -59,7 +61,11 @@ func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 			fmt.Printf("%s was stopped through systemd. regent starts it in %v, or after the installation of packages\n", name, startWait)
 		case waitIsOver(time.Since(stopped), byPackage, installsPackages()) || requirementsAreBack(ctx, name, *st):
 			fmt.Printf("nobody has started %s again, so regent does\n", name)
-			*st, err = start(ctx, name, kind)
+			limited, cancel := context.WithTimeout(ctx, upgradeWait)
+			if *st, err = start(limited, name, kind); limited.Err() != nil {
+				err = fmt.Errorf("%s has not started within %v", name, upgradeWait)
+			}
+			cancel()
 			return err
 		}
 	}

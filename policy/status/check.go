@@ -36,6 +36,8 @@ func (d *Document) Check() Verdict {
 			down = append(down, fmt.Sprintf("%s does not run, and there is no quorum. See: regent why %[1]s", a.Name))
 		} else if d.Lacks(a) {
 			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
+		} else if a.isInterrupted() {
+			down = append(down, fmt.Sprintf("%s is %s", a.Name, OneLine(a.Check)))
 		}
 	}
 	v := Verdict{Reasons: append(append([]string{}, down...), d.weaknesses()...)}
@@ -65,6 +67,10 @@ const doomedWords = "it is killed when its lease ends, because there is no quoru
 // isDoomed reports whether an app runs only until its lease ends.
 func (d *Document) isDoomed(a *App) bool {
 	return d.Quorum.lost() && a.State == AppRunning && !a.Local()
+}
+
+func (a *App) isInterrupted() bool {
+	return a.State == AppRunning && strings.HasPrefix(a.Check, Interrupted)
 }
 
 // Lacks reports whether an app should run and does not.
@@ -126,7 +132,7 @@ func (d *Document) weaknesses() []string {
 	}
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		if a.State == AppRunning && a.Check+a.Ineligible != "" {
+		if a.State == AppRunning && a.Check+a.Ineligible != "" && !a.isInterrupted() {
 			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, a.ConditionLines()[0]))
 		}
 		if len(a.DownOn) > 0 && a.ShouldRun() {

@@ -57,6 +57,7 @@ type gate struct {
 	conn        *nftables.Conn
 	socket      *netlink.Conn // that of conn
 	keys, locks []*nftables.Set
+	ladder      ladder
 }
 
 func lockName(ip netip.Addr) string { return "regent-" + strings.ReplaceAll(ip.String(), ":", "_") }
@@ -135,10 +136,11 @@ func (g *gate) addRules(t *nftables.Table, order nftables.ChainPriority, action 
 	for _, h := range hooks[t.Family] {
 		chain := g.conn.AddChain(&nftables.Chain{Table: t, Name: fmt.Sprint("hook", h.number), Type: nftables.ChainTypeFilter, Hooknum: &h.number, Priority: new(h.priority + order)})
 		g.conn.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: append([]expr.Any{
-			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: h.offset, Len: set.KeyType.Bytes},
+			loadBytes(h.offset, set.KeyType.Bytes),
 			&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID},
 		}, action...)})
 	}
+	g.addDoor(set, order)
 	return set
 }
 
@@ -179,12 +181,27 @@ func (g *gate) openFor(left func() time.Duration) error {
 	const lateMax = 50 * time.Millisecond
 	for early := time.Duration(0); ; early = 2*early + lateMax {
 		begun, timeout := time.Now(), max(left()-early, 0)
-		g.fill(g.keys, keyTimeout(timeout))
-		g.fill(g.locks, timeout+early+lockOutlasts)
-		if err := g.conn.Flush(); err != nil || timeout == 0 || time.Since(begun) < early+lateMax {
+		if err := g.write(timeout, timeout+early); err != nil || timeout == 0 || time.Since(begun) < early+lateMax {
 			return explainKernel(err)
 		}
 	}
+}
+
+// write tells the keys and the locks how much time is left. It changes the ruleset only if a knock does not do.
+func (g *gate) write(keys, locks time.Duration) error {
+	begun := time.Now()
+	if locks < g.ladder.top() && g.knock(keys) {
+		return nil
+	}
+	next := g.ladder.next(keys)
+	g.writeLadder(next)
+	g.fill(g.keys, keyTimeout(keys-time.Since(begun)))
+	g.fill(g.locks, locks+lockOutlasts)
+	err := g.conn.Flush()
+	if err == nil {
+		g.ladder = next
+	}
+	return err
 }
 
 // remove removes the tables of a gate, which may be nil. The end of the socket removes the keys too, but takes milliseconds.

@@ -4,6 +4,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -59,6 +60,9 @@ type Running struct {
 	Runs    []policy.App
 	Check   func(App) error // returns why the app could not start on this node
 }
+
+// ErrMachine marks an error of Running.Check that quotes no command, so other machines may see it.
+var ErrMachine = errors.New("on this machine")
 
 // Reload is what a running node takes from its files.
 type Reload struct {
@@ -193,7 +197,9 @@ func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
 	case keepCleanups && wanted.cleanupTime() > old.cleanupTime():
 		return Change{Effect: NotApplied, Advice: adviceOnLease(wanted.Name)}
 	}
-	if err := node.Check(*wanted); err != nil {
+	if err := node.Check(*wanted); errors.Is(err, ErrMachine) {
+		return Change{Effect: Unusable, Advice: fmt.Sprintf("%s could not start with the new settings %v", wanted.Name, err)}
+	} else if err != nil {
 		return Change{Effect: Unusable, Advice: string(wanted.Name) + " could not start with the new settings. Fix them, then reload again", Detail: err.Error()}
 	}
 	return Change{}

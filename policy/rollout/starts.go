@@ -108,7 +108,7 @@ func (p *planner) obstacle(app policy.App) string {
 		return fmt.Sprintf("%s may run on %s without regent, and no node answers there. Start that node, or take it out of the list", app, join(p.absent(app)))
 	case unlisted != nil:
 		return fmt.Sprintf("the unit of %s runs on %s, which is not in its list. Stop it there, or add that node", app, join(unlisted))
-	case serving != nil && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
+	case serving != nil && !p.hasKey(app, "mount") && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
 		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
 	for _, needed := range collect(p.nodes, func(n Node) []policy.App { return n.After[app] }) {
@@ -128,9 +128,11 @@ func (p *planner) mayStartLocal(app policy.App) bool {
 
 // mayExistAlready reports whether a machine can hold a part of the app without regent.
 func (p *planner) mayExistAlready(app policy.App) bool {
-	return slices.ContainsFunc([]string{"unit", "mount", "floating_ip"}, func(key string) bool {
-		return p.where(func(n Node) bool { return n.Hashes["apps."+string(app)+"."+key] != "" }) != nil
-	})
+	return slices.ContainsFunc([]string{"unit", "mount", "floating_ip"}, func(key string) bool { return p.hasKey(app, key) })
+}
+
+func (p *planner) hasKey(app policy.App, key string) bool {
+	return p.where(func(n Node) bool { return n.Hashes["apps."+string(app)+"."+key] != "" }) != nil
 }
 
 // serving returns the nodes where the plan stops the app's unit.

@@ -99,8 +99,11 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
-		return samehost.AwaitDisk(time.Second, func() error {
+		return samehost.AwaitDisk(readFileMax, func() error {
 			problems := w.Problems()
+			if len(problems) > 0 && slices.Contains([]string{"unit", "mount", "floating_ip"}, problems[0].Key) {
+				return fmt.Errorf("%w: %w", config.ErrMachine, problems.Err())
+			}
 			if len(problems) > 0 && problems[0].Key == "limits" {
 				return fmt.Errorf("%w. If these are the node's first limits, restart the node", problems.Err())
 			}
@@ -127,7 +130,7 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 		}
 		def := r.Runners.definition(c, *app)
 		def.Runs = true
-		return samehost.AwaitDisk(time.Second, func() error { return workload.Of(def).Problems().Err() })
+		return samehost.AwaitDisk(readFileMax, func() error { return workload.Of(def).Problems().Err() })
 	})...)
 }
 

@@ -49,7 +49,14 @@ func (m *Machine) keepsIneligible(a *app) bool {
 		return true
 	}
 	ranHere := head.claim != nil || head.home() == self || head.home() != "" && head.moveFailed() && head.rec.StartFrom == self
-	return head.hasClaimed && ranHere && (m.heldOn(head) == self || !m.canLeave(head, self))
+	if !head.hasClaimed || !ranHere {
+		return false
+	}
+	stuck := m.cannotRunWithout(head, self)
+	if stuck == head && a.fitness.ReachStanding() != "" && hasNextNode(m, a) { // a node where the app has failed is better than one without clients
+		stuck = nil
+	}
+	return m.heldOn(head) == self || stuck != nil
 }
 
 // refuseUnfit refuses to bring the app to this node while its check fails, or while a failed cleanup blocks it.

@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/status"
 )
 
 // A node that clients can't reach counts as failing the check "eligible", which older nodes understand too. Package fitness has the rules.
@@ -25,6 +26,16 @@ func (in ReachProbed) apply(m *Machine) {
 	}
 }
 
+// mayClaim reports whether an app without an owner should wait for a node. It does not depend on the result of
+// that node's own comparison, or two nodes could take turns for ever.
+func mayClaim(said AppHeartbeat) bool {
+	switch said.Unable {
+	case "", status.StandingIneligible, status.StandingUnchecked:
+		return true
+	}
+	return said.Unable == status.StandingFailed && said.Retry
+}
+
 // compareReach covers the whole group, because its head decides for all members.
 func compareReach(m *Machine, member *app) {
 	if member.Spec == nil || !member.HasAddresses && m.group(member) == nil {
@@ -38,7 +49,9 @@ func compareReach(m *Machine, member *app) {
 		var peers []fitness.Peer
 		for mb, said := range m.reporters(a) {
 			if a.fitness.DependsOnPeers() {
-				peers = append(peers, fitness.Peer{Reach: said.Reach, Listed: head.listed(mb.name), Owner: m.liveOwner(head) == mb.name})
+				owner := m.liveOwner(head)
+				counts := head.listed(mb.name) && (owner != "" || mayClaim(head.reportBy(mb.name)))
+				peers = append(peers, fitness.Peer{Reach: said.Reach, Listed: counts, Owner: owner == mb.name})
 			}
 		}
 		if a.fitness.Compare(m.now, peers, head.claim != nil) {

@@ -51,7 +51,8 @@ func (a *address) add(seconds int) error {
 type routing int
 
 const (
-	routedHere routing = iota
+	routedHere    routing = iota
+	routedAsOwner         // the route may have come with the app, so the standbys need none
 	routedElsewhere
 	notRouted
 )
@@ -72,6 +73,8 @@ func (a *address) routing(all []netlink.Addr) routing {
 		return notRouted
 	case len(routes) > 0 && routes[0].Type == unix.RTN_UNICAST && routes[0].LinkIndex != index:
 		return routedElsewhere
+	case heldFor(a.Address.Addr()) > 0:
+		return routedAsOwner
 	}
 	return routedHere
 }

@@ -181,6 +181,7 @@ func (a *watched) addTo(f *Finding) {
 		count(&f.Lost, p.hadARouter, silence)
 	case !p.answers():
 		count(&f.Quiet, false, silence)
+	case a.route == routedAsOwner:
 	case a.route != routedHere:
 		count(&f.Quiet, a.route == notRouted, fmt.Errorf("%s has no route to the clients. Give it an address, or write floating_ip with its prefix", name))
 	default:

@@ -52,7 +52,7 @@ func (s *State) DropReach() { s.reach = reach{} }
 // Compare decides whether this node may have the addresses, and reports whether anything has changed.
 func (s *State) Compare(now clock.Instant, peers []Peer, owner bool) (changed bool) {
 	r, before := &s.reach, s.reach
-	r.confirmed = r.found.Certain || r.found.Lost > 0 && slices.ContainsFunc(peers, func(p Peer) bool { return p.Answered+p.Lost > 0 })
+	r.confirmed = r.found.Certain || r.found.Lost > 0 && slices.ContainsFunc(peers, func(p Peer) bool { return p.Answered+p.Quiet+p.Lost > 0 })
 	failed := r.standing == status.StandingIneligible
 	switch {
 	case !slices.ContainsFunc(peers, r.yieldsTo):
@@ -74,6 +74,8 @@ func (s *State) Compare(now clock.Instant, peers []Peer, owner bool) (changed bo
 func (r *reach) yieldsTo(p Peer) bool {
 	own := r.found
 	switch {
+	case p.Owner && own.Down > 0:
+		return true
 	case !p.Listed || p.Down > 0:
 		return false
 	case !r.known:

@@ -31,10 +31,16 @@ func TestOneshotUnitMoves(t *testing.T) {
 func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	t.Parallel()
 	m := alone(t, "work: {unit: work.service, stop: {timeout: 1s}, cleanup: {timeout: 20s, on_failure: block}}\nall: {unit: all.service}\njob: {unit: job.service}",
-		"work.service\n"+oneshot+"ExecStart=/bin/sh -c 'mkdir /run/work; while test -e /run/slow; do sleep 0.1; done'\nExecStop=/bin/rmdir /run/work",
+		"work.service\n"+oneshot+"ExecStart=/bin/sh -ec 'mkdir /run/work; while test -e /run/slow; do sleep 0.1; done'\nExecStop=/bin/rmdir /run/work",
 		"all.service\n[Unit]\nWants=all@main.service\n"+oneshot+"ExecStart=/bin/true", "all@.service\n[Unit]\nPartOf=all.service\n"+sleeper,
 		"job.service\n[Service]\nType=oneshot\nExecStart=/bin/sync")
-	m.startApps(t, "work")
+
+	t.Log("a unit that ran before holds its app back until its work is gone")
+	m.asRoot(t, "systemctl start work; touch /run/work/busy")
+	m.startApps(t)
+	m.awaits(t, "! sudo regent status --check", "already running, and the stop of work.service has failed")
+	m.fails(t, "sudo regent start work --timeout 1s", "")
+	m.asRoot(t, "rm -r /run/work; systemctl reset-failed work; regent start work")
 	m.fails(t, "sudo regent start all", "Write unit: all@main.service")
 	m.fails(t, "sudo regent start job", "--or-skip")
 
@@ -43,6 +49,11 @@ func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	m.fails(t, "sudo regent stop work", "the stop of work.service has failed")
 	m.fails(t, "sudo regent reset work", "the stop of work.service has failed")
 	m.asRoot(t, "rm /run/work/busy; regent reset work; test ! -e /run/work")
+
+	t.Log("a failed restart does not hide a failed stop")
+	m.asRoot(t, "regent start work; touch /run/work/busy; ! systemctl restart work")
+	m.awaits(t, "sudo regent why work", "regent reset work")
+	m.asRoot(t, "regent stop work || true; rm /run/work/busy; regent reset work; test ! -e /run/work")
 
 	t.Log("the node dies halfway through a start")
 	m.asRoot(t, noRestart+"touch /run/slow; regent start work >/dev/null 2>&1 &")

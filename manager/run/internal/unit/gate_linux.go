@@ -40,6 +40,7 @@ const (
 
 	condition   file = ".open" // see meetCondition
 	halfStarted file = ".half" // see noteHalfStarted
+	earlierWork file = ".ran"  // see checkEarlierWork
 )
 
 func (f file) of(name string) string { return filepath.Join(filesDir, name+string(f)) }
@@ -118,7 +119,7 @@ func Release(ctx context.Context, name string) error {
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))
-	for _, path := range []string{filepath.Dir(dropInOf(name)), gate.of(name), variables.of(name), inUse.of(name), condition.of(name), halfStarted.of(name), emptyStartOf(name), filesDir} {
+	for _, path := range []string{filepath.Dir(dropInOf(name)), gate.of(name), variables.of(name), inUse.of(name), condition.of(name), halfStarted.of(name), earlierWork.of(name), emptyStartOf(name), filesDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	if err != nil || CheckMachine() != nil {

@@ -74,6 +74,9 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		return refusal
 	}
 	ran := before.runsOutsideSlice(k.Name) || before.isOneshot() && before.active == "active"
+	if ran && before.isOneshot() {
+		_ = os.WriteFile(earlierWork.of(k.Name), nil, 0o600)
+	}
 	if ran {
 		k.stopEarlierCopy(ctx, before)
 	} else {
@@ -87,6 +90,9 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		samehost.Unit(k.Name).Unseal()
+		err = k.checkEarlierWork(ctx)
+	}
+	if err == nil {
 		k.Remark(status.RemarkAdopting, "")
 	}
 	if refusal == nil && !before.gated {
@@ -116,7 +122,7 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
 		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.StopTimeout)
 	}
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, k.checkEarlierWork(ctx) != nil && err == nil:
 	case err == nil:
 		k.Log.Warn("the unit was already running: the node has stopped it. From now on it runs only as the app")
 	default:

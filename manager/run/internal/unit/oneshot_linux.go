@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -65,7 +66,7 @@ func meetCondition(name string) error {
 	return os.Symlink(own, condition.of(name))
 }
 
-// noteHalfStarted keeps for the cleanup whether the last start may have done only a part of its work.
+// noteHalfStarted keeps for the cleanup whether the first start of an instance may have done only a part of its work.
 func noteHalfStarted(name string, is bool) {
 	if is {
 		_ = os.WriteFile(halfStarted.of(name), nil, 0o600)
@@ -101,7 +102,7 @@ func (s service) undo() error {
 	if err != nil {
 		return err
 	}
-	half := before.active == "activating" || before.active != "active" && !disk.Missing(halfStarted.of(s.name))
+	half := before.isOneshot() && before.active != "active" && !disk.Missing(halfStarted.of(s.name))
 	noteHalfStarted(s.name, half)
 	st, err := s.stopAtOnce(before)
 	if err == nil && (half || before.active == "failed") {
@@ -110,13 +111,33 @@ func (s service) undo() error {
 	switch {
 	case err != nil:
 		return err
-	case half: // a stop may well fail if it finds nothing to undo
+	case half && st.result != "timeout": // a stop may well fail if it finds nothing to undo
 		noteHalfStarted(s.name, false)
 		_ = s.ResetFailedUnitContext(s.ctx, s.name)
 	case st.active == "failed":
-		return fmt.Errorf("the stop of %s has failed (%s). If its work is gone, run: systemctl reset-failed %[1]s", s.name, st.result)
+		noteHalfStarted(s.name, false)
+		return st.failedStop(s.name)
 	}
 	return nil
+}
+
+func (st state) failedStop(name string) error {
+	return fmt.Errorf("the stop of %s has failed (%s). If its work is gone, run: systemctl reset-failed %[1]s", name, st.result)
+}
+
+// checkEarlierWork holds the app back on all nodes if the Keeper has found the unit active, and its stop has failed.
+// No cleanup covers that work.
+func (k Keeper) checkEarlierWork(ctx context.Context) error {
+	if disk.Missing(earlierWork.of(k.Name)) {
+		return nil
+	}
+	st, err := stateOf(ctx, k.Name)
+	if err == nil && st.active == "inactive" {
+		return os.RemoveAll(earlierWork.of(k.Name))
+	}
+	err = cmp.Or(err, st.failedStop(k.Name))
+	k.Remark(status.RemarkAdopting, "its unit was already running, and "+err.Error())
+	return err
 }
 
 // stopAtOnce also stops the units that depend on this one, but does not wait for them.

@@ -40,12 +40,13 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 		started(0, err.Error())
 		os.Exit(1)
 	}
+	noteHalfStarted(name, kind == Oneshot)
 	st, err := start(ctx, name, kind)
 	hasStarted := err == nil
 	if hasStarted {
+		noteHalfStarted(name, false)
 		started(st.mainPID, "")
 		err = watch(ctx, name, kind, &st)
-		noteHalfStarted(name, err != nil && kind == Oneshot) // only a failed start ends such a unit
 	}
 	_ = os.Remove(condition.of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
@@ -96,8 +97,6 @@ func start(ctx context.Context, name string, kind Kind) (st state, err error) {
 	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(kind); return err })
 	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
 		err = st.ending(name)
-	} else if err == nil {
-		noteHalfStarted(name, false)
 	}
 	return st, err
 }

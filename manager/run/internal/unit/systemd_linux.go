@@ -157,7 +157,6 @@ func (s service) await(wanted func(state) bool) (state, error) {
 func (s service) start(kind Kind) (state, error) {
 	st, err := s.state()
 	if err = cmp.Or(err, st.mismatch(s.name, kind)); err == nil && st.isOneshot() {
-		noteHalfStarted(s.name, true)
 		_ = s.ResetFailedUnitContext(s.ctx, s.name)
 	}
 	for _, name := range append(st.sockets, s.name) {

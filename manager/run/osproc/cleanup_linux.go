@@ -54,7 +54,7 @@ type cleanupJob struct {
 	Args      []string
 	Env       []byte // joined by separator; a JSON string would lose bytes that are not UTF-8
 	IDs       []int
-	Unit      string `json:",omitempty"`
+	Unit      string
 }
 
 // CanCleanUp returns an error if this program can't run cleanups.

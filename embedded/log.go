@@ -134,7 +134,9 @@ func (l *serverLog) conn(level slog.Level, addr, from string, p natsd.Problem) {
 	switch text := p.Text[:min(len(p.Text), textMax)]; {
 	case p.Kind == natsd.Handshake && strings.Contains(text, "certificate"):
 		log("cookie", slog.LevelWarn, "connection refused: other cookie or other cluster", "from", from, "peer", peer, "addr", addr, "cause", text)
-	case p.Kind == natsd.Handshake: // the other side closed, timed out or spoke no TLS
+	case p.Kind == natsd.Handshake && strings.Contains(text, "timeout"):
+		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", text, "hint", "if this lasts, the network may drop large packets. Check its MTU")
+	case p.Kind == natsd.Handshake: // the other side closed or spoke no TLS
 		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", text)
 	case p.Kind == natsd.Publish || p.Kind == natsd.Subscription:
 		log("violation", slog.LevelWarn, "the server refused a forbidden request of a NATS client", "addr", addr, "what", string(p.Kind), "detail", text)

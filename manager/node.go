@@ -47,6 +47,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -309,7 +310,13 @@ func (n *Node) openServer(ctx context.Context) error {
 		n.reporter.measureDisk(n.dir.Path)
 	}
 	n.onClose(n.seat.Close)
-	return n.seat.Start(ctx)
+	if err := n.seat.Start(ctx); err != nil {
+		return err
+	}
+	keeper.Go(func() {
+		n.seat.WatchAddress(keeping, func(text string) { n.agent.Post(machine.Remarked{Kind: status.RemarkVoterAddress, Text: text}) })
+	})
+	return nil
 }
 
 func (n *Node) onPeer(name string, up bool) {

@@ -258,7 +258,7 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, loadErr e
 	}
 	local, _ := nodefile.List() // after an error, the ports are checked as if the node were down
 	runs := slices.Contains(cluster.up, self) || slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
-	return append(checks, doctor.Ports(ctx, addresses, voters, self, runs)...)
+	return slices.Concat(checks, doctor.Ports(ctx, addresses, voters, self, runs), doctor.LargePackets(ctx, addresses, voters))
 }
 
 // clusterChecks are the checks of the running cluster, and what the other checks must know about it.

@@ -25,7 +25,7 @@ type Headline struct {
 func (d *Document) Headline() Headline {
 	h := Headline{Facts: d.facts(), Problems: d.Check().Reasons}
 	for _, p := range d.Files {
-		if !p.RestartFails { // Check has the others
+		if !p.isMistake() { // Check has the others
 			h.Problems = append(h.Problems, OneLine(p.Text+". "+p.Hint))
 		}
 	}

@@ -29,10 +29,20 @@ const (
 
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
+
+	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
 )
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
 func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled }
+
+// subject returns what the remark is about.
+func (r Remark) subject() string {
+	if r.Kind == RemarkUnreleased {
+		return "systemd"
+	}
+	return cmp.Or(string(r.App), "regent")
+}
 
 // Remarks are the remarks of one node.
 type Remarks []Remark
@@ -78,7 +88,7 @@ func (d *Document) RemarkLines(fits func(Node, Remark) bool) (lines []string) {
 			if !r.IsTrouble() {
 				where += " at " + d.TimeText(r.Time)
 			}
-			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", cmp.Or(r.App, "systemd"), where, r.Text)))
+			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", r.subject(), where, r.Text)))
 		}
 	}
 	return lines

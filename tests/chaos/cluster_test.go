@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -45,6 +46,7 @@ type cluster struct {
 
 	example string // the configuration file of an example, if any; the recorder does not see its apps
 
+	stopped atomic.Bool // the test has run "regent stop", so clients expect no answer
 	closing sync.Once
 }
 

@@ -3,6 +3,8 @@
 package chaos
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,14 +13,34 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/tests/internal/allwell"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
 // regent runs a command on the observer's host.
 func (c *cluster) regent(args ...string) (out []byte, err error) {
-	cmd := exec.Command(program(), append(args, "--server", strings.Join(c.urls(), ","), "--cookie-file", filepath.Join(c.dir, "cookie"))...)
+	if args[0] == "stop" || args[0] == "start" {
+		c.stopped.Store(args[0] == "stop")
+	}
+	cmd := exec.Command(program(), append(args, c.login()...)...)
 	c.net.hosts[0].in.do(func() { out, err = cmd.CombinedOutput() })
 	return out, err
+}
+
+func (c *cluster) login() []string {
+	return []string{"--server", strings.Join(c.urls(), ","), "--cookie-file", filepath.Join(c.dir, "cookie")}
+}
+
+// watchClient fails the test if "status --check" finds all well while a client gets no answer.
+func (c *cluster) watchClient(name string) *allwell.Watcher {
+	args := append([]string{fmt.Sprintf("--net=/proc/%d/ns/net", c.net.hosts[0].init.Process.Pid), program(), "status", "--check"}, c.login()...)
+	return allwell.Watch(c.t, name, func(ctx context.Context) (string, error) {
+		if c.obs == nil || c.stopped.Load() {
+			return "", errors.New("regent is not meant to serve this client")
+		}
+		out, err := exec.CommandContext(ctx, "nsenter", args...).CombinedOutput() // on the host's thread, it would block the clients
+		return string(out), err
+	})
 }
 
 // says repeats a command until it succeeds and its output matches.

@@ -37,6 +37,12 @@ func TestExampleAddress(t *testing.T) {
 	// The client trusts its ARP cache for an hour. So only gratuitous ARP leads it to a new host.
 	c.must(c.net.hosts[0].run("", "ip", strings.Fields("ntable change name arp_cache dev eth0 base_reachable 3600000 delay_probe 3600000")...))
 	client := c.dialerOn(0)
+	steady, watcher := c.dialerOn(0), c.watchClient("the client of web")
+	repeat(t, 100*time.Millisecond, func() {
+		if servingHost(steady) != 0 {
+			watcher.Answered()
+		}
+	})
 	reaches := func(when string, wanted func(int) bool) (i int) {
 		t.Helper()
 		begun := time.Now()

@@ -22,6 +22,7 @@ func TestExampleRedis(t *testing.T) {
 	}})
 	clients := []dialer{c.dialerOn(1), c.dialerOn(2), c.dialerOn(3)}
 	confirmed, counter := make(chan int), 0
+	watcher := c.watchClient("the client of redis")
 	repeat(t, 10*time.Millisecond, func() {
 		for i, client := range clients {
 			n, err := increment(client)
@@ -32,6 +33,7 @@ func TestExampleRedis(t *testing.T) {
 				t.Errorf("redis on h%d has lost data: the counter is %d after %d", i+1, n, counter)
 			}
 			counter = n
+			watcher.Answered()
 			select {
 			case confirmed <- i + 1:
 			default:

@@ -62,6 +62,7 @@ func (c *cluster) ping(t *testing.T, address string) *pinger {
 	raw, err := conn.SyscallConn()
 	c.must(err)
 	t.Cleanup(func() { _ = conn.Close() })
+	watcher := c.watchClient("the client of " + address)
 	go func() {
 		for packet := make([]byte, 1500); ; {
 			n, from, err := conn.ReadFromIP(packet)
@@ -75,6 +76,9 @@ func (c *cluster) ping(t *testing.T, address string) *pinger {
 				p.mu.Lock()
 				p.rounds[number].answered[echo.Seq] = true
 				p.mu.Unlock()
+				if echo.Seq == 0 {
+					watcher.Answered()
+				}
 			}
 		}
 	}()

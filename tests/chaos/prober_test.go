@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/allwell"
 )
 
 // probeKey is the store key that the probers write. regent does not use it.
@@ -31,14 +32,17 @@ type prober struct {
 	ended  sync.Once
 	mu     sync.Mutex
 	ops    []trace.Op
+
+	watcher *allwell.Watcher // shared by the probers of a key
 }
 
 // newProbers starts a prober on each host.
 func newProbers(t testing.TB, c *cluster, key string) (all []*prober) {
 	t.Helper()
+	watcher := c.watchClient("each client of the store")
 	for i, m := range c.nodes[1:] {
 		ctx, stop := context.WithCancel(context.Background())
-		p := &prober{client: newClient(t, m.host, c.urlsFrom(i+1), "prober"), key: key, number: i + 1, stop: stop, done: make(chan struct{})}
+		p := &prober{client: newClient(t, m.host, c.urlsFrom(i+1), "prober"), key: key, number: i + 1, stop: stop, done: make(chan struct{}), watcher: watcher}
 		go p.loop(ctx)
 		t.Cleanup(p.end)
 		all = append(all, p)
@@ -48,6 +52,7 @@ func newProbers(t testing.TB, c *cluster, key string) (all []*prober) {
 
 func (p *prober) loop(ctx context.Context) {
 	defer close(p.done)
+	defer p.watcher.End()
 	for n := 0; ctx.Err() == nil; n++ {
 		p.once(ctx, fmt.Sprintf("%d.%d", p.number, n))
 		select {
@@ -66,6 +71,7 @@ func (p *prober) once(ctx context.Context, value string) {
 	if err != nil {
 		return
 	}
+	p.watcher.Answered()
 	op := trace.Op{Client: p.number, Expect: string(old), New: value, Rev: uint64(rev), Call: trace.Now()}
 	_, outcome, _ := p.store.CASKey(call, p.key, []byte(value), rev, p.key+"-"+value)
 	op.Return = trace.Now()

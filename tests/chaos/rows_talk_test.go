@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/allwell"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -51,6 +52,7 @@ type conversation struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 	closers []func()
+	watcher *allwell.Watcher
 
 	mu             sync.Mutex
 	calls, spawned int // successful operations
@@ -64,7 +66,7 @@ type conversation struct {
 func (r *run) talk(i int) *conversation {
 	r.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
-	c := &conversation{r: r, to: node.Name(nodeName(i)), stop: stop}
+	c := &conversation{r: r, to: node.Name(nodeName(i)), stop: stop, watcher: r.watchClient("each caller of " + nodeName(i))}
 	for j, m := range r.nodes[1:] {
 		if j+1 == i {
 			continue
@@ -161,6 +163,7 @@ func (c *conversation) note(took time.Duration, err error) {
 	switch {
 	case err == nil:
 		c.back = trace.Now()
+		c.watcher.Answered()
 	case errors.Is(err, proc.ErrNoConnection), errors.As(err, &exit) && exit.Reason == proc.Shutdown:
 		c.told++
 	default:
@@ -178,6 +181,7 @@ func (c *conversation) end() {
 		defer c.mu.Unlock()
 		return c.back > healed
 	})
+	c.watcher.End()
 	c.stop()
 	c.wg.Wait()
 	for _, end := range c.closers {

@@ -5,6 +5,7 @@ package install
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -18,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/tests/internal/allwell"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -43,13 +45,17 @@ func (m *machine) inNetwork(t *testing.T, f func()) {
 
 // client asks 10.0.0.9 for a page every 10 ms, from the hub.
 type client struct {
+	watcher *allwell.Watcher
+
 	mu      sync.Mutex
 	last    time.Time
 	longest time.Duration // between two answers
 }
 
 func startClient(t *testing.T, hub *machine) *client {
-	c := &client{last: time.Now()}
+	const check = "sudo regent/regent status --check --cookie-file cookie --server tls://10.0.0.1:4222,tls://10.0.0.2:4222,tls://10.0.0.3:4222"
+	hub.awaits(t, check, "all is well") // a command that always fails would satisfy the watcher
+	c := &client{last: time.Now(), watcher: allwell.Watch(t, "the client of web", func(context.Context) (string, error) { return hub.try(check) })}
 	var requests sync.WaitGroup
 	t.Cleanup(requests.Wait)
 	every10ms(t, func() { requests.Go(func() { hub.inNetwork(t, c.ask) }) })
@@ -66,6 +72,7 @@ func (c *client) ask() {
 	_ = conn.SetDeadline(time.Now().Add(patience))
 	_, _ = fmt.Fprint(conn, "HEAD / HTTP/1.0\r\n\r\n")
 	if status, _ := bufio.NewReader(conn).ReadString('\n'); strings.Contains(status, "200 OK") {
+		c.watcher.Answered()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.last, c.longest = time.Now(), max(c.longest, time.Since(c.last))

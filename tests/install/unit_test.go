@@ -160,6 +160,7 @@ func TestNginx(t *testing.T) {
 		t.Error(out)
 	}
 	c.a.fails(t, recipe(t, "regent release"), "a running node has this unit")
+	c.client.watcher.End()
 	c.b.run(t, "sudo regent stop web")
 	if len(copies("nginx", c.all)) > 0 {
 		t.Error("nginx runs after regent stop")

@@ -59,12 +59,17 @@ func (r *Roster) hosts() (voters, all []string) {
 	return voters, slices.Compact(slices.Sorted(slices.Values(append(all, voters...))))
 }
 
+// LookUp returns the addresses of each host that has some. It waits for a slow DNS.
+func LookUp(ctx context.Context, hosts []string) map[string][]string {
+	return resolve.All(ctx, FirstBootMax, hosts...)
+}
+
 // KeepHosts stores the addresses of the voters for the next boot, and warns once of each voter without an address.
 func (r *Roster) KeepHosts(ctx context.Context) {
 	stored, warned := map[string][]string{}, map[string]bool{}
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
 		hosts, _ := r.hosts()
-		found := resolve.All(ctx, FirstBootMax, hosts...)
+		found := LookUp(ctx, hosts)
 		for _, host := range hosts {
 			if found[host] == nil && !warned[host] && ctx.Err() == nil {
 				warned[host] = true

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager/internal/roster"
 )
 
@@ -25,7 +24,7 @@ func (s *Seat) WatchAddress(ctx context.Context, report func(text string)) {
 			continue
 		}
 		seen = slices.Concat(hosts, own)
-		now := had.lost(resolve.All(ctx, roster.FirstBootMax, hosts...), own)
+		now := had.lost(roster.LookUp(ctx, hosts), own)
 		if now == lost {
 			continue
 		}

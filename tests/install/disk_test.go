@@ -150,9 +150,12 @@ func newDatabase(t *testing.T, fileSystem string) (_ *database, image string) {
 		}
 		m.asRoot(t, `rm -f /usr/sbin/policy-rc.d; cd /etc/postgresql/*/main
 			echo "listen_addresses = '*'" >>postgresql.conf; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
-			systemctl enable postgresql postgresql@`+d.version+`-main`)
+			systemctl enable postgresql; systemctl add-wants postgresql.service postgresql@`+d.version+`-main`) // as Debian's generator does
 	}
 	c.a.asRoot(t, "mount /dev/disk/by-id/shared /mnt; cp -a "+dataPath+"/. /mnt; rm -f /mnt/*/main/postmaster.pid; umount /mnt")
+	for _, m := range c.all {
+		m.asRoot(t, "rm -r "+dataPath+"/*")
+	}
 	forbidTwoWriters(t, fileSystem, d.loops)
 	forbidTwoCopies(t, c.program, c.all)
 	example := guide.Opening(read(t, "docs/disks.md"))

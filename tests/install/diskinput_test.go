@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -86,6 +87,11 @@ func TestDisksOfCommands(t *testing.T) {
 	rig.Await(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
 	runs()
 
+	t.Log("somebody unmounts a disk")
+	m.asRoot(t, "umount --lazy '/srv/a b/in'")
+	m.awaits(t, "sudo regent events", "somebody has unmounted it")
+	runs()
+
 	t.Log("the node is killed while its holders are stopped")
 	m.asRoot(t, "regent start old; kill -STOP "+theHolder+"; kill -9 "+theNode)
 	m.awaits(t, mounts, unmounted)
@@ -106,4 +112,63 @@ func TestDisksOfCommands(t *testing.T) {
 	m.asRoot(t, killAll+"until umount -R '/srv/a b'; do sleep 0.1; done; mount /dev/disk/by-id/outer '/srv/a b'; systemctl start regent")
 	m.awaits(t, "sudo regent why web", "already mounted")
 	m.asRoot(t, "systemctl stop regent; touch '/srv/a b/app/works'; sync '/srv/a b/app/works'")
+}
+
+// TestDiskTroubleInACluster keeps the image on a file system of the hub. Freezing that makes all writes to the disk hang.
+func TestDiskTroubleInACluster(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	c, config := installed(t)
+	c.program = "tail"
+	c.hub.attach(t, newImage(t, "mkfs.ext4"), "storage")
+	c.hub.asRoot(t, "mount /dev/disk/by-id/storage /mnt; mkfs.ext4 -q /mnt/shared-image 64M")
+	const freeze = "mountpoint -q /mnt && fsfreeze /mnt "
+	defer func() { _, _ = c.hub.tryAs("root", freeze+"--unfreeze") }()
+	image := "/proc/" + c.hub.pid + "/root/mnt/shared-image"
+	a, b := c.a.attach(t, image, "shared"), c.b.attach(t, image, "shared")
+	c.c.attach(t, image, "shared")
+	c.writeConfig(t, guide.Example{Config: `distributed:
+  - {app: web, nodes: [[regent@a, regent@b]]}
+apps:
+  disk: {mount: {device: /dev/disk/by-id/shared, path: /srv/data}}
+  web: {command: [sh, -c, "exec tail -f /dev/null >log"], dir: /srv/data/lost+found, with: [disk]}
+`}.AddTo(config))
+	c.a.run(t, "sudo regent config apply /etc/regent/cluster.yaml; sudo regent reload --all --yes; sudo regent start web; sudo regent takeover web --to regent@a")
+	c.runsOn(t, c.a)
+
+	t.Log("a standby loses its device")
+	c.b.asRoot(t, "mv /dev/disk /dev/gone")
+	c.a.awaits(t, "! sudo regent status --check", "is missing")
+	c.b.asRoot(t, "mv /dev/gone /dev/disk")
+	c.a.awaits(t, "sudo regent status --check", "all is well")
+
+	t.Log("no other node mounts after a failed unmount")
+	const pin, unpin = "mkdir -p /srv/data/pin; mount -t tmpfs none /srv/data/pin\n", "umount --lazy /srv/data\n"
+	written := b.written()
+	c.a.asRoot(t, pin)
+	c.a.fails(t, "sudo regent takeover web --to regent@b", "can't unmount /srv/data")
+	c.b.fails(t, "sudo regent why disk; sudo regent status --check", "can't unmount")
+	equal(t, "the sectors that b has written", b.written(), written)
+	c.a.asRoot(t, "umount /srv/data/pin; regent reset web")
+	c.a.awaits(t, "sudo regent takeover web --to regent@a", "")
+	c.runsOn(t, c.a)
+
+	t.Log("a killed node that can't unmount gets no proof of death, and writes nothing more")
+	c.a.asRoot(t, noRestart+pin+"sync /srv/data; head -c 9M /dev/zero >/srv/data/unsaved; kill -9 "+theNode)
+	c.runsOn(t, c.b)
+	written = a.written()
+	c.a.awaits(t, "sudo journalctl -u regent", "write the proof of death")
+	c.a.asRoot(t, "sync -f /srv/data || true; sync /dev/disk/by-id/shared")
+	equal(t, "the sectors that a has written", a.written(), written)
+	c.b.run(t, "sudo regent stop web")
+	c.a.asRoot(t, unpin+restart)
+	c.a.awaits(t, "sudo regent status --check", "all is well")
+
+	t.Log("a mount hangs")
+	c.hub.asRoot(t, freeze+"--freeze")
+	c.a.asRoot(t, "regent start web >/dev/null 2>&1 &")
+	c.c.awaits(t, "! sudo regent status --check", "hangs")
+	c.hub.asRoot(t, freeze+"--unfreeze")
+	c.runsOn(t, c.a, c.b)
+	c.c.awaits(t, "sudo regent status --check", "all is well")
 }

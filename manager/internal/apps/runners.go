@@ -170,7 +170,7 @@ func (a *Runners) makeRunners() {
 	a.keepUnits()
 	host := workload.Host{
 		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers,
-		Deadline: a.Deadline, Abort: a.Abort, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
+		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
 	for _, app := range a.defs.All() {

@@ -104,10 +104,15 @@ func (c *Certifier) Prepare() {
 	}
 }
 
+// ReleaseDisks shuts the node's disks down, and unmounts them. The warden calls it.
+func (c *Certifier) ReleaseDisks(ctx context.Context) error {
+	return mount.FinishRun(ctx, c.watched.Process, c.log)
+}
+
 // Certify implements warden.Certifier.
 func (c *Certifier) Certify(ctx context.Context) error {
 	floatingip.RemoveLeftovers()
-	if err := mount.FinishRun(ctx, c.watched.Process, c.log); err != nil {
+	if err := c.ReleaseDisks(ctx); err != nil {
 		return err
 	}
 	if !async.Receive(ctx, c.Conn.Connected) {

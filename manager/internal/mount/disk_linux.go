@@ -85,6 +85,8 @@ func (v volume) flushMetadata() error {
 type disk struct {
 	volume
 
+	wasWritable bool
+
 	mu   sync.Mutex
 	root *os.File // nil: not open
 	down bool
@@ -130,6 +132,29 @@ func (d *disk) shutDown() bool {
 	return d.down
 }
 
+// fault returns why the mount is of no use any more.
+func (d *disk) fault() error {
+	if d.root == nil {
+		return nil
+	}
+	var st unix.Statfs_t
+	if _, err := d.root.Stat(); errors.Is(err, unix.EIO) { // XFS has shut itself down
+		return unix.EIO
+	}
+	if unix.Fstatfs(int(d.root.Fd()), &st) == nil {
+		if st.Flags&unix.ST_RDONLY == 0 {
+			d.wasWritable = true
+		} else if d.wasWritable {
+			return unix.EROFS
+		}
+	}
+	id := mountIDOfFile(d.root)
+	if mountIDOfPath(d.Path) != id && !slices.ContainsFunc(self().mounts(), func(e entry) bool { return e.id == id }) {
+		return errors.New("somebody has unmounted it")
+	}
+	return nil
+}
+
 // save writes all data, and makes each copy of the mount read-only. Unlike an unmount, it can be cut short by shutDown.
 func (d *disk) save() error {
 	if d.root == nil {
@@ -164,5 +189,8 @@ func (d *disk) users() []process {
 	if d.root != nil { // after "umount -l", no table has this mount
 		mounts = append(mounts, entry{id: mountIDOfFile(d.root), device: d.Number})
 	}
-	return slices.DeleteFunc(otherProcesses(), func(p process) bool { return len(mounts) == 0 || !p.uses(mounts) })
+	return slices.DeleteFunc(otherProcesses(), func(p process) bool {
+		// The search of another holder touches this disk for a moment.
+		return len(mounts) == 0 || !p.uses(mounts) || readText(p.file("cmdline")) == processName+"\x00"
+	})
 }

@@ -47,6 +47,7 @@ type event int
 const (
 	noted    event = iota // Text is for the log
 	mounted               // Text is the error, if there is one
+	broken                // Text says why the app can't use a disk any more
 	expired               // the holder has given up the lease
 	silenced              // all file systems are shut down
 )
@@ -86,7 +87,7 @@ func Main() {
 	} else {
 		go h.follow(orders, first)
 		tell(mounted, textOf(h.mountAll(first.Mounts)))
-		<-h.ending
+		h.watch()
 	}
 	h.unmountAll()
 	syscall.Exit(0) // with the race detector, os.Exit pauses for a second
@@ -132,6 +133,23 @@ func (h *holder) follow(orders *json.Decoder, o order) {
 		}
 		stopFlush()
 		stopFence()
+	}
+}
+
+// watch examines the mounts each second, until the holder must end.
+func (h *holder) watch() {
+	for ticks := time.Tick(time.Second); ; {
+		select {
+		case <-h.ending:
+			return
+		case <-ticks:
+		}
+		for _, d := range h.disks {
+			if err := d.fault(); err != nil && h.mayWrite() {
+				tell(broken, fmt.Sprintf("the disk on %s has failed: %v", d.Path, err))
+				ticks = nil
+			}
+		}
 	}
 }
 

@@ -28,6 +28,7 @@ type Disks struct {
 	GroupsFile  string               // its directory identifies the node, and its name the node's run
 	Deadline    func() time.Duration // when the node's lease ends, on the clock of samehost.Boottime
 	StopTimeout time.Duration
+	Remark      func(trouble string) // an empty text ends the trouble
 	Log         *slog.Logger
 }
 

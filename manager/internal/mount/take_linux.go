@@ -32,6 +32,7 @@ type child struct {
 	process                  *os.Process
 	socket                   *os.File
 	mounted                  chan string // the error, or ""
+	broken                   chan string
 	expired, silenced, ended chan struct{}
 }
 
@@ -42,7 +43,7 @@ func startHolder(locked *os.File, log *slog.Logger) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &child{p, socket, make(chan string, 1), make(chan struct{}), make(chan struct{}), make(chan struct{})}
+	c := &child{p, socket, make(chan string, 1), make(chan string, 1), make(chan struct{}), make(chan struct{}), make(chan struct{})}
 	go func() {
 		markSilenced := sync.OnceFunc(func() { close(c.silenced) })
 		var r report
@@ -52,6 +53,8 @@ func startHolder(locked *os.File, log *slog.Logger) (*child, error) {
 				log.Warn("a disk must be unmounted", "action", r.Text)
 			case mounted:
 				c.mounted <- r.Text
+			case broken:
+				async.Offer(c.broken, r.Text)
 			case expired:
 				close(c.expired)
 			case silenced:
@@ -105,31 +108,44 @@ func (d Disks) Take(i *run.Instance, s run.Start) (release func() error, _ error
 		return nil, errors.New("an app with mount must be distributed. Add it to the key distributed")
 	}
 	if err := d.retry(i.Ending()); err != nil {
-		return d.Leftover, err
+		return nil, err // the disk is from an earlier claim, so other nodes may have it
 	}
 	c, err := d.start()
 	if err != nil {
 		return nil, fmt.Errorf("mount: %w", err)
 	}
 	unmount := make(chan struct{}, 1)
-	go d.supervise(i, c, unmount)
+	supervised := async.Go(func() { d.supervise(i, c, unmount) })
 	release = func() error {
 		if async.Closed(c.ended) {
+			<-supervised
 			return d.Retry()
 		}
 		async.Offer(unmount, struct{}{})
 		i.MarkDetached()
 		return d.awaitUnmount(c)
 	}
-	select {
-	case failure := <-c.mounted:
-		if failure != "" {
-			return release, errors.New(failure)
+	return release, d.awaitMount(i.Ending(), c)
+}
+
+// awaitMount has no limit of its own: the replay of a journal and mmp take long, and nothing can cancel a mount.
+func (d Disks) awaitMount(ctx context.Context, c *child) error {
+	var failure string
+	done := async.Go(func() {
+		select {
+		case failure = <-c.mounted:
+		case <-ctx.Done():
 		}
-		return release, nil
-	case <-i.Ending().Done():
-		return release, context.Cause(i.Ending())
+	})
+	if !async.ReceiveWithin(context.Background(), done, answerMax+time.Second) {
+		d.Remark("the mount of its disk is slow or hangs. Check the connection to the disk, and run: dmesg")
+		<-done
+		d.Remark("")
 	}
+	if failure != "" {
+		return errors.New(failure)
+	}
+	return context.Cause(ctx)
 }
 
 func (d Disks) start() (c *child, _ error) {
@@ -165,12 +181,15 @@ func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 			ending = nil
 		case <-unmount:
 			next.Unmount = true
+		case why := <-c.broken:
+			i.KillSlowStart(errors.New(why)) // the lease still holds, so the other disks are saved
 		case <-expired:
 			expired = nil
 			i.Kill(errors.New("the lease of its disks has ended"))
 		case <-c.ended:
 			if !async.Closed(i.Gone()) {
 				i.Kill(errors.New(processName + " has ended"))
+				_ = d.Retry() // a process that survives SIGKILL would delay the release, which reports the result
 			}
 			return
 		}

@@ -8,7 +8,10 @@ import (
 
 	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // disks are the key "mount".
@@ -24,11 +27,20 @@ func disksOf(d Definition) []Resource {
 func (disks) Refusal() error { return mount.Refusal() }
 
 func (d disks) Problems() (all Problems) {
-	needs := mount.Needs{ForUnit: d.Unit != "" && d.NodeRun != "", ComesLater: d.groupMayMount(), Hurry: d.Hurry}
+	needs := mount.Needs{ForUnit: d.Unit != "" && d.NodeRun != "", ComesLater: d.groupMayAttach(), Hurry: d.Hurry}
 	for _, m := range d.Mounts {
 		all = append(all, unusableIf(mount.Check(m, needs), "mount", m.Path)...)
 	}
 	return all
+}
+
+// groupMayAttach reports whether an earlier app of the group may provide a device. Such an app must also take it away again.
+func (d disks) groupMayAttach() bool {
+	group := d.Config.Together(d.Name)
+	return slices.ContainsFunc(group[:max(slices.Index(group, d.Name), 0)], func(name policy.App) bool {
+		earlier, ok := d.Config.App(name)
+		return ok && (earlier.IsOneshot() || len(earlier.Cleanup.Command) > 0)
+	})
 }
 
 func (d disks) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
@@ -36,7 +48,10 @@ func (d disks) Take(h Host, i *run.Instance, s run.Start) (func() error, error) 
 }
 
 func (d disks) on(h Host) mount.Disks {
-	return mount.Disks{App: d.Name, Mounts: d.Mounts, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, StopTimeout: d.Stop.Timeout, Log: h.Log}
+	return mount.Disks{
+		App: d.Name, Mounts: d.Mounts, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, StopTimeout: d.Stop.Timeout, Log: h.Log,
+		Remark: func(text string) { h.Remark(machine.Remarked{App: d.Name, Kind: status.RemarkMounting, Text: text}) },
+	}
 }
 
 // UnguardedDisks returns the devices that nothing protects if all processes of the node die together.

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
 // Host is what a node offers to its apps.
@@ -25,6 +26,7 @@ type Host struct {
 	Handovers run.Handovers
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
+	Remark    func(machine.Remarked)
 	Log       *slog.Logger
 
 	Files, OtherFiles string // directories for the logins of commands; the second is for those of other users

@@ -73,6 +73,7 @@ func Main(connect Connect) {
 	w := &warden{log: logQueue.Logger(slog.New(slog.NewTextHandler(os.Stderr, nil))).With("warden of", parent)}
 	err := w.open(parent)
 	if err == nil && w.awaitFailure(connect) {
+		go w.releaseDisks() // at once, because a process that survives SIGKILL must not delay that
 		wait := w.turnOffWhenGone()
 		w.limitOwnLife(wait)
 		err = w.killAndCertify()
@@ -283,4 +284,10 @@ func (w *warden) killAndCertify() error {
 	w.log.Info("the warden has certified that the node and its apps are gone", "took", time.Since(begin)-killTime)
 	w.watched.Cgroup.Remove()
 	return nil
+}
+
+// releaseDisks reports whether the node has no disk mounted any more. Only the certifier of a node knows about disks.
+func (w *warden) releaseDisks() bool {
+	c, hasDisks := w.certifier.(interface{ ReleaseDisks(context.Context) error })
+	return !hasDisks || c.ReleaseDisks(context.Background()) == nil
 }

@@ -93,7 +93,7 @@ func openDevice(path string, number uint64) (*os.File, error) {
 	return device, nil
 }
 
-// turnOffWhenGone turns the watchdog off as soon as the node and its distributed apps are gone. The
+// turnOffWhenGone turns the watchdog off as soon as the node, its distributed apps and its mounts are gone. The
 // warden must call wait() before it exits.
 func (w *warden) turnOffWhenGone() (wait func()) {
 	groups, complete := w.known.Select(func(g samehost.Group) bool { return !g.Local })
@@ -105,6 +105,9 @@ func (w *warden) turnOffWhenGone() (wait func()) {
 	})
 	go func() {
 		samehost.AwaitGone(w.pidfd, groups)
+		for !w.releaseDisks() {
+			time.Sleep(feedEvery)
+		}
 		warning.Stop()
 		w.feeder.close()
 	}()

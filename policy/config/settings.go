@@ -103,8 +103,9 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	}
 	for i, a := range apps {
 		s[appKey(a.Name)] = texts[i]
-		// The names of interfaces may differ. An empty list counts too, because a file may have forgotten the key.
-		s[appKey(a.Name)+".floating_ip"] = join(union(convert(a.FloatingIPs, func(ip FloatingIP) string { return ip.Address.Addr().String() })), plain)
+		if len(a.FloatingIPs) > 0 { // without the interfaces, whose names may differ
+			s[appKey(a.Name)+".floating_ip"] = join(union(convert(a.FloatingIPs, func(ip FloatingIP) string { return ip.Address.Addr().String() })), plain)
+		}
 	}
 	return s
 }

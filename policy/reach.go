@@ -7,6 +7,10 @@ type Reach struct {
 	Quiet    int `json:"quiet,omitempty"`    // nobody answers, and perhaps nobody is there
 	Lost     int `json:"lost,omitempty"`     // nobody answers, but another node or the router once did
 	Down     int `json:"down,omitempty"`     // the interface is down or missing
+
+	// These are parts of Answered. An interface without a default router counts in neither.
+	RouterAnswers int `json:"router_answers,omitempty"`
+	RouterSilent  int `json:"router_silent,omitempty"`
 }
 
 // ReachFinding is a Reach with the details that stay on its node.

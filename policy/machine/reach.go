@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"time"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -26,14 +29,35 @@ func (in ReachProbed) apply(m *Machine) {
 	}
 }
 
-// mayClaim reports whether an app without an owner should wait for a node. It does not depend on the result of
-// that node's own comparison, or two nodes could take turns for ever.
-func mayClaim(said AppHeartbeat) bool {
-	switch said.Unable {
-	case "", status.StandingIneligible, status.StandingUnchecked:
-		return true
+// followStartMax is how long the other nodes get to say that they have followed a start.
+const followStartMax = 2 * time.Second
+
+// mayClaim reports whether an app without an owner should wait for node n.
+func mayClaim(m *Machine, head *app, n node.Name) bool {
+	ignore := []status.Standing{status.StandingFailed, status.StandingUnchecked}
+	if o := m.runOrder(head); !head.started || o.Is(policy.OrderStart) && !m.passed(m.orderRecord(o.Key()).since.Add(followStartMax)) {
+		ignore = append(ignore, status.StandingUnstarted)
 	}
-	return said.Unable == status.StandingFailed && said.Retry
+	return m.isAble(head, n, ignore...) && (!m.failedOn(head, n) || m.retryIsDue(head, n))
+}
+
+// reachOfGroup returns what this node and the others find for all addresses of the app's group.
+func reachOfGroup(m *Machine, a *app) (own policy.Reach, peers []fitness.Peer) {
+	group := m.groupOrSelf(a)
+	head, owner := group[0], m.liveOwner(group[0])
+	for _, b := range group {
+		own = fitness.Sum(own, b.fitness.Reach())
+	}
+	for mb := range m.reporters(a) {
+		// Without a link, the app can't start here even as a last resort.
+		counts := owner != "" || own.Down > 0 || mayClaim(m, head, mb.name)
+		p := fitness.Peer{Listed: counts && head.listed(mb.name), Owner: owner == mb.name}
+		for _, b := range group {
+			p.Reach = fitness.Sum(p.Reach, b.reportBy(mb.name).Reach)
+		}
+		peers = append(peers, p)
+	}
+	return own, peers
 }
 
 // compareReach covers the whole group, because its head decides for all members.
@@ -46,15 +70,12 @@ func compareReach(m *Machine, member *app) {
 		if !a.HasAddresses {
 			continue
 		}
+		var own policy.Reach
 		var peers []fitness.Peer
-		for mb, said := range m.reporters(a) {
-			if a.fitness.DependsOnPeers() {
-				owner := m.liveOwner(head)
-				counts := head.listed(mb.name) && (owner != "" || mayClaim(head.reportBy(mb.name)))
-				peers = append(peers, fitness.Peer{Reach: said.Reach, Listed: counts, Owner: owner == mb.name})
-			}
+		if a.fitness.DependsOnPeers() {
+			own, peers = reachOfGroup(m, a)
 		}
-		if a.fitness.Compare(m.now, peers, head.claim != nil) {
+		if a.fitness.Compare(m.now, own, peers, head.claim != nil) {
 			m.touch(a)
 			m.markChanged()
 		}

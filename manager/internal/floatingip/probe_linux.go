@@ -17,6 +17,7 @@ import (
 // probe watches one interface.
 type probe struct {
 	contacts
+	routers         routers
 	id              callerID
 	calls, arp, ndp *socket
 	close           func()
@@ -77,8 +78,12 @@ func (p *probe) nextRound(all []netlink.Addr) {
 		p.readLinks()
 		p.readNeighbours()
 	}
+	asked := p.routers.toAsk(p.round)
 	if p.needsNeighbours() {
-		for _, ip := range p.toAsk() {
+		asked = append(asked, p.toAsk()...)
+	}
+	for i, ip := range asked {
+		if !slices.Contains(asked[:i], ip) {
 			p.ask(ip, p.senderFor(ip))
 		}
 	}
@@ -135,11 +140,19 @@ func (p *probe) meet(n contact) {
 	}
 }
 
+// meetRouter expects no answer from an IPv4 router outside the machine's subnets, which may ignore the sender.
+func (p *probe) meetRouter(ip netip.Addr) {
+	p.meet(contact{ip: ip, router: true})
+	if p.isOther(ip) && (ip.Is6() || slices.ContainsFunc(p.own, func(own netip.Prefix) bool { return own.Contains(ip) })) {
+		p.routers.set(ip)
+	}
+}
+
 // readNeighbours takes the default routers and the neighbours that the kernel knows.
 func (p *probe) readNeighbours() {
 	for _, faraway := range []string{"203.0.113.1", "2001:db8:ffff::1"} { // only looked up; the whole table may be huge
 		if routes, _ := netlink.RouteGet(net.ParseIP(faraway)); len(routes) > 0 && routes[0].LinkIndex == p.index() {
-			p.meet(contact{ip: addrOf(routes[0].Gw), router: true})
+			p.meetRouter(addrOf(routes[0].Gw))
 		}
 	}
 	all, _ := netlink.NeighList(p.index(), netlink.FAMILY_ALL)
@@ -186,6 +199,9 @@ func (p *probe) isGuest(neighbour mac) bool {
 }
 
 func (p *probe) hear(in packet) {
+	if in.kind == answer && p.routers.awaits(in.ip) {
+		p.routers.heard(p.isGuest(in.from))
+	}
 	switch {
 	case in.from == p.mac() || slices.Contains(p.local, in.from):
 	case in.kind == call && in.caller != p.id:

@@ -1,6 +1,7 @@
 package floatingip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,8 +131,8 @@ func (w *watcher) locate(ctx context.Context, a *watched, all []netlink.Addr) {
 
 func (w *watcher) hear(in packet) {
 	if p := w.probes[in.on]; p != nil {
-		before := p.answers()
-		if p.hear(in); p.answers() != before {
+		answered, router := p.answers(), p.routers.state()
+		if p.hear(in); p.answers() != answered || p.routers.state() != router {
 			w.tell(false)
 		}
 	}
@@ -154,7 +155,7 @@ func (w *watcher) tell(again bool) {
 func (w *watcher) finding(ips []config.FloatingIP) (f Finding, complete bool) {
 	for _, ip := range ips {
 		a := w.addresses[ip]
-		if p := a.probe; p != nil && a.down == nil && p.round == 1 && !p.answers() {
+		if p := a.probe; p != nil && a.down == nil && p.round == 1 && (!p.answers() || p.routers.misses > 0) {
 			return f, false
 		}
 		a.addTo(&f)
@@ -164,7 +165,7 @@ func (w *watcher) finding(ips []config.FloatingIP) (f Finding, complete bool) {
 
 func (a *watched) addTo(f *Finding) {
 	count := func(among *int, certain bool, why error) {
-		if *among++; f.Why == "" || !f.Certain && (certain || among != &f.Quiet) {
+		if *among++; f.Quiet+f.Lost+f.Down == 1 || !f.Certain && (certain || among != &f.Quiet) {
 			f.Why, f.Certain = explain(a.FloatingIP, why).Error(), certain
 		}
 	}
@@ -186,6 +187,12 @@ func (a *watched) addTo(f *Finding) {
 		count(&f.Quiet, a.route == notRouted, fmt.Errorf("%s has no route to the clients. Give it an address, or write floating_ip with its prefix", name))
 	default:
 		f.Answered++
+		if router := p.routers.state(); router == routerAnswers {
+			f.RouterAnswers++
+		} else if router == routerSilent {
+			f.RouterSilent++
+			f.Why = cmp.Or(f.Why, explain(a.FloatingIP, fmt.Errorf("the router does not answer on %s. Check the switch's uplink and the default route", name)).Error())
+		}
 	}
 	if other, ok := p.rivalFor(a.Address.Addr()); ok {
 		f.SecondHolder = fmt.Sprintf("floating_ip %v has a second holder: %v also answers for it on %s. Remove the address there", a.Address.Addr(), other, name)

@@ -18,6 +18,7 @@ type reach struct {
 
 	standing  status.Standing
 	confirmed bool // the finding is a fault, even if no node does better
+	cutOff    bool // the router is silent here, and has meanwhile kept answering another node
 	leaveAt   clock.Instant
 	owned     bool // this node had the app when it began to fail
 	damping   time.Duration
@@ -32,6 +33,14 @@ const leaveSilentAfter, leaveDownAfter = 1500 * time.Millisecond, 2500 * time.Mi
 type Peer struct {
 	policy.Reach
 	Listed, Owner bool
+}
+
+// Sum adds the addresses of two apps. A group moves as a whole, so nodes compare its sum.
+func Sum(a, b policy.Reach) policy.Reach {
+	return policy.Reach{
+		Answered: a.Answered + b.Answered, Quiet: a.Quiet + b.Quiet, Lost: a.Lost + b.Lost, Down: a.Down + b.Down,
+		RouterAnswers: a.RouterAnswers + b.RouterAnswers, RouterSilent: a.RouterSilent + b.RouterSilent,
+	}
 }
 
 // Probed takes a new finding. Compare must follow.
@@ -50,12 +59,15 @@ func (s *State) DependsOnPeers() bool { return !s.reach.known || s.reach.found.W
 func (s *State) DropReach() { s.reach = reach{} }
 
 // Compare decides whether this node may have the addresses, and reports whether anything has changed.
-func (s *State) Compare(now clock.Instant, peers []Peer, owner bool) (changed bool) {
+// own and peers cover the app's whole group.
+func (s *State) Compare(now clock.Instant, own policy.Reach, peers []Peer, owner bool) (changed bool) {
 	r, before := &s.reach, s.reach
-	r.confirmed = r.found.Certain || r.found.Lost > 0 && slices.ContainsFunc(peers, func(p Peer) bool { return p.Answered+p.Quiet+p.Lost > 0 })
+	lacksRouter := slices.ContainsFunc(peers, func(p Peer) bool { return p.hasMoreRouters(own) })
+	r.confirmed = r.found.Certain || lacksRouter || r.found.Lost > 0 && slices.ContainsFunc(peers, func(p Peer) bool { return p.Answered+p.Quiet+p.Lost > 0 })
 	failed := r.standing == status.StandingIneligible
+	r.cutOff = own.RouterSilent > 0 && (r.cutOff || lacksRouter && failed && now >= r.leaveAt)
 	switch {
-	case !slices.ContainsFunc(peers, r.yieldsTo):
+	case !slices.ContainsFunc(peers, func(p Peer) bool { return r.yieldsTo(p, own) }):
 		if r.standing = ""; failed {
 			r.delayReturn(now)
 		}
@@ -63,18 +75,24 @@ func (s *State) Compare(now clock.Instant, peers []Peer, owner bool) (changed bo
 		r.standing = status.StandingUnchecked
 	case !failed:
 		r.standing, r.owned, r.leaveAt = status.StandingIneligible, owner, now.Add(leaveSilentAfter)
-		if r.found.Down > 0 {
+		if own.Down > 0 {
 			r.leaveAt = now.Add(leaveDownAfter)
 		}
 	}
 	return *r != before
 }
 
+func (p Peer) hasMoreRouters(own policy.Reach) bool {
+	return p.RouterAnswers > own.RouterAnswers && p.RouterSilent < own.RouterSilent
+}
+
 // yieldsTo reports whether the peer is a reason to keep the app from this node.
-func (r *reach) yieldsTo(p Peer) bool {
-	own := r.found
+// Without an owner, the peer must be strictly better, so nodes never wait for each other.
+func (r *reach) yieldsTo(p Peer, own policy.Reach) bool {
 	switch {
 	case p.Owner && own.Down > 0:
+		return true
+	case p.Owner && r.cutOff && p.Answered >= own.Answered: // a restart of the router does not repair this node's uplink
 		return true
 	case !p.Listed || p.Down > 0:
 		return false
@@ -84,6 +102,8 @@ func (r *reach) yieldsTo(p Peer) bool {
 		return true
 	case p.Lost > 0: // a move from one silent node to another would only stop the app
 		return p.Owner && own.Quiet+own.Lost > 0 && own.Answered <= p.Answered
+	case p.Answered == own.Answered:
+		return p.hasMoreRouters(own)
 	}
 	return p.Answered > own.Answered && p.Quiet < own.Quiet+own.Lost
 }

@@ -199,7 +199,7 @@ func (m *Machine) mayRunLocally(a *app) bool {
 		m.bucket.watched = true
 		return true
 	}
-	return !m.spec.inForce() || m.localCopy(a) != ""
+	return !m.spec.inForce() || m.localCopy(a) != "" || heldByRemark(m, a)
 }
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.

@@ -23,7 +23,7 @@ func (in Remarked) apply(m *Machine) {
 // that unit has no lease, and no other copy may start beside it. It outlives its node, too.
 func earlierCopy(m *Machine, a *app) node.Name {
 	stops := func(r status.Remark) bool {
-		return isAdopting(r) && (r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App))
+		return isAdopting(r) && isAboutGroup(r, a)
 	}
 	if slices.ContainsFunc(m.remarks, stops) {
 		return m.cfg.Self
@@ -34,6 +34,31 @@ func earlierCopy(m *Machine, a *app) node.Name {
 		}
 	}
 	return ""
+}
+
+// heldByRemark reports whether an earlier copy or a foreign mount forbids a claim.
+func heldByRemark(m *Machine, a *app) bool {
+	on, _ := foreignMount(m, a)
+	return on != "" || earlierCopy(m, a) != ""
+}
+
+// foreignMount returns a node on which somebody else has mounted a disk of the app's group, and its remark. The node
+// must be up: a mount ends with its machine, and a lost machine must not block the failover.
+func foreignMount(m *Machine, a *app) (_ node.Name, text string) {
+	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && isAboutGroup(r, a) }
+	if i := slices.IndexFunc(m.remarks, isForeign); i >= 0 {
+		return m.cfg.Self, m.remarks[i].Text
+	}
+	for _, mb := range m.members {
+		if i := slices.IndexFunc(mb.heartbeat.Remarks, isForeign); i >= 0 && mb.isUp() {
+			return mb.name, mb.heartbeat.Remarks[i].Text
+		}
+	}
+	return "", ""
+}
+
+func isAboutGroup(r status.Remark, a *app) bool {
+	return r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App)
 }
 
 func isAdopting(r status.Remark) bool { return r.Kind == status.RemarkAdopting }

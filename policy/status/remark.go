@@ -8,7 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting affects decisions: it delays claims.
+// Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting and RemarkForeignMount
+// affect decisions: they delay claims.
 type Remark struct {
 	App  policy.App  `json:"app"` // empty: the remark is about no app
 	Kind RemarkKind  `json:"kind"`
@@ -25,6 +26,7 @@ const (
 	RemarkAdopting RemarkKind = "adopting" // the unit ran before it became an app, and has not stopped yet
 	RemarkKilled   RemarkKind = "killed"   // a planned stop has ended in a kill
 
+	RemarkForeignMount RemarkKind = "foreign_mount" // somebody else has mounted the app's disk
 	RemarkSecondHolder RemarkKind = "second_holder" // another machine answers for a floating address of the app
 
 	RemarkMounting   RemarkKind = "mounting"   // the mount of the app's disk takes long
@@ -62,7 +64,7 @@ func (all Remarks) With(r Remark) Remarks {
 		return all
 	}
 	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() })
-	if r.Kind == RemarkAdopting {
+	if r.Kind == RemarkAdopting || r.Kind == RemarkForeignMount {
 		at = 0
 	} else if at < 0 {
 		at = len(all)

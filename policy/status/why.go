@@ -268,6 +268,11 @@ const StartsNowhere = " starts nowhere (on_failure: block): "
 
 const localCopyWords = "waits until its local copy on "
 
+const unmountWords = "waits for an unmount on "
+
+// WaitsForUnmount is the error of an app whose disk has a RemarkForeignMount with this text.
+func WaitsForUnmount(n node.Name, text string) string { return unmountWords + string(n) + ": " + text }
+
 // WaitsForLocalCopy is the error of an app that has become distributed while it ran on a node. A local app needs no
 // lease, so this wait has no limit.
 func WaitsForLocalCopy(n node.Name) string {
@@ -297,7 +302,7 @@ func (a *App) rule(d *Document) string {
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
-	case a.Cause == CauseProof && strings.HasPrefix(a.Error, localCopyWords), a.Cause == CauseAfter:
+	case a.Cause == CauseProof && (strings.HasPrefix(a.Error, localCopyWords) || strings.HasPrefix(a.Error, unmountWords)), a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseCleanup && strings.Contains(a.Error, StartsNowhere):
 		return OneLine(a.Error)

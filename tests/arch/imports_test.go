@@ -48,7 +48,7 @@ var folders = []folder{
 	{"manager/internal/mount", "holds the disks that move with an app", []string{"policy/...", "manager/run/...", "manager/internal/leaseclock"}},
 	{"manager/internal/guard", "ends the apps of a node that is killed or hangs", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/wardenconn", "manager/internal/datadir", "manager/internal/floatingip", "manager/internal/mount"}},
 	{"manager/internal/workload", "says what an app consists of, and whether it could start here", []string{"policy/...", "manager/run/...", "manager/internal/keys", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/guard"}},
-	{"manager/internal/apps", "makes the runners of apps, and reloads them", []string{"policy/...", "bus/...", "manager/run/...", "manager/agent", "manager/internal/handover", "manager/internal/datadir", "manager/internal/roster", "manager/internal/keys", "manager/internal/floatingip", "manager/internal/guard", "manager/internal/workload"}},
+	{"manager/internal/apps", "makes the runners of apps, and reloads them", []string{"policy/...", "bus/...", "manager/run/...", "manager/agent", "manager/internal/handover", "manager/internal/datadir", "manager/internal/roster", "manager/internal/keys", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/guard", "manager/internal/workload"}},
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},

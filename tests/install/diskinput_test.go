@@ -42,7 +42,11 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.awaits(t, "sudo regent doctor || true", causes["missing"])
 	for name, cause := range causes {
-		m.fails(t, "sudo regent start "+name, cause)
+		if name == "mounted" { // its start would wait for the unmount
+			m.awaits(t, "! sudo regent status --check", cause)
+		} else {
+			m.fails(t, "sudo regent start "+name, cause)
+		}
 	}
 	m.attach(t, newImage(t, "mkfs.ext4"), "missing")
 	m.awaits(t, "sudo regent start missing || true; findmnt /srv/missing", "ext4")
@@ -133,7 +137,20 @@ apps:
   disk: {mount: {device: /dev/disk/by-id/shared, path: /srv/data}}
   web: {command: [sh, -c, "exec tail -f /dev/null >log"], dir: /srv/data/lost+found, with: [disk]}
 `}.AddTo(config))
-	c.a.run(t, "sudo regent config apply /etc/regent/cluster.yaml; sudo regent reload --all --yes; sudo regent start web; sudo regent takeover web --to regent@a")
+	for _, step := range []string{"regent config apply /etc/regent/cluster.yaml; regent reload --all --yes", "true"} {
+		t.Log("somebody has mounted the disk on b, first of a new app, and then of a stopped one")
+		untouched := a.written()
+		c.b.asRoot(t, "mount /dev/disk/by-id/shared /mnt")
+		c.a.asRoot(t, "("+step+") || true")
+		c.a.awaits(t, "! sudo regent status --check", "not by regent")
+		c.a.fails(t, "sudo timeout 3 regent start web || sudo regent why disk; false", "not by regent")
+		equal(t, "the sectors that a has written", a.written(), untouched)
+		c.b.asRoot(t, "umount /mnt; regent reload --yes")
+		c.runsOn(t, c.a, c.b)
+		c.a.run(t, "sudo regent stop web; sudo regent stop disk")
+	}
+	c.a.run(t, "sudo regent start web")
+	c.a.awaits(t, "sudo regent takeover web --to regent@a", "")
 	c.runsOn(t, c.a)
 
 	t.Log("a standby loses its device")

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus"
@@ -56,6 +57,9 @@ type Reloader struct {
 	closed bool
 
 	stopped []stoppedUnit // see remarkUnstarted
+
+	files   atomic.Pointer[config.Config] // of the latest plan
+	planned chan struct{}                 // wakes watchForeignMounts
 }
 
 // shownPlan keeps the files as an operator has seen them. They may change while the operator decides.
@@ -65,7 +69,9 @@ type shownPlan struct {
 }
 
 // NewReloader returns a Reloader. It changes the Runners, so call their method First before.
-func NewReloader(s ReloadSettings) *Reloader { return &Reloader{ReloadSettings: s} }
+func NewReloader(s ReloadSettings) *Reloader {
+	return &Reloader{ReloadSettings: s, planned: make(chan struct{}, 1)}
+}
 
 // Close makes later reloads fail with agent.ErrEnded.
 func (r *Reloader) Close() {
@@ -85,6 +91,8 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
 		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	r.files.Store(c)
+	async.Offer(r.planned, struct{}{})
 	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, Voters: r.Roster.Get().Target(), Runs: st.Instances}
 	for _, a := range st.Apps {
 		if slices.Contains(a.StartedOn, self) {

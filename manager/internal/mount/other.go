@@ -46,3 +46,9 @@ func Holds(string) bool { return false }
 
 // LacksMMP finds nothing on this system.
 func LacksMMP(config.Mount) bool { return false }
+
+// Table is empty on this system.
+func Table() string { return "" }
+
+// Foreign finds nothing on this system.
+func Foreign(config.Mount) string { return "" }

@@ -251,7 +251,7 @@ var teeth = []tooth{
 		{inMachine + "able.go", "case a.rec.IsBlocked():", "case false:"},
 	}},
 	{name: "eligible: a node that has just booted keeps its app", by: `eligible`, edits: []edit{
-		{inMachine + "eligible.go", "head.hasClaimed && ranHere", "ranHere"},
+		{inMachine + "eligible.go", "!head.hasClaimed || !ranHere", "!ranHere"},
 	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
 		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
@@ -442,7 +442,7 @@ var packageTeeth = []tooth{
 		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},
 	}},
 	{name: "eligible: the owner leaves although nobody else passes", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
-		{inMachine + "eligible.go", "!m.canLeave(head, self)", "false"},
+		{inMachine + "eligible.go", "stuck != nil", "false"},
 	}},
 	{name: "cleanups: a node that shuts down writes no block", pkg: "tests/machinetest", by: "TestFailedCleanupBlocksEveryMove", edits: []edit{
 		{inMachine + "exit.go", " || slices.ContainsFunc(m.apps, m.owesBlock)", " || slices.ContainsFunc(m.apps[:0], m.owesBlock)"},

@@ -55,6 +55,7 @@ const (
 	routedAsOwner         // the route may have come with the app, so the standbys need none
 	routedElsewhere
 	notRouted
+	routeGone // the machine has an address in the subnet, but not its route
 )
 
 // routing takes all addresses of the machine.
@@ -63,11 +64,18 @@ func (a *address) routing(all []netlink.Addr) routing {
 	isOwn := func(o netlink.Addr) bool {
 		return o.LinkIndex == index && !isFloating(o) && o.IP.IsGlobalUnicast() && addrOf(o.IP).Is4() == a.Address.Addr().Is4()
 	}
+	neighbour := a.ip()
+	neighbour[len(neighbour)-1] ^= 1
+	beside := slices.IndexFunc(all, func(o netlink.Addr) bool { return isOwn(o) && o.Contains(neighbour) })
+	if beside >= 0 && a.link.Attrs().MasterIndex == 0 { // a VRF has its own table, and rules may choose one by the source
+		routes, err := netlink.RouteGetWithOptions(neighbour, &netlink.RouteGetOptions{SrcAddr: all[beside].IP})
+		if errors.Is(err, unix.ENETUNREACH) || len(routes) > 0 && routes[0].Gw != nil && routes[0].LinkIndex != index {
+			return routeGone
+		}
+	}
 	if a.bringsRoute() || slices.ContainsFunc(all, isOwn) {
 		return routedHere
 	}
-	neighbour := a.ip()
-	neighbour[len(neighbour)-1] ^= 1
 	switch routes, err := netlink.RouteGet(neighbour); {
 	case errors.Is(err, unix.ENETUNREACH):
 		return notRouted

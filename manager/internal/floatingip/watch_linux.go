@@ -183,6 +183,8 @@ func (a *watched) addTo(f *Finding) {
 	case !p.answers():
 		count(&f.Quiet, false, silence)
 	case a.route == routedAsOwner:
+	case a.route == routeGone:
+		count(&f.Quiet, false, fmt.Errorf("%s has lost the route to its subnet. Restore that route", name))
 	case a.route != routedHere:
 		count(&f.Quiet, a.route == notRouted, fmt.Errorf("%s has no route to the clients. Give it an address, or write floating_ip with its prefix", name))
 	default:

@@ -181,7 +181,7 @@ chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
 # Also needs Debian's keepalived. CHAOSFLAGS=-times=7 repeats each fault more often than three times.
-chaos-address: ## the same faults for floating_ip and for keepalived; prints a table after eight minutes
+chaos-address: ## the same faults for floating_ip and for keepalived; prints a table after a quarter of an hour
 	go test ./tests/chaos -run TestAddressBesideKeepalived -v -count=1 -timeout 60m -keepalived $(CHAOSFLAGS)
 
 # Needs root, and Debian's iproute2, nftables, redis-server and busybox.

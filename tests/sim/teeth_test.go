@@ -432,8 +432,11 @@ var teeth = []tooth{
 // packageTeeth are bugs that package tests must catch. The simulation does not run that code, or
 // notices the bug too rarely.
 var packageTeeth = []tooth{
+	{name: "an app starts while somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountDelaysClaimsWhileItsNodeIsUp", edits: []edit{
+		{inMachine + "remark.go", `return on != "" ||`, `return on != "" && false ||`},
+	}},
 	{name: "an app starts beside the unit that a node takes over", pkg: "tests/machinetest", by: "TestNoStartBesideAnEarlierCopy", edits: []edit{
-		{"policy/machine/local.go", "return earlierCopy(m, a)", `return ""`},
+		{inMachine + "remark.go", "return isAdopting(r) && ", "return false && "},
 	}},
 	{name: "package manager: the state file is not synced", pkg: "internal/disk", by: "TestFileIsSynced", edits: []edit{
 		{fileDisk, "err = file.Sync()", "err = nil"},

@@ -32,14 +32,17 @@ type service struct {
 func withService(ctx context.Context, name string, limit time.Duration, do func(service) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+	for patience := AnswerMax / 4; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		connected, hangUp := context.WithCancel(ctx)
-		unanswered := time.AfterFunc(AnswerMax/4, hangUp)
+		unanswered := time.AfterFunc(patience, hangUp)
 		conn, err := dbus.NewSystemdConnectionContext(connected)
 		if err == nil {
 			_, _ = conn.SystemStateContext(connected)
 			unanswered.Stop()
 			err = do(service{conn, connected, name})
+		}
+		if connected.Err() != nil { // quick retries of many units would keep a busy systemd from answering any
+			patience = min(2*patience, WorkMax/2)
 		}
 		done := err == nil || conn != nil && connected.Err() == nil && conn.Connected() && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET)
 		if hangUp(); done {

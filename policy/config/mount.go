@@ -27,6 +27,9 @@ func (m Mount) CanShutDown() bool { return m.Type == "" || m.Type == "ext4" || m
 // Contains reports whether a file lies on the disk.
 func (m Mount) Contains(file string) bool { return strings.HasPrefix(path.Clean(file)+"/", m.Path+"/") }
 
+// HidesSystem reports whether the path is a directory that the system needs. It follows no links.
+func (m Mount) HidesSystem() bool { return systemPath.MatchString(path.Clean(m.Path)) }
+
 const defaultUnmountTime = 3 * time.Second
 
 func (m *Mount) keys() []key {
@@ -76,7 +79,7 @@ func (d *decoder) mount(v tree.Value, what string) (m Mount) {
 		d.errorf(v.At, "mount: %q is not a block device", m.Device).Hint = "write its whole path, UUID=… or LABEL=…. A network file system belongs in /etc/fstab"
 	case !path.IsAbs(m.Path):
 		d.errorf(v.At, "mount: the path %q is not absolute", m.Path).Hint = "begin it with /"
-	case systemPath.MatchString(path.Clean(m.Path)):
+	case m.HidesSystem():
 		d.errorf(v.At, "mount: the path %q belongs to the system", m.Path).Hint = "use a directory of the app, such as /srv/data"
 	case option != nil:
 		d.errorf(v.At, "mount can't have the option %s", option[1]).Hint = "remove it. regent mounts only the device itself"

@@ -22,7 +22,8 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 		"covered": "is already mounted on /srv/covered",
 		"hidden":  "another mount namespace",
 		"old":     "Add type: ext2",
-		"link":    "leads to /",
+		"link":    "leads to /,",
+		"system":  "leads to /usr,",
 	}
 	var apps strings.Builder
 	for name := range causes {
@@ -35,7 +36,7 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 	for _, name := range []string{"listed", "unit", "mounted", "covered", "hidden"} {
 		m.attach(t, newImage(t, "mkfs.ext4", "-L", name), name)
 	}
-	m.asRoot(t, `echo 'LABEL=listed /elsewhere ext4 noauto' >/etc/fstab; ln -s / /srv/link
+	m.asRoot(t, `echo 'LABEL=listed /elsewhere ext4 noauto' >/etc/fstab; ln -s / /srv/link; ln -s /usr /srv/system
 		mount /dev/disk/by-id/mounted /mnt; mkdir /srv/covered; mount -t tmpfs none /srv/covered
 		systemd-run unshare --mount sh -c 'mount /dev/disk/by-id/hidden /media; touch /tmp/hidden; exec sleep infinity'
 		until test -e /tmp/hidden; do sleep 0.05; done; systemctl start regent`)
@@ -56,9 +57,10 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 
 func TestDisksOfCommands(t *testing.T) {
 	t.Parallel()
-	m := alone(t, `web: {command: [./run], dir: "/srv/a b/app", cleanup: ["true"], mount: [{device: LABEL=inner, path: "/srv/a b/in"}, {device: /dev/disk/by-id/outer, path: "/srv/a b", options: "noatime,nodev"}]}
+	const uuid = "5f0c1d52-7a3e-4b86-9c41-2d6e8b0a7f13"
+	m := alone(t, `web: {command: [./run], dir: "/srv/a b/app", cleanup: ["true"], mount: [{device: LABEL=inner, path: "/srv/a b/in"}, {device: UUID=`+uuid+`, path: "/srv/a b", options: "noatime,nodev"}]}
 		old: {mount: {device: /dev/disk/by-id/old, path: /srv/old, type: ext2}}`)
-	outer := m.attach(t, newImage(t, "mkfs.ext4"), "outer")
+	outer := m.attach(t, newImage(t, "mkfs.ext4", "-U", uuid), "outer")
 	m.attach(t, newImage(t, "mkfs.xfs", "-L", "inner"), "inner")
 	m.attach(t, newImage(t, "mkfs.ext2"), "old")
 	m.asRoot(t, `mount /dev/disk/by-id/outer /mnt; mkdir /mnt/app; printf '#!/bin/sh\nexec sleep infinity\n' | install /dev/stdin /mnt/app/run; umount /mnt

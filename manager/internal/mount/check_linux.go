@@ -66,8 +66,8 @@ func examineWithin(limit time.Duration, m config.Mount) (volume, error) {
 
 func examine(m config.Mount) (v volume, err error) {
 	v.Mount = m
-	if v.Path = resolved(m.Path); v.Path == "/" {
-		return v, fmt.Errorf("%s leads to /. Use a directory of the app", m.Path)
+	if v.Path = resolved(m.Path); v.HidesSystem() {
+		return v, fmt.Errorf("%s leads to %s, which belongs to the system. Use a directory of the app", m.Path, v.Path)
 	}
 	if info, err := os.Stat(v.Path); err == nil && !info.IsDir() || errors.Is(err, unix.ENOTDIR) {
 		return v, fmt.Errorf("%s is not a directory. Correct mount.path", m.Path)

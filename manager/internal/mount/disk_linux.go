@@ -72,6 +72,14 @@ func (v volume) withDevice(flags int, use func(fd int) error) error {
 	return use(fd)
 }
 
+// emptyCache drops the blocks that another machine may have changed since they were read.
+func (v volume) emptyCache() error {
+	if err := v.withDevice(0, func(fd int) error { return unix.IoctlSetInt(fd, unix.BLKFLSBUF, 0) }); err != nil {
+		return fmt.Errorf("can't empty the cache of %s: %w", v.Device, err)
+	}
+	return nil
+}
+
 // flushMetadata writes the blocks that ext4 leaves in the cache of the device. A shutdown does not discard them, so
 // the kernel would write them seconds later.
 func (v volume) flushMetadata() error {
@@ -85,7 +93,7 @@ func (v volume) flushMetadata() error {
 type disk struct {
 	volume
 
-	wasWritable bool
+	wasWritable, unsaved bool
 
 	mu   sync.Mutex
 	root *os.File // nil: not open
@@ -160,7 +168,15 @@ func (d *disk) save() error {
 	if d.root == nil {
 		return nil
 	}
-	_ = unix.Syncfs(int(d.root.Fd())) // a broken file system must be unmounted too
+	if err := unix.Syncfs(int(d.root.Fd())); err != nil && !d.unsaved { // a broken file system must be unmounted too
+		d.unsaved = true
+		tell(noted, fmt.Sprintf("can't save all data on %s: %v. Run: dmesg", d.Path, err))
+	}
+	return d.makeReadOnly()
+}
+
+// makeReadOnly returns only an error that another attempt may cure.
+func (d *disk) makeReadOnly() error {
 	if err := unix.Mount("", self().file(fmt.Sprint("fd/", d.root.Fd())), "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); errors.Is(err, unix.EBUSY) {
 		return errors.New("it is busy: a file is still open for writing")
 	}
@@ -171,6 +187,11 @@ func (d *disk) save() error {
 func (d *disk) unmount() (err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.down && d.root != nil && d.Type == "ext4" { // see unmountsSilently
+		if err := d.makeReadOnly(); err != nil {
+			return err
+		}
+	}
 	mounts := d.mounts()
 	d.close()
 	for _, e := range slices.Backward(mounts) {

@@ -194,10 +194,11 @@ func (h *holder) inherit() {
 }
 
 func (h *holder) mountAll(mounts []config.Mount) error {
+	claimed := time.Now()
 	for _, m := range mounts {
 		v, err := examineWithin(answerMax, m)
 		if err == nil {
-			err = h.prepare(v)
+			err = h.prepare(v, claimed)
 		}
 		if err == nil {
 			err = h.mount(v)
@@ -209,8 +210,8 @@ func (h *holder) mountAll(mounts []config.Mount) error {
 	return nil
 }
 
-// prepare makes sure that nothing on this machine uses the device or the path.
-func (h *holder) prepare(v volume) error {
+// prepare makes sure that nothing on this machine uses the device or the path, and waits for a late unmount on another.
+func (h *holder) prepare(v volume, claimed time.Time) error {
 	if v.Contains(resolved(h.record.GroupsFile)) || v.Contains(recordsDir) {
 		return fmt.Errorf("a mount on %s would hide the node's own data. Use another path", v.Path)
 	}
@@ -222,9 +223,15 @@ func (h *holder) prepare(v volume) error {
 			return fmt.Errorf("the device %s is in use, or already mounted in another mount namespace. Run: lsblk %s", v.Device, v.File)
 		}
 	}
-	// The cache may have blocks that the previous owner has changed since.
-	if err := v.withDevice(0, func(fd int) error { return unix.IoctlSetInt(fd, unix.BLKFLSBUF, 0) }); err != nil {
-		return fmt.Errorf("can't empty the cache of %s: %w", v.Device, err)
+	err := v.emptyCache()
+	if err == nil && v.mayGetLateWrite(readText("/proc/sys/kernel/osrelease")) {
+		for time.Since(claimed) < lateUnmountMax && h.mayWrite() {
+			time.Sleep(tick)
+		}
+		err = v.emptyCache()
+	}
+	if err != nil {
+		return err
 	}
 	return os.MkdirAll(v.Path, 0o755)
 }

@@ -1,0 +1,34 @@
+package mount
+
+import (
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// lateUnmountMax is how long the previous owner of an ext4 may need for its unmount, after its lease has ended.
+const lateUnmountMax = 3 * time.Second
+
+// unmountsSilently reports whether a kernel is known to unmount an ext4 that is shut down without a write. Before 6.15, Linux
+// writes the superblock unless the mount is read-only. 6.1 can still make it read-only, but 6.12 refuses that.
+func unmountsSilently(release string) bool {
+	var major, minor int
+	_, _ = fmt.Sscanf(release, "%d.%d", &major, &minor)
+	return major > 6 || major == 6 && (minor == 1 || minor >= 15)
+}
+
+// mayGetLateWrite reports whether the previous owner may have yet to write its superblock, if it has this kernel.
+// Empty the cache of the device first.
+func (v volume) mayGetLateWrite(release string) bool {
+	if v.Type != "ext4" || v.Timeout > 0 || unmountsSilently(release) {
+		return false
+	}
+	const featuresAt, needsRecovery = 1024 + 0x60, 4 // s_feature_incompat; a clean unmount clears the bit
+	var features [1]byte
+	err := v.withDevice(0, func(fd int) error {
+		_, err := unix.Pread(fd, features[:], featuresAt)
+		return err
+	})
+	return err != nil || features[0]&needsRecovery != 0
+}

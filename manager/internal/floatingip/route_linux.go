@@ -58,14 +58,34 @@ const (
 	routeGone // the machine has an address in the subnet, but not its route
 )
 
+// neighbourOf returns an address next to ip that another machine may have. The kernel has a route to its own and to
+// broadcast addresses even without the route of their subnet.
+func neighbourOf(ip net.IP, all []netlink.Addr) (next net.IP) {
+	for _, flip := range []byte{1, 2, 3, 4, 5, 6, 7, 1} {
+		next = slices.Clone(ip)
+		next[len(next)-1] ^= flip
+		isSpecial := func(o netlink.Addr) bool {
+			first := o.IP.Mask(o.Mask)
+			last := slices.Clone(first)
+			for i := range last {
+				last[i] |= ^o.Mask[i]
+			}
+			return next.Equal(o.IP) || next.Equal(first) || next.Equal(last)
+		}
+		if !slices.ContainsFunc(all, isSpecial) {
+			break
+		}
+	}
+	return next
+}
+
 // routing takes all addresses of the machine.
 func (a *address) routing(all []netlink.Addr) routing {
 	index := a.link.Attrs().Index
 	isOwn := func(o netlink.Addr) bool {
 		return o.LinkIndex == index && !isFloating(o) && o.IP.IsGlobalUnicast() && addrOf(o.IP).Is4() == a.Address.Addr().Is4()
 	}
-	neighbour := a.ip()
-	neighbour[len(neighbour)-1] ^= 1
+	neighbour := neighbourOf(a.ip(), all)
 	beside := slices.IndexFunc(all, func(o netlink.Addr) bool { return isOwn(o) && o.Contains(neighbour) })
 	if beside >= 0 && a.link.Attrs().MasterIndex == 0 { // a VRF has its own table, and rules may choose one by the source
 		routes, err := netlink.RouteGetWithOptions(neighbour, &netlink.RouteGetOptions{SrcAddr: all[beside].IP})

@@ -88,4 +88,6 @@ type Condition struct {
 	StatusText string `json:"status_text,omitempty"` // the app's last STATUS= message
 	Ineligible string `json:"ineligible,omitempty"`  // why the instance's node fails the check "eligible"
 	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
+
+	Interrupted bool `json:"interrupted,omitempty"` // somebody else has stopped the app for a while, as Check says
 }

@@ -155,19 +155,22 @@ func (i *Instance) withChecks(e Result) Result {
 func (i *Instance) Conditions() <-chan policy.Condition { return i.conditions }
 
 // ShowStatus sets the text with which the app describes itself.
-func (i *Instance) ShowStatus(text string) { i.show(&i.condition.StatusText, shortLine(text)) }
-
-func (i *Instance) showCheck(text string) {
-	i.show(&i.condition.Check, shortLine(cmp.Or(i.interrupted(), text)))
+func (i *Instance) ShowStatus(text string) {
+	i.show(func(c *policy.Condition) { c.StatusText = shortLine(text) })
 }
 
-func (i *Instance) show(field *string, text string) {
+func (i *Instance) showCheck(text string) {
+	why := i.interrupted()
+	i.show(func(c *policy.Condition) { c.Check, c.Interrupted = shortLine(cmp.Or(why, text)), why != "" })
+}
+
+func (i *Instance) show(change func(*policy.Condition)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if *field == text {
+	before := i.condition
+	if change(&i.condition); i.condition == before {
 		return
 	}
-	*field = text
 	select {
 	case <-i.conditions: // drop the unread older condition
 	default:

@@ -88,6 +88,7 @@ func (m *Machine) showReadiness(a *app, s *status.App) {
 			return string(n) + ": " + text
 		}
 		s.StatusText, s.Check = cmp.Or(s.StatusText, named(c.StatusText)), cmp.Or(s.Check, named(c.Check))
+		s.Interrupted = c.Interrupted && len(s.StartedOn) == 1
 	}
 }
 

@@ -32,12 +32,12 @@ func (d *Document) Check() Verdict {
 	for i := range d.Apps {
 		if a := &d.Apps[i]; d.isDoomed(a) {
 			down = append(down, fmt.Sprintf("%s still runs, but %s. See: regent why %[1]s", a.Name, doomedWords))
+		} else if a.isInterrupted() {
+			down = append(down, fmt.Sprintf("%s is %s", a.Name, OneLine(a.Check)))
 		} else if d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
 			down = append(down, fmt.Sprintf("%s does not run, and there is no quorum. See: regent why %[1]s", a.Name))
 		} else if d.Lacks(a) {
 			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
-		} else if a.isInterrupted() {
-			down = append(down, fmt.Sprintf("%s is %s", a.Name, OneLine(a.Check)))
 		}
 	}
 	v := Verdict{Reasons: append(append([]string{}, down...), d.weaknesses()...)}
@@ -70,11 +70,13 @@ func (d *Document) isDoomed(a *App) bool {
 }
 
 func (a *App) isInterrupted() bool {
-	return a.State == AppRunning && strings.HasPrefix(a.Check, Interrupted)
+	return a.State == AppRunning && a.Interrupted
 }
 
 // Lacks reports whether an app should run and does not.
-func (d *Document) Lacks(a *App) bool { return a.State != AppRunning && a.ShouldRun() }
+func (d *Document) Lacks(a *App) bool {
+	return a.State != AppRunning && a.ShouldRun() || a.isInterrupted()
+}
 
 // ShouldRun reports whether an operator expects the app to run. An older node does not report Wanted,
 // so the state counts too.

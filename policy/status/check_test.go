@@ -43,7 +43,7 @@ func TestCheck(t *testing.T) {
 		{"a standby has a full disk", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDisk }, Degraded, "n2@h is not ready to take over"},
 		{"a warden fails", func(d *Document, _ *App) { d.Nodes[2].WardenFails = true }, Degraded, "the warden of n3@h keeps failing"},
 		{"a voter in no list has a full disk", func(d *Document, _ *App) { d.Nodes[2].BadDisk = true }, Degraded, "n3@h can't write to its data directory"},
-		{"its unit is being upgraded", func(_ *Document, a *App) { a.Check = Interrupted + "stopped" }, AppDown, "web is down: stopped"},
+		{"its unit is being upgraded", func(_ *Document, a *App) { a.Check, a.Interrupted = "down: stopped", true }, AppDown, "web is down: stopped"},
 		{"a health check fails", func(_ *Document, a *App) { a.Check = "health check failed" }, Degraded, "web: health check failed"},
 		{"paused", func(d *Document, _ *App) { d.Pauses = []Pause{{Order: &policy.Order{Verb: policy.OrderPause}}} }, Degraded, "regent resume"},
 		{"drained", func(d *Document, _ *App) { d.Nodes[2].Drain = &policy.Order{Verb: policy.OrderDrain, Name: "n3@h"} }, Degraded, "regent undrain n3@h"},

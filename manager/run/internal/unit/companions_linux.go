@@ -7,8 +7,6 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 	wire "github.com/godbus/dbus/v5"
-
-	"github.com/regent/regent/policy/status"
 )
 
 // companion is a kind of transient unit that accompanies a service. None has a process before it is stopped.
@@ -99,5 +97,5 @@ func Interruption(name string) string {
 	if witnessOf(name) != nil {
 		return ""
 	}
-	return status.Interrupted + fmt.Sprintf("its unit was stopped through systemd, as in an upgrade. The node waits for: systemctl start %s", name)
+	return fmt.Sprintf("down: its unit was stopped through systemd, as in an upgrade. The node waits for: systemctl start %s", name)
 }

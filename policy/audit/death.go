@@ -43,7 +43,13 @@ func ReportDeath(n node.Name, d policy.Death) []Event {
 	return []Event{down, gone}
 }
 
-// ReportsDeath reports whether the event is from ReportDeath. Such an event already has its time, writer
+// ReportLoss returns the event that a singleton runs nowhere since the end of a claim. Its ID is the same for every reporter.
+// It names no clock, so Check does not take it for a proof.
+func ReportLoss(name policy.App, claim policy.Nonce) Event {
+	return Event{Type: SingletonLost, App: name, Singleton: true, Session: policy.Session(claim), Process: deathWriter + claim, N: 3}
+}
+
+// ReportsDeath reports whether the event is from ReportDeath or ReportLoss. Such an event already has its time, writer
 // and number.
 func (e *Event) ReportsDeath() bool { return strings.HasPrefix(string(e.Process), deathWriter) }
 

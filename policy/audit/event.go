@@ -50,10 +50,23 @@ type Event struct {
 	// Singleton says that App is a name of "regent run". An app may have had that name earlier, with epochs of its own.
 	Singleton bool `json:"singleton,omitempty"`
 
+	// End says for the app_exited of a singleton whether anybody has expected it. Version 0.2.0 leaves it out.
+	End End `json:"end,omitempty"`
+
 	Warning bool `json:"-"` // the node logs the event as a warning
 
 	extra policy.Extra
 }
+
+// End says why a run has ended.
+type End string
+
+// The ends of a run.
+const (
+	EndDone       End = "done"       // a job has succeeded
+	EndRequested  End = "requested"  // somebody has stopped the run
+	EndUnexpected End = "unexpected" // the run has failed, or a service has ended by itself
+)
 
 // Newer reports whether the event has a newer schema than this program knows.
 func (e *Event) Newer() bool { return e.Schema > schema }
@@ -115,6 +128,7 @@ const (
 	AppStopping    EventType = "app_stopping"     // a stop has begun
 	AppStopped     EventType = "app_stopped"      // a stop is complete
 	AppExited      EventType = "app_exited"       // an instance has ended by itself
+	SingletonLost  EventType = "singleton_lost"   // "regent notify" has seen that a singleton has lost its owner, and that no standby has taken over
 	Failover       EventType = "failover"         // an app has moved because its node went down, or it kept crashing there
 	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
 	Takeover       EventType = "takeover"         // an app has moved in an orderly way
@@ -138,5 +152,5 @@ const (
 var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
-	Config, Voters, Command,
+	Config, Voters, Command, SingletonLost,
 }

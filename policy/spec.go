@@ -27,7 +27,8 @@ type Spec struct {
 	Failback    Failback      `json:"failback,omitzero"`
 	Rules       Rules         `json:"rules,omitempty"`
 	Together    []App         `json:"together,omitempty"` // the apps that must run on the same node, including this one, in start order
-	Changes     int           `json:"changes,omitempty"`  // how often the spec was changed while nodes ran
+	Schedule    Schedule      `json:"schedule,omitzero"`
+	Changes     int           `json:"changes,omitempty"` // how often the spec was changed while nodes ran
 	Extra       Extra         `json:"-"`
 }
 
@@ -150,6 +151,9 @@ func (s *Spec) Canonical() string {
 	if s.Failback != (Failback{}) {
 		optional += ",failback=" + s.Failback.String()
 	}
+	if s.Schedule.IsSet() {
+		optional += ",schedule=" + s.Schedule.String()
+	}
 	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s%s}",
 		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules, optional)
 }
@@ -192,6 +196,9 @@ func (s *Spec) Check() error {
 		return fmt.Errorf("%w: %s: rules %q", ErrSpec, s.App, s.Rules)
 	case s.Failback.Check() != nil:
 		return fmt.Errorf("%w: %s: %w", ErrSpec, s.App, s.Failback.Check())
+	}
+	if err := s.Schedule.check(); err != nil {
+		return fmt.Errorf("%w: %s: schedule: %w", ErrSpec, s.App, err)
 	}
 	for _, p := range s.StartPhases {
 		if p.Name == "" || strings.ContainsRune(p.Name, 0) || p.Args != "" && !json.Valid([]byte(p.Args)) {

@@ -74,6 +74,7 @@ func (d *decoder) finishApps(c *Config) {
 	d.checkUnitsAndAddresses(c)
 	d.checkMounts(c)
 	d.checkUnits(c)
+	d.checkJobs(c)
 	for i := range c.Apps {
 		c.Apps[i].trimRestartGiven()
 	}
@@ -83,6 +84,7 @@ func (d *decoder) finishApps(c *Config) {
 			withoutCommand = append(withoutCommand, string(s.App))
 		}
 	}
+	d.distributeJobs(c, withoutCommand)
 	for i := range c.Apps {
 		a := &c.Apps[i]
 		a.FullStart = a.FullStart || a.StartPhases != nil // as in OTP, even if the list is empty

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/calendar"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
@@ -17,6 +18,7 @@ import (
 // continue, so that the user sees all errors at once.
 type decoder struct {
 	config           *Config
+	zones            calendar.Zones
 	errors, warnings Diagnostics
 
 	// decoder.finish uses these fields after the last file.

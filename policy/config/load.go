@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
@@ -29,7 +30,13 @@ func Load(read Reader, files ...string) (*Config, error) { return LoadWithParams
 
 // LoadWithParams is Load with parameters that override the files.
 func LoadWithParams(read Reader, files []string, params []Param) (*Config, error) {
+	return LoadWithZones(read, anyZone, files, params)
+}
+
+// LoadWithZones is LoadWithParams, and also refuses a time zone that does not exist. Pass time.LoadLocation.
+func LoadWithZones(read Reader, zones func(string) (*time.Location, error), files []string, params []Param) (*Config, error) {
 	l := loader{read: read, decoder: decoder{
+		zones:      zones,
 		config:     newConfig(),
 		entryAt:    map[entryID]Position{},
 		includedAt: map[policy.App][]Position{},

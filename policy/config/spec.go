@@ -25,7 +25,7 @@ func (c *Config) Distribute(app policy.App, timeout policy.Timeout, groups [][]n
 		a = new(newApp(app, c.Rules))
 	}
 	return policy.Spec{
-		App: app, Timeout: timeout, Groups: groups, Rules: c.Rules,
+		App: app, Timeout: timeout, Groups: groups, Rules: c.Rules, Schedule: a.Schedule,
 		Takeover: a.Takeover, Failback: a.Failback, OnCrashLoop: a.OnCrashLoop, FullStart: a.FullStart, StartPhases: c.Phases(app),
 	}
 }
@@ -45,7 +45,7 @@ func SpecsYAML(voters []node.Name, specs []policy.Spec) string {
 
 func printSpecKeys(s policy.Spec) string {
 	own := slices.DeleteFunc(slices.Clone(s.StartPhases), func(p policy.Phase) bool { return p.Of != "" })
-	a := App{Takeover: s.Takeover, Failback: s.Failback, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
+	a := App{Takeover: s.Takeover, Failback: s.Failback, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own, Schedule: s.Schedule}
 	a.CrashLoopGiven = s.CrashLoopChanged()
 	if i := slices.Index(s.Together, s.App); i > 0 {
 		a.With = s.Together[i-1 : i]
@@ -168,6 +168,7 @@ func (ds *differences) compareSpec(a, b policy.Spec) {
 		ds.compare(a.App, "start_type", startTypeText(a.FullStart), startTypeText(b.FullStart))
 	}
 	ds.compare(a.App, "start_phases", phaseText(a.StartPhases), phaseText(b.StartPhases))
+	ds.compare(a.App, "schedule", a.Schedule.String(), b.Schedule.String())
 	ds.compare(a.App, "with", quoteList(a.Together), quoteList(b.Together))
 }
 

@@ -108,7 +108,7 @@ func (d *decoder) findCycle(c *Config, groups map[policy.App][]policy.App) bool 
 }
 
 // startOrder returns the order in which a group's apps start. It orders by "after", then by "with" unless
-// that is mutual, then by name. The input must be sorted by name.
+// that is mutual, then by name. Jobs come last. The input must be sorted by name.
 func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	rest := convert(group, func(name policy.App) *App {
 		a, _ := c.App(name)
@@ -126,7 +126,11 @@ func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 		return rank
 	}
 	for len(rest) > 0 {
-		next := slices.MinFunc(rest, func(a, b *App) int { return waits(a) - waits(b) })
+		candidates := slices.DeleteFunc(slices.Clone(rest), func(a *App) bool { return a.Schedule.IsSet() })
+		if len(candidates) == 0 {
+			candidates = rest
+		}
+		next := slices.MinFunc(candidates, func(a, b *App) int { return waits(a) - waits(b) })
 		order = append(order, next.Name)
 		rest = slices.DeleteFunc(rest, func(a *App) bool { return a == next })
 	}

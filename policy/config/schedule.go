@@ -1,0 +1,119 @@
+package config
+
+// This file reads the key "schedule", which makes an app a job.
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/internal/calendar"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/node"
+)
+
+// schedule returns the field for a mapping, or just a line of a crontab.
+func schedule(a *App) field {
+	s := &a.Schedule
+	f := inline([]key{
+		{"cron", bind(&s.Cron, "five fields, or a name such as `\"@daily\"`", quoteIfSet, (*decoder).cron), "The app is a [job](jobs.md), which runs at these times. Short form: `schedule: \"30 2 * * *\"`."},
+		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone), "The zone of these times, such as `Europe/Berlin`. By default it is UTC, not the zone of the machine."},
+		{"timeout", duration((*time.Duration)(&s.Timeout), time.Second), "A run that takes longer is stopped, and has failed. By default there is no limit."},
+		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute), "How late a run may start, as after an outage. The default is `1h`, and the least is `1m`."},
+	})
+	readMapping := f.read
+	f.read = func(d *decoder, v tree.Value, what string) {
+		before := len(d.errors)
+		if v.IsMapping() {
+			readMapping(d, v, what)
+		} else {
+			s.Cron = d.cron(v, what)
+		}
+		if !s.IsSet() && len(d.errors) == before {
+			d.errorf(v.At, "schedule has no cron").Hint = `add the times, such as cron: "30 2 * * *"`
+		}
+		s.CatchUp = policy.Duration(s.LatestStart())
+		d.entryAt[entryID{"schedule", string(a.Name)}] = v.At
+	}
+	return f.printIfUnset(func() bool { return !s.IsSet() }, "")
+}
+
+func (d *decoder) cron(v tree.Value, what string) string {
+	if !v.IsText() {
+		d.expected(v, "the times of a crontab line for "+what).Hint = `write one line in quotes, such as "30 2 * * *"`
+		return ""
+	}
+	line, err := calendar.Parse(v.Text)
+	if e, bad := errors.AsType[*calendar.Error](err); bad {
+		d.errorf(v.At, "%s: %s", what, e.Cause).Hint = e.Hint
+	} else if line.Surprise != nil {
+		d.warnf(v.At, "%s: %s", what, line.Surprise.Cause).Hint = line.Surprise.Hint
+	}
+	return strings.ToLower(strings.Join(strings.Fields(v.Text), " ")) // all nodes must have the same text
+}
+
+func (d *decoder) zone(v tree.Value, what string) string {
+	name := d.text(v, "a time zone such as Europe/Berlin")
+	_, err := d.zones.Find(name)
+	if e, bad := errors.AsType[*calendar.Error](err); bad {
+		d.errorf(v.At, "%s: %s", what, e.Cause).Hint = e.Hint
+	}
+	if name == "UTC" {
+		return ""
+	}
+	return name
+}
+
+func anyZone(string) (*time.Location, error) { return time.UTC, nil }
+
+func (c *Config) isJob(app policy.App) bool {
+	a, ok := c.App(app)
+	return ok && a.Schedule.IsSet()
+}
+
+// distributeJobs lets a job without an entry in distributed run on any one node: a job is never a local app.
+// The lists of sync don't count, because they differ between nodes.
+func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
+	nodes := union(c.DistributedNodes(), c.Servers)
+	for _, a := range c.Apps {
+		if _, listed := c.Spec(a.Name); listed || !a.Schedule.IsSet() {
+			continue
+		}
+		if len(nodes) == 0 {
+			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no node on which the job %s can run", a.Name).Hint = "add the job to distributed, or the nodes to servers"
+			continue
+		}
+		if MostSimilar(string(a.Name), withoutCommand) != "" {
+			d.warnAboutLocalApp(c, a.Name, withoutCommand)
+		}
+		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
+	}
+}
+
+// checkJobs refuses the keys that need an app which runs all the time.
+func (d *decoder) checkJobs(c *Config) {
+	for _, a := range c.Apps {
+		for _, other := range a.After {
+			if c.isJob(other) {
+				e := d.errorf(d.entryAt[reference(a.Name, "after", other)], "%s can't start after %s, which has a schedule", a.Name, other)
+				e.Hint = "remove it from after. To run two programs in order, call both from one script"
+			}
+		}
+		for _, other := range a.With {
+			if c.isJob(other) && !a.Schedule.IsSet() {
+				e := d.errorf(d.entryAt[reference(a.Name, "with", other)], "%s can't run with %s, which has a schedule", a.Name, other)
+				e.Hint = "turn it round: give " + string(other) + " the key with: [" + string(a.Name) + "]"
+			}
+		}
+		refuse := func(given bool, what, hint string) {
+			if given && a.Schedule.IsSet() {
+				d.errorf(d.entryAt[entryID{"schedule", string(a.Name)}], "%s has a schedule, so it can't have %s", a.Name, what).Hint = hint
+			}
+		}
+		refuse(a.Checks.Ready.IsSet(), "ready", "remove ready. The exit status tells whether a run has worked")
+		refuse(len(a.FloatingIPs) > 0, "floating_ip", "give the address to another app, and name that app in the job's key with")
+		refuse(a.Type != policy.Temporary, "type: "+string(a.Type), "remove type. The end of a run never ends the node")
+		refuse(len(a.Mounts) > 0 && !a.HasProcesses(), "only a mount", "add the command or the unit that the job runs")
+	}
+}

@@ -165,6 +165,7 @@ type App struct {
 	With, After []policy.App // as in the files; see Config.Together
 	Takeover    policy.TakeoverMode
 	Failback    policy.Failback
+	Schedule    policy.Schedule
 	OnCrashLoop policy.CrashLoop
 	FullStart   bool           // the file says "start_type: full"
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
@@ -254,6 +255,7 @@ func (a *App) specKeys() []key {
 		{"start_type", either(&a.FullStart, "full", "otp"),
 			"`full`: after a failover, `REGENT_START_TYPE` is `failover`. `otp`: as in Erlang, it is `normal` unless the app has start phases."},
 		{"start_phases", startPhases(&a.StartPhases), "The steps of the app's start, in order, [as in Erlang](erlang.md#start-types-and-phases)."},
+		{"schedule", schedule(a), ""},
 		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
 	}
 }

@@ -20,7 +20,8 @@ type folder struct {
 // longer pattern wins.
 var folders = []folder{
 	{"internal/slew", "says how wrong a clock can be while a time service corrects it; pure", nil},
-	{"policy/...", "decides: everything in it is pure", []string{"internal/slew"}},
+	{"internal/calendar", "says when a line of a crontab is due; pure", nil},
+	{"policy/...", "decides: everything in it is pure", []string{"internal/calendar", "internal/slew"}},
 	{"internal/async", "has patterns of goroutines and channels", nil},
 	{"internal/disk", "writes files so that they survive a crash", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
@@ -61,12 +62,13 @@ var folders = []folder{
 var testCode = []string{"tests/...", "internal/testkit/..."}
 
 // basics are like the standard library: every folder except policy may import them.
-var basics = []string{"internal/async", "internal/disk", "internal/slew"}
+var basics = []string{"internal/async", "internal/calendar", "internal/disk", "internal/slew"}
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{
 	"charm.land/bubbletea/v2":                  {"cmd/regent/top"},
 	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
+	"github.com/adhocore/gronx":                {"internal/calendar"},
 	"go.yaml.in/yaml/v4":                       {"policy/config/tree"},
 	"github.com/coreos/go-systemd/v22/dbus":    {"manager/run/internal/unit"},
 	"github.com/godbus/dbus/v5":                {"manager/run/internal/unit"},

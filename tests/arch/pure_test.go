@@ -21,7 +21,7 @@ import (
 
 // pure matches the packages that make all of regent's decisions. Their
 // functions must depend only on their arguments.
-var pure = []string{"policy/...", "internal/slew"}
+var pure = []string{"policy/...", "internal/calendar", "internal/slew"}
 
 // purePackages lists the packages that match pure.
 func purePackages(t *testing.T) (found []string) {
@@ -39,14 +39,15 @@ var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"io/fs", // only for its error values, not for reading files
 	"maps", "math", "math/big", "net/netip", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
-	"unicode/utf16", "go.yaml.in/yaml/v4",
+	"unicode/utf16", "go.yaml.in/yaml/v4", "github.com/adhocore/gronx",
 }
 
 // forbidden lists the impure functions of the packages in pureMay.
 var forbidden = map[string][]string{
-	"time": {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Local", "LoadLocation"},
-	"fmt":  {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
-	"maps": {"Keys", "Values", "All", "DeleteFunc"}, // allowed inside slices.Sorted; see sortedAtOnce
+	"time":                      {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Local", "LoadLocation"},
+	"github.com/adhocore/gronx": {"New", "Gronx", "AddTag", "IsValid", "NextTick", "PrevTick"},
+	"fmt":                       {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
+	"maps":                      {"Keys", "Values", "All", "DeleteFunc"}, // allowed inside slices.Sorted; see sortedAtOnce
 }
 
 // TestPolicyPackagesArePure checks the pure packages. They may have no forbidden import, goroutine,

@@ -27,6 +27,7 @@ const Removed = "(removed)"
 var ownTexts = []string{
 	"Document.Cluster", "Document.Waiting", "Quorum.Leader", "Quorum.Behind", "Node.Host", "Node.Version",
 	"Event.Op", "Event.Clock", "Caller.Name", "Caller.From", "Order.Name", "Order.By", "App.StoppedBy", "Pause.HeldBack", "Failback.Setting",
+	"Schedule.Cron", "Schedule.Zone",
 }
 
 // publicSettings are the texts of a configuration that are names, addresses, paths or words of regent. A report
@@ -36,7 +37,7 @@ var publicSettings = []string{
 	"Address.Client", "Address.Cluster", "Foreign.File", "Foreign.Cluster",
 	"Spec.App", "Spec.Groups", "Spec.Takeover", "Spec.OnCrashLoop", "Spec.Rules", "Spec.Together", "Phase.Name", "Phase.Of", "Failback.Window",
 	"App.Name", "App.Unit", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.After", "App.Takeover", "App.OnCrashLoop",
-	"FloatingIP.Interface", "Mount.Device", "Mount.Path", "Mount.Type", "Check.TCP", "Check.CAFile", "Stop.Signal",
+	"FloatingIP.Interface", "Mount.Device", "Mount.Path", "Mount.Type", "Check.TCP", "Check.CAFile", "Stop.Signal", "Schedule.Cron", "Schedule.Zone",
 }
 
 // A filter returns what a report shows of a text. The field has the form "Type.Field".

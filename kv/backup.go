@@ -36,7 +36,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 
 // belongsToItsBucket reports whether a key would be wrong in any other bucket.
 func belongsToItsBucket(key string) bool {
-	return key == identityKey || key == probeKey || key == termKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || isHandover(key)
+	return key == identityKey || key == probeKey || key == termKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || isHandover(key) || isJob(key)
 }
 
 // Restored says what Restore did with one key.

@@ -79,7 +79,7 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
-	singletons, handovers sync.Map // key → the message that Watch has seen last
+	singletons, handovers, jobs sync.Map // key → the message that Watch has seen last
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]

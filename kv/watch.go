@@ -122,6 +122,11 @@ func (w *watch) load(ctx context.Context) error {
 	}
 	w.renewals = renewals{}
 	w.store.handovers.Clear()
+	for key := range w.store.jobs.Range { // the others must never seem absent
+		if _, found := snap.newest[key.(string)]; !found {
+			w.store.jobs.Delete(key)
+		}
+	}
 	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
 		w.add(&v, key, snap.newest[key])
@@ -138,6 +143,9 @@ func (w *watch) add(v *policy.View, key string, m message) {
 	}
 	if isHandover(key) {
 		w.store.handovers.Store(key, m)
+	}
+	if isJob(key) {
+		w.store.jobs.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, w.renewals.record(k, m))

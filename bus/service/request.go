@@ -68,7 +68,7 @@ var verbs = map[string]struct {
 	VerbTakeover:   {[]string{"app", "type"}, checkApp},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
 	VerbReset:      {[]string{"app"}, checkApp},
-	VerbRestart:    {[]string{"app"}, checkApp},
+	VerbRestart:    {[]string{"app", "trigger"}, checkApp},
 	VerbDrain:      {[]string{"node", "for_ms", "force", "reason", "user"}, checkNode},
 	VerbUndrain:    {[]string{"node", "user"}, checkNode},
 	VerbPause:      {[]string{"app", "for_ms", "reason", "user"}, checkOptionalApp},
@@ -134,6 +134,10 @@ type Request struct {
 	// hexadecimal digits. The token itself does not cross NATS, where other people with the same role can read replies.
 	Page string `json:"page,omitempty"`
 
+	// Trigger asks the owner of a job to run it now. The reply is a job.Run. It is part of the verb restart, so that
+	// the logins of an older version may send it.
+	Trigger bool `json:"trigger,omitempty"`
+
 	policy.LogQuery
 }
 
@@ -154,6 +158,8 @@ func (r Request) Summary() string {
 
 func (r Request) action() string {
 	switch {
+	case r.Trigger:
+		return "trigger"
 	case r.All, r.Cluster:
 		return r.Verb + " everywhere"
 	case r.Permitted != nil:

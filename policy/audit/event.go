@@ -129,6 +129,10 @@ const (
 	AppStopped     EventType = "app_stopped"      // a stop is complete
 	AppExited      EventType = "app_exited"       // an instance has ended by itself
 	SingletonLost  EventType = "singleton_lost"   // "regent notify" has seen that a singleton has lost its owner, and that no standby has taken over
+	JobFailed      EventType = "job_failed"       // a run of a job could not start, has ended with an error, or has reached its timeout
+	JobInterrupted EventType = "job_interrupted"  // a stop or the loss of its node has ended a run
+	JobMissed      EventType = "job_missed"       // one or more due times have passed without a run
+	JobOverdue     EventType = "job_overdue"      // an earlier run or a wrong clock holds up a job
 	Failover       EventType = "failover"         // an app has moved because its node went down, or it kept crashing there
 	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
 	Takeover       EventType = "takeover"         // an app has moved in an orderly way
@@ -151,6 +155,7 @@ const (
 // EventTypes lists the types that this version writes.
 var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
+	JobFailed, JobInterrupted, JobMissed, JobOverdue,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
 	Config, Voters, Command, SingletonLost,
 }

@@ -77,17 +77,16 @@ type Ended struct {
 	At      time.Duration
 
 	Terminated bool // the candidate or its warden has got SIGTERM
+	Requested  bool // somebody has asked for the end in another way, such as Ctrl-C
 }
 
 // Result returns what the record says about the run. A job that a reboot has cut short has not failed: a standby repeats it.
 func (e Ended) Result(self node.Name) Result {
-	switch {
-	case e.Outcome == "":
-		return Result{}
-	case e.Outcome == Failed && e.Terminated:
-		return Result{self, Interrupted, e.Text}
+	r := Result{Node: self, Outcome: e.Outcome, Text: e.Text, Requested: (e.Requested || e.Terminated) && e.Outcome != Killed}
+	if e.Outcome == Failed && e.Terminated {
+		r.Outcome = Interrupted
 	}
-	return Result{self, e.Outcome, e.Text}
+	return r
 }
 
 // Stop tells the candidate to end as soon as nothing runs. It does not stop the command.

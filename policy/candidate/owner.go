@@ -129,6 +129,7 @@ func (m *Machine) renewal() *Record {
 }
 
 func (m *Machine) commandEnded(e Ended) {
+	e.Requested = e.Requested || m.stopping && m.ending == nil
 	m.reportEnd(e)
 	m.endedAt = m.now.Boot
 	if e.Outcome == "" {
@@ -228,11 +229,17 @@ func (m *Machine) reportClaim() {
 
 func (m *Machine) reportEnd(e Ended) {
 	end := audit.Event{Type: audit.AppExited, Run: uint64(m.claim.Epoch), Detail: "the command " + e.Text}
-	switch e.Outcome {
-	case "":
+	switch {
+	case e.Outcome == "":
 		end.Type = audit.AppStartFailed
-	case Killed:
+	case e.Outcome == Killed:
 		end.Type = audit.AppStopped
+	case e.Result(m.Self).Requested:
+		end.End = audit.EndRequested
+	case e.Outcome == Succeeded && (m.Job.Once || m.Job.Skip):
+		end.End = audit.EndDone
+	default:
+		end.End = audit.EndUnexpected
 	}
 	m.emit(end, e.At)
 }

@@ -59,6 +59,8 @@ type Result struct {
 	Node    node.Name `json:"node"`
 	Outcome Outcome   `json:"outcome"`
 	Text    string    `json:"text"` // continues the words "the command"
+
+	Requested bool `json:"requested,omitempty"` // somebody has asked for the end
 }
 
 // Outcome is the kind of a Result.

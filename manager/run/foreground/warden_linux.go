@@ -67,6 +67,7 @@ type warden struct {
 	deadline time.Duration
 	warned   bool             // the command has got OnLost, so the deadline can't move later
 	gotInt   bool             // the candidate has passed SIGINT on
+	gotQuit  bool             // the same for SIGQUIT
 	gotTerm  bool             // the command has got SIGTERM
 	pid      int              // of the command's first process, and of its group
 	status   *unix.WaitStatus // set when that process has ended
@@ -289,6 +290,7 @@ func (w *warden) signal(s syscall.Signal) {
 	case w.status != nil: // the kernel may have reused the number
 	case s == unix.SIGTERM || s == unix.SIGINT || s == unix.SIGQUIT:
 		w.gotTerm, w.gotInt = w.gotTerm || s == unix.SIGTERM, w.gotInt || s == unix.SIGINT
+		w.gotQuit = w.gotQuit || s == unix.SIGQUIT
 		_ = unix.Kill(-w.pid, s)
 		_ = unix.Kill(-w.pid, unix.SIGCONT) // a stopped process handles no signal
 	case s == unix.SIGSTOP || s == unix.SIGCONT:
@@ -335,5 +337,6 @@ func (w *warden) finish(why string) Result {
 	case r.Code == 0:
 		r.Outcome = candidate.Succeeded
 	}
+	r.Requested = w.gotInt || w.gotQuit || hadTerminal && r.Code == ExitSignal+int(unix.SIGINT)
 	return r
 }

@@ -150,7 +150,9 @@ func (w *world) act(p *process, action candidate.Action) {
 	case candidate.End:
 		w.require(w.running == nil || w.running.process != p, "end: the command still runs")
 		w.require(a != candidate.TwoClusters(), "end: one cluster counts as two")
-		recorded := slices.ContainsFunc(w.versions, func(v version) bool { return v.Record != nil && v.Record.Last == p.result })
+		recorded := slices.ContainsFunc(w.versions, func(v version) bool {
+			return v.Record != nil && v.Record.Last.Node == p.result.Node && v.Record.Last.Outcome == p.result.Outcome
+		})
 		w.require(p.result.Outcome == "" || recorded || w.forgot, "job: its end is not recorded, and there is no warning")
 		w.remove(p)
 	}

@@ -144,6 +144,11 @@ func (a *App) ConditionLines() (lines []string) {
 	if a.StatusText != "" {
 		lines = append(lines, "the app says: "+OneLine(a.StatusText))
 	}
+	for _, c := range a.Candidates {
+		if c.Command != "" {
+			lines = append(lines, fmt.Sprintf("%s has the command %s", c.Node, OneLine(c.Command)))
+		}
+	}
 	return lines
 }
 
@@ -354,10 +359,12 @@ const (
 	StandingName       Standing = "name"
 	StandingBetter     Standing = "better"
 	StandingWaits      Standing = "stands_by" // a candidate of a singleton
+	StandingRefused    Standing = "refused"   // the same
 )
 
 var standingWords = map[Standing]wording{
 	StandingRuns:       {text: "runs it"},
+	StandingRefused:    {"refused for its command, so it only votes", "To deploy that command, start it again with --new-command"},
 	StandingChosen:     {text: "the best node that can run it now"},
 	StandingAbsent:     {text: "down"},
 	StandingSyncing:    {text: "starting: it waits for other nodes"},
@@ -400,6 +407,8 @@ type Candidate struct {
 	Weight   int       `json:"weight"` // number of distributed apps that the node owns
 	Error    string    `json:"error,omitempty"`
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
+
+	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }
 
 // Sentence names the node and its standing.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -118,42 +119,62 @@ func (s *Store) SubscribeSingleton(name policy.App, changed func(candidate.Store
 
 // ReadSingletons asks the leader for the records of all singletons, sorted by name.
 func (s *Store) ReadSingletons(ctx context.Context) (all []candidate.Stored, _ error) {
-	info, err := s.records.info(ctx, s.prefix+singletonPrefix+">")
+	return s.readSingletons(ctx, singletonPrefix+">")
+}
+
+func (s *Store) readSingletons(ctx context.Context, keys string) ([]candidate.Stored, error) {
+	info, err := s.records.info(ctx, s.prefix+keys)
 	if err != nil {
 		return nil, wrap(err, "read the singletons")
 	}
-	for _, subject := range slices.Sorted(maps.Keys(info.State.Subjects)) {
-		m, err := s.records.last(ctx, subject)
-		if err != nil {
+	byKey := map[string]message{}
+	for subject := range info.State.Subjects {
+		if byKey[s.Key(subject)], err = s.records.last(ctx, subject); err != nil {
 			return nil, wrap(err, "read the singletons")
 		}
-		stored := s.singleton(m)
-		stored.Age = info.TimeStamp.Sub(m.Time)
-		all = append(all, stored)
 	}
-	return all, nil
+	return s.listSingletons(byKey, info.TimeStamp), nil
 }
 
-// WatchedSingletons returns the singletons that Watch has seen, sorted by name. Their age counts from that moment.
-func (s *Store) WatchedSingletons() (all []candidate.Stored) {
-	var keys []string
-	for key := range s.singletons.Range {
-		keys = append(keys, key.(string))
-	}
-	for _, key := range slices.Sorted(slices.Values(keys)) {
-		all = append(all, s.watched(key))
+func (s *Store) listSingletons(byKey map[string]message, now time.Time) (all []candidate.Stored) {
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		if m := byKey[key]; strings.Count(key, ".") == 1 {
+			stored := s.singleton(m)
+			stored.Age, stored.Written, stored.Forgotten = now.Sub(m.Time), policy.TimeOf(m.Time), byKey[key+forgottenSuffix].forgets(stored)
+			all = append(all, stored)
+		}
 	}
 	return all
 }
 
-// WatchedSingleton is like WatchedSingletons, for one name.
-func (s *Store) WatchedSingleton(name policy.App) candidate.Stored {
-	return s.watched(singletonKey(name))
+// WatchedSingletons returns the singletons that Watch has seen, sorted by name. The age of a record that was written
+// while Watch did not follow the bucket depends on the clock of the server.
+func (s *Store) WatchedSingletons() (all []candidate.Stored) {
+	byKey := map[string]message{}
+	for key, m := range s.listed.Range {
+		byKey[key.(string)] = m.(message)
+	}
+	return s.listSingletons(byKey, time.Now())
 }
 
-func (s *Store) watched(key string) candidate.Stored {
-	m := lastSeen(&s.singletons, key)
+// WatchedSingleton returns the last record that Watch has seen, even in an earlier bucket. Its age counts from that moment.
+func (s *Store) WatchedSingleton(name policy.App) candidate.Stored {
+	m := lastSeen(&s.singletons, singletonKey(name))
 	stored := s.singleton(m)
 	stored.Age = time.Since(m.Time)
 	return stored
+}
+
+// noteSingleton remembers a write that Watch has seen. Only a message of a snapshot has a time.
+func (s *Store) noteSingleton(key string, m message) {
+	seen := m
+	if seen.Time = time.Now(); m.Time.IsZero() || m.Time.After(seen.Time) {
+		m = seen
+	}
+	if lastSeen(&s.singletons, key).Seq != m.Seq {
+		s.singletons.Store(key, seen)
+	}
+	if lastSeen(&s.listed, key).Seq != m.Seq {
+		s.listed.Store(key, m)
+	}
 }

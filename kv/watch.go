@@ -122,6 +122,11 @@ func (w *watch) load(ctx context.Context) error {
 	}
 	w.renewals = renewals{}
 	w.store.handovers.Clear()
+	for key := range w.store.listed.Range {
+		if snap.newest[key.(string)].Seq == 0 {
+			w.store.listed.Delete(key)
+		}
+	}
 	for key := range w.store.jobs.Range { // the others must never seem absent
 		if _, found := snap.newest[key.(string)]; !found {
 			w.store.jobs.Delete(key)
@@ -137,9 +142,8 @@ func (w *watch) load(ctx context.Context) error {
 
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
-	if strings.HasPrefix(key, singletonPrefix) && lastSeen(&w.store.singletons, key).Seq != m.Seq {
-		m.Time = time.Now() // its age counts from here
-		w.store.singletons.Store(key, m)
+	if strings.HasPrefix(key, singletonPrefix) {
+		w.store.noteSingleton(key, m)
 	}
 	if isHandover(key) {
 		w.store.handovers.Store(key, m)

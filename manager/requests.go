@@ -118,6 +118,10 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}
+	case service.VerbForget:
+		if r.App != "" {
+			return nil, h.forgetSingleton(ctx, r)
+		}
 	case service.VerbLoad:
 		if len(r.Nodes) > 0 {
 			s, _ := r.Spec() // the service has checked the request
@@ -156,4 +160,19 @@ func (n *Node) readOwnHistory(q audit.PageQuery) (audit.Page, error) {
 	}
 	first, last, load := n.server.Load().Messages(kv.HistoryStream(n.opts.Cluster))
 	return audit.ReadPage(q, first, last, load), nil
+}
+
+func (h requestHandler) forgetSingleton(ctx context.Context, r service.Request) error {
+	var refusal string
+	b, err := h.node.store.Bucket()
+	if err == nil {
+		refusal, err = b.ForgetSingleton(ctx, r.App)
+	}
+	switch {
+	case err != nil:
+		return service.Errorf(service.CodeUnavailable, "%v", err)
+	case refusal != "":
+		return service.Errorf(service.CodeRefused, "%s", refusal)
+	}
+	return nil
 }

@@ -174,9 +174,9 @@ func (r *reporter) Values() web.Values {
 	if s := r.sources.Load(); s != nil {
 		b = s.bus.Stats()
 	}
-	quorum, st, a := r.sharedStatus(httpStatusAge).Quorum, r.agent.Status(), r.agent.Stats()
+	doc, st, a := r.sharedStatus(httpStatusAge), r.agent.Status(), r.agent.Stats()
 	return web.Values{
-		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: quorum,
+		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: doc.Quorum, Singletons: doc.Singletons,
 		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
 		Dropped: map[string]uint64{

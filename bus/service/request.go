@@ -73,7 +73,7 @@ var verbs = map[string]struct {
 	VerbUndrain:    {[]string{"node", "user"}, checkNode},
 	VerbPause:      {[]string{"app", "for_ms", "reason", "user"}, checkOptionalApp},
 	VerbResume:     {[]string{"app", "user"}, checkOptionalApp},
-	VerbForget:     {[]string{"node", "user"}, checkNode},
+	VerbForget:     {[]string{"node", "app", "user"}, checkForget},
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
@@ -375,6 +375,16 @@ func checkRecord(r Request) error {
 		return errors.New(`field "command" must have 1 to 1000 bytes`)
 	}
 	return nil
+}
+
+func checkForget(r Request) error {
+	switch {
+	case r.App == "":
+		return checkNode(r)
+	case r.Node != "":
+		return errors.New(`expected the field "node" or the field "app", not both`)
+	}
+	return checkApp(r)
 }
 
 func checkNode(r Request) error {

@@ -133,7 +133,7 @@ func requireApp(doc *status.Document, app policy.App) (*status.App, error) {
 	}
 	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
 		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
-		return nil, failure("", "%s is a name of regent run, so the nodes don't control it", app).withHint(hint + string(app))
+		return nil, failure("", "%s belongs to regent run, so the nodes don't control it", app).withHint(hint + string(app))
 	}
 	if doc.Node == "" {
 		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run", doc.Cluster, app)

@@ -128,28 +128,3 @@ earlier in the app's list, as it does when a node returns.`,
 	t.bind(cmd)
 	return cmd
 }
-
-func newForget() *cobra.Command {
-	var t target
-	r := service.Request{Verb: service.VerbForget}
-	cmd := &cobra.Command{
-		Use:         "forget NODE",
-		Annotations: changes(access.Admin),
-		Short:       "Remove a node that is gone for good from the status",
-		Long: `Removes a node that is down from the status. First make sure that the node is really off, and
-not only cut off from the network. The other nodes no longer wait for its local apps to end.
-If the node boots again, the status lists it again.
-
-A voter must be replaced first. See: regent voters --help`,
-		Example: `  regent forget regent@d`,
-		PreRunE: readNode(&r),
-		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
-			if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), r.Node) }); i >= 0 {
-				warnf(t.command, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, r.Node)
-			}
-			return fmt.Sprintf("%s is forgotten\n", r.Node)
-		}),
-	}
-	t.bind(cmd)
-	return cmd
-}

@@ -49,7 +49,11 @@ with "possible_duplicate": true.
 
 By default, these events are sent:
   ` + status.Join(notice.DefaultTypes[:5], ", ") + `,
-  ` + status.Join(notice.DefaultTypes[5:], ", "),
+  ` + status.Join(notice.DefaultTypes[5:10], ", ") + `,
+  ` + status.Join(notice.DefaultTypes[10:], ", ") + `
+
+The default leaves out the success of a job, and a "regent run" that somebody has stopped.
+With --events, you get every event of the types that you name.`,
 		Example: `  regent notify --webhook https://chat.example/hooks/oncall
   regent notify --webhook https://chat.example/hooks/oncall --format mattermost --test
   regent notify --events failover,node_down -- ./page-me.sh`,
@@ -80,7 +84,7 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 		}
 		return printf(cmd, "the receiver has taken the test event\n")
 	}
-	f.Name = cmp.Or(f.Name, fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, f.Filter.Types, f.Filter.App}))))
+	f.Name = cmp.Or(f.Name, f.defaultName(command))
 	f.Self, f.Logger = policy.Nonce(uuid.NewString()), newLogger(stderr, slog.NewTextHandler, nil)
 	ctx, stop := context.WithCancelCause(cmd.Context())
 	defer stop(nil)
@@ -103,6 +107,15 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 		return f.refusedError(cause)
 	}
 	return storeError("notify", err)
+}
+
+// defaultName must stay the same in all versions. Otherwise an upgrade would lose events, or send them twice.
+func (f *notifyFlags) defaultName(command []string) string {
+	types := f.Filter.Types
+	if len(f.events) == 0 {
+		types = types[:10]
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, types, f.Filter.App})))
 }
 
 func (f *notifyFlags) chooseReceiver(command []string) error {
@@ -131,7 +144,7 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 
 func (f *notifyFlags) chooseEvents() error {
 	if len(f.events) == 0 {
-		f.Filter.Types = notice.DefaultTypes
+		f.Filter.Types, f.OnlyTrouble = notice.DefaultTypes, true
 	}
 	for _, name := range f.events {
 		switch kind := audit.EventType(name); {

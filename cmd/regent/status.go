@@ -29,7 +29,7 @@ func newStatus() *cobra.Command {
 	var watch, check bool
 	var interval time.Duration
 	cmd := &cobra.Command{
-		Use:         "status",
+		Use:         "status [--check NAME…]",
 		Annotations: reads(access.Viewer),
 		Short:       "Show nodes and apps on one screen",
 		Long: `Shows which nodes are up, and which node runs each app. SINCE is how long a node or an app has
@@ -40,16 +40,23 @@ been in its state.
 With --check, the command prints only what is wrong. Its exit code is then:
   0  all is well
   1  degraded: for example, a voter or a standby is down
-  2  an app that should run does not
+  2  an app that should run does not, a "regent run" has failed, or a NAME runs nowhere
   5  no node answers`,
 		Example: `  regent status
   regent status --watch
   regent status --check
+  regent status --check worker
   regent status --json | jq '.apps[] | select(.state != "running")'`,
-		RunE: func(*cobra.Command, []string) error {
+		Args: func(cmd *cobra.Command, names []string) error {
+			if len(names) > 0 && !check {
+				return unexpectedArgument(cmd, names, 0)
+			}
+			return nil
+		},
+		RunE: func(_ *cobra.Command, names []string) error {
 			switch {
 			case check:
-				return t.checkStatus()
+				return t.checkStatus(names)
 			case watch && interval <= 0:
 				return usage("--interval", "must be longer than 0")
 			case watch:
@@ -142,10 +149,18 @@ func (c *client) statusOrRefusal(ctx context.Context) (_ *status.Document, err e
 }
 
 // checkStatus prints what is wrong with the cluster. The exit code says how bad it is.
-func (t *target) checkStatus() error {
+func (t *target) checkStatus(names []string) error {
+	var mustRun []policy.App
+	for _, name := range names {
+		app, err := policy.ParseApp(name)
+		if err != nil {
+			return usage("--check", "%w", err)
+		}
+		mustRun = append(mustRun, app)
+	}
 	var verdict status.Verdict
 	err := t.printStatus(func(d *status.Document, _ palette) (any, string) {
-		verdict = d.Check()
+		verdict = d.CheckNames(mustRun)
 		text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
 		return struct {
 			*status.Document

@@ -42,6 +42,8 @@ type Options struct {
 	Filter   kv.EventFilter
 	Receiver Receiver
 	Logger   *slog.Logger
+
+	OnlyTrouble bool // leave out the events for which notice.IsNeedless holds
 }
 
 // ErrNoCluster means that no server can be reached.
@@ -50,6 +52,7 @@ var ErrNoCluster = errors.New("no cluster")
 type sender struct {
 	Options
 	client remote.Client
+	losses losses
 
 	cursor notice.Cursor
 	rev    policy.Revision
@@ -117,6 +120,9 @@ func (s *sender) sendHistory(ctx context.Context) error {
 		return err
 	}
 	s.noteRecovery()
+	if err := s.losses.report(ctx, s.client); err != nil && ctx.Err() == nil { // that must not hold up the other events
+		s.Logger.Warn("could not check the singletons", "err", err)
+	}
 	for time.Now().After(s.retryAt) && time.Now().After(s.quietUntil) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {
 		part, err := history.After(ctx, s.read, s.Filter)
 		if err != nil {
@@ -197,8 +203,13 @@ func (s *sender) write(ctx context.Context, c notice.Cursor) (bool, error) {
 	return true, nil
 }
 
-// sendStored reports whether this process has sent the event. The claim also records that the events before it are done.
+// sendStored reports whether this process has sent or skipped the event. The claim also records that the events before it are done.
 func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Position) (bool, error) {
+	if needless, err := s.isNeedless(ctx, e); err != nil {
+		return false, err
+	} else if needless {
+		return s.skip(ctx, e, stored)
+	}
 	claim, duplicate := s.cursor.Claim(s.Self, s.read, e.Seq)
 	if ok, err := s.write(ctx, claim); !ok {
 		return false, err

@@ -126,7 +126,10 @@ func (c Client) StatusFromStore(ctx context.Context) *status.Document {
 	if err != nil {
 		return nil
 	}
-	singletons, _ := s.ReadSingletons(ctx)
+	singletons, err := s.ReadSingletons(ctx)
+	if err != nil { // an empty list would say that all is well
+		return nil
+	}
 	if config, err := s.Read(ctx, policy.ConfigKey()); err != nil || len(singletons) == 0 && !config.Absent() {
 		return nil
 	}

@@ -87,6 +87,11 @@ func (v *appView) MayMove() bool {
 	return slices.ContainsFunc(v.Row.Seats, func(s status.Seat) bool { return s.IsNext })
 }
 
+// EndsWith reports whether a singleton has run nowhere since this move's run. The history may lack that end: a lost machine writes nothing.
+func (v *appView) EndsWith(m status.Move) bool {
+	return v.Row.Singleton && v.Row.State != status.AppRunning && m.Claim.Epoch == v.Moves[len(v.Moves)-1].Claim.Epoch
+}
+
 // NewestMoves returns the moves, newest first.
 func (v *appView) NewestMoves() []status.Move {
 	moves := slices.Clone(v.Moves)

@@ -41,13 +41,23 @@ func sentence(text string) string {
 	return string(unicode.ToUpper(first)) + strings.TrimSuffix(text[size:], ".") + "."
 }
 
-// prose escapes a text, and sets the commands in it apart.
+// prose escapes a text, and sets the commands in it apart. A command becomes a link if a page shows the same.
 func prose(text string) template.HTML {
 	escaped := template.HTMLEscapeString(status.OneLine(status.PlainText(text)))
-	return template.HTML(commandInText().ReplaceAllString(escaped, "$1<code>$2</code>$3"))
+	marked := commandInText().ReplaceAllString(escaped, "$1<code>$2</code>$3")
+	marked = whyCommand().ReplaceAllString(marked, `<a href="/apps/$1">$0</a>`)
+	return template.HTML(eventsCommand().ReplaceAllString(marked, `<a href="/events?app=$1">$0</a>`))
 }
 
-var commandInText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(: )(regent [a-z].*?)(\. |$)`) })
+var (
+	commandInText = lazyRegexp(`(: )(regent [a-z].*?)(\. |$)`)
+	whyCommand    = lazyRegexp(`<code>regent why (\w[\w@-]*)</code>`)
+	eventsCommand = lazyRegexp(`<code>regent events --app (\w[\w@-]*)</code>`)
+)
+
+func lazyRegexp(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+}
 
 // short cuts a text for a list. The app's own page has all of it.
 func short(limit int, text string) string {

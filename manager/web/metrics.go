@@ -124,6 +124,7 @@ type Values struct {
 	Status           *machine.Status
 	Now              machine.Instant
 	Quorum           status.Quorum
+	Singletons       []status.App
 	Dropped          map[string]uint64 // messages, by reason
 
 	Used map[string]float64 // how much of each limit is used; 1: all
@@ -217,6 +218,12 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	doc := &status.Document{Quorum: v.Quorum, Nodes: st.Nodes, Apps: st.Apps}
 	for _, n := range doc.MissingNodes() {
 		send("regent_node_down", labels{"node": string(n)}, 1, "1 for each voter, and each node in the list of an app, that does not answer.")
+	}
+	for _, a := range v.Singletons {
+		if app, running := (labels{"app": string(a.Name)}), a.State == status.AppRunning; running || doc.FindApp(a.Name) == nil { // as in the status
+			send("regent_singleton_running", app, boolToFloat(running), "1 if a candidate of regent run runs the singleton.")
+			send("regent_singleton_failed", app, boolToFloat(doc.Lacks(&a)), "1 if the last run of the singleton has failed or was lost, until the next run or regent forget.")
+		}
 	}
 	downFor := c.outages.update(doc, time.Now())
 	for _, a := range st.Apps {

@@ -123,3 +123,11 @@ groups:
         annotations:
           summary: "{{ $labels.node }} fails the check eligible of {{ $labels.app }}, and can't hand the app over"
           description: "Run: regent why {{ $labels.app }}"
+
+      - alert: RegentSingletonFailed
+        expr: min by (job, app) (label_replace(regent_singleton_failed, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.app }} has failed under regent run, and runs nowhere"
+          description: "Run: regent why {{ $labels.app }}. If you no longer need it, run: regent forget {{ $labels.app }}"

@@ -53,10 +53,11 @@ func TestEvent(now time.Time) audit.Event {
 	return audit.Event{Time: now, Type: Test, Detail: "this is a test of regent notify"}
 }
 
-// DefaultTypes are the events that a person on call wants to know of.
+// DefaultTypes are the events that a person on call wants to know of. Add new ones at the end: the first ten
+// are a part of the default name of a receiver.
 var DefaultTypes = []audit.EventType{
 	audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
-	audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner,
+	audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner, audit.SingletonLost,
 }
 
 // RefusalMax is how long the receiver may refuse one event before it gets a StandIn.

@@ -54,7 +54,7 @@ func (d *Document) Preview(action Action) Preview {
 	case a == nil && (action.App != "" || verb != "pause" && verb != "resume"):
 		p.Refusal = fmt.Sprintf("there is no app %q", action.App)
 	case a != nil && a.Singleton:
-		p.Refusal = fmt.Sprintf("%s is a name of regent run, so the nodes don't control it", a.Name)
+		p.Refusal = fmt.Sprintf("%s belongs to regent run, so the nodes don't control it", a.Name)
 	case verb == "pause", verb == "resume":
 		d.previewPause(&p, action, a)
 	case verb == "takeover":

@@ -32,6 +32,8 @@ func (d *Document) Check() Verdict {
 	for i := range d.Apps {
 		if a := &d.Apps[i]; d.isDoomed(a) {
 			down = append(down, fmt.Sprintf("%s still runs, but %s. See: regent why %[1]s", a.Name, doomedWords))
+		} else if a.isFailedSingleton() {
+			down = append(down, d.singletonFailure(a))
 		} else if a.isInterrupted() {
 			down = append(down, fmt.Sprintf("%s is %s", a.Name, OneLine(a.Check)))
 		} else if d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
@@ -82,7 +84,9 @@ func (d *Document) Lacks(a *App) bool {
 // so the state counts too.
 func (a *App) ShouldRun() bool {
 	switch {
-	case a.Order.Is(policy.OrderStop), a.Singleton: // nobody has told the cluster whether a singleton should run
+	case a.Singleton:
+		return a.isFailedSingleton()
+	case a.Order.Is(policy.OrderStop):
 		return false
 	case a.Wanted:
 		return true

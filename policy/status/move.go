@@ -127,6 +127,8 @@ func EventText(e audit.Event) string {
 	switch {
 	case nodeEventWords[e.Type] != "":
 		text = fmt.Sprintf(nodeEventWords[e.Type], e.Node)
+	case e.Type == audit.SingletonLost:
+		text = fmt.Sprintf("%s has failed, and runs nowhere", e.App)
 	case e.Type == audit.SlowFailover:
 		text = fmt.Sprintf("the failover to %s was slow", e.Node)
 	case e.Type == audit.Claimed:

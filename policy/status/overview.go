@@ -40,6 +40,8 @@ func (d *Document) Headline() Headline {
 	switch {
 	case !d.Quorum.OK:
 		h.Tone, h.Title = Alarm, "No quorum"
+	case len(lacking) == 1 && d.FindApp(lacking[0]).Singleton:
+		h.Tone, h.Title = Alarm, fmt.Sprintf("%s has failed", lacking[0])
 	case len(lacking) == 1:
 		h.Tone, h.Title = Alarm, fmt.Sprintf("%s should run, but does not", lacking[0])
 	case len(lacking) > 1:
@@ -145,7 +147,9 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 		reason, _, _ = strings.Cut(reason, ". ")
 		r.Failover = "no failover: " + reason
 	}
-	if a.State != AppRunning && d.Quorum.OK || d.isDoomed(a) || a.Cause == CauseFailback {
+	if a.isFailedSingleton() && a.LastExit == nil {
+		r.Notes = append(r.Notes, OneLine(a.Error))
+	} else if a.State != AppRunning && d.Quorum.OK && !a.Singleton || d.isDoomed(a) || a.Cause == CauseFailback {
 		r.Notes = append(r.Notes, strings.TrimSuffix(a.rule(d), ". "+toWatch))
 	}
 	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm || a.Singleton) {
@@ -167,8 +171,6 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 // concern says why a person should look at an app, although Check may find nothing wrong. The app's row and the headline both use it.
 func (d *Document) concern(a *App) string {
 	switch {
-	case a.Singleton && a.Error != "":
-		return OneLine(fmt.Sprintf("%s does not run: %s. See: regent why %[1]s", a.Name, a.Error))
 	case a.State != AppRunning:
 	case a.Restarts > 0:
 		return fmt.Sprintf("%s runs, but has needed %s since it last ran well. See: regent logs %[1]s", a.Name, Counted(a.Restarts, "restart"))

@@ -69,7 +69,7 @@ func (d *Document) Explain(a *App) Why {
 		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
 	notLastExit := a.Cause == CauseEnded && a.Error != "" && (a.LastExit == nil || !strings.Contains(a.Error, a.LastExit.Reason))
-	if w.Condition = a.ConditionLines(); a.Singleton && a.State == AppFailed || notLastExit {
+	if w.Condition = a.ConditionLines(); a.isFailedSingleton() && a.LastExit == nil || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
@@ -264,7 +264,7 @@ var causeWords = map[Cause]wording{
 	CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Fix the cause, then run: regent reset {app}"},
 	CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
 	CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
-	CauseNoCandidate:    {"{app} is a name of regent run, and no candidate runs it now", "To see its history, run: regent events --app {app}"},
+	CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
 	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
 
@@ -305,6 +305,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
 	case a.Cause == CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
+	case a.isFailedSingleton():
+		words += ". Start its regent run again. If you no longer need it, run: regent forget {app}"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && (strings.HasPrefix(a.Error, localCopyWords) || strings.HasPrefix(a.Error, unmountWords)), a.Cause == CauseAfter:

@@ -1,0 +1,43 @@
+package notice
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/candidate"
+)
+
+// NeedsRecords reports whether IsNeedless needs the records of the singletons to judge an event.
+func NeedsRecords(e audit.Event) bool {
+	return e.Type == audit.AppExited && e.Singleton && e.End == "" || e.Type == audit.NodeDown && e.Proof == policy.ProofWarden
+}
+
+// IsNeedless reports whether a receiver with the default events does without e: a success, a requested stop, or a death that
+// singleton_lost reports better. If wait is above 0, ask again after that time, with new records.
+func IsNeedless(e audit.Event, singletons []candidate.Stored) (needless bool, wait time.Duration) {
+	if !NeedsRecords(e) {
+		return e.End == audit.EndDone || e.End == audit.EndRequested, 0
+	}
+	var s candidate.Stored
+	if i := slices.IndexFunc(singletons, func(s candidate.Stored) bool {
+		return s.Record != nil && s.Record.Owner == "" && policy.Session(s.Record.Claim) == e.Session
+	}); i >= 0 {
+		s = singletons[i]
+	}
+	switch {
+	case e.Type == audit.NodeDown:
+		_, wait, lost := s.Loss()
+		return lost && wait == 0, wait
+	case s.Record != nil:
+		return s.Record.Last.Outcome == candidate.Succeeded || s.Record.Last.WasRequested(), 0
+	}
+	return slices.Contains(harmlessEnds, e.Detail), 0
+}
+
+// harmlessEnds are details of version 0.2.0, whose events don't say whether the end was expected.
+var harmlessEnds = []string{
+	"the command has ended with exit code 0", "the command has returned",
+	"the command was ended by SIGTERM", "the command has ended with exit code 143", "the command was ended by SIGINT",
+}

@@ -80,6 +80,7 @@ type Store struct {
 	prefix  string // subject prefix of all keys
 
 	singletons, handovers, jobs sync.Map // key → the message that Watch has seen last
+	listed                sync.Map // like singletons, but only the present keys, with the times of their writes
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]

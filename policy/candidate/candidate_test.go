@@ -204,10 +204,14 @@ func TestDescribe(t *testing.T) {
 		{Stored{Rev: 7}, "", false},
 		{withStandby, fmt.Sprint(status.AppRunning, " b@x [[b@x] [c@x]] "), true},
 		{owned(time.Minute), fmt.Sprint(status.AppFailed, "  [] b@x has stopped renewing its lease, and no other candidate has taken over"), false},
-		{owned(shownFor), "", false},
+		{owned(shownFor), fmt.Sprint(status.AppFailed, "  [] b@x has stopped renewing its lease, and no other candidate has taken over"), false},
 		{ended(time.Minute, Succeeded), fmt.Sprint(status.AppStopped, "  [] "), false},
-		{ended(time.Minute, Failed), fmt.Sprint(status.AppStopped, "  [] on b@x, the command has failed"), false},
-		{ended(shownFor, Failed), "", false},
+		{ended(time.Minute, Failed), fmt.Sprint(status.AppFailed, "  [] on b@x, the command has failed"), false},
+		{ended(shownFor, Failed), fmt.Sprint(status.AppFailed, "  [] on b@x, the command has failed"), false},
+		{ended(shownFor, Killed), fmt.Sprint(status.AppFailed, "  [] on b@x, the command has killed"), false},
+		{ended(time.Minute, Interrupted), fmt.Sprint(status.AppStopped, "  [] "), false},
+		{ended(shownFor, Succeeded), "", false},
+		{Stored{Record: owned(0).Record, Age: time.Minute, Forgotten: true}, "", false},
 	} {
 		var lines []string
 		for _, a := range Describe([]Stored{tt.stored}, today) {

@@ -11,13 +11,16 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// shownFor is how long the status lists a singleton that does not run.
+// shownFor is how long the status lists a singleton that has ended without a failure.
 const shownFor = 24 * time.Hour
 
 // Describe returns singletons as the status shows them.
 func Describe(all []Stored, now policy.Time) (apps []status.App) {
 	for _, s := range all {
-		if r := s.Record; s.Active() || r != nil && s.Age < shownFor && (r.Owner != "" || now.Sub(r.Since) < shownFor) {
+		if s.Record == nil || s.Forgotten {
+			continue
+		}
+		if _, failed := s.failure(); failed || s.Active() || s.Age < shownFor && now.Sub(s.Record.Since) < shownFor {
 			apps = append(apps, describe(s))
 		}
 	}
@@ -34,10 +37,11 @@ func describe(s Stored) status.App {
 	if r.From != "" {
 		a.StartType = policy.StartFailover
 	}
+	if f, failed := s.failure(); failed {
+		a.State, a.Since, a.Error, a.Wanted = status.AppFailed, f.at, f.text, true
+	}
 	switch {
-	case s.Overdue():
-		a.State, a.Error = status.AppFailed, fmt.Sprintf("%s has stopped renewing its lease, and no other candidate has taken over", r.Owner)
-	case r.Owner != "":
+	case s.Active():
 		a.State, a.Cause, a.Node, a.Wanted = status.AppRunning, status.CauseFirstCandidate, r.Owner, true
 		add := func(n node.Name, standing status.Standing) {
 			a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
@@ -51,9 +55,6 @@ func describe(s Stored) status.App {
 		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: "the command " + r.Last.Text}
 		if r.Last.Outcome != Succeeded {
 			a.LastExit.Status = -1 // the record has the exit code only in the text
-		}
-		if r.Last.Outcome == Failed || r.Last.Outcome == Killed {
-			a.Error = fmt.Sprintf("on %s, the command %s", r.Last.Node, r.Last.Text)
 		}
 	}
 	return a

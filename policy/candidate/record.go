@@ -85,6 +85,10 @@ type Stored struct {
 
 	// Age is the time since the write, by the clock of the NATS server. It never gives a right to run.
 	Age time.Duration
+
+	// Only a list of all singletons has these two. They are for people.
+	Written   policy.Time
+	Forgotten bool // by "regent forget", since the write
 }
 
 // Overdue reports whether the owner seems to have stopped renewing its lease.

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// composeNameMax lets the names of the app's slice and units fit systemd's limit, even if each character needs an escape.
+const composeNameMax = 50
+
+func composeFile(dst *string) field {
+	return bind(dst, "absolute path", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
+		const expected = "the absolute path of a file, such as /srv/web/compose.yaml"
+		file := d.text(v, expected)
+		if path.IsAbs(file) && !strings.HasSuffix(file, "/") && !strings.ContainsFunc(file, unicode.IsControl) {
+			return path.Clean(file)
+		} else if file != "" {
+			d.expected(v, expected)
+		}
+		return ""
+	})
+}
+
+// finishCompose refuses the keys that don't fit a Compose project, and then gives each project its Unit.
+func (d *decoder) finishCompose(c *Config) {
+	owners := map[[2]string]policy.App{}
+	for i, a := range c.Apps {
+		if a.Compose == "" {
+			continue
+		}
+		refuse := func(given bool, what, hint string) {
+			if given {
+				d.errorf(d.entryAt[entryID{"apps", string(a.Name)}], "%s has the key compose, so it can't have %s", a.Name, what).Hint = hint
+			}
+		}
+		project := [2]string{a.Compose, a.Env["COMPOSE_PROJECT_NAME"]}
+		refuse(owners[project] != "", "the same project as "+string(owners[project]), "list the file once, or set COMPOSE_PROJECT_NAME in env")
+		refuse(len(a.Command) > 0, "a command", "remove one of them")
+		refuse(a.Unit != "", "a unit", "remove one of them")
+		refuse(a.Schedule.IsSet(), "a schedule", "give the job a command or a unit")
+		refuse(a.Limits != policy.Limits{}, "limits", "set mem_limit, cpus, pids_limit or ulimits in "+a.Compose)
+		refuse(a.Stop.Signal != "TERM", "stop.signal", "set stop_signal in "+a.Compose)
+		refuse(a.Checks.Ready.Notify || a.Checks.Health.Notify, "a notify check", "use http, tcp or exec")
+		refuse(len(a.Name) > composeNameMax, "such a long name", "use at most 50 characters")
+		owners[project], c.Apps[i].Unit = a.Name, string(a.Name)+".compose"
+	}
+}

@@ -74,6 +74,7 @@ func (d *decoder) finishApps(c *Config) {
 	d.checkUnitsAndAddresses(c)
 	d.checkMounts(c)
 	d.checkUnits(c)
+	d.finishCompose(c)
 	d.checkJobs(c)
 	for i := range c.Apps {
 		c.Apps[i].trimRestartGiven()

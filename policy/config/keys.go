@@ -146,7 +146,8 @@ type App struct {
 	Name        policy.App
 	Local       bool     // the app is not distributed: every node that starts it runs its own copy
 	Command     []string // see Defined
-	Unit        string   // a systemd unit that runs instead of a command
+	Unit        string   // a systemd unit that runs instead of a command; with Compose, it is NAME.compose
+	Compose     string   // the file of a Docker Compose project, which a node holds like a unit
 	FloatingIPs []FloatingIP
 	Mounts      []Mount
 	Env         map[string]string
@@ -202,7 +203,8 @@ func newApp(name policy.App, rules policy.Rules) App {
 func (a *App) keys() []key {
 	return append([]key{
 		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
-		{"unit", unit(&a.Unit), "A [systemd unit](services.md) that runs instead of a command."},
+		{"unit", unit(&a.Unit).printIfUnset(func() bool { return a.Compose != "" }, ""), "A [systemd unit](services.md) that runs instead of a command."},
+		{"compose", composeFile(&a.Compose), "The file of a [Docker Compose project](compose.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](services.md). An app can consist of addresses alone, without `command` or `unit`."},
 		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md). An app can consist of disks alone."},
 		{"env", variables(&a.Env), "Environment variables."},

@@ -167,7 +167,7 @@ apps:
     takeover: never
   never: {start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
   web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
-  secure: {cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
+  secure: {compose: /srv/compose.yaml, cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
   part: {start_phases: [{go: 1}]}
   local: {command: [x], with: [], after: [other]}
 application_env:

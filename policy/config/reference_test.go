@@ -137,7 +137,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"lease": "9s", "kv_outage": "1s", "watchdog": "/dev/watchdog", "servers": "[n1@a]", "arbiter": "n4@d", "replace_voter_after": "1m",
 		"allow_exec": "true", "cookies": "{far@x: {file: f, server: x}}", "application_env": "{web: {a: b}}",
 
-		"command": "[new]", "unit": "new.service", "floating_ip": "10.0.0.9/24", "mount": "{device: /dev/sdb, path: /srv/a}", "env": "{A: b}", "dir": "/srv", "user": "v", "group": "g",
+		"command": "[new]", "unit": "new.service", "compose": "/srv/new.yaml", "floating_ip": "10.0.0.9/24", "mount": "{device: /dev/sdb, path: /srv/a}", "env": "{A: b}", "dir": "/srv", "user": "v", "group": "g",
 		"limits": "{files: 99}", "nats": "false", "args": "1", "type": "transient, on_crash_loop: next_node", "ready": "notify", "start_timeout": "9s",
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
@@ -149,8 +149,8 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 				t.Fatal("add a value for this key to the test")
 			}
 			stored := files{"old.yaml": lists + apps, "new.yaml": fmt.Sprintf(format, name, values[name])}
-			if name == "unit" { // a unit has no command
-				stored["old.yaml"] = lists + "apps: {web: {unit: old.service}}"
+			if name == "unit" || name == "compose" { // such an app has no command
+				stored["old.yaml"] = lists + "apps: {web: {" + name + ": " + strings.Replace(values[name], "new", "old", 1) + "}}"
 			}
 			old := mustLoad(t, stored, "old.yaml")
 			node := Running{Config: old, Specs: old.Specs, Runs: []policy.App{"web"}, Check: func(App) error { return nil }}

@@ -26,7 +26,7 @@ func (a App) IsOneshot() bool { return a.Cleanup.oneshot }
 // WithOneshots returns the configuration with what only systemd knows: which units have Type=oneshot. It does not change c.
 func (c *Config) WithOneshots(is func(App) bool) *Config {
 	for i, a := range c.Apps {
-		if a.Unit != "" && is(a) != a.IsOneshot() {
+		if a.Unit != "" && a.Compose == "" && is(a) != a.IsOneshot() {
 			c = new(*c)
 			c.Apps = slices.Clone(c.Apps)
 			c.Apps[i].Cleanup.oneshot = !a.IsOneshot()
@@ -61,7 +61,7 @@ func unit(dst *string) field {
 // checkUnits refuses the keys that only systemd could apply to a unit.
 func (d *decoder) checkUnits(c *Config) {
 	for i, a := range c.Apps {
-		c.Apps[i].StopTimeoutGiven = a.StopTimeoutGiven && a.Unit != ""
+		c.Apps[i].StopTimeoutGiven = a.StopTimeoutGiven && (a.Unit != "" || a.Compose != "")
 		if c.Apps[i].Cleanup.bareAt = (tree.Position{}); a.Cleanup.bare && a.Unit == "" && len(a.Cleanup.Command) == 0 {
 			d.errorf(a.Cleanup.bareAt, "cleanup has no command").Hint = "write {command: [PROGRAM, ARGUMENT], timeout: 1s}"
 		}

@@ -128,7 +128,7 @@ func (p *planner) mayStartLocal(app policy.App) bool {
 
 // mayExistAlready reports whether a machine can hold a part of the app without regent.
 func (p *planner) mayExistAlready(app policy.App) bool {
-	return slices.ContainsFunc([]string{"unit", "mount", "floating_ip"}, func(key string) bool { return p.hasKey(app, key) })
+	return slices.ContainsFunc([]string{"unit", "compose", "mount", "floating_ip"}, func(key string) bool { return p.hasKey(app, key) })
 }
 
 func (p *planner) hasKey(app policy.App, key string) bool {

@@ -33,6 +33,8 @@ const (
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 
+	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
+
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
 )
 

@@ -109,7 +109,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		}
 		return samehost.AwaitDisk(readFileMax, func() error {
 			problems := w.Problems()
-			if len(problems) > 0 && slices.Contains([]string{"unit", "mount", "floating_ip"}, problems[0].Key) {
+			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip"}, problems[0].Key) {
 				return fmt.Errorf("%w: %w", config.ErrMachine, problems.Err())
 			}
 			if len(problems) > 0 && problems[0].Key == "limits" {

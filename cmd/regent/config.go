@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,7 @@ func newConfig() *cobra.Command {
 
 func newConfigCheck() *cobra.Command {
 	var merge, external bool
+	var nowText string
 	cmd := &cobra.Command{
 		Use:         "check FILE…",
 		Annotations: reads(onlyCookie),
@@ -38,6 +40,8 @@ Different commands, environments or leases are warnings.
 
 With --merge, the files belong to one node, and are checked as that node merges them.
 
+For each app with a schedule, the command prints the next three due times.
+
 The last line of the output says which set of defaults the apps use: "rules: erlang" or
 "rules: regent". To see these defaults, run: regent config show FILE
 
@@ -45,9 +49,14 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check cluster.yaml
   regent config check a/cluster.yaml b/cluster.yaml c/cluster.yaml
   regent config check --merge cluster.yaml apps.yaml
+  regent config check cluster.yaml --now 2027-03-28T00:00:00Z
   regent config check cluster.yaml --external-nats --json`,
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files, merge, external), nil })
+			now, err := parseNow(nowText)
+			if err != nil {
+				return err
+			}
+			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files, merge, external, now), nil })
 			if err == nil {
 				err = printResult(cmd, c, c.String())
 			}
@@ -59,6 +68,7 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 	}
 	cmd.Flags().BoolVar(&merge, "merge", false, "merge the files as a node does, instead of comparing them")
 	cmd.Flags().BoolVar(&external, "external-nats", false, "check for nodes that use an external NATS, and so have no voters")
+	cmd.Flags().StringVar(&nowText, "now", "", "print the due times of jobs that follow `TIME`, in RFC 3339 (default: the present)")
 	addJSONFlag(cmd)
 	return cmd
 }
@@ -79,7 +89,9 @@ func runInterruptibly[T any](ctx context.Context, f func() (T, error)) (T, error
 }
 
 func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {
-	return runInterruptibly(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
+	return runInterruptibly(ctx, func() (*config.Config, error) {
+		return config.LoadWithZones(manager.ReadConfigFile, time.LoadLocation, files, params)
+	})
 }
 
 // finding is an error or a warning about a file.
@@ -98,13 +110,14 @@ type configCheck struct {
 	OK       bool         `json:"ok"`
 	Rules    policy.Rules `json:"rules"` // empty if there are errors
 	Findings []finding    `json:"findings"`
+	Jobs     []dueTimes   `json:"jobs,omitempty"`
 	errors   int
 	external bool // the nodes use an external NATS
 }
 
 // checkConfigs checks each file. Files with distributed apps must agree with the first such file.
 // With merge, all files count as one, which has the name of the first.
-func checkConfigs(files []string, merge, external bool) *configCheck {
+func checkConfigs(files []string, merge, external bool, now time.Time) *configCheck {
 	c := &configCheck{Schema: 1, Findings: []finding{}, external: external}
 	var merged []string
 	if merge {
@@ -120,6 +133,7 @@ func checkConfigs(files []string, merge, external bool) *configCheck {
 			continue
 		}
 		c.checkSingleFile(file, cfg)
+		c.addJobs(cfg, now)
 		c.compareOwn(files, loaded, file, cfg)
 		c.Rules, loaded[file] = cfg.Rules, cfg
 		if cfg.RulesGiven {
@@ -215,6 +229,9 @@ func (c *configCheck) String() string {
 		if f.Hint != "" {
 			fmt.Fprintln(&b, "  hint:", f.Hint)
 		}
+	}
+	for _, due := range c.Jobs {
+		fmt.Fprintln(&b, due)
 	}
 	if c.OK {
 		fmt.Fprintln(&b, "ok, rules:", c.Rules)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
@@ -85,7 +86,7 @@ func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, er
 		return manager.ReadConfigFile(path)
 	}
 	return func() (*config.Config, error) {
-		c, err := config.LoadWithParams(read, f.config, f.params)
+		c, err := config.LoadWithZones(read, time.LoadLocation, f.config, f.params)
 		if err == nil {
 			c.OverrideHosts(hosts)
 		}

@@ -115,12 +115,12 @@ func (s *setup) locate(cmd *cobra.Command, _ []string) (err error) {
 
 // load checks a file as "regent config check" does.
 func (s *setup) load(name string, file []byte) (err error) {
-	if s.config, err = config.Load(func(path string) ([]byte, error) {
+	if s.config, err = config.LoadWithZones(func(path string) ([]byte, error) {
 		if path != name {
 			return nil, errors.New("a token has only one file. To merge the files, run: regent config show FILE")
 		}
 		return file, nil
-	}, name); err != nil {
+	}, time.LoadLocation, []string{name}, nil); err != nil {
 		return err
 	}
 	var c configCheck

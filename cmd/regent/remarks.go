@@ -36,7 +36,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 		witness = cmp.Or(witness, a.Node)
 		if r.Verb == service.VerbStart {
 			c.warnOnce(before.RemarkLines(func(_ status.Node, r status.Remark) bool {
-				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && r.Kind == status.RemarkMount
+				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == status.RemarkMount || r.Kind == status.RemarkTimer)
 			}))
 		}
 	}

@@ -31,7 +31,7 @@ var nicknames = map[string]string{
 
 const (
 	lineMax    = 1000
-	fiveFields = `write minute, hour, day of month, month and day of week, such as "30 2 * * *"`
+	fiveFields = `write minute, hour, day of month, month and day of week in quotes, such as "30 2 * * *"`
 )
 
 // Parse reads five fields, or a name such as @daily. Each error is an *Error.

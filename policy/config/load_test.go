@@ -119,7 +119,8 @@ const rich = `
      {never, [{start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
      {web, [{unit, "nginx.service"}, {mount, [{device, "LABEL=www"}, {path, "/srv/www"}, {type, xfs}, {options, "nodev"}]}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
      {secure, [{cleanup, [{command, ["x"]}, {on_failure, block}]}, {eligible, [{tcp, ":22"}, {retries, 1}]}, {ready, [{http, "https://localhost"}, {ca_file, "/etc/ca.pem"}]}, {health, [{http, "https://localhost"}, {skip_verify, true}]}]},
-     {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
+     {job, [{schedule, [{cron, "@daily"}, {zone, "Asia/Tokyo"}, {catch_up, 60000}]}]},
+    {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
 `
 
@@ -165,6 +166,7 @@ apps:
     type: permanent
   other:
     takeover: never
+  job: {schedule: {cron: "@daily", zone: Asia/Tokyo, catch_up: 1m}}
   never: {start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
   web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   secure: {compose: /srv/compose.yaml, cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}

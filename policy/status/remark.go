@@ -34,6 +34,7 @@ const (
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
+	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
 )

@@ -24,6 +24,7 @@ type keeping struct {
 	app         policy.App
 	stopTimeout time.Duration
 	ownTime     bool
+	scheduled   bool
 }
 
 // awaitAdoptions waits until the units that ran before they became apps have stopped.
@@ -46,7 +47,7 @@ func (a *Runners) keepUnits() {
 		if app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
 			continue
 		}
-		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime()}
+		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), app.Schedule.IsSet()}
 		if k, ok := a.units[app.Unit]; ok && k.keeping == wanted {
 			kept[app.Unit] = k
 			delete(a.units, app.Unit)
@@ -56,7 +57,7 @@ func (a *Runners) keepUnits() {
 		adopted, announced := make(chan struct{}), make(chan struct{}, 1)
 		kept[app.Unit] = keeper{wanted, cancel, adopted}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
-		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Log: log}
+		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Scheduled: wanted.scheduled, Log: log}
 		k.Remark = func(kind status.RemarkKind, text string) {
 			if ctx.Err() == nil {
 				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
@@ -79,6 +80,7 @@ func (a *Runners) keepUnits() {
 			a.Log.Warn("no app has this unit any longer, but it still can't start", "unit", unit, "hint", "run: regent release "+unit)
 		}
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkTimer})
 		if kept[unit].app != old.app {
 			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
 		}

@@ -29,7 +29,7 @@ func (k Keeper) Keep(ctx context.Context) {
 		return
 	}
 	context.AfterFunc(ctx, func() { _ = used.Close() })
-	var logged, mounts string
+	var logged, mounts, timer string
 	round := func() {
 		if now, err := MountWarning(ctx, k.Name, WorkMax); err == nil {
 			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
@@ -37,6 +37,7 @@ func (k Keeper) Keep(ctx context.Context) {
 			}
 			mounts = now
 		}
+		timer = k.remarkTimer(ctx, timer)
 		err := k.keepOnce(ctx)
 		if err != nil && err.Error() != logged && ctx.Err() == nil {
 			k.Log.Error("the unit can't run as an app", "err", err)

@@ -34,7 +34,7 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 		kind = Daemon
 		go tether(samehost.Unit(name))
 	}
-	lock, err := openGate(ctx, Keeper{name, stopTimeout, ownTime, slog.Default(), func(status.RemarkKind, string) {}}, env)
+	lock, err := openGate(ctx, Keeper{Name: name, StopTimeout: stopTimeout, OwnTime: ownTime, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}, env)
 	if err != nil {
 		endJournal()
 		started(0, err.Error())

@@ -53,6 +53,7 @@ type Keeper struct {
 	Name        string
 	StopTimeout time.Duration
 	OwnTime     bool // a planned stop takes as long as the unit asks for, not StopTimeout
+	Scheduled   bool // the app is a job
 	Log         *slog.Logger
 	Remark      func(kind status.RemarkKind, text string) // an empty text withdraws the remark
 }

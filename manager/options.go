@@ -30,7 +30,9 @@ import (
 
 // LoadConfig reads configuration files, as Erlang terms or YAML. If several files set the same key,
 // the last one wins. The error lists every mistake on its own line, with file, line and column.
-func LoadConfig(files ...string) (*Config, error) { return config.Load(ReadConfigFile, files...) }
+func LoadConfig(files ...string) (*Config, error) {
+	return config.LoadWithZones(ReadConfigFile, time.LoadLocation, files, nil)
+}
 
 // ReadConfigFile reads a file for config.Load. It stops one byte after the largest size that
 // config.Load accepts, so that a huge file or an endless device does no harm.

@@ -30,6 +30,7 @@ var (
 	oddCharacter = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x7f-\x9f\x{2028}\x{2029}\x{fffe}\x{ffff}]`)
 	surrogates   = regexp.MustCompile(`(?i)^(d[89ab][[:xdigit:]]{2})\\u(d[c-f][[:xdigit:]]{2})`) // after \u
 	afterBareTag = regexp.MustCompile(`[-:] +! .*$`)
+	cronFields   = regexp.MustCompile(`(\*/\d+[ \t]+)+$`)
 	keyAndValue  = regexp.MustCompile(`^[^:\n]+:([^/]|$)`)
 	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
 )
@@ -120,9 +121,10 @@ func (s *yamlSource) replace(at Position, text, warning string) {
 }
 
 const (
-	needsQuotes  = "YAML needs quotes around this text"
-	colonNoSpace = "YAML needs a space after this colon"
-	bareTag      = `YAML takes a ! without quotes for a tag, and drops it; put the text in quotes, such as "!" or "! test -e FILE"`
+	needsQuotes     = "YAML needs quotes around this text"
+	starNeedsQuotes = `a text that begins with '*' needs quotes, as in "*/5 * * * *"`
+	colonNoSpace    = "YAML needs a space after this colon"
+	bareTag         = `YAML takes a ! without quotes for a tag, and drops it; put the text in quotes, such as "!" or "! test -e FILE"`
 )
 
 // repairSyntax changes the text so that the library gets past this error, or fails with the error.
@@ -143,6 +145,11 @@ func (s *yamlSource) repairSyntax(err error) {
 		s.replace(at, fmt.Sprintf("%sU%08X%s", before[:len(before)-1], utf16.DecodeRune(rune(high), rune(low)), after[len(pair[0]):]), "")
 	case says("alphabetic or numeric") && next >= utf8.RuneSelf && size > 1: // in the name of an anchor
 		s.replace(at, fmt.Sprintf("%s_%x_%s", before, next, after[size:]), "")
+	case says("scanning an alias"):
+		begin.Column -= len(cronFields.FindString(outer)) // the library takes */5 for an alias, and fails only at the next *
+		fail(begin, starNeedsQuotes)
+	case says("unknown anchor") && strings.HasPrefix(after, "*/"):
+		fail(at, starNeedsQuotes)
 	case says("comment without"):
 		s.replace(at, before+" "+after, "YAML needs a space before a comment")
 	case says("flow mapping") && strings.HasSuffix(before, ":") && size > 0:

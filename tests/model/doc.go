@@ -11,8 +11,9 @@
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
 //     node processes stand still or die, and each node knows only what it read last. The model
 //     shows why nobody can expire a session before its node has killed the app.
-//   - Package witness has two models of a lease that outlasts a stalled store. One has the pulses, and witnesses
-//     that change and restart. The other has the wait after the loss of a bucket or of a session record.
+//   - Package witness has three models of a lease that outlasts a stalled store. One has the pulses, and witnesses
+//     that change and restart. One has the wait after the loss of a bucket or of a session record.
+//     The third has the short lease, which two witnesses end together.
 //   - Package ownership has up to three nodes and one app. It has the rows of
 //     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, proofs of death by
 //     the warden, nodes that end and come back.

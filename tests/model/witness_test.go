@@ -72,6 +72,9 @@ func TestWitnessesAreOfUse(t *testing.T) {
 	early := func(s *witness.State) bool { return s.Record.Named != 0 && s.Record.Expiring && s.Record.Age == l.TTL }
 	reaches(t, "the lease outlasts a stall", &witness.Model{Lease: l, Panel: n1 | n2}, outlasts)
 	reaches(t, "the lease of a sole voter outlasts a stall", &witness.Model{Lease: l, Panel: n1}, outlasts)
+	reaches(t, "a node rests, and then renews", &witness.Model{Lease: l, Panel: n1 | n2}, func(s *witness.State) bool {
+		return outlasts(s) && !s.Session.Outdated && s.Session.Late.Stage == witness.NoWrite && s.Session.Write == witness.Write{Stage: witness.Sent, Named: n1 | n2}
+	})
 	reaches(t, "a witness expires early", &witness.Model{Lease: l, Panel: n1 | n2}, func(s *witness.State) bool {
 		return early(s) && s.Nodes[1].Expires
 	})
@@ -82,13 +85,43 @@ func TestWitnessFlaws(t *testing.T) {
 	for panel, flaws := range map[witness.Set][]witness.Flaw{
 		n1: {witness.HeirIsSilent, witness.TwinOwner},
 		n1 | n2: {
-			witness.ShortTTL, witness.FromArrival, witness.NoCap, witness.Revives, witness.FirstByPulse, witness.CountsUnnamed,
+			witness.RestRenews, witness.ShortTTL, witness.FromArrival, witness.NoCap, witness.Revives, witness.FirstByPulse, witness.CountsUnnamed,
 			witness.IgnoresAnswers, witness.IgnoresChange, witness.StrangerExpires, witness.RestartIsSilent, witness.TwinWitness,
 		},
 		n1 | n2 | n3: {witness.OneAnswer, witness.OnlyOld, witness.OnlyNew, witness.ForgetsGivenUp, witness.LosesWrite},
 	} {
 		for _, flaw := range flaws {
 			t.Run(string(flaw), func(t *testing.T) { breaks(t, &witness.Model{Lease: shortGrace, Panel: panel, Flaw: flaw}) })
+		}
+	}
+}
+
+// No app runs after two witnesses have expired its session, although it needs the answers of only one of them.
+func TestShortLease(t *testing.T) {
+	m := &witness.Pair{Short: 2, Long: 3, Panel: n2 | n3}
+	holds(t, m)
+	reaches(t, "two witnesses expire the session", m, func(s *witness.PairState) bool { return s.Record.Expired })
+	reaches(t, "the lease outlasts the store and a witness", m, func(s *witness.PairState) bool {
+		return s.Record.Named != 0 && s.Record.Age == m.Short && s.Nodes[1].Quiet == m.Short && s.Session.Left == m.Short
+	})
+	if *everything {
+		holds(t, &witness.Pair{Short: 3, Long: 5, Panel: n2 | n3})
+		holds(t, &witness.Pair{Short: 2, Long: 3, Panel: n2 | n3 | n4})
+	}
+}
+
+func TestShortLeaseFlaws(t *testing.T) {
+	for panel, flaws := range map[witness.Set][]witness.Flaw{
+		n2 | n3: {
+			witness.NoConsent, witness.AsksEarly, witness.ConsentOutlastsAnswer, witness.ConsentOutlastsWrite, witness.KeepsLongDeadline,
+			witness.Revives, witness.OnlyOld, witness.OnlyNew, witness.ForgetsGivenUp, witness.IgnoresChange, witness.RestartIsSilent,
+		},
+		n2 | n3 | n4: {witness.OneAnswer, witness.StrangerExpires, witness.StrangerConsents},
+	} {
+		for _, flaw := range flaws {
+			if panel.Len() == 2 || *everything {
+				t.Run(string(flaw), func(t *testing.T) { breaks(t, &witness.Pair{Short: 2, Long: 3, Panel: panel, Flaw: flaw}) })
+			}
 		}
 	}
 }

@@ -12,6 +12,7 @@ const (
 	OneAnswer       Flaw = "the answer of one witness is enough"
 	FromArrival     Flaw = "a pulse counts from the arrival of its answer"
 	NoCap           Flaw = "pulses count for longer than Grace" // also a flaw of Loss
+	RestRenews      Flaw = "a pulse that replaces a renewal also restarts Grace"
 	Revives         Flaw = "a late answer moves a deadline that has passed"
 	FirstByPulse    Flaw = "a pulse gives a session its first deadline"
 	OnlyOld         Flaw = "only the witnesses of the acknowledged write must answer"
@@ -27,6 +28,16 @@ const (
 	TwinWitness Flaw = "a second process has the ID of a witness"
 	TwinOwner   Flaw = "a second process has the ID of the owner"
 	LosesWrite  Flaw = "the store loses a write that has changed the witnesses"
+)
+
+// Flaws of [Pair], which also has several flaws of [Model].
+const (
+	NoConsent             Flaw = "the second witness ignores its own answers"
+	StrangerConsents      Flaw = "the consent of a node that is no witness counts"
+	AsksEarly             Flaw = "a witness asks before it has been silent for the short lease"
+	ConsentOutlastsAnswer Flaw = "a consent counts although the asking witness has answered a pulse since its question"
+	ConsentOutlastsWrite  Flaw = "a consent counts although the record has changed since the question"
+	KeepsLongDeadline     Flaw = "a renewal has a short lease while the deadline is still that of the long one"
 )
 
 // Flaws of [Loss]. Each must let the app run after the wait.

@@ -1,8 +1,9 @@
-// Package witness has two models of the section "Witnesses" in docs/dev/protocol.md. [Model] has rules 1 to 5: it shows
+// Package witness has three models of the section "Witnesses" in docs/dev/protocol.md. [Model] has rules 1 to 5: it shows
 // why no app runs after its session is expired. [Loss] has rule 6: it shows why no app runs after the wait for
-// lost data. See package model.
+// lost data. [Pair] has the short lease. See package model.
 //
-// Node n1 owns the app. Fence is as long as TTL, which is the worst case. A pulse may be sent at any time.
+// Node n1 owns the app. Fence is as long as TTL, which is the worst case. A pulse may be sent at any time, and no renewal
+// ever has to be. So the models include a node that rests on pulses.
 package witness
 
 import (

@@ -50,4 +50,7 @@ func (m *Model) count(o *Session, granted Ticks) {
 	if granted > o.Left {
 		o.Phase, o.Left = Running, granted
 	}
+	if m.Flaw == RestRenews && o.Write.Stage == NoWrite {
+		o.Acked = min(o.Acked, m.TTL-granted)
+	}
 }

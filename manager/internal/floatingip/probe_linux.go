@@ -150,11 +150,8 @@ func (p *probe) meetRouter(ip netip.Addr) {
 
 // readNeighbours takes the default routers and the neighbours that the kernel knows.
 func (p *probe) readNeighbours() {
-	for _, faraway := range []string{"203.0.113.1", "2001:db8:ffff::1"} { // only looked up; the whole table may be huge
-		if routes, _ := netlink.RouteGet(net.ParseIP(faraway)); len(routes) > 0 && routes[0].LinkIndex == p.index() {
-			p.meetRouter(addrOf(routes[0].Gw))
-		}
-	}
+	p.meetRouter(defaultRouter(p.index(), netip.IPv4Unspecified()))
+	p.meetRouter(defaultRouter(p.index(), netip.IPv6Unspecified()))
 	all, _ := netlink.NeighList(p.index(), netlink.FAMILY_ALL)
 	for _, n := range all {
 		if n.State&netlink.NUD_REACHABLE != 0 {

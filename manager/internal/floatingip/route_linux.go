@@ -10,6 +10,7 @@ package floatingip
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -57,6 +58,37 @@ const (
 	notRouted
 	routeGone // the machine has an address in the subnet, but not its route
 )
+
+// defaultRouter returns the router of the default route for the family of ip, if that route uses the interface.
+func defaultRouter(index int, ip netip.Addr) netip.Addr {
+	faraway := "203.0.113.1" // only looked up; the whole table may be huge
+	if ip.Is6() {
+		faraway = "2001:db8:ffff::1"
+	}
+	if routes, _ := netlink.RouteGet(net.ParseIP(faraway)); len(routes) > 0 && routes[0].LinkIndex == index {
+		return addrOf(routes[0].Gw)
+	}
+	return netip.Addr{}
+}
+
+// gateway follows a default route that depends on the floating address. If somebody removes the address for a moment,
+// the kernel deletes that route, and the node puts back only the address.
+type gateway struct {
+	router netip.Addr
+	lost   bool
+}
+
+func (g *gateway) follow(a *address) {
+	if !a.bringsRoute() || heldFor(a.Address.Addr()) == 0 {
+		*g = gateway{}
+		return
+	}
+	router := defaultRouter(a.link.Attrs().Index, a.Address.Addr())
+	if a.Address.Contains(router) {
+		g.router = router
+	}
+	g.lost = g.router.IsValid() && !router.IsValid()
+}
 
 // neighbourOf returns an address next to ip that another machine may have. The kernel has a route to its own and to
 // broadcast addresses even without the route of their subnet.

@@ -33,9 +33,11 @@ type watcher struct {
 // watched is an address as of the latest round.
 type watched struct {
 	address
-	down  error
-	probe *probe // nil: nothing can be known
-	route routing
+	down     error
+	probe    *probe // nil: nothing can be known
+	route    routing
+	hadRoute bool // without that, a missing route may only mean that the machine routes in an unusual way
+	gateway  gateway
 }
 
 // Watch reports each change of what the node knows about the networks of its apps' addresses, until ctx ends.
@@ -127,6 +129,8 @@ func (w *watcher) locate(ctx context.Context, a *watched, all []netlink.Addr) {
 	}
 	a.probe.link, a.probe.floating = a.link, append(a.probe.floating, a.Address.Addr())
 	a.route = a.routing(all)
+	a.hadRoute = a.hadRoute || a.route == routedHere && a.inSubnet
+	a.gateway.follow(&a.address)
 }
 
 func (w *watcher) hear(in packet) {
@@ -180,11 +184,13 @@ func (a *watched) addTo(f *Finding) {
 	switch silence := fmt.Errorf("nobody answers on %s. Check its cable, switch port and VLAN", name); {
 	case !p.answers() && (p.hadNode || p.hadARouter):
 		count(&f.Lost, p.hadARouter, silence)
+	case a.gateway.lost:
+		count(&f.Quiet, true, fmt.Errorf("%s has lost its default route via %v. Restore that route, or restart the app", name, a.gateway.router))
 	case !p.answers():
 		count(&f.Quiet, false, silence)
 	case a.route == routedAsOwner:
 	case a.route == routeGone:
-		count(&f.Quiet, false, fmt.Errorf("%s has lost the route to its subnet. Restore that route", name))
+		count(&f.Quiet, a.hadRoute, fmt.Errorf("%s has lost the route to its subnet. Restore that route", name))
 	case a.route != routedHere:
 		count(&f.Quiet, a.route == notRouted, fmt.Errorf("%s has no route to the clients. Give it an address, or write floating_ip with its prefix", name))
 	default:

@@ -78,8 +78,8 @@ func encode(rec policy.Record) ([]byte, error) {
 		r := *rec.Config
 		r.Voters = append([]node.Name{}, r.Voters...) // [] and not null
 		r.Specs = append([]policy.Spec{}, r.Specs...)
-		if hasGroup(&r) {
-			return policy.EncodeObject(groupSpec{groupVersion, r}, r.Extra)
+		if v := specVersion(&r); v != policy.RecordVersion {
+			return policy.EncodeObject(versionedSpec{v, r}, r.Extra)
 		}
 		return policy.EncodeObject(r, r.Extra)
 	}
@@ -88,33 +88,41 @@ func encode(rec policy.Record) ([]byte, error) {
 
 // groupVersion is the v of a specification that keeps apps together. It stops older nodes, which would
 // split the group. blockVersion keeps them from claiming an app that a failed cleanup blocks.
-const groupVersion, blockVersion = 2, 2
+// jobVersion keeps them from running a job as an ordinary app.
+const groupVersion, blockVersion, jobVersion = 2, 2, 3
 
 func isBlockedApp(value []byte) bool {
 	var s storedApp
 	return json.Unmarshal(value, &s) == nil && s.V == blockVersion && unflatten(s).IsBlocked()
 }
 
-// groupSpec is a SpecRecord whose field v can be set.
-type groupSpec struct {
+// versionedSpec is a SpecRecord whose field v can be set.
+type versionedSpec struct {
 	V int `json:"v"`
 	policy.SpecRecord
 }
 
-func hasGroup(r *policy.SpecRecord) bool {
-	return slices.ContainsFunc(r.Specs, func(s policy.Spec) bool { return len(s.Together) > 0 })
+func specVersion(r *policy.SpecRecord) int {
+	isJob := func(s policy.Spec) bool { return s.Schedule.IsSet() }
+	switch {
+	case slices.ContainsFunc(r.Specs, isJob), slices.ContainsFunc(r.Loaded, isJob):
+		return jobVersion
+	case slices.ContainsFunc(r.Specs, func(s policy.Spec) bool { return len(s.Together) > 0 }):
+		return groupVersion
+	}
+	return policy.RecordVersion
 }
 
-func isGroupSpec(value []byte) bool {
-	var r groupSpec
-	return json.Unmarshal(value, &r) == nil && r.V == groupVersion && hasGroup(&r.SpecRecord)
+func isKnownSpec(value []byte) bool {
+	var r versionedSpec
+	return json.Unmarshal(value, &r) == nil && r.V == specVersion(&r.SpecRecord)
 }
 
 // decode reads the stored value of key. It never fails: an unreadable value is a damaged record.
 func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 	rec := policy.Record{Key: key, Rev: rev}
 	err := checkVersion(value)
-	if errors.Is(err, ErrNewer) && (key == policy.ConfigKey() && isGroupSpec(value) || key.Kind == policy.KeyApp && isBlockedApp(value)) {
+	if errors.Is(err, ErrNewer) && (key == policy.ConfigKey() && isKnownSpec(value) || key.Kind == policy.KeyApp && isBlockedApp(value)) {
 		err = nil
 	}
 	switch {

@@ -168,6 +168,9 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 		return ErrNotRunning
 	}
 	err := n.agent.Call(ctx, c)
+	if err == nil && c.Verb == machine.VerbReset {
+		err = n.jobs.Reset(ctx, c.App)
+	}
 	if errors.Is(err, machine.RefuseNoVerb) {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
@@ -323,6 +326,7 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 	if err := n.Call(ctx, machine.Command{Verb: machine.VerbConfig, Apply: rec, Detail: detail}); err != nil {
 		return Applied{}, err
 	}
+	n.jobs.Forget(ctx, stored.Specs, specs)
 	for _, s := range n.View().Nodes {
 		if s.State == status.NodeUp {
 			done.Nodes = append(done.Nodes, s.Name)

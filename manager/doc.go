@@ -62,6 +62,7 @@ type Application = run.Application
 //	From      NodeName        // the previous node in a failover or takeover
 //	Args      json.RawMessage // the key args of the configuration
 //	Phases    []Phase
+//	Due       time.Time       // the time for which a job runs; zero for an app without a schedule
 //	NATS      *NATS           // the app's login; nil with an external NATS, or if the app has no login
 //	Payload   []byte          // what the previous instance has handed over, or nil: see Predecessor
 //	Processes *proc.System    // starts processes that end with ctx; the instance is gone only when they are

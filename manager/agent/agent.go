@@ -75,6 +75,10 @@ type Dependencies struct {
 	BeforeWrite func(context.Context, policy.Record)
 	// Unfit reports whether this machine lacks something that the app needs. It is called outside of the loop, and may hang.
 	Unfit func(policy.App) bool
+
+	// StartJob and SteerJob are needed only for apps with a schedule. They must not block.
+	StartJob func(_ machine.StartApp, body run.Runner, _ run.Start, hasLease func() bool) *run.Instance
+	SteerJob func(machine.SteerJob)
 }
 
 // Store has the cluster's records. Package kv explains the methods.

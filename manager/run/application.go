@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"time"
 
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy"
@@ -58,6 +59,7 @@ type Start struct {
 	From      node.Name
 	Args      json.RawMessage
 	Phases    []policy.Phase
+	Due       time.Time    `json:",omitzero"`
 	NATS      *NATS        `json:"-"`
 	Payload   []byte       `json:"-"` // only apps in Go get this field and the next two
 	Processes *proc.System `json:"-"`

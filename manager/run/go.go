@@ -55,6 +55,9 @@ type Handovers interface {
 
 // Start implements Runner.
 func (g Go) Start(s Start) *Instance {
+	if !s.Due.IsZero() { // the runs of a job share an epoch
+		g.Handovers = nil
+	}
 	return Launch(g.StopTimeout, func(i *Instance) (Result, error) {
 		if err := i.ArrangeCleanup(g.Cleanup, s); err != nil {
 			return Result{}, err

@@ -41,7 +41,8 @@ type (
 		Epoch     policy.Epoch
 		StartType policy.StartType
 		From      node.Name
-		Phases    []policy.Phase // for a distributed app, taken from the cluster's specification
+		Phases    []policy.Phase  // for a distributed app, taken from the cluster's specification
+		Schedule  policy.Schedule // set for a job, also from there
 
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}

@@ -32,6 +32,7 @@ type run struct {
 	pid       int         // the command's process once the start is complete, for display
 
 	extendedTo time.Duration // see Extended
+	job        jobRun
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.
@@ -148,13 +149,14 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	a.crashes.Starting()
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
+	a.run.job.schedule = a.schedule()
 	m.runs[a.run.id] = a
 	if c.session != "" {
 		m.distributedRuns++
 	}
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
-	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, HoldCleanup: len(m.later(a)) > 0})
+	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a)) > 0})
 }
 
 // supervise stops an instance that has lost its right or its reason to run.
@@ -166,7 +168,8 @@ func (m *Machine) supervise(a *app) {
 	case m.startOverdue(a):
 		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.rec == nil || m.ownsByClaim(a):
-		if why := cmp.Or(m.groupStopReason(a), m.stopReason(a)); why != "" && m.turnToStop(a) {
+		why := cmp.Or(m.groupStopReason(a), m.stopReason(a))
+		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !awaitsJob(m, a) {
 			m.stop(a, why)
 		}
 		m.prepareRestart(a)
@@ -179,13 +182,26 @@ func (m *Machine) supervise(a *app) {
 
 // stopReason returns why this node should not run the app; empty: it should.
 func (m *Machine) stopReason(a *app) string {
+	switch rec, why := a.rec, urgentStopReason(m, a); {
+	case why != "":
+		return why
+	case m.isDrainedFor(a, m.cfg.Self):
+		return "the node is drained"
+	case rec != nil && m.live(rec.Next) && !m.mine(rec.Next):
+		return fmt.Sprintf("%s takes over", rec.Next.Node)
+	}
+	return ""
+}
+
+// urgentStopReason returns only the reasons that don't let the run of a job finish.
+func urgentStopReason(m *Machine, a *app) string {
 	rec := a.rec
 	switch {
 	case m.phase != PhaseUp:
 		return "the node stops"
 	case a.isStopped() || m.isOrderedToStop(a):
 		return "stopped"
-	case m.isDrainedFor(a, m.cfg.Self):
+	case m.isDrained(m.cfg.Self) && orderAbout(m, policy.KeyDrain, m.cfg.Self).Force:
 		return "the node is drained"
 	case !a.permitted:
 		return "not permitted here"
@@ -197,8 +213,6 @@ func (m *Machine) stopReason(a *app) string {
 		return "this node fails the check eligible: " + a.fitness.CheckError()
 	case a.startedAgain():
 		return "the app was stopped and then started again"
-	case m.live(rec.Next) && !m.mine(rec.Next):
-		return fmt.Sprintf("%s takes over", rec.Next.Node)
 	}
 	return ""
 }

@@ -23,10 +23,10 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 // can't change between local and distributed, and a load command can't change its specification.
 func (m *Machine) refuseChange(c *call) *Refusal {
 	if c.Spec != nil {
-		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
+		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec), refuseSchedule(m, c.Spec))
 	}
 	for _, s := range c.Apply.Specs {
-		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s)); refusal != nil {
+		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s), refuseSchedule(m, &s)); refusal != nil {
 			return refusal
 		}
 	}
@@ -104,6 +104,9 @@ func (m *Machine) decideChange() {
 	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if c.Spec != nil {
+		if was := old.Spec(c.Spec.App); was != nil { // this node's files may be old
+			c.Spec.Schedule = was.Schedule
+		}
 		rec.Loaded = policy.PutSpec(rec.Loaded, old.Next(*c.Spec))
 	} else {
 		was := rec.Digest

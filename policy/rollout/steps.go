@@ -70,6 +70,8 @@ func (p *planner) whyStop(a *status.App) string {
 		return "the files no longer have it"
 	case old != nil && !slices.Equal(old.Together, wanted.Together):
 		return "its group changes"
+	case old != nil && old.Schedule.IsSet() != wanted.Schedule.IsSet():
+		return "it gets or loses a schedule"
 	}
 	return ""
 }

@@ -119,8 +119,11 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 }
 
 // Unfit reports whether an app whose instance has just failed has a problem. WatchProblems then tells when it is gone.
-func (r *Reloader) Unfit(name policy.App) bool {
-	return r.Runners.examine(r.Agent.Config(), name, true) != nil
+func (r *Reloader) Unfit(name policy.App) bool { return r.Problem(name) != nil }
+
+// Problem returns why an app that this node owns could not start now.
+func (r *Reloader) Problem(name policy.App) error {
+	return r.Runners.examine(r.Agent.Config(), name, true)
 }
 
 // WatchProblems tells the state machine which apps could not start here, until ctx ends.

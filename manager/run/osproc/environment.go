@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -70,6 +71,9 @@ func (c Command) environment(nodeEnv []string, s run.Start, login NATS) variable
 		"REGENT_ARGS":         argsText(s.Args),
 		"REGENT_START_PHASES": strings.Join(phases, ","), // APP:NAME is a phase of an included app
 	})
+	if !s.Due.IsZero() {
+		vars["REGENT_DUE"] = s.Due.Format(time.RFC3339)
+	}
 	if login != (NATS{}) {
 		maps.Copy(vars, variables{
 			"REGENT_NATS_URL": login.URL, "REGENT_NATS_INBOX": login.Inbox,

@@ -1,0 +1,93 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Which due times run, and which are reported?
+
+// Plan is a schedule with its calendar.
+type Plan struct {
+	policy.Schedule
+	Next func(after policy.Time) policy.Time // the first due time that is later
+}
+
+// line is the part of a schedule that decides its due times.
+func (p Plan) line() string { return p.Cron + " " + cmp.Or(p.Zone, "UTC") }
+
+// latest returns the last due time up to until. The due time first is not later than that. It halves the range,
+// because a wrong clock may skip decades.
+func (p Plan) latest(first, until policy.Time) policy.Time {
+	for p.Next(first) <= until {
+		middle := first + (until-first)/2
+		if next := p.Next(middle); next <= until {
+			first = next
+		} else {
+			until = middle
+		}
+	}
+	return first
+}
+
+// useUp makes sure that no time up to this one starts any more.
+func (r *Record) useUp(p Plan, until policy.Time) {
+	r.Due = max(r.Due, until)
+	r.Next = p.Next(r.Due)
+}
+
+// startOver uses up all times until now, because the record can't tell which of them should still run.
+func (r *Record) startOver(p Plan, now policy.Time, by node.Name, why string) {
+	if r.Next != 0 && r.Next <= now {
+		r.add(Result{Run: Run{Due: r.Next, Node: by}, Outcome: Missed, Ended: now, Until: now, Reason: why})
+	}
+	r.Schedule = p.line()
+	r.useUp(p, now)
+}
+
+// catchUp uses up the times that are due. Only the newest one runs, if it is not too old. It reports whether any was missed.
+func (r *Record) catchUp(p Plan, now policy.Time, by node.Name, why string) (missed bool) {
+	first, newest := r.Next, p.latest(r.Next, now)
+	missedUntil := newest
+	if now.Sub(newest) <= p.LatestStart() {
+		r.Run, missedUntil = Run{Due: newest, Node: by, Began: now}, newest-1
+	} else {
+		why += fmt.Sprintf(", and catch_up (%v) has passed", p.LatestStart())
+	}
+	if missed = first <= missedUntil; missed {
+		r.add(Result{Run: Run{Due: first, Node: by}, Outcome: Missed, Ended: now, Until: p.latest(first, missedUntil), Reason: why})
+	}
+	r.useUp(p, newest)
+	return missed
+}
+
+// A record keeps resultsKept results, or up to resultsMax while the history lacks their events.
+const resultsKept, resultsMax = 10, 100
+
+func (r *Record) add(result Result) {
+	if result.Outcome == Succeeded {
+		r.LastSuccess = result.Ended
+	} else {
+		r.Trouble = result
+	}
+	if result.Outcome != Succeeded || r.Untold > 0 {
+		r.Untold = min(r.Untold+1, resultsMax)
+	}
+	all := append(slices.Clip(r.Results), result) // a write may still have the old slice
+	r.Results = all[max(0, len(all)-max(resultsKept, r.Untold)):]
+}
+
+// end gives the open run its result.
+func (r *Record) end(now policy.Time, result Result) {
+	result.Run, result.Ended, r.Run = r.Run, now, Run{}
+	r.add(result)
+}
+
+func (r *Record) hasRun() bool { return r.Run.Due != 0 }
+
+// isAhead reports whether a wrong clock has used up times that are still to come.
+func (r *Record) isAhead(now policy.Time) bool { return r.Due.Sub(now) > Grace }

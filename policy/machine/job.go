@@ -1,0 +1,92 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// For the machine, a job is an app whose instance lives between the runs too. Package job decides about the runs.
+// Only a move differs: the node first holds the job, and stops it and its group when the present run has ended.
+
+type (
+	// SteerJob tells the instance of a job about a change.
+	SteerJob struct {
+		Run      InstanceID
+		App      policy.App
+		Schedule policy.Schedule
+		Held     Instant // since when no new run may start; 0: runs may start
+	}
+
+	// JobIdle answers a SteerJob with Held, as soon as no run is under way.
+	JobIdle struct {
+		Run  InstanceID
+		Held Instant
+	}
+)
+
+func (SteerJob) action() {}
+
+// jobRun is what the instance of a job was told last. It is empty for other apps.
+type jobRun struct {
+	schedule policy.Schedule
+	held     Instant
+	idle     bool
+}
+
+func (in JobIdle) apply(m *Machine) {
+	if a := m.touchRun(in.Run); a != nil && a.run.job.held == in.Held {
+		a.run.job.idle = true
+	}
+}
+
+func (a *app) schedule() policy.Schedule {
+	if a.Spec == nil {
+		return policy.Schedule{}
+	}
+	return a.Spec.Schedule
+}
+
+// steer passes an edited schedule on, and holds the job while the node has a reason to stop it.
+func (j *jobRun) steer(m *Machine, a *app, hold bool) {
+	switch {
+	case j.schedule.IsSet() != a.schedule().IsSet(): // the app was started during the change
+		a.run.restart = "it has got or lost its schedule"
+	case j.schedule.IsSet() && (j.schedule != a.schedule() || hold != (j.held != 0)):
+		if j.schedule, j.held = a.schedule(), cmp.Or(j.held, m.now); !hold {
+			j.held, j.idle = 0, false
+		}
+		m.do(SteerJob{Run: a.run.id, App: a.App, Schedule: j.schedule, Held: j.held})
+	}
+}
+
+// finishMax is how long a move waits for the run of a job that has no timeout.
+const finishMax = time.Hour
+
+func (j *jobRun) delaysMove(m *Machine) bool {
+	limit := cmp.Or(time.Duration(j.schedule.Timeout), finishMax)
+	return j.schedule.IsSet() && !j.idle && (j.held == 0 || !m.passed(j.held.Add(limit)))
+}
+
+// awaitsJob reports whether the stop of an app waits for a run in its group. It never waits while a member is down,
+// because nothing starts that member before the move.
+func awaitsJob(m *Machine, a *app) bool {
+	members := m.groupOrSelf(a)
+	hurries := func(b *app) bool { return !b.run.works() || urgentStopReason(m, b) != "" }
+	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(members, func(b *app) bool { return b.run.job.delaysMove(m) })
+}
+
+// refuseSchedule refuses a specification that turns an app in use into a job or back, or that an older node can't read.
+func refuseSchedule(m *Machine, s *policy.Spec) *Refusal {
+	if a := m.appOf[s.App]; a != nil && a.Spec != nil && a.schedule().IsSet() != s.Schedule.IsSet() && m.inUse(a) {
+		return m.refuseInUse(a, "can't get or lose a schedule")
+	}
+	for _, mb := range m.members {
+		if s.Schedule.IsSet() && mb.canOwn() && mb.known && !mb.heartbeat.Jobs {
+			return refuse(RefuseMismatch, "%s runs an older regent, which knows no schedules. Upgrade that node first", mb.name)
+		}
+	}
+	return nil
+}

@@ -115,6 +115,13 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbReload:
 		return h.node.reloader.Serve(ctx, r.Plan)
 	case service.VerbRestart:
+		if r.Trigger {
+			started, err := h.node.jobs.Trigger(ctx, r.App)
+			if err != nil && ctx.Err() == nil {
+				err = service.Errorf(service.CodeRefused, "%v", err)
+			}
+			return started, err
+		}
 		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}

@@ -230,6 +230,8 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		l.toDisk <- a
 	case machine.StartApp:
 		l.startApp(a)
+	case machine.SteerJob:
+		l.SteerJob(a)
 	case machine.RetryCleanup:
 		cleanup := l.Cleanups[a.App]
 		l.workers.Go(func() {
@@ -331,6 +333,10 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: conflict})
 		return
 	}
+	if app, ok := l.files.App(a.App); ok && app.Schedule.IsSet() && !a.Schedule.IsSet() {
+		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. List it under distributed, and run: regent apply"})
+		return
+	}
 	s := run.Start{
 		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
 		StartType: a.StartType, From: a.From, Phases: a.Phases,
@@ -341,10 +347,15 @@ func (l *loop) startApp(a machine.StartApp) {
 	if a.Session == "" { // a local app has no specification
 		s.Phases = l.files.Phases(a.App)
 	}
-	i := runner.Start(s)
+	var i *run.Instance
+	if a.Schedule.IsSet() {
+		i = l.StartJob(a, runner, s, l.hasLease)
+	} else {
+		i = runner.Start(s)
+	}
 	l.instances[a.Run] = i
 	l.active.Store(a.App, func() bool {
-		return i.Ready() && (a.Session == "" || l.opts.Clock.Now() < l.Fence() && l.opts.Clock.Wall() < l.byWall.Load())
+		return i.Ready() && (a.Session == "" || l.hasLease())
 	})
 	if a.HoldCleanup {
 		i.HoldCleanup()
@@ -376,6 +387,11 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.StartFailed{Run: a.Run, Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		}
 	})
+}
+
+// hasLease reports whether the node is within its deadline. Any goroutine may call it.
+func (a *Agent) hasLease() bool {
+	return a.opts.Clock.Now() < a.Fence() && a.opts.Clock.Wall() < a.byWall.Load()
 }
 
 // examineMax is how long the report of a failure waits for Unfit.

@@ -51,6 +51,7 @@ type Heartbeat struct {
 	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
 	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
+	Jobs     bool            `json:"jobs,omitempty"`     // the same for Spec.Schedule
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID; older versions don't
 	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
@@ -240,7 +241,7 @@ func (m *Machine) send(b Heartbeat, to []node.Name) {
 // details returns the details without the apps, under the number of the present edition.
 func (m *Machine) details() Heartbeat {
 	b := Heartbeat{
-		Edition: m.heartbeat.told.Edition, Together: true, Orders: true,
+		Edition: m.heartbeat.told.Edition, Together: true, Jobs: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),

@@ -39,6 +39,7 @@ var folders = []folder{
 	{"manager/internal/firstrelease", "continues with the data of the first release", []string{"policy", "kv", "manager/agent"}},
 	{"manager/internal/diskid", "names a data directory", []string{"policy"}},
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
+	{"manager/internal/jobs", "runs scheduled apps when they are due", []string{"policy/...", "internal/calendar", "kv", "manager/run"}},
 	{"manager/internal/turns", "lets expensive reads run one after the other", nil},
 	{"manager/internal/datadir", "keeps a node's data directory", []string{"policy/...", "embedded", "manager/agent", "manager/run/private"}},
 	{"manager/internal/roster", "knows who the voters are", []string{"policy/...", "internal/resolve", "bus/...", "embedded", "manager/agent", "manager/internal/datadir"}},

@@ -71,7 +71,7 @@ func TestMessages(t *testing.T) {
 		{Job{}, starts(Ended{Outcome: Killed, Text: "was killed"}), "job: the command was killed. This process stands by again"},
 		{Job{}, starts(Hello{Node: "b@x", Command: "other", Text: "play", Leaving: true}), "job: refused b@x, which has another command: play"},
 		{Job{}, []Input{Hello{Node: "b@x", Command: "other", Text: "play", Runs: true}}, "gave up: job has another command on b@x: play. The command here is: work " +
-			"(use the same command everywhere, or another name. To change the command, first end all candidates that have the old one)"},
+			"(to deploy a new command machine by machine, add --new-command. Otherwise use the same command everywhere, or another name)"},
 		{Job{}, []Input{looked(Stored{Rev: 7, Newer: true}), looked(Stored{Rev: 7, Newer: true})}, "gave up: the record of job was written by a newer regent (upgrade regent on this machine)"},
 		{once, []Input{looked(ended(time.Second, Succeeded))}, "elsewhere: job has run on b@x: the command has succeeded (to run it anyway, add --window 0)"},
 		{once, []Input{looked(ended(time.Second, Failed))}, "elsewhere: job has failed on b@x: the command has failed (to run it anyway, add --window 0. To repeat failed runs, use --retry N)"},

@@ -1,6 +1,7 @@
 package candidate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -43,13 +44,19 @@ func describe(s Stored) status.App {
 	switch {
 	case s.Active():
 		a.State, a.Cause, a.Node, a.Wanted = status.AppRunning, status.CauseFirstCandidate, r.Owner, true
-		add := func(n node.Name, standing status.Standing) {
-			a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
-			a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: standing})
+		add := func(n node.Name, standing status.Standing, command string) {
+			if a.StartedOn = append(a.StartedOn, n); standing != status.StandingRefused {
+				a.Nodes, a.Permitted[n] = append(a.Nodes, []node.Name{n}), true
+			}
+			a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: standing, Command: r.commandText(command)})
 		}
-		add(r.Owner, status.StandingRuns)
+		add(r.Owner, status.StandingRuns, r.Command)
 		for _, standby := range r.Standbys {
-			add(standby.Node, status.StandingWaits)
+			standing := status.StandingWaits
+			if standby.Refused {
+				standing = status.StandingRefused
+			}
+			add(standby.Node, standing, cmp.Or(standby.Command, r.Command))
 		}
 	case r.Last.Outcome != "":
 		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: "the command " + r.Last.Text}

@@ -14,10 +14,13 @@ type Config struct {
 	Name     policy.App
 	Self     node.Name
 	Process  policy.Nonce // new for each candidate
-	Command  string       // candidates of one name must have the same command
+	Command  string       // candidates of one name must have the same command, unless one has NewCommand
 	Priority int          // the highest goes first
 	Lease    policy.Lease
 	Job      Job
+
+	NewCommand bool        // this candidate and those with other commands accept each other
+	Votes      func() bool // reports whether a voter would end with this candidate; may be nil
 
 	Clock string // two processes have the same Clock if their Time.Boot is comparable
 	NewID func() string
@@ -105,6 +108,10 @@ type Hello struct {
 	Text     string          `json:"text,omitempty"` // the command itself; only for a candidate with another command
 	Runs     bool            `json:"runs,omitempty"`
 	Leaving  bool            `json:"leaving,omitempty"`
+
+	NewCommand bool   `json:"new_command,omitempty"`
+	Refused    bool   `json:"refused,omitempty"` // the sender only votes
+	Shown      string `json:"shown,omitempty"`   // the command, for the status. Unlike Text, it makes no candidate of 0.2.0 end
 }
 
 // Action is something that the caller of Step must do.
@@ -135,6 +142,7 @@ type Emit struct{ Event audit.Event }
 // Note is a line for the operator.
 type Note struct {
 	Text    string
+	Hint    string
 	Warning bool
 }
 

@@ -53,14 +53,14 @@ func (m *Machine) jobOver() (End, bool) {
 	}
 	started := s.Age + time.Duration(r.Ran)
 	ended := func(hint, format string, args ...any) (End, bool) {
-		if r.Command != m.commandHash() {
-			return End{Reason: GaveUp, Text: fmt.Sprintf("%s has just run on %s, but with another command", m.Name, cmp.Or(r.Owner, r.Last.Node)), Hint: again}, true
+		if !m.accepts(r) {
+			return End{Reason: GaveUp, Text: fmt.Sprintf("%s has just run on %s, but with another command", m.Name, cmp.Or(r.Owner, r.Last.Node)), Hint: again + ". If it is the same job, add --new-command"}, true
 		}
 		return over(hint, format, args...)
 	}
 	switch {
 	case m.Job.Skip && s.Active():
-		if r.Command != m.commandHash() && !m.reached(m.born+answerMax) { // a refusal is more helpful
+		if !m.accepts(r) && !m.reached(m.born+answerMax) { // a refusal is more helpful
 			return End{}, false
 		}
 		return over("", "skipped: %s runs on %s", m.Name, r.Owner)

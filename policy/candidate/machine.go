@@ -13,6 +13,7 @@ const (
 	retryPause   = 50 * time.Millisecond  // after a request without an answer
 	standbyPause = 250 * time.Millisecond // the same for a standby that waits for a long outage to end
 	outageNotice = 2 * time.Second        // the candidate reports an outage of the store after this time
+	peersNotice  = 30 * time.Second       // the same while the peers start: it is normal that they have no store yet
 	startsApart  = time.Second            // a command that is killed again and again must not start in a tight loop
 	pauseCheck   = 100 * time.Millisecond // how often an owner checks whether its machine was paused
 )
@@ -31,6 +32,7 @@ type Machine struct {
 	startedAt time.Duration // of the last run
 	endedAt   time.Duration // the same
 	rivals    rivals
+	refusal   *refusal // nil: not refused
 
 	stopping bool
 	ending   *End // set when the candidate has decided to end; it may still have to release its claim
@@ -142,7 +144,7 @@ func (m *Machine) decide() {
 		m.request.lookAt = m.now.Boot + 2*m.Lease.Renew // an announcement postpones this
 		m.ask(nil)
 	}
-	if r := &m.request; r.open && m.view.bucket == "" && r.failingSince == 0 && m.reached(r.sent.Boot+outageNotice) {
+	if r := &m.request; r.open && m.view.bucket == "" && r.failingSince == 0 && m.reached(r.sent.Boot+m.outagePatience()) {
 		m.note("%s: waiting for JetStream to answer", m.Name)
 	}
 	m.sayHello()
@@ -207,7 +209,7 @@ func (m *Machine) answered(failure string) bool {
 	}
 	r.failingSince = cmp.Or(r.failingSince, r.sent.Boot)
 	r.lookAt, r.alt, r.retryAt = 0, !r.alt, m.now.Boot+retryPause
-	if m.now.Boot-r.failingSince >= outageNotice && !r.reported {
+	if m.now.Boot-r.failingSince >= m.outagePatience() && !r.reported {
 		r.reported = true
 		m.warn("%s: can't use the records: %s. %s", m.Name, failure, m.outageEffect())
 	}
@@ -215,6 +217,13 @@ func (m *Machine) answered(failure string) bool {
 		r.retryAt = m.now.Boot + standbyPause
 	}
 	return false
+}
+
+func (m *Machine) outagePatience() time.Duration {
+	if m.view.bucket == "" && m.votes() {
+		return peersNotice
+	}
+	return outageNotice
 }
 
 func (m *Machine) storeWorks() {

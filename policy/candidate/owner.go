@@ -60,7 +60,7 @@ func (m *Machine) confirmClaim(shown policy.Revision) {
 		return
 	}
 	timeLeft := c.deadline-m.now.Boot > m.Lease.Fence()/2
-	if !m.owns() || m.view.doubted || m.view.outdated() || m.view.Rev != shown || !timeLeft || m.ending != nil || m.stopping {
+	if !m.owns() || m.view.doubted || m.view.outdated() || m.view.Rev != shown || !timeLeft || m.ending != nil || m.stopping || m.refusal != nil {
 		m.release(Result{})
 		return
 	}
@@ -122,6 +122,7 @@ func (m *Machine) renew() {
 func (m *Machine) renewal() *Record {
 	r := m.claim.Record
 	r.Bucket, r.Ran, r.Standbys = m.view.bucket, policy.Duration(m.now.Boot-m.born+m.Job.Waited), m.listStandbys()
+	r.Commands = m.listCommands()
 	if r.Term = m.view.term; m.claim.state == releasing { // a release does not show that nobody else has claimed
 		r.Term = m.view.Record.Term
 	}

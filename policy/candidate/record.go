@@ -41,6 +41,10 @@ type Record struct {
 	Standbys []Standby    `json:"standbys,omitempty"`
 	Death    policy.Death `json:"death,omitzero"` // of the last owner, until a start reports it
 
+	// A candidate of 0.2.0 copies these two fields into its own claim. So they name the commands that they are about.
+	NewCommand string            `json:"new_command,omitempty"` // equals Command if that candidate has Config.NewCommand
+	Commands   map[string]string `json:"commands,omitempty"`    // hash → text, while the candidates have different commands
+
 	Extra policy.Extra `json:"-"`
 }
 
@@ -52,6 +56,8 @@ type Term string
 type Standby struct {
 	Node     node.Name `json:"node"`
 	Priority int       `json:"priority,omitempty"`
+	Command  string    `json:"command,omitempty"` // a hash; empty: that of the owner
+	Refused  bool      `json:"refused,omitempty"`
 }
 
 // Result says how a run has ended.
@@ -101,7 +107,7 @@ func (s Stored) Active() bool { return s.Record != nil && s.Record.Owner != "" &
 
 // released returns the record without an owner. All processes of the claim must be gone.
 func (r Record) released(result Result, now policy.Time) Record {
-	r.Owner, r.Last, r.Since, r.Standbys = "", result, now, nil
+	r.Owner, r.Last, r.Since, r.Standbys, r.Commands = "", result, now, nil, nil
 	if result.Outcome == Failed {
 		r.Failures++
 	}

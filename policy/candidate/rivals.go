@@ -2,9 +2,6 @@ package candidate
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"slices"
 	"time"
 
@@ -23,7 +20,6 @@ const (
 
 	rivalsMax = 1000 // candidates that one candidate remembers
 	listedMax = 20   // standbys in the record
-	textMax   = 300  // bytes of a command in a Hello
 )
 
 type rivals struct {
@@ -46,24 +42,27 @@ func compare(a, b rival) int {
 }
 
 func (m *Machine) isBetter(r rival) bool {
-	return compare(r, rival{Hello: Hello{Priority: m.Priority}, born: m.born}) < 0
-}
-
-func (m *Machine) commandHash() string {
-	sum := sha256.Sum256([]byte(m.Command))
-	return hex.EncodeToString(sum[:8])
+	return !r.Refused && compare(r, rival{Hello: Hello{Priority: m.Priority}, born: m.born}) < 0
 }
 
 func (m *Machine) heard(h Hello) {
 	all := &m.rivals
 	r := rival{Hello: h, born: m.now.Boot - time.Duration(h.Age), heardAt: m.now.Boot}
-	switch i := slices.IndexFunc(all.known, func(k rival) bool { return k.Process == h.Process }); {
+	i := slices.IndexFunc(all.known, func(k rival) bool { return k.Process == h.Process })
+	if m.runs() && h.Command != m.commandHash() && (h.Leaving && h.Text != "" || h.Refused && i < 0) {
+		m.warn("%s: refused %s, which has another command: %s", m.Name, h.Node, status.OneLine(cmp.Or(h.Text, h.Shown)))
+	}
+	if h.Refused && m.refusal == nil && !h.Leaving { // it asks who is left
+		m.answerSoon()
+	}
+	switch {
 	case h.Process == m.Process:
-	case h.Command != m.commandHash():
-		m.heardOtherCommand(r)
+	case m.conflicts(h):
+		m.heardConflict(r)
 	case i >= 0 && h.Leaving:
 		all.known, all.changed = slices.Delete(all.known, i, i+1), true
 	case i >= 0:
+		all.changed = all.changed || all.known[i].Refused != h.Refused || all.known[i].Shown != h.Shown
 		all.known[i] = r // a late Hello makes its sender seem younger, so the next one must correct that
 	case !h.Leaving && len(all.known) < rivalsMax:
 		all.known, all.changed = append(all.known, r), true
@@ -74,29 +73,13 @@ func (m *Machine) heard(h Hello) {
 // answerSoon sends one Hello for all candidates that have arrived in a short time.
 func (m *Machine) answerSoon() { m.rivals.helloAt = min(m.rivals.helloAt, m.rivals.saidAt+turn) }
 
-// heardOtherCommand ends this candidate if the other one was there first.
-func (m *Machine) heardOtherCommand(r rival) {
-	likeOwner := m.view.current(m.now.Boot).Active() && m.view.Record.Command == m.commandHash()
-	switch {
-	case r.Leaving:
-		if r.Text != "" && m.runs() {
-			m.warn("%s: refused %s, which has another command: %s", m.Name, r.Node, status.OneLine(r.Text))
-		}
-	case r.Text != "" && !m.runs() && (r.Runs || r.born < m.born && !likeOwner):
-		m.rivals.withText = true
-		m.endWith(End{
-			Reason: GaveUp, Text: fmt.Sprintf("%s has another command on %s: %s. The command here is: %s", m.Name, r.Node, status.OneLine(r.Text), m.Command),
-			Hint: "use the same command everywhere, or another name. To change the command, first end all candidates that have the old one",
-		})
-	default:
-		m.rivals.withText = true
-		m.answerSoon()
-	}
-}
-
 func (m *Machine) hello() Hello {
 	h := Hello{Node: m.Self, Process: m.Process, Priority: m.Priority, Age: policy.Duration(m.now.Boot - m.born), Command: m.commandHash(), Runs: m.runs()}
-	if m.rivals.withText {
+	h.NewCommand, h.Refused = m.NewCommand, m.refusal != nil
+	if h.Refused || m.mixed() {
+		h.Shown = shown(m.Command)
+	}
+	if m.rivals.withText && !h.Refused {
 		h.Text = m.Command[:min(len(m.Command), textMax)]
 	}
 	return h
@@ -145,7 +128,11 @@ func (m *Machine) listStandbys() (list []Standby) {
 	m.rivals.changed = false
 	slices.SortStableFunc(m.rivals.known, compare)
 	for _, r := range m.rivals.known[:min(len(m.rivals.known), listedMax)] {
-		list = append(list, Standby{r.Node, r.Priority})
+		s := Standby{Node: r.Node, Priority: r.Priority, Refused: r.Refused}
+		if r.Command != m.commandHash() {
+			s.Command = r.Command
+		}
+		list = append(list, s)
 	}
 	return list
 }

@@ -18,13 +18,14 @@ func (m *Machine) standBy() {
 		m.endWith(end)
 		return
 	}
-	switch r := v.Record; {
+	switch r, refused := v.Record, m.staysRefused(); {
 	case !m.mayWrite():
 	case r != nil && r.Owner != "" && r.Process == m.Process && !v.doubted:
 		m.ask(new(r.released(Result{}, m.now.Wall))) // a claim that the candidate had given up has arrived late
 	case v.doubted && (r == nil || r.Epoch < v.high) && v.high > 0:
 		// A new candidate must not start again at epoch 1. The record names no bucket, so it frees nothing.
 		m.ask(&Record{Name: m.Name, Epoch: v.high, TTL: policy.Duration(v.longest), Since: m.now.Wall})
+	case refused:
 	case !m.reached(v.freeAt()):
 		m.explainWait()
 	case m.awaitsResult(), m.startedAt != 0 && !m.reached(m.startedAt+startsApart):
@@ -38,7 +39,7 @@ func (m *Machine) explainWait() {
 	switch left := (v.freeAt() - m.now.Boot).Round(100 * time.Millisecond); {
 	case m.request.failingSince != 0:
 	case v.current(m.now.Boot).Active():
-		if v.Record.Command == m.commandHash() || m.reached(m.born+answerMax) { // otherwise a refusal follows
+		if m.accepts(v.Record) || m.reached(m.born+answerMax) { // otherwise a refusal follows
 			m.note("%s runs on %s. This process stands by", m.Name, v.Record.Owner)
 		}
 	case v.explained == v.freeAt():
@@ -65,6 +66,9 @@ func (m *Machine) sendClaim() {
 	}}
 	if m.Job.Once || m.Job.Skip {
 		c.Window = policy.Duration(m.Job.Window)
+	}
+	if m.NewCommand {
+		c.NewCommand = c.Command
 	}
 	if old := v.Record; old != nil {
 		c.Extra, c.From = old.Extra, failedOwner(old)

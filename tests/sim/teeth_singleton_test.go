@@ -36,6 +36,10 @@ var singletonTeeth = []tooth{
 	singletonTooth("job: one retry too many", "job", "job.go", "r.Failures > m.Job.Retry", "r.Failures > m.Job.Retry+1"),
 	singletonTooth("job: an ended run is no reason to skip", "job", "job.go", ` || r.Last.Outcome != "")`, ")"),
 	singletonTooth("job: a result is dropped in silence", "job", "owner.go", "c.unrecorded && (r == nil || r.Last != c.result)", "c.unrecorded && r == nil"),
+	singletonTooth("deploy: a refused peer takes its voter away", "deploy", "commands.go", "if !m.votes() {", "if true {"),
+	singletonTooth("deploy: a refused peer claims", "deploy", "standby.go", "case refused:", "case refused && m.reached(v.freeAt()):\n\t\tm.refusal = nil\n\t\tm.sendClaim()"),
+	singletonTooth("deploy: a refusal never ends", "takeover", "commands.go", "case !m.request.open:", "case false:"),
+	singletonTooth("deploy: an old candidate does not accept a new one", "deploy", "commands.go", " && !h.NewCommand", ""),
 	singletonTooth("order: the lowest priority goes first", "order", "rivals.go", "b.Priority, a.Priority", "a.Priority, b.Priority"),
 	singletonTooth("order: a late hello counts for ever", "order", "rivals.go", "all.known[i] = r", "all.known[i].Hello, all.known[i].heardAt = h, m.now.Boot"),
 }

@@ -59,6 +59,7 @@ func (w *world) spawn(command string, offset time.Duration) {
 	p.Machine = candidate.New(candidate.Config{
 		Name: "work", Self: candidate.NameOf(w.ids, "host"), Process: policy.Nonce(id), Command: command, Priority: oneOf(w, 0, 0, 1, 2),
 		Lease: policy.NewLease(oneOf(w, w.leases...), 0), Job: w.job, Clock: id, NewID: w.newID,
+		NewCommand: w.newCommand, Votes: func() bool { return w.peers },
 	}, w.clock(p))
 	if len(w.living) == 0 {
 		w.idleSince = w.now

@@ -69,6 +69,9 @@ func simulate(t *testing.T, seed uint64) {
 			w.jobRound()
 		}
 	}
+	if w.job == (candidate.Job{}) {
+		w.deployRound()
+	}
 	if !w.restarted { // otherwise the audit rightly reports the epochs
 		findings := audit.Check(w.events, nil, audit.Options{Skew: skew + w.lease/100}).Findings
 		w.require(len(findings) == 0, "audit: %+v", findings)

@@ -25,6 +25,8 @@ type world struct {
 	lease   time.Duration   // the longest
 	forgets bool            // the store may lose the record or the bucket
 
+	peers, newCommand bool // for the next candidates: they have a voter, and Config.NewCommand
+
 	living []*process
 	store
 
@@ -83,6 +85,9 @@ func (w *world) troubled() bool { return w.now < w.stormUntil && w.chance(w.trou
 
 // takeoverMax is the longest time without a run, if there is no fault.
 func (w *world) takeoverMax() time.Duration {
+	if w.peers { // a refused candidate first asks who is left
+		return w.lease + w.lease/3 + 1500*time.Millisecond
+	}
 	if w.termAt > 0 { // a standby learns of a new term only with its next Look
 		return w.lease + w.lease/3 + 500*time.Millisecond
 	}

@@ -208,6 +208,7 @@ func (c *Command) Start(s candidate.Start, deadline time.Duration, tell func(can
 	go c.follow(c.warden, tell)
 	if !c.send(message{Deadline: deadline, Start: &start{
 		Path: []byte(c.Path), Args: convert[[]byte](c.Args), Env: convert[[]byte](c.Env(s)), IsJob: c.IsJob, OnLost: c.OnLost, Warning: c.Warning(), Watched: c.Watched(),
+		Checks: c.Checks, StopTimeout: c.StopTimeout,
 	}}) {
 		_ = c.warden.process.Kill() // it has no timer yet
 	}

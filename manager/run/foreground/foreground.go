@@ -23,6 +23,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 )
 
@@ -32,6 +33,9 @@ type Options struct {
 	Args []string // beginning with the name of the program
 
 	IsJob bool // it matters whether the command has failed, or a shutdown has ended it
+
+	Checks      policy.Checks // only Health and StartTimeout count. Exec begins with the path of its program
+	StopTimeout time.Duration // from SIGTERM to SIGKILL; 0: no limit
 
 	// Env returns the variables of one start. They are added to those of this process.
 	Env func(candidate.Start) []string
@@ -67,6 +71,8 @@ type Result struct {
 	candidate.Ended
 	Code int // its exit code; 0 if it has not started because of a signal or the warden
 
+	Late        bool // it was killed at the end of StopTimeout
+	Hung        bool // it was stopped, because it has failed its health check
 	Interrupted bool // it died of SIGINT
 	TookCtrlC   bool // that signal came from its terminal, so a script around the candidate has not seen it
 }
@@ -88,6 +94,9 @@ type start struct {
 	Warning   time.Duration
 	IsJob     bool
 	Watched   any
+
+	Checks      policy.Checks
+	StopTimeout time.Duration
 }
 
 // report goes from the warden to the candidate.

@@ -44,7 +44,7 @@ func Main(connect Connect) {
 	fd, _ := strconv.Atoi(os.Getenv(socketVariable))
 	unix.CloseOnExec(fd)
 	_ = errors.Join(os.Unsetenv(socketVariable), os.Unsetenv(samehost.ParentVariable))
-	w := &warden{socket: os.NewFile(uintptr(fd), "candidate"), messages: make(chan message), events: make(chan os.Signal, 16), connect: connect}
+	w := &warden{socket: os.NewFile(uintptr(fd), "candidate"), messages: make(chan message), events: make(chan os.Signal, 16), calls: make(chan func()), connect: connect}
 	if err := w.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "regent: warden:", err)
 		os.Exit(1)
@@ -56,6 +56,7 @@ type warden struct {
 	socket     *os.File
 	messages   chan message // closed when the candidate has died
 	events     chan os.Signal
+	calls      chan func() // other goroutines have the loop call these
 	wake, kill *samehost.KillTimer
 	terminal   *terminal
 
@@ -72,6 +73,11 @@ type warden struct {
 	pid      int              // of the command's first process, and of its group
 	status   *unix.WaitStatus // set when that process has ended
 	restEnds <-chan time.Time
+	stopEnds <-chan time.Time
+
+	endHealth context.CancelFunc
+	check     execCheck
+	hung      string // why the health check has stopped the command
 
 	killsGroup, wakesCandidate tripwire
 }
@@ -109,8 +115,9 @@ func (w *warden) run() error {
 		signal.Ignore(unix.SIGTTOU, unix.SIGPIPE)
 		_ = json.NewEncoder(w.socket).Encode(report{StartedAt: samehost.Boottime()})
 		w.watch(w.Watched)
+		w.startHealth()
 		result, alive = w.supervise()
-		if w.IsJob && result.Outcome == candidate.Failed && !result.Terminated {
+		if w.IsJob && result.Outcome == candidate.Failed && !result.Terminated && !result.Hung {
 			// At a shutdown all processes get SIGTERM, and the command may be the first.
 			result.Terminated = async.ReceiveWithin(context.Background(), terms, shutdownGrace)
 		}
@@ -176,12 +183,7 @@ func (w *warden) startCommand() (_ Result, started bool) {
 	if samehost.Boottime() >= w.next() { // the candidate was frozen after its claim
 		return Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "has not started, because the lease has ended", At: w.next()}}, false
 	}
-	env := os.Environ()
-	for _, v := range convert[string](w.Env) {
-		name, _, _ := strings.Cut(v, "=")
-		env = append(slices.DeleteFunc(env, func(old string) bool { return strings.HasPrefix(old, name+"=") }), v)
-	}
-	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
+	attr := &syscall.ProcAttr{Env: w.environment(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
 	w.terminal.giveAtStart(attr.Sys)
 	err := errors.Join(w.killsGroup.lay(unix.SIGKILL), w.wakesCandidate.lay(unix.SIGCONT))
 	w.wakesCandidate.aim(os.Getppid())
@@ -200,6 +202,15 @@ func (w *warden) startCommand() (_ Result, started bool) {
 	}
 	w.killsGroup.aim(-w.pid)
 	return Result{}, true
+}
+
+func (w *warden) environment() []string {
+	env := os.Environ()
+	for _, v := range convert[string](w.Env) {
+		name, _, _ := strings.Cut(v, "=")
+		env = append(slices.DeleteFunc(env, func(old string) bool { return strings.HasPrefix(old, name+"=") }), v)
+	}
+	return env
 }
 
 // tripwire is a pipe that only this process has. When one end closes, the kernel sends a signal to the owner of the
@@ -244,6 +255,10 @@ func (w *warden) supervise() (_ Result, alive bool) {
 		case <-w.events:
 		case <-w.restEnds:
 			return w.finish(""), true
+		case <-w.stopEnds:
+			return w.finishLateStop(), true
+		case call := <-w.calls:
+			call()
 		case <-due:
 			due = nil
 			if now := samehost.Boottime(); now >= w.next() && w.OnLost != 0 && !w.warned && w.status == nil {
@@ -258,7 +273,7 @@ func (w *warden) supervise() (_ Result, alive bool) {
 		if none := samehost.ReapChildren(unix.WUNTRACED, w.childChanged); none || w.status != nil && !w.restMayEnd() {
 			return w.finish(""), true
 		}
-		if w.status != nil && w.restEnds == nil {
+		if w.status != nil && w.restEnds == nil && w.stopEnds == nil {
 			w.restEnds = time.After(restMax)
 		}
 	}
@@ -275,12 +290,32 @@ func (w *warden) apply(m message) {
 		w.setDeadline(m.Deadline)
 	case m.Watched != nil:
 		w.watch(m.Watched)
+	case m.Signal == unix.SIGTERM:
+		w.terminate()
 	case m.Signal != 0:
 		w.signal(m.Signal)
 	case m.Resume && w.status == nil && samehost.Boottime() < w.deadline:
 		w.terminal.give(w.pid)
 		_ = unix.Kill(-w.pid, unix.SIGCONT)
 	}
+}
+
+// terminate asks the command to end, and starts the time that it has for that.
+func (w *warden) terminate() {
+	w.endHealth()
+	w.signal(unix.SIGTERM)
+	if w.StopTimeout > 0 && w.stopEnds == nil {
+		w.stopEnds = time.After(w.StopTimeout)
+	}
+}
+
+// finishLateStop kills a command that has used up StopTimeout. Unlike the end of a lease, that ends the candidate too.
+func (w *warden) finishLateStop() Result {
+	r := w.finish(fmt.Sprintf("was killed, because it has not ended within %v after SIGTERM", w.StopTimeout.Round(time.Millisecond)))
+	if r.Outcome == candidate.Killed {
+		r.Outcome, r.Code, r.Late = candidate.Failed, ExitSignal+int(unix.SIGKILL), true
+	}
+	return r
 }
 
 // signal sends a signal that ends, stops or continues processes to the whole group. Other signals, such as the request to reload, are
@@ -302,9 +337,12 @@ func (w *warden) signal(s syscall.Signal) {
 
 func (w *warden) childChanged(pid int, status unix.WaitStatus) {
 	switch s := status.StopSignal(); {
+	case pid == w.check.pid && !status.Stopped():
+		w.check.ended(status)
 	case pid != w.pid || w.status != nil:
 	case !status.Stopped():
 		w.status = &status
+		w.endHealth()
 	case w.terminal == nil || s == unix.SIGSTOP:
 	case s != unix.SIGTSTP && w.terminal.give(w.pid): // the command needs the terminal, and the candidate had it
 		_ = unix.Kill(-w.pid, unix.SIGCONT)
@@ -338,5 +376,8 @@ func (w *warden) finish(why string) Result {
 		r.Outcome = candidate.Succeeded
 	}
 	r.Requested = w.gotInt || w.gotQuit || hadTerminal && r.Code == ExitSignal+int(unix.SIGINT)
+	if w.hung != "" { // also if it has ended with 0 after SIGTERM
+		return Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: r.At, Text: "was stopped: " + w.hung}, Hung: true}
+	}
 	return r
 }

@@ -1,0 +1,142 @@
+package foreground
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// The warden runs the health check, because it kills and reaps all its descendants. So no check outlives the command.
+
+// watchHealth returns why the command hangs, or "" when ctx ends.
+func watchHealth(ctx context.Context, c policy.Checks, probe run.Probe) string {
+	warnings := make(chan string, 8) // a full pipe of the log may be the reason why the command hangs
+	defer close(warnings)
+	go func() {
+		for text := range warnings {
+			fmt.Fprintln(os.Stderr, "regent:", text)
+		}
+	}()
+	health, began := policy.Health{}, time.Now()
+	for err := range run.Attempts(ctx, c.Health, probe) {
+		next, hangs := c.CountHealth(health, err, time.Since(began))
+		problem := fmt.Sprintf("%.200s", status.OneLine(next.Problem))
+		if next.Problem != health.Problem && (next.Failures > 0 || errors.Is(err, policy.ErrNotChecked)) {
+			async.Offer(warnings, problem)
+		}
+		if health = next; hangs {
+			return problem
+		}
+	}
+	return ""
+}
+
+// execCheck is a check that is a command. Only the warden's loop starts, kills and reaps its processes.
+type execCheck struct {
+	args, env []string
+	inLoop    chan<- func()
+
+	pid    int // 0: no attempt runs
+	result chan<- error
+}
+
+// probe implements run.Probe.
+func (e *execCheck) probe(ctx context.Context) error {
+	output, input, err := os.Pipe()
+	if err != nil {
+		return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
+	}
+	defer func() { _ = output.Close() }()
+	result, head := make(chan error, 1), make(chan string, 1)
+	go func() {
+		text, _ := io.ReadAll(io.LimitReader(output, 200))
+		head <- strings.TrimSpace(strings.ToValidUTF8(string(text), ""))
+		_, _ = io.Copy(io.Discard, output)
+	}()
+	e.inLoop <- func() { e.start(input, result) }
+	select {
+	case <-ctx.Done():
+		e.inLoop <- e.kill
+		return ctx.Err()
+	case err = <-result:
+	}
+	_ = output.SetReadDeadline(time.Now().Add(time.Second)) // a daemon may keep the pipe open
+	if text := <-head; err != nil && text != "" {
+		return fmt.Errorf("%w: %s", err, text)
+	}
+	return err
+}
+
+func (e *execCheck) start(output *os.File, result chan<- error) {
+	defer func() { _ = output.Close() }()
+	if e.pid != 0 {
+		result <- errors.New("the last check survives SIGKILL")
+		return
+	}
+	null, err := os.Open(os.DevNull)
+	if err == nil {
+		defer func() { _ = null.Close() }()
+		attr := &syscall.ProcAttr{Env: e.env, Files: []uintptr{null.Fd(), output.Fd(), output.Fd()}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
+		samehost.Unprotected(func() { e.pid, err = syscall.ForkExec(e.args[0], e.args, attr) })
+	}
+	switch e.result = result; {
+	case null == nil, errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOMEM), errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
+		result <- fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
+	case err != nil:
+		result <- fmt.Errorf("can't start %s: %w", e.args[0], err)
+	}
+}
+
+func (e *execCheck) kill() {
+	if e.pid != 0 {
+		samehost.KillTrees([]int{e.pid})
+	}
+}
+
+// ended takes the status of the check's first process.
+func (e *execCheck) ended(s unix.WaitStatus) {
+	_ = unix.Kill(-e.pid, unix.SIGKILL)
+	switch e.pid = 0; {
+	case s.Signaled():
+		e.result <- errors.New("ended by " + unix.SignalName(s.Signal()))
+	case s.ExitStatus() != 0:
+		e.result <- fmt.Errorf("exit code %d", s.ExitStatus())
+	default:
+		e.result <- nil
+	}
+}
+
+// startHealth starts the check, if there is one. A command that fails it is stopped.
+func (w *warden) startHealth() {
+	ctx, cancel := context.WithCancel(context.Background())
+	if w.endHealth = cancel; !w.Checks.Health.IsSet() {
+		return
+	}
+	probe := run.NetworkProbe(w.Checks.Health)
+	if args := w.Checks.Health.Exec; len(args) > 0 {
+		w.check = execCheck{args: args, env: w.environment(), inLoop: w.calls}
+		probe = w.check.probe
+	}
+	go func() {
+		why := watchHealth(ctx, w.Checks, probe)
+		w.calls <- func() {
+			if ctx.Err() == nil && !w.warned {
+				w.hung = why
+				w.terminate()
+			}
+		}
+	}()
+}

@@ -321,8 +321,10 @@ func (c *client) dialServers(ctx context.Context, a cred.Access, keys derivedKey
 	cookie, next, err := keys.cookie, keys.next, keys.err
 	switch {
 	case errors.Is(err, os.ErrNotExist) && c.login.Server != "":
-		c.warn("no cookie and no --creds: connecting without credentials", "")
-		return c.dialError(c.use(bus.Dial(ctx, a, o)))
+		if err = c.use(bus.Dial(ctx, a, o)); err != nil { // a stock server needs none
+			c.warn("no cookie and no --creds: connecting without credentials", "")
+		}
+		return c.dialError(err)
 	case err != nil && c.context != "" && c.use(bus.Dial(ctx, a, o)) == nil: // the server of a context may need no login
 		return nil
 	case err != nil:

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/cmd/regent/support"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
@@ -55,6 +56,7 @@ func newDoctor() *cobra.Command {
   before a node runs   the cookie, the clock, the warden and the data directory
   with --config        the configuration, its programs, the lease and the ports
   on an external NATS  each right that a node needs
+  for regent run       the singletons, also on a NATS without nodes
   with --app-context   that the app with this login can't control the nodes
 
 The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
@@ -144,7 +146,7 @@ func (f *doctorFlags) checkAll() ([]doctor.Check, error) {
 		return nil, usage(title(f.command), "%w", err)
 	}
 	f.node.Name = string(self)
-	checks := []doctor.Check{f.checkCookie()}
+	cookie, noCookie := f.checkCookie(), f.cookie.missingFile() != ""
 	var badConfig error
 	if len(f.node.config) > 0 {
 		if badConfig = f.node.loadConfig(ctx, hosts); badConfig == nil && self != "" {
@@ -155,8 +157,13 @@ func (f *doctorFlags) checkAll() ([]doctor.Check, error) {
 	if ctx.Err() != nil { // the checks that were cut off prove nothing
 		return nil, context.Cause(ctx)
 	}
-	running := cluster.machines[self]
-	if running == nil && (self != "" || len(cluster.machines) == 0) { // a running node knows better than this shell
+	if cluster.onlyCandidates && noCookie {
+		cookie = doctor.Check{Name: cookie.Name, Result: doctor.Skipped, Detail: "there is no cookie; regent run needs none on this NATS"}
+	}
+	checks, running := []doctor.Check{cookie}, cluster.machines[self]
+	if cluster.onlyCandidates { // their wardens need no cgroups
+		checks = append(checks, doctor.ClockRate())
+	} else if running == nil && (self != "" || len(cluster.machines) == 0) { // a running node knows better than this shell
 		checks = append(checks, doctor.ClockRate(), doctor.Warden())
 	}
 	if running == nil && (self != "" || f.node.DataDir != "") {
@@ -268,6 +275,8 @@ type clusterChecks struct {
 	up       []node.Name
 	voters   []config.Address // nil: no voter has named them
 	machines map[node.Name]*checkup.Machine
+
+	onlyCandidates bool // no node has used this NATS, and the flags describe none
 }
 
 func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clusterChecks) {
@@ -283,6 +292,9 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 	}
 	defer c.close()
 	r.checks = []doctor.Check{doctor.ServerOf(c.nc, c.apiPrefix)}
+	if self == "" && len(f.node.config) == 0 && f.checkWithoutNodes(ctx, c, &r) {
+		return r
+	}
 	if doc, err := c.status(ctx); err == nil {
 		f.checkNodes(ctx, c, doc, &r)
 	} else {
@@ -296,6 +308,31 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 		r.checks = append(r.checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
 	}
 	return r
+}
+
+// checkWithoutNodes checks an external NATS that only "regent run" uses. It returns false for any other cluster.
+func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clusterChecks) bool {
+	if c.onVoters() || f.who.Role != "" {
+		return false
+	}
+	doc, store := c.remote().StatusFromStore(ctx), kv.Assume(c.nc, c.storeOptions())
+	if doc == nil {
+		return false
+	}
+	if spec, err := store.Read(ctx, policy.ConfigKey()); err != nil || !spec.Absent() || len(c.remote().AllNodes(ctx)) > 0 {
+		return false
+	}
+	if f.noSecrets {
+		doc = support.Status(doc)
+	}
+	r.external, r.onlyCandidates = true, true
+	nodes := doctor.Check{Name: "nodes", Result: doctor.Skipped, Detail: "this cluster has no nodes, and regent run needs none"}
+	records, _ := f.checkStore(ctx, c, nil)
+	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, doctor.Limits(ctx, c.conn, store))
+	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.apiPrefix, doc)); f.appContext != "" {
+		r.checks = append(r.checks, f.checkAccounts(ctx, c))
+	}
+	return true
 }
 
 // checkNodes asks the nodes and the store at once, so that their time limits don't add up.
@@ -325,7 +362,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 			r.machines[a.Node] = a.Machine
 		}
 	}
-	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
+	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Singletons(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
 }
 
 // nodesThatAreUp returns the nodes that should answer a request, sorted.

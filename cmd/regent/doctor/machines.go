@@ -57,9 +57,11 @@ func Machines(d *status.Document, answers []Answer) (checks []Check) {
 }
 
 func wardens(d *status.Document, machines ...*checkup.Machine) Check {
-	var failing, none, weak []node.Name
+	var failing, none, weak, peers []node.Name
 	for _, m := range machines {
-		if d.FindNode(m.Node).WardenFails {
+		if IsPeer(m.Node) && !m.Warden {
+			peers = append(peers, m.Node)
+		} else if d.FindNode(m.Node).WardenFails {
 			failing = append(failing, m.Node)
 		} else if !m.Warden {
 			none = append(none, m.Node)
@@ -75,6 +77,8 @@ func wardens(d *status.Document, machines ...*checkup.Machine) Check {
 		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
 	case len(none) > 0:
 		return skipped("warden", "no warden runs on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
+	case len(peers) == len(machines):
+		return ok("warden", "regent run starts a warden with its command. If regent run is killed, a standby takes over at once")
 	}
 	return ok("warden", wardenWorks)
 }
@@ -102,7 +106,11 @@ func protection(machines ...*checkup.Machine) []Check {
 	if len(problems) == 0 {
 		return nil
 	}
-	return []Check{warning("protection", hintProtection, "%s", strings.Join(problems, "; "))}
+	hint := hintProtection
+	if IsPeer(machines[0].Node) {
+		hint = strings.NewReplacer("run the node", "start regent run", "edit regent", "edit YOUR-SERVICE").Replace(hint)
+	}
+	return []Check{warning("protection", hint, "%s", strings.Join(problems, "; "))}
 }
 
 // slew checks how the time service changes the speed of one clock. Leases ignore that change. But if it lasts,

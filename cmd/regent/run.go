@@ -32,6 +32,7 @@ import (
 // Exit codes of "regent run". All others belong to the command.
 const (
 	exitElsewhere = 75  // EX_TEMPFAIL of sysexits.h
+	exitHung      = 124 // as in timeout
 	exitRunFailed = 125 // as in env and timeout
 )
 
@@ -40,6 +41,11 @@ const windowDefault = 50 * time.Second
 
 type runFlags struct {
 	target
+	newCommand  bool
+	health      string
+	checks      policy.Checks
+	stopTimeout time.Duration
+
 	peers    []string
 	priority int
 	lease    time.Duration
@@ -68,10 +74,17 @@ The command gets the input, the output, the terminal and the signals of "regent 
 When the command ends, "regent run" ends too, and a standby starts the command again. For a job
 that must not repeat, add --once or --or-skip.
 
+To deploy a changed command, restart the candidates with --new-command, one at a time, the standbys first.
+
+--health takes http://HOST:PORT/PATH, tcp://HOST:PORT or 'exec:SHELL COMMAND'. The check runs every 5s and
+may take 3s. After 3 failures in a row, regent stops the command, and a standby takes over. For other
+values, write the key health of an app: --health '{exec: [./check], interval: 1s, timeout: 1s, retries: 2}'
+
 Each new owner gets a higher $REGENT_EPOCH. If NATS loses its data, epochs can restart at 1.
 
 The exit code is that of the command, or:
   75     another candidate has run the job, or runs it; the job may have failed. Or --wait has ended
+  124    the command has failed its --health check
   125    regent has failed
   126    the command can't be executed
   127    the command was not found
@@ -90,6 +103,10 @@ The exit code is that of the command, or:
 	fs.IntVar(&f.priority, "priority", 0, "the standby with the highest `N` takes over; among equals, the oldest")
 	fs.DurationVar(&f.lease, "lease", 0, "take over from a lost machine after `DUR` (default 3s; 20s on an external NATS)")
 	fs.StringVar(&f.onLost, "on-lost", "", "send `SIGNAL` to the command shortly before the lease ends; SIGKILL follows at the end")
+	fs.BoolVar(&f.newCommand, "new-command", false, "for a deployment: stand by beside candidates that have another command")
+	fs.StringVar(&f.health, "health", "", "stop the command if it keeps failing this http, tcp or exec `CHECK`")
+	fs.DurationVar(&f.checks.StartTimeout, "start-timeout", policy.Checks{}.HealthGrace(), "with --health: failures don't count for `DUR`, until a check has passed")
+	fs.DurationVar(&f.stopTimeout, "stop-timeout", 0, "kill the command `DUR` after SIGTERM (default: 10s with --health, else wait as long as it takes)")
 	fs.BoolVar(&f.job.Once, "once", false, "when the command has ended, all candidates end; one that starts after --window runs it again")
 	fs.IntVar(&f.job.Retry, "retry", 0, "with --once: if the command fails, up to `N` other candidates try it")
 	fs.BoolVar(&f.job.Skip, "or-skip", false, "for cron: don't stand by, and skip if another candidate runs the command or has just run it")
@@ -130,6 +147,10 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 		return wrong("expected one NAME, then --, then the command. For example: regent run backup-job -- ./backup.sh")
 	case f.onLost != "" && onLost == 0:
 		return wrong("--on-lost: %q is not a signal such as TERM or USR1", f.onLost)
+	case changed("start-timeout") && !changed("health"):
+		return wrong("--start-timeout needs --health")
+	case f.checks.StartTimeout < 0 || f.stopTimeout < 0:
+		return wrong("--start-timeout and --stop-timeout can't be negative")
 	case changed("retry") && !f.job.Once:
 		return wrong("--retry needs --once")
 	case f.job.Retry > 0 && f.job.Skip:
@@ -152,7 +173,14 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 	if changed("wait") {
 		f.job.Wait = max(f.job.Wait, time.Nanosecond) // for the candidate, 0 means no limit
 	}
+	if changed("stop-timeout") {
+		f.stopTimeout = max(f.stopTimeout, time.Nanosecond)
+	}
 	_, err := campaign.NewConfig(args[0], cmp.Or(f.lease, policy.ExternalTTL))
+	if err == nil && changed("health") {
+		f.stopTimeout, f.checks.StartTimeout = cmp.Or(f.stopTimeout, config.DefaultStopTimeout), max(f.checks.StartTimeout, time.Nanosecond)
+		f.checks.Health, err = parseHealth(f.health)
+	}
 	return onLost, err
 }
 
@@ -174,7 +202,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	defer stop(nil)
 	var o campaign.Options
 	var login func() []byte
-	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost, IsJob: f.job.Once}
+	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost, IsJob: f.job.Once, Checks: f.checks, StopTimeout: f.stopTimeout}
 	options.Env = func(s candidate.Start) []string { return runEnvironment(&o, s) }
 	options.Warning = func() time.Duration { return o.Warning() }
 	options.Watched = func() any {
@@ -196,12 +224,16 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 		return cmp.Or(stoppedBy(), failureOf(ctx), err)
 	}
 	defer store.close()
+	if err := store.checkLogin(ctx, policy.App(args[0])); err != nil {
+		return cmp.Or(stoppedBy(), err)
+	}
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
 	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), foreground.InheritsInput()
 	f.job.Waited = time.Since(began)
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
+	o.NewCommand, o.Votes = f.newCommand, f.seated.Load
 	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
 	if stoppedBy() != nil && end.Reason != candidate.Finished {
@@ -226,6 +258,10 @@ func (f *runFlags) exitFor(end candidate.End, r foreground.Result, signalled err
 		return &ExitError{Code: exitElsewhere, Err: errors.New(end.Text), Hint: end.Hint}
 	case end.Reason == candidate.GaveUp:
 		return endError(end)
+	case end.Reason == candidate.Finished && r.Hung:
+		return &ExitError{Code: exitHung, Err: errors.New("the command " + r.Text)}
+	case end.Reason == candidate.Finished && r.Late:
+		return &ExitError{Code: r.Code, Err: errors.New("the command " + r.Text)}
 	case end.Reason == candidate.Finished && r.Outcome != "":
 		return commandExit(r.Code)
 	case signalled != nil:
@@ -248,7 +284,7 @@ func failureOf(ctx context.Context) error {
 
 func (f *runFlags) print(n candidate.Note) {
 	if n.Warning || !f.silent {
-		printError(f.command.ErrOrStderr(), n.Text, "")
+		printError(f.command.ErrOrStderr(), n.Text, n.Hint)
 	}
 }
 
@@ -272,7 +308,7 @@ func (f *runFlags) passSignals(command *foreground.Command, stop context.CancelC
 			if s != syscall.SIGTERM && (running || !foreground.Ends(s)) { // a program may use the other signals for anything
 				continue
 			}
-			if last.Swap(int32(s)) == 0 && running {
+			if last.Swap(int32(s)) == 0 && running && f.stopTimeout == 0 {
 				time.AfterFunc(noticeAfter, func() {
 					if command.Signal(0) {
 						f.print(candidate.Note{Text: fmt.Sprintf("waiting for the command to end after SIGTERM. To kill it, run: kill -9 %d", os.Getpid())})

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -66,7 +68,7 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 	if addr := bus.ClearText(c.nc); addr != "" && !f.silent {
 		printError(f.command.ErrOrStderr(), "warning: "+addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
-	if server := c.nc.ConnectedServerName(); f.namedServer() == "" && peerNode.MatchString(server) { // cron has no $NATS_URL, for example
+	if server := c.nc.ConnectedServerName(); f.namedServer() == "" && doctor.IsPeer(node.Name(server)) { // cron has no $NATS_URL, for example
 		f.print(candidate.Note{Warning: true, Text: "this candidate uses the cluster of another \"regent run --peers\" (" + server + "). If its other candidates don't, add --server"})
 	}
 	s := &runStore{client: c, close: func() { c.close(); stopVoter() }}

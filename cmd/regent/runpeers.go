@@ -68,8 +68,6 @@ func (p peer) isThisMachine() bool {
 	})
 }
 
-var peerNode = regexp.MustCompile(`^peer\d+@`)
-
 func parsePeers(list []string) (peers []peer, _ error) {
 	for _, text := range list {
 		p := peer{strings.Trim(text, "[] "), peerPort}
@@ -203,9 +201,13 @@ func (f *runFlags) watchQuorum(ctx context.Context, n *manager.Node, fail contex
 		if err != nil || ctx.Err() != nil {
 			continue
 		}
-		if problem := doc.Quorum.Problem(); problem != last {
+		problem, starting := doc.Quorum.Problem(), !hadQuorum && time.Since(began) < peersMax && len(doc.Quorum.LostDisks) == 0
+		if problem != "" && starting {
+			problem = "waiting for the other peers. The first start needs all of them, and a later one a majority"
+		}
+		if problem != last {
 			if last = problem; problem != "" {
-				f.print(candidate.Note{Text: "--peers: " + problem, Warning: true})
+				f.print(candidate.Note{Text: "--peers: " + problem, Warning: !starting})
 			}
 		}
 		if hadQuorum = hadQuorum || doc.Quorum.OK; f.job.Once && !hadQuorum && time.Since(began) > patience {

@@ -63,10 +63,19 @@ func (s *store) look(look candidate.Look, running bool) {
 		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions. Raise max_subscriptions of this NATS account"}})
 	}
 	if err != nil {
-		l = candidate.Looked{Error: err.Error()}
+		l = candidate.Looked{Error: s.explain(err)}
 	}
 	s.post(l)
 	s.endIfHopeless(err, running)
+}
+
+// explain words an error of a Look. It is normal that voters have no store while they start.
+func (s *store) explain(err error) string {
+	starting := []error{kv.ErrNoBucket, kv.ErrNoQuorum, kv.ErrNoAnswer, kv.ErrNoJetStream}
+	if s.bucket.Load() == nil && !s.Store.Recreate && slices.ContainsFunc(starting, func(e error) bool { return errors.Is(err, e) }) {
+		return "the voters are not ready yet"
+	}
+	return err.Error()
 }
 
 func (s *store) tryLook(look candidate.Look) (candidate.Looked, error) {

@@ -97,7 +97,10 @@ func unknownKeyHint(name string, keys []key) string {
 	if outer, inner, dotted := strings.Cut(name, "."); dotted && findKey(keys, outer) != nil {
 		return oneLine(fmt.Sprintf("nest the keys; in YAML, write %s: {%s: ...}", outer, tree.Clip(inner)))
 	}
-	return cmp.Or(misplacedKeyHint(name), spellingHint(name, keys), "known keys: "+known)
+	if strings.HasPrefix(name, "//") || strings.HasPrefix(name, "/*") {
+		return "remove the comment, or begin it with #"
+	}
+	return cmp.Or(misplacedKeyHint(name), synonymHint(name, keys), spellingHint(name, keys), "known keys: "+known)
 }
 
 func templateHint(text string) string {
@@ -120,7 +123,7 @@ func misplacedKeyHint(name string) string {
 // spellingHint names the most similar key, if one is similar enough.
 func spellingHint(name string, keys []key) string {
 	names := convert(keys, func(k key) string { return k.name })
-	if similar := MostSimilar(name, names); similar != "" {
+	if similar := MostSimilar(name, names); similar != "" && !isOtherWord(name, similar) {
 		return "did you mean " + similar + "?"
 	}
 	return ""

@@ -1,10 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/node"
 )
 
 // FloatingIP is an address that moves with an app.
@@ -71,7 +74,7 @@ func (d *decoder) ipAddress(v tree.Value, what string) netip.Prefix {
 
 // checkUnitsAndAddresses refuses a unit beside a command, and a unit or an address that two apps share.
 func (d *decoder) checkUnitsAndAddresses(c *Config) {
-	owners := map[string]policy.App{}
+	owners, nodeAt := map[string]policy.App{}, c.nodesByIP()
 	for _, a := range c.Apps {
 		at := d.entryAt[entryID{"apps", string(a.Name)}]
 		owned := convert(a.FloatingIPs, func(ip FloatingIP) string { return "floating_ip " + ip.Address.Addr().String() })
@@ -81,6 +84,11 @@ func (d *decoder) checkUnitsAndAddresses(c *Config) {
 		if a.Unit != "" && len(a.Command) > 0 {
 			d.errorf(at, "%s has both a unit and a command", a.Name).Hint = "remove one of them"
 		}
+		for _, ip := range a.FloatingIPs {
+			if n := nodeAt[ip.Address.Addr()]; n != "" {
+				d.errorf(at, "the floating_ip of %s can't move: %v is the address of %s", a.Name, ip.Address.Addr(), n).Hint = "use a free address of the machines' network"
+			}
+		}
 		for _, thing := range owned {
 			if first, taken := owners[thing]; taken {
 				d.errorf(at, "%s has %s, which %s has already", a.Name, thing, first).Hint = "list it once. The key with keeps apps together"
@@ -88,4 +96,19 @@ func (d *decoder) checkUnitsAndAddresses(c *Config) {
 			owners[thing] = a.Name
 		}
 	}
+}
+
+// nodesByIP returns the nodes whose IP addresses are in the files.
+func (c *Config) nodesByIP() map[netip.Addr]node.Name {
+	nodes := map[netip.Addr]node.Name{}
+	for _, n := range c.Nodes() {
+		for _, text := range []string{cmp.Or(c.Hosts[n.Host()], n.Host()), c.Addresses[n].Client, c.Addresses[n].Cluster} {
+			if ip, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
+				nodes[ip] = n
+			} else if withPort, err := netip.ParseAddrPort(text); err == nil {
+				nodes[withPort.Addr()] = n
+			}
+		}
+	}
+	return nodes
 }

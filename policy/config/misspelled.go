@@ -1,10 +1,11 @@
 package config
 
-// This file finds the names of nodes and apps that are probably typos.
+// This file finds the names of nodes, apps and keys that are probably typos.
 
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -40,4 +41,29 @@ func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand [
 	}
 	w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", name)
 	w.Hint = "if only one copy may run, add the app to distributed"
+}
+
+// synonyms has the names that other tools use for a key, without capitals, - and _.
+var synonyms = map[string][]string{
+	"floating_ip": {"vip", "vips", "ip", "virtualip", "virtualips", "virtualipaddress", "ipaddr", "ipaddress", "address"},
+	"command":     {"cmd", "exec", "execstart", "run"},
+	"dir":         {"cwd", "workdir", "workingdir", "workingdirectory", "directory"},
+	"env":         {"environment"},
+	"unit":        {"service", "systemd"},
+	"health":      {"healthcheck"},
+}
+
+func synonymHint(name string, keys []key) string {
+	name = strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name))
+	for _, k := range keys {
+		if slices.Contains(synonyms[k.name], name) {
+			return "did you mean " + k.name + "?"
+		}
+	}
+	return ""
+}
+
+// isOtherWord reports whether a short name is no typo of a similar key. Two edits turn almost any three letters into any others.
+func isOtherWord(name, key string) bool {
+	return len(name) <= 3 && len(key) <= 3 && strings.Trim(strings.ToLower(name), key) != "" && editDistance(name, key) > 1
 }

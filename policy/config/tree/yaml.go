@@ -21,6 +21,15 @@ func ParseYAML(file string, src []byte) (Value, *Error) {
 // ReadYAML reads a file with one document, as YAML 1.2 with the core schema and merge keys. An empty
 // file is an empty mapping. The warnings are about invalid YAML whose meaning is clear.
 func ReadYAML(file string, src []byte) (v Value, warnings []Error, err *Error) {
+	if v, warnings, err = readYAML(file, src); err != nil {
+		if cause := blameLookalike(file, src); cause != nil {
+			return v, nil, cause
+		}
+	}
+	return v, warnings, err
+}
+
+func readYAML(file string, src []byte) (v Value, warnings []Error, err *Error) {
 	defer catch(file, &err)
 	s := newYAMLSource(file, src)
 	defer func() { warnings = s.warnings }() // they may explain an error

@@ -35,15 +35,6 @@ var (
 	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
 )
 
-// lookalikes are valid text that seems to be syntax. The first group of a pattern is what comes before.
-var lookalikes = []struct {
-	pattern *regexp.Regexp
-	warning string
-}{
-	{regexp.MustCompile(`(?m)^([^#\n]*?)\x{a0}`), "this is a no-break space, which counts as a letter"},
-	{regexp.MustCompile(`(?s)^(\s*|\s*\{.*?\s)// `), "// begins no comment here; use #"},
-}
-
 type yamlSource struct {
 	file, text string
 	masked     bool
@@ -63,11 +54,7 @@ func newYAMLSource(file string, src []byte) *yamlSource {
 			}
 		}
 	}
-	for _, l := range lookalikes {
-		if m := l.pattern.FindStringSubmatch(text); m != nil {
-			s.warnings = append(s.warnings, Error{Position{file, 1, 1}.after(text[:strings.Index(text, m[0])] + m[1]), l.warning})
-		}
-	}
+	s.warnings = lookalikeWarnings(file, text)
 	head := header.FindString(text)
 	text = directive.ReplaceAllString(head, "#") + text[len(head):]
 	for range 2 { // in [-, -] the matches overlap

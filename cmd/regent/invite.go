@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/config/tree"
 )
 
 func newInvite() *cobra.Command {
@@ -43,26 +45,45 @@ The token is as secret as the cookie, and is valid until you replace the cookie.
 // invitation is all that a machine needs to join a cluster.
 type invitation struct{ cookie, file []byte }
 
+const tokenPrefix = "regent-invite."
+
 var tokenForm = regexp.MustCompile(`regent-invite\.([\w-]*)\.?([\w-]*)\.?[0-9a-f]{0,16}`) // also of a cut token; printError hides it
 
 // token ends with a checksum, which also shows that a paste is complete.
 func (i invitation) token() string {
-	text := "regent-invite." + base64.RawURLEncoding.EncodeToString(i.cookie) + "." + base64.RawURLEncoding.EncodeToString(i.file)
+	text := tokenPrefix + base64.RawURLEncoding.EncodeToString(i.cookie) + "." + base64.RawURLEncoding.EncodeToString(i.file)
 	return fmt.Sprintf("%s.%.8x", text, sha256.Sum256([]byte(text)))
 }
 
-// parseToken ignores the text around a token, and the line breaks that a mail or a terminal has added.
-func parseToken(input []byte) (i invitation, _ error) {
+// mailMarks matches what mail puts into a token: tags and entities of HTML, bytes of quoted-printable, colours, initials
+// before a quote, and any character that no token has, such as a line break or the > of a reply.
+var mailMarks = regexp.MustCompile(`(?m)</?[a-zA-Z]{1,10}(?: [^<>\n]*|/)?>|&#?\w+;|=[0-9A-F]{2}|\x1b\[[0-9;]*m|^[ \t>]*[A-Z]\pL{0,15}> |[^\w.-]`)
+
+// typedAgain undoes the typography of word processors, and quoted-printable for the punctuation of a token.
+var typedAgain = strings.NewReplacer("\u2010", "-", "\u2011", "-", "\u2013", "--", "\u2014", "--", "=2E", ".", "=2D", "-", "=5F", "_")
+
+// parseToken ignores the text around a token, and what a mail or a terminal has added. The checksum shows whether that has worked.
+func parseToken(input []byte) (found invitation, _ error) {
 	const hint = "on a machine of the cluster, run: regent invite. Copy its whole output, or use a pipe: regent invite | ssh HOST regent join"
-	if !bytes.Contains(input, []byte("regent-invite.")) {
-		return i, usage("join", "there is no token on standard input, or its start is damaged or cut off").withHint(hint)
+	text := mailMarks.ReplaceAllString(typedAgain.Replace(string(tree.PlainText(input))), "")
+	problem := "there is no token on standard input, or its start is damaged or cut off"
+	for _, rest := range strings.Split(text, tokenPrefix)[1:] { // a reply may also quote a damaged token
+		var i invitation
+		m := tokenForm.FindStringSubmatch(tokenPrefix + rest)
+		i.cookie, _ = base64.RawURLEncoding.DecodeString(m[1]) // the comparison finds all errors
+		switch i.file, _ = base64.RawURLEncoding.DecodeString(m[2]); {
+		case i.token() != m[0]:
+			problem = "the token is damaged or cut off"
+		case found.cookie == nil:
+			found = i
+		case found.token() != m[0]:
+			return invitation{}, usage("join", "the input has two different tokens").withHint("paste only one of them")
+		}
 	}
-	m := tokenForm.FindSubmatch(bytes.Join(bytes.Fields(input), nil))
-	i.cookie, _ = base64.RawURLEncoding.AppendDecode([]byte{}, m[1]) // the comparison finds all errors
-	if i.file, _ = base64.RawURLEncoding.AppendDecode(nil, m[2]); i.token() != string(m[0]) {
-		return i, usage("join", "the token is damaged or cut off").withHint(hint)
+	if found.cookie == nil {
+		return found, usage("join", "%s", problem).withHint(hint)
 	}
-	return i, nil
+	return found, nil
 }
 
 // readToken reads until a line completes the token, the input ends, or no further line comes for two seconds.

@@ -12,13 +12,30 @@ var someInvitation = invitation{[]byte("the cookie\n"), []byte("servers: [regent
 
 func TestTokenSurvivesCopying(t *testing.T) {
 	token := someInvitation.token()
-	for _, text := range []string{
+	texts := []string{
+		"<" + token + ">", token[:30] + "\nSorry, again:\n" + token, token + "\n> " + token, strings.ReplaceAll(token, "-", "\u2011"),
+		strings.ReplaceAll(token, ".", "=\r\n=2E"), "\xff\xfe" + strings.Join(strings.Split(token+"\r\n", ""), "\x00") + "\x00",
 		token, "$ regent invite\r\n" + token + "\r\nalice@a:~$ ", `"` + token + `"`, "\x1b[200~" + token + "\x1b[201~\r",
 		regexp.MustCompile(`.{20}`).ReplaceAllString(token, "  $0\n"),
+	}
+	for _, gap := range []string{
+		"\n", "\n> ", " \r\n> > ", "\n>>", "\n| ", "\n AB> ", "=\r\n", "=20\n", "=E2=80=8B", "\u200b", "\u00ad", "\\\n", "<wbr>", "<br />\n&gt;&nbsp;",
 	} {
+		for i := range token {
+			texts = append(texts, "Hello,\n"+gap+token[:i]+gap+token[i:]+"\nBye")
+		}
+	}
+	for _, text := range texts {
 		if got, err := parseToken([]byte(text)); err != nil || !bytes.Equal(got.cookie, someInvitation.cookie) || !bytes.Equal(got.file, someInvitation.file) {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}
+	}
+}
+
+func TestJoinDoesNotChooseBetweenTwoTokens(t *testing.T) {
+	other := invitation{[]byte("an older cookie"), someInvitation.file}
+	if _, err := parseToken([]byte(other.token() + "\n" + someInvitation.token())); err == nil || !strings.Contains(err.Error(), "two different tokens") {
+		t.Error(err)
 	}
 }
 

@@ -1,8 +1,12 @@
 package examples
 
 import (
+	"os"
 	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
@@ -30,4 +34,18 @@ func TestHello(t *testing.T) {
 	h.Ready(clients, "hello")
 	nodes["node1@here"].Kill()
 	nodes["node2@here"].Says(shown[1])
+
+	line := regexp.MustCompile(`(?m)^regent status .*`).FindString(page)
+	line = strings.NewReplacer("127.0.0.1:4222", clients["node1@here"], "127.0.0.1:4223", clients["node2@here"], "127.0.0.1:4224", clients["node3@here"]).Replace(line)
+	rig.AwaitSeeing(t, line, func() (string, bool) {
+		r := rig.Run(t, h.Command(h.Program, strings.Fields(line)[1:]...))
+		return r.Out + r.ErrOut, regexp.MustCompile(`hello +running +node2@here`).MatchString(r.Out)
+	})
+}
+
+func TestHelloPinsTheServerThatFits(t *testing.T) {
+	page, err := os.ReadFile(rig.Path("docs/embed.md"))
+	if want := "nats-server/v2@v" + server.VERSION + "\n"; err != nil || !strings.Contains(string(page), want) {
+		t.Errorf("docs/embed.md lacks %q (%v)", want, err)
+	}
 }

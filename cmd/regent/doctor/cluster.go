@@ -121,6 +121,9 @@ func orders(d *status.Document) (checks []Check) {
 }
 
 func hintStart(nodes ...node.Name) string {
+	if slices.ContainsFunc(nodes, IsPeer) {
+		return "start regent run with --peers again, for " + names(nodes)
+	}
 	var hosts []string
 	for _, n := range nodes {
 		hosts = append(hosts, n.Host())

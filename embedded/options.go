@@ -143,6 +143,9 @@ func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionSta
 		// closes the connection between the servers if that line exceeds 16 times this limit. So the
 		// limit is high. filter.go has a lower limit for clients.
 		MaxControlLine: 1 << 20,
+		// By default the server remembers 10,000 closed connections, each with its login and its subscriptions.
+		// A monitor that runs a command every few seconds would fill 90 MB. 0 means that default.
+		MaxClosedClients: 1,
 
 		JetStream:              true,
 		StoreDir:               o.DataDir,

@@ -93,6 +93,11 @@ var errCrowded = errors.New("too many events")
 // readWindow reads the sequences from the first up to, but not including, end. read also counts the events that the filter drops.
 func (h *History) readWindow(ctx context.Context, f EventFilter, first, end uint64, limit int) (events []audit.Event, read int, _ error) {
 	subject := h.prefix + f.subject()
+	var skimmed []message
+	for skims := h.skims && f.subject() == "*.*" && limit > windowFirst; skims && first < end; { // few events are not worth asking a replica, which may be silent
+		found := h.skim(ctx, policy.Revision(first-1), int(min(end-first, eventReaders)))
+		skimmed, first, skims = append(skimmed, found...), first+uint64(len(found)), len(found) > 0
+	}
 	var parts [windowReaders][]message
 	readers, ctx := errgroup.WithContext(ctx)
 	size := (end-first)/windowReaders + 1
@@ -112,7 +117,7 @@ func (h *History) readWindow(ctx context.Context, f EventFilter, first, end uint
 		})
 	}
 	err := readers.Wait()
-	messages := slices.Concat(parts[:]...)
+	messages := append(skimmed, slices.Concat(parts[:]...)...)
 	for _, m := range messages {
 		if e, ok := f.event(m); ok {
 			events = append(events, e)

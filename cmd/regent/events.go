@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ func newEvents() *cobra.Command {
 	var filter kv.EventFilter
 	var since days
 	var follow bool
+	var last lastEvents
 	cmd := &cobra.Command{
 		Use:         "events",
 		Annotations: reads(access.Viewer),
@@ -30,9 +32,13 @@ func newEvents() *cobra.Command {
 		Long: `Prints the history of the cluster, oldest first. Each death of a node is one node_down event, which
 says how the death was proved.
 
+--last reads only the end of the history, so it is quick even if the history is long. It counts the
+events that the other flags select.
+
 Without a quorum, the events come from the files of the nodes that are up. A warning says what may
 be missing.`,
 		Example: `  regent events --since 1h --app myapp
+  regent events --last 20 --follow
   regent events --follow --json`,
 		PreRunE: func(*cobra.Command, []string) error {
 			filter.Since = since.ago()
@@ -42,10 +48,13 @@ be missing.`,
 			show := func(e audit.Event) error { return printResult(cmd, e, eventLine(e)+"\n") }
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				if follow {
-					return c.followEvents(ctx, filter, show)
+					return c.followEvents(ctx, filter, last, show)
 				}
-				events, missing, err := c.historyByTime(ctx, filter)
-				if err == nil && len(events) == 0 {
+				events, missing, err := c.endOfHistory(ctx, filter, last)
+				if err != nil {
+					return err
+				}
+				if events = last.of(events); len(events) == 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "regent: no event matches")
 				}
 				for _, e := range events {
@@ -58,6 +67,7 @@ be missing.`,
 	}
 	fs := cmd.Flags()
 	fs.BoolVarP(&follow, "follow", "f", false, "also print new events, until Ctrl-C")
+	fs.Var(&last, "last", "show only the newest `N` events")
 	fs.Var(&since, "since", "show only events of the last `DUR`, for example 2h or 7d")
 	fs.StringVar((*string)(&filter.App), "app", "", "show only events of `APP`")
 	fs.StringVar((*string)(&filter.Node), "node", "", "show only events of `NODE`")
@@ -68,10 +78,10 @@ be missing.`,
 
 // followEvents shows the past events and then the new ones, until the user stops the command. While there
 // is no quorum, it asks the nodes for their own files.
-func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) (err error) {
+func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, last lastEvents, show func(audit.Event) error) (err error) {
 	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
 	defer end()
-	f := &follower{client: c, filter: filter, show: show, seen: audit.Seen{}}
+	f := &follower{client: c, filter: filter, past: last, show: show, seen: audit.Seen{}}
 	for {
 		err := c.unlessNoQuorum(ctx, f.followStore)
 		if lost, ok := errors.AsType[noQuorumError](err); ok {
@@ -90,6 +100,7 @@ func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show f
 type follower struct {
 	*client
 	filter kv.EventFilter
+	past   lastEvents // limits only the first events that the follower shows
 	show   func(audit.Event) error
 	seen   audit.Seen
 	last   policy.Revision // the store has sent the events up to here
@@ -104,7 +115,11 @@ func (f *follower) showNew(e audit.Event) error {
 
 // showPast shows events as "regent events" does. Events that the timeline leaves out stay hidden.
 func (f *follower) showPast(events []audit.Event) error {
-	for _, e := range audit.Timeline(events) {
+	shown := f.past.of(events)
+	if f.past != allEvents && len(shown) > 0 { // when the quorum goes or comes, the new source must not add the older events
+		f.past, f.filter.Since = allEvents, slices.MinFunc([]time.Time{shown[0].Time, time.Now()}, time.Time.Compare)
+	}
+	for _, e := range shown {
 		if err := f.showNew(e); err != nil {
 			return err
 		}
@@ -121,7 +136,7 @@ func (f *follower) followStore(ctx context.Context) error {
 	var past []audit.Event
 	err := f.retry(ctx, func(limited context.Context) (err error) {
 		if history, err = kv.FindHistory(limited, f.nc, f.storeOptions()); err == nil && f.last == 0 {
-			past, err = f.storedHistory(ctx, f.filter)
+			past, err = f.storedHistory(ctx, f.filter, f.past)
 		}
 		return err
 	})
@@ -131,7 +146,7 @@ func (f *follower) followStore(ctx context.Context) error {
 	if err := f.showPast(past); err != nil {
 		return err
 	}
-	if len(past) > 0 {
+	if f.past = allEvents; len(past) > 0 {
 		f.last = policy.Revision(past[len(past)-1].Seq)
 	}
 	return history.Follow(ctx, &f.last, f.filter, f.showNew)

@@ -29,9 +29,14 @@ func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.St
 
 // history reads the events in the order in which they were written. Without a quorum it reads the nodes' own
 // files, and says what may be missing. The events may contain repeats.
-func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, _ *audit.Missing, _ error) {
+func (c *client) history(ctx context.Context, f kv.EventFilter) ([]audit.Event, *audit.Missing, error) {
+	return c.endOfHistory(ctx, f, allEvents)
+}
+
+// endOfHistory is like history, but may leave out all events except the last.
+func (c *client) endOfHistory(ctx context.Context, f kv.EventFilter, last lastEvents) (events []audit.Event, _ *audit.Missing, _ error) {
 	err := c.unlessNoQuorum(ctx, func(ctx context.Context) (err error) {
-		events, err = c.storedHistory(ctx, f)
+		events, err = c.storedHistory(ctx, f, last)
 		return err
 	})
 	if lost, ok := errors.AsType[noQuorumError](err); ok {
@@ -41,18 +46,15 @@ func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.
 	return events, nil, err
 }
 
-func (c *client) storedHistory(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
+func (c *client) storedHistory(ctx context.Context, f kv.EventFilter, last lastEvents) (events []audit.Event, err error) {
 	err = c.retry(ctx, func(limited context.Context) error {
 		history, err := kv.FindHistory(limited, c.nc, c.storeOptions())
 		if err != nil {
 			return err
 		}
-		events = nil
 		defer waitsFor(ctx, step{text: "the history"})()
-		return history.Read(ctx, f, func(e audit.Event) error { // each request has a time limit, but a long history has none
-			events = append(events, e)
-			return nil
-		})
+		events, err = last.read(ctx, history, f) // each request has a time limit, but a long history has none
+		return err
 	})
 	if cause := context.Cause(ctx); err != nil && len(events) > 0 && errors.Is(cause, errTimeout) {
 		const hint = "the history may be long, or the link slow. Raise --timeout"

@@ -44,6 +44,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 		t.Fatal(r.ErrOut)
 	}
 	follower := g.Begin("events", "--follow", "--json", server)
+	tails := []*rig.Process{g.followsLast(server)}
 
 	g.nodes[first].Kill()
 	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").Out, "failover") })
@@ -59,7 +60,9 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 		if !strings.Contains(r.ErrOut, "Events of node1@lxw, node3@lxw may be missing") {
 			t.Errorf("events %v warns: %s", login, r.ErrOut)
 		}
+		g.eventually("--last shows the end without a quorum", func() bool { return g.showsLast(3, login...) })
 	}
+	tails = append(tails, g.followsLast(server))
 	if r := g.does("verify"); !strings.Contains(r.Out, "INCOMPLETE") || !strings.Contains(r.ErrOut, "may be missing") {
 		t.Errorf("verify without a quorum:\n%s%s", r.Out, r.ErrOut)
 	}
@@ -92,6 +95,16 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	if shown := follower.Stdout(); strings.Count(shown, "allow nobody@lxw") != 1 {
 		t.Errorf("the follower repeats events:\n%s", shown)
 	}
+	oldest, _, _ := strings.Cut(out, "\n")
+	for i, tail := range tails {
+		g.eventually("--last --follow shows the second death", func() bool {
+			return strings.Contains(tail.Stdout(), `"type":"node_down","app":"","node":"node3@lxw"`)
+		})
+		if strings.Contains(tail.Stdout(), oldest) {
+			t.Errorf("follower %d with --last has gone back to the oldest event:\n%s", i, tail.Stdout())
+		}
+	}
+	g.eventually("--last works for a viewer", func() bool { return g.showsLast(3, "--creds", "vera") })
 	if v, r := g.verify(); !v.OK {
 		t.Errorf("verify: %s", r.Out)
 	}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package carrier
+
+import "context"
+
+// Watch does nothing on this system.
+func Watch(context.Context) {}

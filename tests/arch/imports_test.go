@@ -46,6 +46,7 @@ var folders = []folder{
 	{"manager/internal/link", "connects a node to NATS and to the store", []string{"policy/...", "internal/resolve", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/firstrelease", "manager/internal/roster"}},
 	{"manager/internal/keys", "knows who may log in", []string{"policy/...", "bus/...", "kv", "embedded", "manager/run/...", "manager/internal/datadir", "manager/internal/link"}},
 	{"manager/internal/voter", "runs the server of a voter, repairs its copy, and changes the voters", []string{"policy/...", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/turns", "manager/internal/datadir", "manager/internal/roster", "manager/internal/link", "manager/internal/keys"}},
+	{"manager/internal/carrier", "finds the neighbours again when a link is back", nil},
 	{"manager/internal/floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", "manager/run/..."}},
 	{"manager/internal/mount", "holds the disks that move with an app", []string{"policy/...", "manager/run/...", "manager/internal/leaseclock"}},
 	{"manager/internal/guard", "ends the apps of a node that is killed or hangs", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/wardenconn", "manager/internal/datadir", "manager/internal/floatingip", "manager/internal/mount"}},
@@ -87,12 +88,12 @@ var libraries = map[string][]string{
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/net/proxy":                   {"bus"},
-	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "cmd/regent/..."},
+	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "manager/internal/carrier", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
 
 	"github.com/google/nftables/...": {"manager/internal/floatingip"},
 	"github.com/mdlayher/netlink":    {"manager/internal/floatingip"},
-	"github.com/vishvananda/netlink": {"manager/internal/floatingip"},
+	"github.com/vishvananda/netlink": {"manager/internal/carrier", "manager/internal/floatingip"},
 
 	"github.com/google/go-containerregistry/...": {"packaging"},
 	"github.com/goreleaser/nfpm/v2/...":          {"packaging"},

@@ -9,6 +9,9 @@ import (
 // running is the configuration in use. Its apps keep their kind, because the lease stays.
 func WithOneshots(c, running *config.Config) *config.Config {
 	return c.WithOneshots(func(app config.App) bool {
+		if app.Schedule.IsSet() {
+			return false
+		}
 		if running != nil {
 			if old, ok := running.App(app.Name); ok && old.Unit == app.Unit {
 				return old.IsOneshot()

@@ -116,7 +116,9 @@ func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Checks = d.Unit, d.Checks
 	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
-	if d.IsOneshot() {
+	if d.Schedule.IsSet() {
+		c.Kind = osproc.JobUnit
+	} else if d.IsOneshot() {
 		c.Kind = osproc.OneshotUnit
 	} else if d.NodeRun != "" {
 		c.Kind = osproc.DaemonUnit

@@ -35,6 +35,7 @@ type UnitKind = unit.Kind
 const (
 	DaemonUnit  = unit.Daemon
 	OneshotUnit = unit.Oneshot
+	JobUnit     = unit.Job
 )
 
 // UnitIsOneshot reports whether a unit can be an app of the kind OneshotUnit. In a hurry, it waits only briefly for systemd.

@@ -48,8 +48,10 @@ func (c companion) properties(name string) []dbus.Property {
 }
 
 // accompany starts the companions that don't run.
-func (s service) accompany() error {
-	for _, c := range companions {
+func (s service) accompany() error { return s.accompanyBy(companions...) }
+
+func (s service) accompanyBy(some ...companion) error {
+	for _, c := range some {
 		mode := "ignore-dependencies" // a hanging mount must not delay the start
 		if c == witness {
 			mode = "replace"

@@ -66,13 +66,16 @@ func errNoGate(name string) error {
 }
 
 // installGate writes the drop-in, and makes systemd read it.
-func (s service) installGate() (state, error) {
+func (s service) installGate(isJob bool) (state, error) {
 	st, err := s.state()
-	if err != nil || st.load == "loaded" && st.refusal(s.name) != nil { // a missing unit gets a gate, because its installation starts it
-		return st, cmp.Or(err, st.refusal(s.name))
+	if err != nil || st.load == "loaded" && st.refusal(s.name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
+		return st, cmp.Or(err, st.refusal(s.name, isJob))
 	}
 	path, text := dropInOf(s.name), fmt.Sprintf(dropInFormat, s.name, gate.of(s.name), sliceOf(s.name), variables.of(s.name))
-	if st.isOneshot() || st.load != "loaded" {
+	if isJob {
+		text += fmt.Sprintf(onceFormat, condition.of(s.name))
+	}
+	if isJob || st.isOneshot() || st.load != "loaded" {
 		text += fmt.Sprintf(conditionFormat, condition.of(s.name))
 	}
 	old, _ := os.ReadFile(path)
@@ -87,7 +90,7 @@ func (s service) installGate() (state, error) {
 			st, err = s.state()
 		}
 	}
-	return st, cmp.Or(err, st.refusal(s.name))
+	return st, cmp.Or(err, st.refusal(s.name, isJob))
 }
 
 // Kept returns the units of this machine that have a gate.

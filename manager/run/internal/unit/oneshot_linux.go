@@ -33,14 +33,14 @@ func emptyStartOf(name string) string {
 	return filepath.Join("/run/systemd/system", name+".d", "zzzz-regent-stop.conf")
 }
 
-func (st state) isOneshot() bool { return st.kind == "oneshot" }
+func (st state) isOneshot() bool { return st.kind == "oneshot" && st.remains }
 
 // IsOneshot reports whether the unit can be an app of the kind Oneshot. systemd gets this much time.
 func IsOneshot(name string, limit time.Duration) (is bool) {
 	if CheckMachine() == nil {
 		_ = withService(context.Background(), name, limit, func(s service) error {
 			st, err := s.state()
-			is = st.isOneshot() && st.refusal(name) == nil
+			is = st.isOneshot() && st.refusal(name, false) == nil
 			return err
 		})
 	}

@@ -122,7 +122,7 @@ func stateOf(ctx context.Context, name string) (st state, _ error) {
 }
 
 // refusal returns why the unit can't be an app.
-func (st state) refusal(name string) error {
+func (st state) refusal(name string, isJob bool) error {
 	switch {
 	case st.load == "not-found":
 		return fmt.Errorf("%s does not exist. Install it, or correct the name", name)
@@ -132,7 +132,9 @@ func (st state) refusal(name string) error {
 		return fmt.Errorf("systemd can't load %s. Run: systemctl status %[1]s", name)
 	case st.id != name:
 		return fmt.Errorf("%s is an alias. Write unit: %s", name, st.id)
-	case st.isOneshot() && st.oneshotRefusal(name) != nil:
+	case isJob && st.remains:
+		return fmt.Errorf("%s has RemainAfterExit, so a run would never end. Remove that line from the unit, or the schedule from the app", name)
+	case !isJob && st.kind == "oneshot" && st.oneshotRefusal(name) != nil:
 		return st.oneshotRefusal(name)
 	case strings.Contains(st.successCodes, skipCode):
 		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
@@ -158,6 +160,9 @@ func (s service) await(wanted func(state) bool) (state, error) {
 
 // start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
 func (s service) start(kind Kind) (state, error) {
+	if kind == Job {
+		return s.startJob()
+	}
 	st, err := s.state()
 	if err = cmp.Or(err, st.mismatch(s.name, kind)); err == nil && st.isOneshot() {
 		_ = s.ResetFailedUnitContext(s.ctx, s.name)
@@ -205,8 +210,8 @@ func CheckAs(name string, kind Kind, limit time.Duration) error {
 	return withService(context.Background(), name, limit, func(s service) error {
 		st, err := s.state()
 		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated && disk.Missing(emptyStartOf(name)) {
-			return cmp.Or(err, st.refusal(name), errNoGate(name))
+			return cmp.Or(err, st.refusal(name, kind == Job), errNoGate(name))
 		}
-		return cmp.Or(err, st.refusal(name), st.mismatch(name, kind))
+		return cmp.Or(err, st.refusal(name, kind == Job), st.mismatch(name, kind))
 	})
 }

@@ -15,7 +15,7 @@ func (st state) oneshotRefusal(name string) error {
 	starts, stops := slices.ContainsFunc(st.commands, works), slices.ContainsFunc(st.stopCommands, works)
 	switch {
 	case !st.remains:
-		return fmt.Errorf("%s has Type=oneshot without RemainAfterExit, so it is a job that ends. Run it with: regent run --or-skip", name)
+		return fmt.Errorf("%s has Type=oneshot without RemainAfterExit, so it is a job that ends. Give the app a schedule, or run it with: regent run --or-skip", name)
 	case stops && st.refusesStop:
 		return fmt.Errorf("%s has RefuseManualStop, so regent could not stop it. Remove that line from the unit", name)
 	case stops && (starts || len(st.commands) == 0 || len(st.parts) == 0):

@@ -17,6 +17,9 @@ import (
 // watch returns nil when ctx ends, and an error when the unit crashes. A stop or a restart through systemd is no crash. systemd
 // gets a question only if the main process or the witness is gone, so the unit survives a hang of systemd.
 func watch(ctx context.Context, name string, kind Kind, st *state) error {
+	if kind == Job {
+		return awaitJob(ctx, name, st)
+	}
 	for unit, seen := samehost.Unit(name), witnessOf(name); async.Sleep(ctx, tick); {
 		if os.SameFile(seen, witnessOf(name)) && st.runsIn(unit.Processes()) {
 			continue

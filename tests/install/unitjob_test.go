@@ -1,0 +1,66 @@
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestUnitsAsJobs has Debian's dpkg-db-backup with its timer, and a unit whose timer elapses five times a second.
+func TestUnitsAsJobs(t *testing.T) {
+	t.Parallel()
+	var apps string
+	for _, name := range []string{"dpkg-db-backup", "work", "simple", "remains"} {
+		apps += fmt.Sprintf("%s: {unit: %[1]s.service, schedule: '0 0 29 2 *'}\n", name)
+	}
+	m := alone(t, apps+"slow: {unit: slow.service, schedule: {cron: '0 0 29 2 *', timeout: 1s}}",
+		"work.service\n[Unit]\nConditionPathExists=!/run/skip\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nExecStart=/bin/sh /run/work",
+		"work.timer\n[Timer]\nOnCalendar=*:*:0/0.2\nAccuracySec=1ms",
+		"simple.service\n[Service]\nExecStart=/bin/sh /run/work", "remains.service\n"+oneshot+"ExecStart=/bin/sync",
+		"slow.service\n[Service]\nType=oneshot\nExecStart=/bin/sleep infinity")
+	m.asRoot(t, "systemctl unmask dpkg-db-backup.timer; systemctl start dpkg-db-backup.timer")
+	m.startApps(t, "dpkg-db-backup", "work", "simple", "slow")
+	m.fails(t, "sudo regent start remains", "RemainAfterExit")
+	trigger := func(app, script string) {
+		t.Helper()
+		m.asRoot(t, "echo '"+script+"' >/run/work; regent trigger "+app)
+	}
+	logs := func(app, text string) {
+		t.Helper()
+		m.awaits(t, "sudo journalctl -u regent | grep 'the run triggered' | grep -w "+app+" | tail -n 1", text)
+	}
+
+	m.asRoot(t, "rm -f /var/backups/dpkg.*; systemctl start dpkg-db-backup; test ! -e /var/backups/dpkg.status.0")
+	trigger("dpkg-db-backup", "")
+	logs("dpkg-db-backup", "has succeeded")
+	m.asRoot(t, "test -e /var/backups/dpkg.status.0; systemctl start work.timer")
+
+	for _, app := range []string{"work", "simple"} {
+		trigger(app, "echo due $REGENT_DUE | tee -a /run/runs."+app)
+		logs(app, "has succeeded")
+		m.awaits(t, "sudo regent logs "+app, "due 20")
+		trigger(app, "exit 3")
+		logs(app, "with status 3")
+		trigger(app, `trap "exit 0" TERM; sleep 777 & wait`)
+		m.awaits(t, "pgrep -ax sleep", "777")
+		m.asRoot(t, "systemctl stop "+app+" || true")
+		logs(app, "stopped through systemd")
+		equal(t, "the runs of "+app, m.asRoot(t, "wc -l </run/runs."+app), "1")
+	}
+	trigger("slow", "")
+	logs("slow", "within its timeout")
+	m.asRoot(t, "touch /run/skip")
+	trigger("work", "")
+	logs("work", "systemd has skipped")
+
+	t.Log("a run ends with its node")
+	m.asRoot(t, "rm /run/skip")
+	trigger("work", "sleep 777")
+	m.awaits(t, "pgrep -ax sleep", "777")
+	m.asRoot(t, "kill -9 "+theNode)
+	logs("work", "was interrupted")
+	m.fails(t, "pgrep -x sleep", "")
+	trigger("work", "true")
+	logs("work", "has succeeded")
+}

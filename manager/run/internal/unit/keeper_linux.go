@@ -62,7 +62,7 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 	}
 	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
-	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(); return err })
+	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(k.Scheduled); return err })
 	return nil
 }
 
@@ -70,7 +70,7 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 func (k Keeper) adopt(ctx context.Context) (err error) {
 	var before state
 	_ = os.Remove(emptyStartOf(k.Name)) // a killed cleanup leaves it
-	refusal := withService(ctx, k.Name, WorkMax, func(s service) (err error) { before, err = s.installGate(); return err })
+	refusal := withService(ctx, k.Name, WorkMax, func(s service) (err error) { before, err = s.installGate(k.Scheduled); return err })
 	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
 		return refusal
 	}

@@ -31,10 +31,10 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 	}
 	endJournal := followJournal(name)
 	if kind != Oneshot {
-		kind = Daemon
+		kind = cmp.Or(kind, Daemon)
 		go tether(samehost.Unit(name))
 	}
-	lock, err := openGate(ctx, Keeper{Name: name, StopTimeout: stopTimeout, OwnTime: ownTime, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}, env)
+	lock, err := openGate(ctx, Keeper{Name: name, StopTimeout: stopTimeout, OwnTime: ownTime, Scheduled: kind == Job, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}, env)
 	if err != nil {
 		endJournal()
 		started(0, err.Error())
@@ -52,9 +52,14 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	code := cmp.Or(st.status, 1)
 	if ctx.Err() == nil {
+		if err == nil { // a job has succeeded
+			code = 0
+		}
 		_ = withService(context.Background(), name, stopTimeout, service.stop) // the seal ends the rest, but not what has left the slice
 	} else if err = stopInOwnTime(context.Background(), name, st); err == nil { // after a stop timeout, the node kills this process
-		code = 0
+		if kind != Job { // anybody may have sent the signal
+			code = 0
+		}
 	} else if code = exitNotStopped; errors.Is(err, ErrKilled) {
 		code = exitKilled
 	} else if errors.Is(err, errWorkers) {
@@ -95,7 +100,7 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 
 func start(ctx context.Context, name string, kind Kind) (st state, err error) {
 	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(kind); return err })
-	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
+	if err == nil && kind != Job && !st.runsIn(samehost.Unit(name).Processes()) {
 		err = st.ending(name)
 	}
 	return st, err

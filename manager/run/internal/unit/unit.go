@@ -46,6 +46,7 @@ const (
 	AnyKind Kind = ""
 	Daemon  Kind = "daemon"  // with its processes
 	Oneshot Kind = "oneshot" // by its ExecStop: see oneshot_linux.go
+	Job     Kind = "job"     // by itself: see job_linux.go
 )
 
 // Keeper takes one unit from systemd.

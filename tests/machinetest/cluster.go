@@ -98,6 +98,8 @@ type testRun struct {
 	start machine.StartApp
 	up    bool // the instance has started successfully
 	gone  bool
+
+	steered machine.SteerJob // the last one
 }
 
 func newCluster(t testing.TB, names ...node.Name) *cluster {
@@ -299,6 +301,8 @@ func (n *testNode) perform(a machine.Action) {
 			n.sawApp(SeenStop, r.start)
 		}
 		n.stopRun(a.Run, n.slowStop+n.slowStops[n.runs[a.Run].start.App], true)
+	case machine.SteerJob:
+		n.runs[a.Run].steered = a
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)

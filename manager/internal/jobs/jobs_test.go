@@ -1,0 +1,248 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/machine"
+)
+
+// bench is the node and the store of an hourly job in Go. Its virtual time begins at midnight.
+type bench struct {
+	*Jobs
+	t        *testing.T
+	schedule policy.Schedule
+	body     run.Go
+
+	mu                             sync.Mutex
+	takes                          time.Duration
+	runErr, problem, readErr, dirt error
+	hangs                          bool
+	stored                         job.Stored
+	seen                           []string
+}
+
+func onBench(t *testing.T, test func(*bench)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bench{t: t, schedule: policy.Schedule{Cron: "@hourly"}, takes: time.Minute, stored: job.Stored{Bucket: "b"}}
+		b.Jobs = New(Settings{
+			Open: func() (Store, error) { return b, nil }, Log: slog.New(slog.DiscardHandler),
+			Post: func(machine.Input) { b.see("idle") }, Note: func(e audit.Event) { b.see("%s %s", e.Type, e.Detail) },
+			AllTold: func() bool { return true }, InGroup: func(policy.App) bool { return false },
+			Problem: func(policy.App) error { return get(b, &b.problem) },
+		})
+		b.body = run.Go{StopTimeout: time.Second, Cleanup: b, New: func() run.Application {
+			return run.Func(func(ctx context.Context, s run.Start) error {
+				b.see("run %s", s.Due.Format("15:04"))
+				async.Sleep(ctx, get(b, &b.takes))
+				return get(b, &b.runErr)
+			})
+		}}
+		test(b)
+	})
+}
+
+func get[T any](b *bench, field *T) T { b.mu.Lock(); defer b.mu.Unlock(); return *field }
+
+func set[T any](b *bench, field *T, value T) { b.mu.Lock(); defer b.mu.Unlock(); *field = value }
+
+func (b *bench) see(format string, args ...any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.seen = append(b.seen, fmt.Sprintf(format, args...))
+}
+
+func (b *bench) WatchedJob(policy.App) *job.Record { return get(b, &b.stored).Record }
+
+func (b *bench) ReadJob(context.Context, policy.App) (job.Stored, error) {
+	return get(b, &b.stored), get(b, &b.readErr)
+}
+
+func (b *bench) WriteJob(ctx context.Context, r job.Record, expect policy.Revision) (policy.Revision, error) {
+	if get(b, &b.hangs) || expect != get(b, &b.stored).Rev {
+		async.Sleep(ctx, 5*time.Second)
+		return 0, kv.ErrNoAnswer
+	}
+	set(b, &b.stored, job.Stored{Record: &r, Rev: expect + 1, Bucket: "b"})
+	return expect + 1, nil
+}
+
+func (b *bench) Arrange(i *run.Instance, _ run.Start) (func() error, error) {
+	return func() error { i.MarkDetached(); time.Sleep(time.Second); return b.Retry() }, get(b, &b.problem)
+}
+
+func (b *bench) Retry() error { return get(b, &b.dirt) }
+
+func (b *bench) start() *run.Instance {
+	i := b.Start(machine.StartApp{Schedule: b.schedule}, b.body, run.Start{App: "report", Node: "n@h"}, func() bool { return true })
+	b.t.Cleanup(func() { i.Kill(nil); <-i.Done() })
+	synctest.Wait()
+	return i
+}
+
+// until lets the time pass, and checks all that has happened meanwhile.
+func (b *bench) until(clock string, patterns ...string) {
+	b.t.Helper()
+	at, _ := time.Parse(time.DateTime, "2000-01-01 "+clock+":30")
+	time.Sleep(time.Until(at))
+	synctest.Wait()
+	if seen := strings.Join(get(b, &b.seen), "\n"); !regexp.MustCompile("^" + strings.Join(patterns, "\n") + "$").MatchString(seen) {
+		b.t.Fatalf("until %s:\n%s\nwant %q", clock, seen, patterns)
+	}
+	set(b, &b.seen, nil)
+}
+
+func (b *bench) wantTrouble(want job.Outcome) {
+	b.t.Helper()
+	if got := b.WatchedJob("").Trouble; got.Outcome != want {
+		b.t.Errorf("the trouble is %+v, want %q", got, want)
+	}
+}
+
+func TestJobWritesOnlyForItsRuns(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.start()
+		if b.until("02:59", "run 01:00", "run 02:00"); get(b, &b.stored).Rev != 5 {
+			t.Errorf("%d writes, want one for the start and two for each run", b.stored.Rev)
+		}
+	})
+}
+
+func TestFailedRunsLeaveTheJobWhereItIs(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.schedule.Timeout, b.runErr = policy.Duration(5*time.Minute), errors.New("no paper")
+		b.start()
+		b.until("01:59", "run 01:00", "job_failed .*01:00:00Z has failed.*no paper")
+		set(b, &b.runErr, nil)
+		set(b, &b.takes, time.Hour)
+		b.until("02:05", "run 02:00", `job_failed .*timeout \(5m0s\)`)
+		b.wantTrouble(job.Failed)
+		set(b, &b.takes, time.Minute)
+		b.until("03:05", "run 03:00")
+		b.wantTrouble("")
+	})
+}
+
+func TestLongRunDelaysTheNextOnes(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.takes = 190 * time.Minute
+		b.start()
+		b.until("02:02", "run 01:00", "job_overdue the run due at .*02:00:00Z waits.*")
+		set(b, &b.takes, time.Minute)
+		const missed = "job_missed .*02:00:00Z to .*03:00:00Z .*earlier run.*"
+		b.until("04:20", "(run 04:00\n"+missed+"|"+missed+"\nrun 04:00)")
+		b.wantTrouble(job.Missed)
+		if err := b.Reset(b.t.Context(), "report"); err != nil {
+			t.Error(err)
+		}
+		b.wantTrouble("")
+	})
+}
+
+func TestStopAndKillInterruptARun(t *testing.T) {
+	onBench(t, func(b *bench) {
+		i := b.start()
+		b.until("01:00", "run 01:00")
+		if i.Stop(); !i.Result().Normal {
+			t.Errorf("the stop has ended with %+v", i.Result())
+		}
+		b.until("02:00", "job_interrupted .*01:00:00Z.*stopped on n@h")
+		i = b.start()
+		b.until("02:00", "run 02:00")
+		set(b, &b.dirt, errors.New("busy"))
+		i.Kill(nil)
+		if synctest.Wait(); !async.Closed(i.Detached()) || async.Closed(i.Done()) || i.Result().CleanupErr == nil {
+			t.Error("the killed job has not followed the cleanup of its run")
+		}
+		b.start()
+		b.until("02:59", "job_interrupted .*02:00:00Z.*lost the job.*")
+	})
+}
+
+func TestHeldJobFinishesItsRun(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.start()
+		b.until("01:00", "run 01:00")
+		b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule, Held: 1})
+		b.until("01:00")
+		b.until("02:10", "idle")
+		b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule})
+		b.until("02:20", "run 02:00")
+		b.Steer(machine.SteerJob{App: "report", Schedule: policy.Schedule{Cron: "15 * * * *"}})
+		b.until("03:20", "run 03:15")
+	})
+}
+
+func TestTriggerUsesUpNoDueTime(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.start()
+		b.until("00:59")
+		if r, err := b.Trigger(b.t.Context(), "report"); err != nil || r != b.WatchedJob("").Run {
+			t.Errorf("got %+v, %v", r, err)
+		}
+		if _, err := b.Trigger(b.t.Context(), "report"); !strings.Contains(fmt.Sprint(err), "still under way") {
+			t.Errorf("during a run: %v", err)
+		}
+		b.until("01:10", "run 00:59", "run 01:00")
+	})
+}
+
+func TestNothingStartsWithoutTheStore(t *testing.T) {
+	onBench(t, func(b *bench) {
+		i := b.start()
+		set(b, &b.hangs, true)
+		b.until("01:00")
+		if i.Stop(); !async.ReceiveWithin(b.t.Context(), i.Done(), 2*saveMax) {
+			t.Fatal("the stop waits for the store")
+		}
+		set(b, &b.hangs, false)
+		b.start()
+		b.until("01:10", "run 01:00")
+		set(b, &b.stored, job.Stored{Bucket: "b"})
+		if b.until("01:11"); b.WatchedJob("") == nil {
+			t.Error("the owner has not written a lost record again")
+		}
+	})
+}
+
+func TestJobLeavesAMachineThatCannotRunIt(t *testing.T) {
+	for cause, field := range map[string]func(*bench) *error{
+		"could not start":    func(b *bench) *error { return &b.problem },
+		"cleanup has failed": func(b *bench) *error { return &b.dirt },
+	} {
+		onBench(t, func(b *bench) {
+			i := b.start()
+			set(b, field(b), errors.New("broken"))
+			if e := i.Result(); e.Normal || !strings.Contains(e.Reason, cause) || e.CleanupErr != b.dirt {
+				t.Errorf("%s: the job has ended with %+v", cause, e)
+			}
+			b.wantTrouble(job.Failed)
+		})
+	}
+}
+
+func TestJobThatCannotStart(t *testing.T) {
+	onBench(t, func(b *bench) {
+		for _, field := range []*error{&b.problem, &b.readErr} {
+			set(b, field, kv.ErrNewer)
+			if e := b.start().Result(); e.Started || !errors.Is(e.Err, kv.ErrNewer) {
+				t.Errorf("got %+v", e)
+			}
+			set(b, field, nil)
+		}
+	})
+}

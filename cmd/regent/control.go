@@ -157,6 +157,8 @@ func newReset() *cobra.Command {
 An app that waits for its next attempt starts at once. If the app has left a better node because
 it failed there, it moves back. A stopped app stays stopped.
 
+For a job, the command also ends the warning about its last failed, interrupted or missed run.
+
 If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
 		Example: `  regent reset myapp
   regent reset myapp --on regent@b`,

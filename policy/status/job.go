@@ -1,0 +1,141 @@
+package status
+
+// What do people see of an app with a schedule?
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/job"
+)
+
+// Job describes the runs of an app with a schedule. Between its runs, such an app has the state AppRunning too.
+type Job struct {
+	Schedule    policy.Schedule `json:"schedule"`
+	Next        policy.Time     `json:"next"`             // the next due time; 0 if the job is stopped, or has had no owner yet
+	Run         job.Run         `json:"run,omitzero"`     // the run that has no result yet
+	Results     []job.Result    `json:"results"`          // the latest ones, oldest first
+	Trouble     job.Result      `json:"trouble,omitzero"` // the last bad result, until a success, a reset or a stop
+	LastSuccess policy.Time     `json:"last_success"`
+	Overdue     bool            `json:"overdue"`               // Next has passed, and that run has not begun
+	ClockAhead  bool            `json:"clock_ahead,omitempty"` // a wrong clock has used up times that are still to come
+}
+
+// resultsMax limits the results of all jobs together. The document must fit into one NATS message.
+const resultsMax = 500
+
+// AddJobs describes the apps with a schedule. recordOf returns nil for a job without a record.
+func (d *Document) AddJobs(specs []policy.Spec, recordOf func(policy.App) *job.Record, now policy.Time) {
+	var jobs []*Job
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		if s := policy.FindSpec(specs, a.Name); s != nil && s.Schedule.IsSet() {
+			r := cmp.Or(recordOf(a.Name), &job.Record{})
+			j := &Job{Schedule: s.Schedule, Run: r.Run, Results: r.Results, LastSuccess: r.LastSuccess}
+			if a.ShouldRun() {
+				j.Next, j.Trouble = r.Next, r.Trouble
+				j.Overdue, j.ClockAhead = r.Next != 0 && now > r.Next.Add(job.Grace), r.Due > now.Add(job.Grace)
+			}
+			a.Job, jobs = j, append(jobs, j)
+		}
+	}
+	var reasons []*string
+	for _, j := range jobs {
+		kept := min(len(j.Results), max(resultsMax/len(jobs), 1))
+		j.Results = append([]job.Result{}, j.Results[len(j.Results)-kept:]...)
+		reasons = append(reasons, &j.Trouble.Reason)
+		for i := range j.Results {
+			reasons = append(reasons, &j.Results[i].Reason)
+		}
+	}
+	policy.ShortenTexts(reasons, textsMax/8)
+}
+
+// InRun reports whether the app is a job with a run under way.
+func (a *App) InRun() bool {
+	return a.Job != nil && a.Job.Run.Due != 0 && a.Job.Run.Node == a.Node && (a.State == AppRunning || a.State == AppStopping)
+}
+
+func (a *App) isBetweenRuns() bool { return a.Job != nil && a.State == AppRunning && !a.InRun() }
+
+// JobProblems says what is wrong with the runs of an app, and what to do.
+func (d *Document) JobProblems(a *App) (lines []string) {
+	j := cmp.Or(a.Job, &Job{})
+	switch {
+	case j.ClockAhead:
+		lines = append(lines, fmt.Sprintf("a clock was ahead, so nothing is due before %s. Correct the clocks, then run: regent reset %s", d.TimeText(j.Next), a.Name))
+	case j.Overdue && a.InRun():
+		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because the one before has not ended. To end it, run: regent restart %s", d.TimeText(j.Next), a.Name))
+	case j.Overdue && a.State == AppRunning:
+		lines = append(lines, fmt.Sprintf("the run due at %s is overdue. To check the store and the clock of %s, run: regent doctor", d.TimeText(j.Next), a.Node))
+	case j.Overdue:
+		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because no node runs the job", d.TimeText(j.Next)))
+	}
+	if j.Trouble.Outcome != "" {
+		lines = append(lines, fmt.Sprintf("%s. To try again, run: regent trigger %s. To accept it, run: regent reset %[2]s", d.resultText(j.Trouble), a.Name))
+	}
+	return lines
+}
+
+// jobNotes are the problems of a job, or else its last result.
+func (d *Document) jobNotes(a *App) []string {
+	if problems := d.JobProblems(a); problems != nil || a.Job == nil || len(a.Job.Results) == 0 {
+		return problems
+	}
+	return []string{d.resultText(a.Job.Results[len(a.Job.Results)-1])}
+}
+
+// jobLines tell all about a job. The newest result comes first.
+func (d *Document) jobLines(a *App) []string {
+	j := a.Job
+	if j == nil {
+		return nil
+	}
+	next := "nothing is due until the app has started"
+	if j.Next != 0 {
+		next = "the next run is due at " + d.TimeText(j.Next)
+	}
+	lines := append(d.JobProblems(a), fmt.Sprintf("the schedule is %s: %s", j.ScheduleText(), next))
+	if a.InRun() {
+		lines = append(lines, fmt.Sprintf("%s is under way on %s", d.runText(j.Run), j.Run.Node))
+	} else if j.Run.Due != 0 {
+		lines = append(lines, fmt.Sprintf("%s has begun on %s, and has left no result", d.runText(j.Run), j.Run.Node))
+	}
+	for _, r := range slices.Backward(j.Results) {
+		lines = append(lines, d.resultText(r))
+	}
+	return lines
+}
+
+// ScheduleText returns the times and their zone.
+func (j *Job) ScheduleText() string {
+	return OneLine(fmt.Sprintf("%s (%s)", j.Schedule.Cron, cmp.Or(j.Schedule.Zone, "UTC")))
+}
+
+func (d *Document) runText(r job.Run) string {
+	if r.Triggered {
+		return "the run triggered at " + d.TimeText(r.Due)
+	}
+	return "the run due at " + d.TimeText(r.Due)
+}
+
+func (d *Document) resultText(r job.Result) string {
+	text := d.runText(r.Run)
+	switch {
+	case r.Until > r.Due:
+		text = fmt.Sprintf("the runs due from %s to %s were missed", d.TimeText(r.Due), d.TimeText(r.Until))
+	case r.Outcome == job.Missed:
+		text += " was missed"
+	case r.Outcome == job.Interrupted:
+		text += fmt.Sprint(" was interrupted on ", r.Node)
+	default:
+		text += fmt.Sprintf(" has %s on %s after %v", r.Outcome, r.Node, max(r.Ended.Sub(r.Began), 0).Round(time.Millisecond))
+	}
+	if r.Reason != "" {
+		text += ": " + r.Reason
+	}
+	return OneLine(text)
+}

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -105,9 +106,12 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		}
 	}
 	doc := st.Document(r.opts.Cluster, quorum, quorum.Down())
+	recordOf := func(policy.App) *job.Record { return nil }
 	if b := s.store.Opened(); b != nil {
+		recordOf = b.WatchedJob
 		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
 	}
+	doc.AddJobs(st.Specs, recordOf, policy.TimeOf(time.Now()))
 	return doc
 }
 
@@ -177,6 +181,7 @@ func (r *reporter) Values() web.Values {
 	doc, st, a := r.sharedStatus(httpStatusAge), r.agent.Status(), r.agent.Stats()
 	return web.Values{
 		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: doc.Quorum, Singletons: doc.Singletons,
+		Jobs:       slices.DeleteFunc(slices.Clone(doc.Apps), func(a status.App) bool { return a.Job == nil }),
 		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
 		Dropped: map[string]uint64{

@@ -39,7 +39,7 @@ been in its state.
 
 With --check, the command prints only what is wrong. Its exit code is then:
   0  all is well
-  1  degraded: for example, a voter or a standby is down
+  1  degraded: for example, a voter or a standby is down, or a run of a job has failed
   2  an app that should run does not, a "regent run" has failed, or a NAME runs nowhere
   5  no node answers`,
 		Example: `  regent status
@@ -282,7 +282,7 @@ func appTable(d *status.Document, colours palette) string {
 	for _, line := range d.EndedLines() {
 		problems.WriteString(line + "\n")
 	}
-	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES", rows, tones) + problems.String()
+	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES", rows, tones) + problems.String() + jobTable(d, colours)
 }
 
 func appRow(a *status.App) []string {

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -124,7 +125,7 @@ type Values struct {
 	Status           *machine.Status
 	Now              machine.Instant
 	Quorum           status.Quorum
-	Singletons       []status.App
+	Singletons, Jobs []status.App
 	Dropped          map[string]uint64 // messages, by reason
 
 	Used map[string]float64 // how much of each limit is used; 1: all
@@ -219,6 +220,9 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, n := range doc.MissingNodes() {
 		send("regent_node_down", labels{"node": string(n)}, 1, "1 for each voter, and each node in the list of an app, that does not answer.")
 	}
+	for i := range v.Jobs {
+		sendJob(&v.Jobs[i], send)
+	}
 	for _, a := range v.Singletons {
 		if app, running := (labels{"app": string(a.Name)}), a.State == status.AppRunning; running || doc.FindApp(a.Name) == nil { // as in the status
 			send("regent_singleton_running", app, boolToFloat(running), "1 if a candidate of regent run runs the singleton.")
@@ -266,4 +270,17 @@ func boolToFloat(yes bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// sendJob sends the metrics of an app with a schedule. They come from the store, so all nodes have the same.
+func sendJob(a *status.App, send func(name string, l prometheus.Labels, value float64, help string)) {
+	j, app := a.Job, prometheus.Labels{"app": string(a.Name)}
+	send("regent_job_running", app, boolToFloat(a.InRun()), "1 while a run of the job is under way.")
+	send("regent_job_overdue", app, boolToFloat(j.Overdue || j.ClockAhead), "1 if a run has not begun a minute after its due time, or if a wrong clock holds the job up.")
+	send("regent_job_next_timestamp_seconds", app, j.Next.Sub(0).Seconds(), "The next due time of the job, as a Unix time; 0 while the job is stopped.")
+	send("regent_job_last_success_timestamp_seconds", app, j.LastSuccess.Sub(0).Seconds(), "When the last successful run ended, as a Unix time; 0: never.")
+	for _, outcome := range []job.Outcome{job.Failed, job.Interrupted, job.Missed} {
+		labels := prometheus.Labels{"app": string(a.Name), "outcome": string(outcome)}
+		send("regent_job_failed", labels, boolToFloat(j.Trouble.Outcome == outcome), "1 after a run with the outcome failed, interrupted or missed, until a later success or regent reset.")
+	}
 }

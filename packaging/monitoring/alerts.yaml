@@ -131,3 +131,21 @@ groups:
         annotations:
           summary: "{{ $labels.app }} has failed under regent run, and runs nowhere"
           description: "Run: regent why {{ $labels.app }}. If you no longer need it, run: regent forget {{ $labels.app }}"
+
+      - alert: RegentJobFailed
+        expr: max by (job, app, outcome) (label_replace(regent_job_failed, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of {{ $labels.app }} has not succeeded ({{ $labels.outcome }})"
+          description: "Run: regent why {{ $labels.app }}"
+
+      # RegentAppDown fires for a job that no node runs.
+      - alert: RegentJobOverdue
+        expr: |
+          max by (job, app) (label_replace(regent_job_overdue, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+          unless on (job, app) label_replace(regent_app_down_seconds > 0 and on (job, instance) regent_quorum == 1, "app", "$1", "exported_app", "(.+)")
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of {{ $labels.app }} is overdue"
+          description: "Run: regent why {{ $labels.app }}"

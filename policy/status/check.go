@@ -141,6 +141,9 @@ func (d *Document) weaknesses() []string {
 		if a.State == AppRunning && a.Check+a.Ineligible != "" && !a.isInterrupted() {
 			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, a.ConditionLines()[0]))
 		}
+		for _, problem := range d.JobProblems(a) {
+			all = append(all, fmt.Sprintf("%s: %s", a.Name, problem))
+		}
 		if len(a.DownOn) > 0 && a.ShouldRun() {
 			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
 		}

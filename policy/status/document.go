@@ -313,6 +313,8 @@ type App struct {
 	// BlocksDrain has the nodes whose drain would be refused because of this app. The value is the cause: this app, or one that it needs.
 	BlocksDrain map[node.Name]policy.App `json:"blocks_drain,omitempty"`
 
+	Job *Job `json:"job,omitempty"` // set if the app has a schedule
+
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 
 	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error

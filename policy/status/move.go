@@ -129,6 +129,8 @@ func EventText(e audit.Event) string {
 		text = fmt.Sprintf(nodeEventWords[e.Type], e.Node)
 	case e.Type == audit.SingletonLost:
 		text = fmt.Sprintf("%s has failed, and runs nowhere", e.App)
+	case strings.HasPrefix(string(e.Type), "job_") && e.Detail != "": // the detail is a whole sentence
+		return OneLine(strings.TrimSuffix(fmt.Sprintf("%s on %s", e.App, e.Node), " on ") + ": " + e.Text())
 	case e.Type == audit.SlowFailover:
 		text = fmt.Sprintf("the failover to %s was slow", e.Node)
 	case e.Type == audit.Claimed:

@@ -72,6 +72,7 @@ func (d *Document) Explain(a *App) Why {
 	if w.Condition = a.ConditionLines(); a.isFailedSingleton() && a.LastExit == nil || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
+	w.Condition = append(w.Condition, d.jobLines(a)...)
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {
 		text := d.standingText(c)
@@ -171,7 +172,9 @@ func (a *App) sentence() string {
 		return fmt.Sprintf("%s does not run: %s", a.Name, strings.ReplaceAll(string(a.State), "_", " "))
 	}
 	text := fmt.Sprintf("%s is %s on %s, epoch %d", a.Name, a.State, a.Node, a.Epoch)
-	if a.State == AppRunning {
+	if a.isBetweenRuns() {
+		text = fmt.Sprintf("%s waits for its next run on %s, epoch %d", a.Name, a.Node, a.Epoch)
+	} else if a.State == AppRunning {
 		text = fmt.Sprintf("%s runs on %s, epoch %d", a.Name, a.Node, a.Epoch)
 	}
 	if a.From != "" {

@@ -63,7 +63,7 @@ func (d *Document) AppTone(a *App) Tone {
 	switch {
 	case d.Lacks(a) && (a.Singleton || a.State == AppFailed || a.State == AppBlocked || a.State == AppBackoff || a.Cause == CauseEnded || a.Cause == CauseNobody):
 		return Alarm
-	case a.State == AppStopped, a.State == AppRunning && a.Check+a.Ineligible == "":
+	case a.State == AppStopped, a.State == AppRunning && a.Check+a.Ineligible == "" && d.JobProblems(a) == nil:
 		return Normal
 	}
 	return Warning
@@ -92,6 +92,10 @@ func (a *App) StateText(now time.Time) string {
 		return fmt.Sprintf("%s in %.1fs", a.State, failoverIn)
 	case a.NextAttempt != 0:
 		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(attemptIn, shortest))
+	case a.isBetweenRuns() && a.Paused:
+		return "scheduled,paused"
+	case a.isBetweenRuns():
+		return "scheduled"
 	case a.Paused:
 		return string(a.State) + ",paused"
 	case a.WaitingFor != "":

@@ -151,6 +151,20 @@ func (l *addressLab) suffer(f addressFault, watch time.Duration) (gap, overlap t
 	return gap, overlap
 }
 
+// suffers repeats suffer.
+func (l *addressLab) suffers(f addressFault, times int, watch time.Duration) (gaps, overlaps []time.Duration) {
+	for range times {
+		if holder := l.holder(); l.obs != nil {
+			l.witnessed()
+			l.led(holder, false) // as in a cluster at rest
+		}
+		time.Sleep(quiet + rand.N(time.Second)) // any moment between two renewals or advertisements
+		gap, overlap := l.suffer(f, watch)
+		gaps, overlaps = append(gaps, gap), append(overlaps, overlap)
+	}
+	return gaps, overlaps
+}
+
 func (l *addressLab) neverTwoHolders() {
 	l.t.Helper()
 	for _, p := range l.pingers {
@@ -199,31 +213,27 @@ func needKeepalived(t *testing.T) {
 	if !*keepalived {
 		t.Skip("SKIPPED: needs root and keepalived: make chaos-address")
 	}
+	keepalivedIsInstalled(t)
+	need(t)
+}
+
+func keepalivedIsInstalled(t *testing.T) {
 	if _, err := exec.LookPath("keepalived"); err != nil {
 		t.Fatal("keepalived is missing. Run: apt-get install keepalived")
 	}
-	need(t)
 }
 
 // TestAddressBesideKeepalived prints the table of "make chaos-address".
 func TestAddressBesideKeepalived(t *testing.T) {
 	needKeepalived(t)
-	labs := []*addressLab{newAddressLab(t, plan{}, "", ""), newKeepalivedLab(t)}
+	labs := []*addressLab{newAddressLab(t, plan{}, "", ""), newKeepalivedLab(t, "1")}
 	var table strings.Builder
 	table.WriteString("| fault | regent | keepalived |\n|---|---|---|\n")
 	for _, f := range addressFaults() {
 		var cells [2]string
 		var medians [2]time.Duration
 		for i, l := range labs {
-			var gaps, overlaps []time.Duration
-			for range max(*times, 3) {
-				if l.obs != nil {
-					l.led(l.holder(), false) // as in a cluster at rest
-				}
-				time.Sleep(quiet + rand.N(time.Second)) // any moment between two renewals or advertisements
-				gap, overlap := l.suffer(f, time.Second)
-				gaps, overlaps = append(gaps, gap), append(overlaps, overlap)
-			}
+			gaps, overlaps := l.suffers(f, max(*times, 3), time.Second)
 			if cells[i] = "two holders"; slices.Max(overlaps) < 500*time.Millisecond {
 				medians[i] = median(gaps)
 				cells[i] = fmt.Sprintf("%s (%s to %s)", seconds(medians[i]), seconds(slices.Min(gaps)), seconds(slices.Max(gaps)))
@@ -243,13 +253,14 @@ func TestAddressBesideKeepalived(t *testing.T) {
 	}
 }
 
-// keepalivedConfig has the usual interval, and priorities around the default of 100. Like regent's equal nodes, it does not move the addresses back.
+// keepalivedConfig has priorities around the default of 100. Like regent's equal nodes, it does not move the addresses back.
 const keepalivedConfig = `
 vrrp_instance one {
 	interface eth0
 	virtual_router_id 77
 	priority %d
-	advert_int 1
+	version %d
+	advert_int %s
 	nopreempt
 	virtual_ipaddress {
 		10.77.0.9/24
@@ -260,10 +271,15 @@ vrrp_instance one {
 }
 `
 
-func newKeepalivedLab(t *testing.T) *addressLab {
+// newKeepalivedLab takes the seconds between two advertisements.
+func newKeepalivedLab(t *testing.T, interval string) *addressLab {
+	version := 2
+	if strings.Contains(interval, ".") { // the default version of VRRP has only whole seconds
+		version = 3
+	}
 	return keepalivedLabWith(t, func(c *cluster, h *host) string {
 		c.addLanes(h)
-		return fmt.Sprintf(keepalivedConfig, 102-h.i)
+		return fmt.Sprintf(keepalivedConfig, 102-h.i, version, interval)
 	}, "10.77.0.9", "fd77::9")
 }
 

@@ -39,6 +39,7 @@ type cluster struct {
 	apps  []string
 	lease policy.Lease  // the default for this kind of cluster
 	grace time.Duration // how much longer apps may run without a renewal; 0 unless the store can stall
+	short time.Duration // see plan
 
 	servers []*server // of an external NATS
 	volumes []*volume
@@ -79,6 +80,7 @@ type plan struct {
 	yaml   func(app func(keys string) string) string // builds the configuration; app() builds the entry of one app
 	apps   []string
 	lease  map[int]string          // by node, for nodes with a lease of their own
+	short  time.Duration           // a lease below the default, for all nodes
 	adjust func(*member)           // called before the node's directories are used
 	before func(*cluster, *member) // called once before the node's first boot
 
@@ -125,7 +127,7 @@ func newCluster(t testing.TB, p plan) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{t: t, dir: dir, apps: p.apps, nodes: []*member{nil}, lease: lease}
+	c := &cluster{t: t, dir: dir, apps: p.apps, nodes: []*member{nil}, lease: lease, short: p.short}
 	if p.external > 0 {
 		c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
 	}
@@ -209,6 +211,8 @@ func (c *cluster) settle(i int, p *plan) {
 	text += "hosts: {" + strings.Join(hosts, ", ") + "}\n"
 	if lease := p.lease[i]; lease != "" {
 		text += "lease: " + lease + "\n"
+	} else if p.short > 0 {
+		text += "lease: " + p.short.String() + "\n"
 	}
 	m.config = c.write(fmt.Sprintf("node%d.yaml", i), text)
 	m.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + state, "XDG_STATE_HOME=" + state, "XDG_RUNTIME_DIR=" + filepath.Join(home, "run")}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
@@ -113,16 +115,21 @@ type observer struct {
 	bucket  int
 	seen    map[uint64]bool // revisions of this bucket
 	records []trace.Record
+	answers map[string][]trace.Answer // by session
 }
 
 func newObserver(t testing.TB, from *host, urls []string) *observer {
 	t.Helper()
-	o := &observer{client: newClient(t, from, urls, "observer"), seen: map[uint64]bool{}}
+	o := &observer{client: newClient(t, from, urls, "observer"), seen: map[uint64]bool{}, answers: map[string][]trace.Answer{}}
 	for _, url := range urls {
 		o.others = append(o.others, newClient(t, from, []string{url}, "observer"))
 	}
 	for _, c := range o.others {
 		if _, err := c.nc.Subscribe("regent."+clusterName+".kv.>", o.republished); err != nil {
+			t.Fatal(err)
+		}
+		// In a queue group, only the sender's server delivers a pulse. So the routes carry nothing more.
+		if _, err := c.nc.QueueSubscribe("regent."+clusterName+".node.*.pulse.*", "observer", o.pulsed); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -152,6 +159,42 @@ func (o *observer) republished(m *nats.Msg) {
 	}
 	key := strings.TrimPrefix(m.Subject, "regent."+clusterName+".kv.")
 	o.add(key, rev, at, m.Data)
+}
+
+func (o *observer) pulsed(m *nats.Msg) {
+	var p struct {
+		Session, Witness string
+		Wall             policy.Time
+		Short            bool
+		Silence          json.RawMessage // only in a message between two witnesses
+	}
+	if json.Unmarshal(m.Data, &p) != nil || p.Witness == "" || p.Silence != nil {
+		return
+	}
+	a := trace.Answer{Witness: p.Witness, Sent: instantOf(time.UnixMilli(int64(p.Wall) + 1)), Seen: trace.Now(), Short: p.Short}
+	if a.Seen.Sub(a.Sent).Abs() > 10*time.Minute { // the test has changed the node's date
+		a.Sent = a.Seen
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.answers[p.Session] = append(o.answers[p.Session], a)
+}
+
+func (o *observer) allAnswers() map[string][]trace.Answer {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return maps.Clone(o.answers)
+}
+
+// lastRenewals returns the last renewal of each node.
+func (o *observer) lastRenewals() map[string]trace.Record {
+	last := map[string]trace.Record{}
+	for _, r := range o.all() {
+		if r.Node != nil && r.Node.State == trace.Live && r.At > last[r.Node.Name].At {
+			last[r.Node.Name] = r
+		}
+	}
+	return last
 }
 
 // instantOf converts a wall-clock time to a trace.Instant. All hosts share one

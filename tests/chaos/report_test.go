@@ -33,6 +33,14 @@ func median[T cmp.Ordered](all []T) T {
 	return all[len(all)/2]
 }
 
+// spread returns the median in seconds, and the range if there are several times.
+func spread(all []time.Duration) string {
+	if len(all) == 1 {
+		return seconds(all[0])
+	}
+	return fmt.Sprintf("%s (%d runs: %s to %s)", seconds(median(all)), len(all), seconds(slices.Min(all)), seconds(slices.Max(all)))
+}
+
 // columns returns the result's table cells, from left to right.
 func (r *result) columns() []string {
 	start, nobody, rest := "-", "-", "-"
@@ -41,10 +49,7 @@ func (r *result) columns() []string {
 		for _, h := range r.hits {
 			starts, gaps = append(starts, h.start), append(gaps, h.nobody)
 		}
-		start, nobody = seconds(median(starts)), seconds(slices.Min(gaps))
-		if len(r.hits) > 1 {
-			start = fmt.Sprintf("%s (%d runs: %s to %s)", start, len(starts), seconds(slices.Min(starts)), seconds(slices.Max(starts)))
-		}
+		start, nobody = spread(starts), seconds(slices.Min(gaps))
 	}
 	if len(r.rests) > 0 {
 		rest = seconds(slices.Max(r.rests))

@@ -63,7 +63,7 @@ func (r *run) explain() {
 		for _, rec := range h.Records {
 			switch {
 			case rec.Node != nil && rec.Node.Session == hit.old.Session && rec.Node.State == trace.Live:
-				renewed = max(renewed, rec.At)
+				renewed = max(renewed, h.Refreshed(rec, hit.new.Begin()))
 			case rec.Node != nil && rec.Node.Session == hit.old.Session:
 				expired = rec.At
 			case rec.App != nil && rec.App.Session == hit.new.Session && rec.App.Epoch == hit.new.Epoch && (claimed == 0 || rec.At < claimed):
@@ -73,7 +73,7 @@ func (r *run) explain() {
 		renewal, expiry = append(renewal, hit.at.Sub(renewed)), append(expiry, expired.Sub(renewed))
 		claim, start = append(claim, claimed.Sub(expired)), append(start, hit.new.Begin().Sub(claimed))
 	}
-	r.note("medians: last renewal stored %v before the loss, expired %v after it, claimed %v later, begun %v later",
+	r.note("medians: last renewal or pulse %v before the loss, expired %v after it, claimed %v later, begun %v later",
 		median(renewal).Round(time.Millisecond), median(expiry).Round(time.Millisecond), median(claim).Round(time.Millisecond), median(start).Round(time.Millisecond))
 }
 

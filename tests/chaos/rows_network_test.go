@@ -60,6 +60,7 @@ func networkRows() []row {
 			r.rest()
 			r.note("the app moved %d times", len(r.rec.instances("one"))-before)
 		}},
+		{name: "carrier", what: "the owner's link loses its carrier eight times, for 1.2 s each", do: (*run).losesCarrier},
 		{name: "loss", short: true, what: "every fifth packet is lost", do: func(r *run) {
 			before := len(r.rec.instances("one"))
 			r.strike(func(m *member) { r.must(r.net.lose(20)) })

@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -16,8 +18,8 @@ import (
 // stallMax is the longest stall of the store that apps survive with default settings.
 const stallMax = 60 * time.Second
 
-// graceMax is how long the manual lets an app outlive its lease during a stall.
-const graceMax = 70 * time.Second
+// graceMax is how long the manual lets an app outlive the lease of its last renewal during a stall.
+const graceMax = 80 * time.Second
 
 // sharedDisk has three voters with their data and their logs on one volume.
 var sharedDisk = plan{volumes: [][]int{{1, 2, 3}}}
@@ -26,7 +28,10 @@ var sharedDisk = plan{volumes: [][]int{{1, 2, 3}}}
 // The app must keep its process, and no node may end.
 func stallRows() []row {
 	frozen := func(d time.Duration) func(*run) {
-		return func(r *run) { r.survives(func() { r.stall(r.volumes, func() { time.Sleep(d) }) }) }
+		return func(r *run) {
+			r.endOfRest()
+			r.survives(func() { r.stall(r.volumes, func() { time.Sleep(d) }) })
+		}
 	}
 	external := plan{external: 1, volumes: [][]int{{4}}}
 	brief := external
@@ -78,13 +83,13 @@ func stallRows() []row {
 // the store is back.
 func failedStallRows() []row {
 	return []row{
-		{name: "stall-too-long", what: "the voters' disks stall for 75 s", plan: sharedDisk, do: func(r *run) {
-			r.renewed()
+		{name: "stall-too-long", what: "the voters' disks stall for 85 s", plan: sharedDisk, do: func(r *run) {
+			r.witnessed()
 			r.strike(func(*member) {
 				r.stall(r.volumes, func() {
 					time.Sleep(stallMax)
 					r.kept()
-					time.Sleep(5 * lease.TTL)
+					time.Sleep(graceMax - stallMax + 5*time.Second)
 					if r.current(r.old).End() == 0 {
 						r.fail("I4", "%s still runs after a stall of %v", r.old, trace.Now().Sub(r.hitAt))
 					}
@@ -126,7 +131,7 @@ func failedStallRows() []row {
 // survives runs a fault from its beginning to its end. The app must keep its process, and no node may end.
 func (r *run) survives(fault func()) {
 	r.t.Helper()
-	r.renewed()
+	r.witnessed()
 	r.strike(func(*member) { fault() })
 	r.note("the fault lasted %s s", seconds(trace.Now().Sub(r.hitAt)))
 	r.storeIsBack()
@@ -150,7 +155,7 @@ func (r *run) lameDucks(pick func(owner int) *server) {
 // until the app runs again.
 func (r *run) duringStall(fault func(owner *member)) {
 	r.t.Helper()
-	r.renewed()
+	r.endOfRest()
 	r.strike(func(owner *member) {
 		r.stall(r.volumes, func() {
 			time.Sleep(2 * lease.TTL)
@@ -195,20 +200,38 @@ func (r *run) storeIsBack() {
 	r.note("the store was back %s s later", seconds(r.healed.Sub(begun)))
 }
 
-// renewed waits until each node has renewed its lease. It pauses first: new nodes must have heard each other.
+// renewed waits until each node has renewed its lease since the store is back.
 func (r *run) renewed() {
 	r.t.Helper()
-	time.Sleep(lease.Suspicion())
-	since := trace.Now()
 	rig.Await(r.t, "each node renews its lease", func() bool {
 		r.revive()
-		seen := map[string]bool{}
-		for _, rec := range r.obs.all() {
-			if rec.Node != nil && rec.Node.State == trace.Live && rec.At > since {
-				seen[rec.Node.Name] = true
-			}
-		}
-		return len(seen) == len(r.nodes)-1
+		return r.eachRenewal(func(rec trace.Record) bool { return rec.At > r.healed })
+	})
+	r.witnessed()
+}
+
+// witnessed waits until each of three nodes has the others as its witnesses, and its short lease if there is one.
+func (c *cluster) witnessed() {
+	c.t.Helper()
+	rig.Await(c.t, "each node has its witnesses", func() bool {
+		return c.eachRenewal(func(rec trace.Record) bool {
+			return len(strings.Fields(rec.Node.Witnesses)) >= 2 && (c.short == 0 || rec.Node.Pair != "")
+		})
+	})
+}
+
+func (c *cluster) eachRenewal(ok func(trace.Record) bool) bool {
+	last := c.obs.lastRenewals()
+	return !slices.ContainsFunc(c.nodes[1:], func(m *member) bool { return last[m.name].Node == nil || !ok(last[m.name]) })
+}
+
+// endOfRest waits for the worst moment for a stall: the owner's last renewal is old, and the next is due soon.
+func (r *run) endOfRest() {
+	r.t.Helper()
+	r.witnessed()
+	owner, _ := r.owner("one")
+	rig.Within(checkers.RestMax+time.Second, func() bool { // on a busy machine, no rest may last that long
+		return trace.Now().Sub(r.obs.lastRenewals()[nodeName(owner)].At) > checkers.RestMax-lease.Renew
 	})
 }
 

@@ -99,7 +99,7 @@ func (r *run) moves() *trace.Instance {
 	r.t.Helper()
 	var begun *trace.Instance
 	rig.Await(r.t, "the app begins elsewhere", func() bool {
-		for _, in := range r.rec.instances("one") {
+		for _, in := range r.rec.instances(r.old.App) {
 			if in.Begin() > r.hitAt && in.Instance != r.old.Instance && in.Node != r.old.Node {
 				begun = in
 				return true
@@ -253,7 +253,7 @@ func (c *cluster) history() checkers.History {
 	if err := c.obs.fill(ctx); err != nil {
 		c.t.Errorf("read what was missed of the records: %v", err)
 	}
-	h := checkers.History{Instances: c.rec.instances(""), Records: c.obs.all(), Leases: map[string]checkers.Lease{}, Now: trace.Now(), Lag: c.lag.between}
+	h := checkers.History{Instances: c.rec.instances(""), Records: c.obs.all(), Answers: c.obs.allAnswers(), Leases: map[string]checkers.Lease{}, Now: trace.Now(), Lag: c.lag.between}
 	for _, m := range c.nodes[1:] {
 		h.Leases[m.name] = c.limitsOf(c.lease)
 	}
@@ -262,7 +262,7 @@ func (c *cluster) history() checkers.History {
 
 // limitsOf returns how long apps may outlive the last renewal of their lease.
 func (c *cluster) limitsOf(l policy.Lease) checkers.Lease {
-	return checkers.Lease{Fence: l.Fence(), Kill: l.Kill, Late: l.Late, Grace: c.grace}
+	return checkers.Lease{Fence: l.Fence(), Kill: l.Kill, Late: l.Late, Grace: c.grace, Short: c.short}
 }
 
 // judge finishes the test of one fault. It reports all violations and returns

@@ -6,12 +6,10 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestCalmSoak applies random stalls and loads, and no other fault. No app may be killed, and no node
@@ -27,12 +25,19 @@ func TestCalmSoak(t *testing.T) {
 	t.Run("external", func(t *testing.T) { calmSoak(t, calmPlan(3), seed) })
 }
 
-// calmPlan has three nodes, which each prefer one of three apps. Each host has its own volume.
+// calmPlan is ownersPlan with a volume for each host.
 func calmPlan(external int) plan {
-	p := plan{external: external, apps: []string{"one", "two", "three"}, before: confine}
+	p := ownersPlan()
+	p.external, p.before = external, confine
 	for i := range 3 + external {
 		p.volumes = append(p.volumes, []int{i + 1})
 	}
+	return p
+}
+
+// ownersPlan has three nodes, which each prefer one of three apps.
+func ownersPlan() plan {
+	p := plan{apps: []string{"one", "two", "three"}}
 	p.yaml = func(app func(string) string) string {
 		return fmt.Sprintf(`distributed:
   - {app: one, timeout: 0s, nodes: [node1@h1, node2@h2, node3@h3]}
@@ -47,14 +52,7 @@ apps: {one: %s, two: %[1]s, three: %[1]s}
 func calmSoak(t *testing.T, p plan, seed uint64) {
 	r := newRun(t, &row{name: t.Name(), plan: p, unprobed: true})
 	rnd := rand.New(rand.NewPCG(seed, uint64(p.external)))
-	rig.Await(t, "each app runs on its best node", func() bool {
-		return !slices.ContainsFunc(r.apps, func(app string) bool {
-			alive := r.rec.alive(app)
-			return len(alive) != 1 || r.index(alive[0].Node) != slices.Index(r.apps, app)+1
-		})
-	})
-	r.calm()
-	r.renewed()
+	r.atHome()
 	first := r.rec.alive("")
 	for end := time.Now().Add(*calmFor / 2); time.Now().Before(end) && len(r.faults) == 0; {
 		r.hitAt = trace.Now()

@@ -75,7 +75,7 @@ func (c *cluster) mount(v *volume, hosts []int) error {
 	if err := errors.Join(os.Mkdir(v.dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, volumeSize)); err != nil {
 		return err
 	}
-	if out, err := exec.Command("mkfs.ext4", "-q", "-N", "20000", "-E", "lazy_journal_init=1", image).CombinedOutput(); err != nil {
+	if out, err := exec.Command("mkfs.ext4", "-q", "-N", "20000", "-E", "lazy_journal_init=1,lazy_itable_init=0", image).CombinedOutput(); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
 	k, err := c.keep("disk", image, v.dir)

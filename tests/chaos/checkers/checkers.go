@@ -27,14 +27,16 @@ type Lease struct {
 	Kill  time.Duration // extra time after Fence for killing the processes
 	Late  time.Duration // how late a timer may fire
 	Grace time.Duration // extra time while the store stalls; it ends when the session is expired
+	Short time.Duration // the short lease of the configuration; 0: none
 }
 
 // History holds all observations of one cluster.
 type History struct {
-	Instances []*trace.Instance // in the order in which they began
-	Records   []trace.Record    // in any order
-	Leases    map[string]Lease  // by node
-	Now       trace.Instant     // the end of the history
+	Instances []*trace.Instance         // in the order in which they began
+	Records   []trace.Record            // in any order
+	Answers   map[string][]trace.Answer // by session
+	Leases    map[string]Lease          // by node
+	Now       trace.Instant             // the end of the history
 
 	// Lag returns how long the test machine stalled between two instants. A stall extends the time
 	// that processes have to end. Nil means no stalls.

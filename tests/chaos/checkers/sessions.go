@@ -1,34 +1,48 @@
 package checkers
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Fences checks that an instance is gone within Fence + Kill + Late of its session's last renewal.
-// Grace adds to that time, but only until the session is expired.
+// renewals has the last renewal of each session.
+type renewals map[string]trace.Record
+
+func (all renewals) add(r trace.Record) {
+	if r.At >= all[r.Node.Session].At {
+		all[r.Node.Session] = r
+	}
+}
+
+// Fences checks that an instance is gone within Fence + Kill + Late of its session's last renewal, or of a pulse
+// that has replaced one. Grace counts from the renewal, and only until the session is expired. A short lease must hold too.
 func (h *History) Fences() (all []Violation) {
-	renewed, expired := map[string]trace.Instant{}, map[string]trace.Instant{}
+	renewed, expired := renewals{}, map[string]trace.Instant{}
 	for _, r := range h.Records {
 		if r.Node != nil && r.Node.State == trace.Live {
-			renewed[r.Node.Session] = max(renewed[r.Node.Session], r.At)
+			renewed.add(r)
 		} else if r.Node != nil && r.Node.State == "expired" {
 			expired[r.Node.Session] = r.At
 		}
 	}
 	for _, in := range h.Instances {
-		at, ok := renewed[in.Session]
+		renewal, ok := renewed[in.Session]
 		l := h.Leases[in.Node]
 		if !ok {
 			all = append(all, broken("I4", "%s: session %s was never stored", in, in.Session))
 			continue
 		}
+		at := h.Refreshed(renewal, math.MaxInt64)
 		due := at.Add(l.Fence + l.Kill + l.Late)
-		last := due.Add(l.Grace)
+		last := max(due, renewal.At.Add(l.Fence+l.Kill+l.Late+l.Grace))
 		if end, ok := expired[in.Session]; ok {
 			last = min(last, max(due, end))
+		}
+		if end, ok := h.shortEnd(renewal); ok {
+			last = min(last, end)
 		}
 		late := h.end(in).Sub(last)
 		if h.Lag != nil && late > 0 {
@@ -44,7 +58,7 @@ func (h *History) Fences() (all []Violation) {
 // Endings checks that no session is declared expired or dead too early, and that an app gets a new
 // owner only after the old owner's session has ended.
 func (h *History) Endings() (all []Violation) {
-	renewed := map[string]trace.Instant{}
+	renewed := renewals{}
 	nodes := map[string][]trace.Record{} // records of this bucket by node name
 	apps := map[string]trace.Record{}
 	bucket := 0
@@ -69,14 +83,16 @@ func (h *History) Endings() (all []Violation) {
 }
 
 // ending checks one revision of a node's session record.
-func (h *History) ending(r trace.Record, renewed map[string]trace.Instant) (all []Violation) {
+func (h *History) ending(r trace.Record, renewed renewals) (all []Violation) {
 	s := r.Node.Session
 	switch r.Node.State {
 	case trace.Live:
-		renewed[s] = max(renewed[s], r.At)
+		renewed.add(r)
 	case "expired":
-		if at, ok := renewed[s]; ok && r.At.Sub(at) < h.Leases[r.Node.Name].Fence {
-			all = append(all, broken("I8", "%s was expired %v after a renewal", r.Node.Name, r.At.Sub(at)))
+		if renewal, ok := renewed[s]; ok {
+			if waited := r.At.Sub(h.Refreshed(renewal, r.At)); waited < h.Leases[r.Node.Name].fence(renewal) {
+				all = append(all, broken("I8", "%s was expired %v after a renewal or a pulse", r.Node.Name, waited))
+			}
 		}
 	case "dead", "closed":
 		for _, in := range h.Instances {

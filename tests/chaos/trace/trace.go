@@ -178,6 +178,16 @@ type NodeRecord struct {
 	Seq     uint64 `json:"seq"`
 	TTL     string `json:"ttl"`
 	Agent   string `json:"agent"`
+
+	Witnesses string `json:"witnesses"` // separated by spaces
+	Pair      string `json:"pair"`      // the short lease, if one holds
+}
+
+// Answer is the answer of a witness to a pulse.
+type Answer struct {
+	Witness    string
+	Sent, Seen Instant // when the pulse left, and when the answer was observed
+	Short      bool    // the pulse counts only for a short lease
 }
 
 // Live is the state of a session that has not ended.

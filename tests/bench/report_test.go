@@ -58,7 +58,8 @@ func (r *report) compare(t *testing.T, c comparison, ours, theirs series) {
 func TestPagesFitTheTables(t *testing.T) {
 	r := newReport()
 	large, growth := scaleTables()
-	for _, tab := range append(r.tables(), large, growth) {
+	memory, events := ageTables()
+	for _, tab := range append(r.tables(), large, growth, memory, events) {
 		if page, _, old, _ := tab.cut(t); !strings.HasPrefix(old, tab.String()) {
 			t.Errorf("in %s, the table %q does not have the columns %q", page, tab.name, tab.head)
 		}

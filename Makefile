@@ -163,7 +163,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 # need kube-apiserver, for example from conda-forge's kubernetes-server.
 RUNS ?= 12
 bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and docs/dev/benchmarks.md
-	go test ./tests/bench -v -count=1 -timeout 40m -runs=$(RUNS) -write $(BENCHFLAGS)
+	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'
@@ -176,6 +176,11 @@ bench-quick: ## fails if regent has become much slower than these tables say
 chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)
+	$(if $(findstring -row,$(CHAOSFLAGS)),,$(MAKE) chaos-leases)
+
+# Also needs keepalived, loop devices, and a clone with the whole history. CHAOSFLAGS='-run TestLeasePauses' selects one table.
+chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, and the writes of an idle disk
+	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 40m -leases $(CHAOSFLAGS)
 
 chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)

@@ -1,0 +1,145 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Container is what the daemon knows about a container.
+type Container struct {
+	ID, Name string
+	State    struct {
+		Status             string
+		Running, OOMKilled bool
+		Pid, ExitCode      int
+		Health             struct{ Status string }
+	}
+	HostConfig struct {
+		CgroupParent  string
+		RestartPolicy struct{ Name string }
+	}
+	Mounts []struct {
+		Name, Source string
+		RW           bool
+	}
+	Config `json:"Config"`
+}
+
+// Config is a part of a Container.
+type Config struct {
+	Tty         bool
+	StopSignal  string
+	StopTimeout *int // seconds
+	Labels      struct {
+		Project   string `json:"com.docker.compose.project"`
+		Service   string `json:"com.docker.compose.service"`
+		OneOff    string `json:"com.docker.compose.oneoff"`
+		Dir       string `json:"com.docker.compose.project.working_dir"`
+		Files     string `json:"com.docker.compose.project.config_files"`
+		DependsOn string `json:"com.docker.compose.depends_on"`
+	}
+}
+
+// Grace returns how long the container may take to stop.
+func (c Container) Grace() time.Duration {
+	if c.StopTimeout == nil {
+		return 10 * time.Second
+	}
+	return time.Duration(*c.StopTimeout) * time.Second
+}
+
+// InSliceOfApp reports whether regent has made the container, for any app.
+func (c Container) InSliceOfApp() bool {
+	return strings.HasPrefix(c.HostConfig.CgroupParent, "regent-") && strings.HasSuffix(c.HostConfig.CgroupParent, ".compose.slice")
+}
+
+func (c Container) cameFrom(file string) bool {
+	return slices.ContainsFunc(strings.Split(c.Labels.Files, ","), func(name string) bool {
+		return name == file || filepath.Join(c.Labels.Dir, name) == file // compose 1 wrote relative paths
+	})
+}
+
+func (c Container) needs(other Container) bool {
+	return strings.Contains(","+c.Labels.DependsOn, ","+other.Labels.Service+":")
+}
+
+// Inspect returns the present state of a container.
+func (d Daemon) Inspect(ctx context.Context, id string) (c Container, _ error) {
+	err := d.get(ctx, "/containers/"+id+"/json", &c)
+	c.Name = strings.TrimPrefix(c.Name, "/")
+	return c, err
+}
+
+// Containers returns the containers of all Compose projects, also those that don't run.
+func (d Daemon) Containers(ctx context.Context) (all []Container, _ error) {
+	var list []struct{ ID string }
+	if err := d.get(ctx, "/containers/json?all=1&filters="+url.QueryEscape(`{"label":["com.docker.compose.project"]}`), &list); err != nil {
+		return nil, err
+	}
+	for _, entry := range list {
+		if c, err := d.Inspect(ctx, entry.ID); err == nil {
+			all = append(all, c)
+		} else if !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// ForbidRestart removes the restart policy of a container.
+func (d Daemon) ForbidRestart(ctx context.Context, c Container) error {
+	if policy := c.HostConfig.RestartPolicy.Name; policy == "" || policy == "no" {
+		return nil
+	}
+	return d.change(ctx, "POST", "/containers/"+c.ID+"/update", `{"RestartPolicy":{"Name":"no"}}`)
+}
+
+// Stop sends the container's own signal, and kills the container after the grace period.
+func (d Daemon) Stop(ctx context.Context, c Container, grace time.Duration) error {
+	return d.change(ctx, "POST", fmt.Sprintf("/containers/%s/stop?t=%.0f", c.ID, grace.Seconds()), "")
+}
+
+// WasKilled reports whether SIGKILL has ended the container.
+func (d Daemon) WasKilled(ctx context.Context, c Container) bool {
+	now, _ := d.Inspect(ctx, c.ID)
+	return now.State.ExitCode == 128+9
+}
+
+// WasSignalled reports whether somebody has stopped the container through Docker, or has sent it a signal.
+func (d Daemon) WasSignalled(ctx context.Context, c Container) bool {
+	now, filter := time.Now(), url.QueryEscape(`{"event":["kill"],"container":["`+c.ID+`"]}`)
+	return d.get(ctx, fmt.Sprintf("/events?since=1&until=%s&filters=%s", stamp(now), filter), &struct{}{}) == nil
+}
+
+func stamp(t time.Time) string { return fmt.Sprintf("%d.%09d", t.Unix(), t.Nanosecond()) }
+
+// InStopOrder calls stop() for each container, after the containers that depend on it.
+func InStopOrder(all []Container, stop func(Container) error) (err error) {
+	var free, needed []Container
+	for _, c := range all {
+		if slices.ContainsFunc(all, func(other Container) bool { return other.needs(c) }) {
+			needed = append(needed, c)
+		} else {
+			free = append(free, c)
+		}
+	}
+	if len(free) == 0 { // containers from different versions of a file can form a cycle
+		free, needed = needed, nil
+	}
+	var stops sync.WaitGroup
+	errs := make([]error, len(free))
+	for i, c := range free {
+		stops.Go(func() { errs[i] = stop(c) })
+	}
+	if stops.Wait(); len(needed) > 0 {
+		err = InStopOrder(needed, stop)
+	}
+	return errors.Join(append(errs, err)...)
+}

@@ -1,0 +1,216 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/run/internal/compose"
+	"github.com/regent/regent/policy/status"
+)
+
+// createMax limits the replacement of containers on a standby.
+const createMax = 2 * time.Minute
+
+// sight is one look at a project. A stray is a container that regent has not made, so no gate holds it.
+type sight struct {
+	daemon  compose.Daemon
+	model   compose.Model
+	problem error // why the project could not start
+	all     []compose.Container
+}
+
+func (s sight) where(fits func(compose.Container) bool) []compose.Container {
+	return slices.DeleteFunc(slices.Clone(s.all), func(c compose.Container) bool { return !fits(c) })
+}
+
+func (s sight) isStray(c compose.Container) bool { return s.model.Has(c) && !c.InSliceOfApp() }
+
+func (s sight) runsAstray(c compose.Container) bool { return s.isStray(c) && c.State.Running }
+
+func (s sight) runsWithoutRegent() bool {
+	return slices.ContainsFunc(s.all, func(c compose.Container) bool {
+		return s.runsAstray(c) || c.State.Running && s.model.Misnamed(c, s.all)
+	})
+}
+
+// look asks the daemon. It runs compose only if the last sight does not explain the containers.
+func (p Project) look(ctx context.Context, last sight) (s sight, err error) {
+	ctx, cancel := context.WithTimeout(ctx, WorkMax)
+	defer cancel()
+	if s = last; s.daemon == (compose.Daemon{}) || s.problem != nil {
+		if s.daemon, err = p.spec.Connect(ctx); err != nil {
+			return last, err
+		}
+	}
+	if s.all, err = s.daemon.Containers(ctx); err != nil {
+		return sight{}, err
+	}
+	if s.model.Name == "" || s.problem != nil || slices.ContainsFunc(s.all, func(c compose.Container) bool {
+		return !slices.ContainsFunc(last.all, func(old compose.Container) bool { return old.ID == c.ID }) && !c.InSliceOfApp() || s.isStray(c) && s.model.Makes(c)
+	}) {
+		s.model, s.problem = p.spec.Examine(ctx, s.daemon)
+	}
+	return s, nil
+}
+
+// MayRun reports whether the project runs without regent.
+func (p Project) MayRun() bool {
+	if CheckMachine() != nil || len(looseContainers()) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), hurryMax)
+	defer cancel()
+	s, err := p.look(ctx, sight{})
+	return errors.Is(err, compose.ErrSilent) || s.runsWithoutRegent()
+}
+
+// looseContainers returns the cgroups of the containers that run in Docker's usual places. It needs no daemon.
+func looseContainers() []string {
+	scopes, _ := filepath.Glob(cgroupRoot + "/*.slice/docker-*.scope")
+	plain, _ := filepath.Glob(cgroupRoot + "/docker/*/cgroup.procs")
+	return append(scopes, plain...)
+}
+
+// Keep stops the strays of the project, and replaces them, until ctx ends. It returns after its first round.
+func (p Project) Keep(ctx context.Context, k Keeper) {
+	var used *os.File
+	err := CheckMachine()
+	if err == nil {
+		used, err = inUse.lock(p.name, unix.LOCK_SH)
+	}
+	if err != nil {
+		k.Log.Error("the node can't manage the Compose project", "err", err)
+		return
+	}
+	context.AfterFunc(ctx, func() { _ = used.Close() })
+	keeper := projectKeeper{Project: p, Keeper: k, unsure: !p.isTaken()}
+	keeper.holdBackIfUnsure(errors.New("the node is still asking Docker")) // the node's boot must not wait for Docker
+	loose := looseContainers()
+	keeper.round(ctx)
+	go func() {
+		for last := time.Now(); async.Sleep(ctx, 5*tick); {
+			if now := looseContainers(); !slices.Equal(now, loose) || time.Since(last) > 10*time.Second {
+				keeper.round(ctx)
+				loose, last = now, time.Now()
+			}
+		}
+	}()
+}
+
+type projectKeeper struct {
+	Project
+	Keeper
+	seen   sight
+	unsure bool // a stray may run
+	logged string
+}
+
+func (k *projectKeeper) holdBackIfUnsure(why error) {
+	text := ""
+	if k.unsure && why != nil && len(looseContainers()) > 0 {
+		text = "its containers may run without regent, and " + why.Error()
+	}
+	k.Remark(status.RemarkAdopting, text)
+}
+
+func (k *projectKeeper) round(ctx context.Context) {
+	var err error
+	k.seen, err = k.look(ctx, k.seen)
+	if k.Remark(status.RemarkContainer, k.trouble(err)); err == nil {
+		k.unsure = k.seen.runsWithoutRegent()
+		err = k.take(ctx, k.Keeper, k.seen)
+	}
+	if k.holdBackIfUnsure(err); err == nil {
+		k.unsure, err = false, k.replaceStrays(ctx)
+	}
+	if err != nil && err.Error() != k.logged && ctx.Err() == nil {
+		k.Log.Error("the node can't take the Compose project", "err", err)
+	}
+	k.logged = fmt.Sprint(err)
+}
+
+// trouble says what is wrong with the running app, although none of its containers has ended.
+func (k *projectKeeper) trouble(daemon error) string {
+	if k.cgroup("").Empty() {
+		return ""
+	} else if daemon != nil {
+		return daemon.Error()
+	}
+	for _, c := range k.seen.where(k.runs) {
+		if c.State.Status == "paused" {
+			return fmt.Sprintf("the container %s is paused. Run: docker unpause %[1]s", c.Name)
+		} else if c.State.Health.Status == "unhealthy" {
+			return fmt.Sprintf("the container %s fails its healthcheck. Run: docker inspect %[1]s", c.Name)
+		}
+	}
+	return ""
+}
+
+// take installs the gate, and leaves the strays stopped and without a restart policy. It does not touch a project that
+// ran before regent and could not start again.
+func (p Project) take(ctx context.Context, k Keeper, s sight) error {
+	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
+		return s.problem
+	}
+	err, running := p.installGate(ctx), s.where(s.runsAstray)
+	ctx, cancel := context.WithTimeout(ctx, stopTime(running)+time.Duration(len(running))*k.StopTimeout)
+	defer cancel()
+	for _, c := range s.where(s.isStray) {
+		err = cmp.Or(err, s.daemon.ForbidRestart(ctx, c))
+	}
+	if len(running) == 0 {
+		return err
+	}
+	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
+	k.Log.Warn("the Compose project was already running: the node stops it. From now on it runs only as the app")
+	var killed atomic.Bool
+	err = cmp.Or(compose.InStopOrder(running, func(c compose.Container) error {
+		grace := k.StopTimeout
+		if k.OwnTime {
+			grace = c.Grace()
+		}
+		err := s.daemon.Stop(ctx, c, grace)
+		killed.CompareAndSwap(false, s.daemon.WasKilled(ctx, c))
+		return err
+	}), err)
+	if killed.Load() {
+		k.Remark(status.RemarkKilled, status.KilledText(errGrace))
+	}
+	return err
+}
+
+// stopTime returns how long Docker may take to stop these containers one after the other.
+func stopTime(containers []compose.Container) time.Duration {
+	total := WorkMax
+	for _, c := range containers {
+		total += c.Grace()
+	}
+	return total
+}
+
+// replaceStrays puts the containers behind the gate, so that "docker start" fails. A stand-in does that itself.
+func (k *projectKeeper) replaceStrays(ctx context.Context) error {
+	s := k.seen
+	if s.problem != nil || !slices.ContainsFunc(s.where(s.isStray), s.model.Makes) {
+		return nil
+	}
+	lock, err := variables.lock(k.name, unix.LOCK_EX)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = lock.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, createMax)
+	defer cancel()
+	_, err = s.model.Create(ctx, s.daemon, snapshot.of(k.name))
+	return err
+}

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +20,8 @@ func newRelease() *cobra.Command {
 		Long: `A unit that has been an app can't start without regent. This command undoes that on this machine.
 First remove the app from the files, and run "regent apply". Then run this command as root on each machine.
 
-The unit stays stopped. If the next boot can start it, the command warns, and says how to prevent that.`,
+The unit stays stopped. If the next boot can start it, the command warns, and says how to prevent that.
+The Compose project of an app has the name APP.compose here.`,
 		Example: `  regent release nginx.service
   regent release --all`,
 		Args: cobra.ArbitraryArgs,
@@ -37,7 +40,7 @@ The unit stays stopped. If the next boot can start it, the command warns, and sa
 				if err := osproc.ReleaseUnit(ctx, unit); err != nil {
 					return failure("release "+unit, "%v", err)
 				}
-				if err := printf(cmd, "%s belongs to systemd again. To start it, run: systemctl start %[1]s\n%s", unit, osproc.BootWarning(ctx, unit)); err != nil {
+				if err := printf(cmd, "%s", releasedText(ctx, unit)); err != nil {
 					return err
 				}
 			}
@@ -46,4 +49,11 @@ The unit stays stopped. If the next boot can start it, the command warns, and sa
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "release all units of this machine")
 	return cmd
+}
+
+func releasedText(ctx context.Context, unit string) string {
+	if strings.HasSuffix(unit, ".compose") {
+		return unit + " belongs to Docker again. To start it, run in its directory, on one machine only: docker compose up --detach\n"
+	}
+	return fmt.Sprintf("%s belongs to systemd again. To start it, run: systemctl start %[1]s\n%s", unit, osproc.BootWarning(ctx, unit))
 }

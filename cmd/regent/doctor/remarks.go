@@ -24,7 +24,7 @@ func remarks(d *status.Document, n node.Name) (checks []Check) {
 // Mounts looks on this machine for units whose start mounts a disk. It leaves out what the known checks say.
 func Mounts(c *config.Config, known []Check) (checks []Check) {
 	for _, app := range c.Apps {
-		if app.Unit == "" {
+		if app.Unit == "" || app.Compose != "" {
 			continue
 		}
 		text := osproc.UnitMountWarning(app.Unit)

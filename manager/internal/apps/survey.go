@@ -28,7 +28,7 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 func (r *Reloader) runningUnits(files, next *config.Config) (running []config.RunningUnit) {
 	used, self := r.Agent.Config(), r.Roster.Self
 	apps := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool { return a.Unit == "" || used.TakesUnit(self, a.Unit) })
-	for i, runs := range async.Map(apps, func(a config.App) bool { return osproc.UnitMayRun(a.Unit) }) {
+	for i, runs := range async.Map(apps, func(a config.App) bool { return unitOf(a).MayRun() }) {
 		a := apps[i]
 		old, known := used.App(a.Name)
 		if asApp := known && old.Unit == a.Unit && slices.Contains(r.Agent.Status().Instances, a.Name); runs && !asApp {

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -24,7 +26,13 @@ type keeping struct {
 	app         policy.App
 	stopTimeout time.Duration
 	ownTime     bool
+	project     string // the file and the variables of a Compose project
 	scheduled   bool
+}
+
+// unitOf names the unit or the Compose project of an app.
+func unitOf(app config.App) osproc.Command {
+	return osproc.Command{Unit: app.Unit, Compose: app.Compose, Env: app.Env}
 }
 
 // awaitAdoptions waits until the units that ran before they became apps have stopped.
@@ -47,7 +55,10 @@ func (a *Runners) keepUnits() {
 		if app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
 			continue
 		}
-		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), app.Schedule.IsSet()}
+		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), "", app.Schedule.IsSet()}
+		if app.Compose != "" {
+			wanted.project = fmt.Sprint(app.Compose, app.Env)
+		}
 		if k, ok := a.units[app.Unit]; ok && k.keeping == wanted {
 			kept[app.Unit] = k
 			delete(a.units, app.Unit)
@@ -68,7 +79,7 @@ func (a *Runners) keepUnits() {
 		}
 		added = append(added, func() {
 			go func() {
-				k.Keep(ctx)
+				unitOf(app).Keep(ctx, k)
 				async.Offer(announced, struct{}{})
 				close(adopted)
 			}()
@@ -80,6 +91,7 @@ func (a *Runners) keepUnits() {
 			a.Log.Warn("no app has this unit any longer, but it still can't start", "unit", unit, "hint", "run: regent release "+unit)
 		}
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkContainer})
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkTimer})
 		if kept[unit].app != old.app {
 			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})

@@ -23,6 +23,8 @@ func bodyOf(d Definition) body {
 	switch {
 	case d.InGo != nil:
 		return inGo{d}
+	case d.Compose != "":
+		return project{unit{d}}
 	case d.Unit != "":
 		return unit{d}
 	case len(d.Command) > 0:
@@ -36,6 +38,8 @@ type inGo struct{ Definition }
 
 func (b inGo) refusal() error {
 	switch {
+	case b.Compose != "":
+		return fmt.Errorf("app %s is written in Go. Remove its key compose", b.Name)
 	case b.Unit != "":
 		return fmt.Errorf("app %s is written in Go. Remove its unit", b.Name)
 	case b.checksNeedProcesses():
@@ -114,7 +118,7 @@ func (b none) runner(s *site) run.Runner {
 // process says how the app's command or unit starts and stops.
 func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
-	c.Unit, c.Checks = d.Unit, d.Checks
+	c.Unit, c.Compose, c.Checks = d.Unit, d.Compose, d.Checks
 	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
 	if d.Schedule.IsSet() {
 		c.Kind = osproc.JobUnit

@@ -39,6 +39,8 @@ type Command struct {
 	Unit string
 	// Kind is the kind of Unit for which the node has prepared. A oneshot unit needs a Cleanup with this Unit.
 	Kind UnitKind
+	// Compose is the file of a Docker Compose project. Unit is then APP.compose.
+	Compose string
 
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory
@@ -56,7 +58,9 @@ func (c Command) Check() error {
 	if err != nil {
 		return err
 	}
-	if c.Unit != "" {
+	if c.Compose != "" {
+		return c.project().Check(false)
+	} else if c.Unit != "" {
 		return unit.CheckAs(c.Unit, c.Kind, unit.WorkMax) // a start would wait as long
 	}
 	call, err := c.resolve(run.Start{}, NATS{}, id)
@@ -89,7 +93,7 @@ var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs.
 type execCall struct {
-	path string // absolute path of the program; empty: args are Unit, StopTimeout, OwnStopTime and Kind
+	path string // absolute path of the program; empty: args are Unit, StopTimeout, OwnStopTime, Kind and Compose
 	args []string
 	env  []string
 	dir  string
@@ -103,7 +107,10 @@ type execCall struct {
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
 	if c.Unit != "" {
 		env := Command{Env: c.Env}.environment(nil, s, login).list()
-		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime), string(c.Kind)}, env: env}, unit.CheckMachine()
+		if c.Compose != "" {
+			env = c.composeEnv(s, login)
+		}
+		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime), string(c.Kind), c.Compose}, env: env}, unit.CheckMachine()
 	}
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand

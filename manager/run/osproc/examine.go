@@ -15,7 +15,7 @@ import (
 // Deprecated: use manager.ExamineApp, which also knows the other things that an app needs.
 func BrokenPrograms(app config.App) (broken []checkup.Program) {
 	if app.Unit != "" {
-		if err := unit.Check(app.Unit, unit.AnswerMax); err != nil {
+		if _, err := (Command{Unit: app.Unit, Compose: app.Compose, Env: app.Env}).Examine(true); err != nil {
 			broken = append(broken, checkup.Program{App: app.Name, Key: "unit", Name: app.Unit, Fault: checkup.BadUnit, Why: err.Error()})
 		}
 	}
@@ -46,6 +46,8 @@ func (c Command) Examine(hurry bool) (checkup.Fault, error) {
 	switch {
 	case err != nil:
 		return checkup.NoUser, err
+	case c.Compose != "":
+		err = c.project().Check(hurry)
 	case c.Unit != "" && hurry:
 		err = unit.CheckAs(c.Unit, c.Kind, unit.AnswerMax)
 	default:

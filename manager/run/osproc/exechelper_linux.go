@@ -115,10 +115,14 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 	closeFilesOnExec()
 	if call.path == "" {
 		stopTimeout, _ := time.ParseDuration(call.args[1])
-		unit.StandIn(call.args[0], unit.Kind(call.args[3]), call.env, stopTimeout, call.args[2] == "true", func(pid int, failure string) {
+		started := func(pid int, failure string) {
 			_, _ = fmt.Fprintf(socket, "%c%d %s", stepUnit, pid, failure)
 			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
-		})
+		}
+		if file := call.args[4]; file != "" {
+			unit.NewProject(call.args[0], file, call.env).StandIn(stopTimeout, call.args[2] == "true", started)
+		}
+		unit.StandIn(call.args[0], unit.Kind(call.args[3]), call.env, stopTimeout, call.args[2] == "true", started)
 	}
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
 	err := syscall.Exec(call.path, call.args, call.env)

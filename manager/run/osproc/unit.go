@@ -63,7 +63,7 @@ func (r *Runner) startUnit(i *run.Instance, c *child, call execCall) error {
 	err := c.execute(call)
 	if err == nil {
 		i.SetPID(cmp.Or(c.unitPID, c.group.PGID))
-		i.AllowInterruptions(func() string { return unit.Interruption(r.Command.Unit) }, unit.InterruptionMax)
+		i.AllowInterruptions(r.Command.interruption(), unit.InterruptionMax)
 		err = i.MarkStarted()
 	}
 	if err != nil && i.Ending().Err() != nil {

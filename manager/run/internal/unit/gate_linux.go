@@ -100,7 +100,7 @@ func Kept() []string {
 		dir := filepath.Base(filepath.Dir(path))
 		names[i] = dir[:len(dir)-len(".d")]
 	}
-	return names
+	return append(names, keptProjects()...)
 }
 
 // Release gives a unit back to systemd. It works without a running systemd, too.
@@ -112,6 +112,9 @@ func Release(ctx context.Context, name string) error {
 		return fmt.Errorf("%w. Run the command with sudo", err)
 	}
 	defer func() { _ = used.Close() }()
+	if isProject(name) {
+		return releaseProject(ctx, name)
+	}
 	if CheckMachine() == nil {
 		if err := withService(ctx, name, forever, service.stop); err != nil {
 			return err

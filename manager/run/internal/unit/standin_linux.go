@@ -32,7 +32,7 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 	endJournal := followJournal(name)
 	if kind != Oneshot {
 		kind = cmp.Or(kind, Daemon)
-		go tether(samehost.Unit(name))
+		go tether(samehost.Unit(name).Processes)
 	}
 	lock, err := openGate(ctx, Keeper{Name: name, StopTimeout: stopTimeout, OwnTime: ownTime, Scheduled: kind == Job, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}, env)
 	if err != nil {
@@ -127,9 +127,9 @@ func (st state) ending(name string) error {
 
 // tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,
 // the kernel sends a signal to the owner of the other end.
-func tether(unit samehost.Unit) {
+func tether(processes func() []int) {
 	for pipes := map[int][2]int{}; ; time.Sleep(tick) {
-		for _, pid := range unit.Processes() {
+		for _, pid := range processes() {
 			var ends [2]int
 			// For a moment, a new process is in the group of systemd.
 			if group, _ := unix.Getpgid(pid); group > 1 && pipes[group] == ends && unix.Pipe2(ends[:], unix.O_CLOEXEC) == nil {

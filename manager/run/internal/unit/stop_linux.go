@@ -115,6 +115,9 @@ func (st state) endWorkers(ctx context.Context) error {
 
 // Stopping says for people what a stop in the unit's own time waits for.
 func Stopping(ctx context.Context, name string) string {
+	if isProject(name) {
+		return "the containers are stopping, each for up to its stop_grace_period"
+	}
 	st, err := stateOf(ctx, name)
 	if err != nil {
 		return err.Error()

@@ -76,6 +76,8 @@ func StopError(exitCode int) error {
 	switch exitCode {
 	case exitKilled:
 		return ErrKilled
+	case exitGrace:
+		return errGrace
 	case exitWorkers:
 		return errWorkers
 	case exitNotStopped:

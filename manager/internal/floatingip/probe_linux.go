@@ -150,8 +150,11 @@ func (p *probe) meetRouter(ip netip.Addr) {
 
 // readNeighbours takes the default routers and the neighbours that the kernel knows.
 func (p *probe) readNeighbours() {
-	p.meetRouter(defaultRouter(p.index(), netip.IPv4Unspecified()))
-	p.meetRouter(defaultRouter(p.index(), netip.IPv6Unspecified()))
+	for _, six := range []bool{false, true} {
+		if routes, _ := netlink.RouteGet(faraway(six)); len(routes) > 0 && routes[0].LinkIndex == p.index() {
+			p.meetRouter(addrOf(routes[0].Gw))
+		}
+	}
 	all, _ := netlink.NeighList(p.index(), netlink.FAMILY_ALL)
 	for _, n := range all {
 		if n.State&netlink.NUD_REACHABLE != 0 {

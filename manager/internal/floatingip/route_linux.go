@@ -59,16 +59,12 @@ const (
 	routeGone // the machine has an address in the subnet, but not its route
 )
 
-// defaultRouter returns the router of the default route for the family of ip, if that route uses the interface.
-func defaultRouter(index int, ip netip.Addr) netip.Addr {
-	faraway := "203.0.113.1" // only looked up; the whole table may be huge
-	if ip.Is6() {
-		faraway = "2001:db8:ffff::1"
+// faraway returns an address for which only a default route fits. It is only looked up; the whole table may be huge.
+func faraway(six bool) net.IP {
+	if six {
+		return net.ParseIP("2001:db8:ffff::1")
 	}
-	if routes, _ := netlink.RouteGet(net.ParseIP(faraway)); len(routes) > 0 && routes[0].LinkIndex == index {
-		return addrOf(routes[0].Gw)
-	}
-	return netip.Addr{}
+	return net.ParseIP("203.0.113.1")
 }
 
 // gateway follows a default route that depends on the floating address. If somebody removes the address for a moment,
@@ -83,11 +79,13 @@ func (g *gateway) follow(a *address) {
 		*g = gateway{}
 		return
 	}
-	router := defaultRouter(a.link.Attrs().Index, a.Address.Addr())
-	if a.Address.Contains(router) {
-		g.router = router
+	// With the interface, a better route on another one hides nothing.
+	routes, err := netlink.RouteGetWithOptions(faraway(a.Address.Addr().Is6()), &netlink.RouteGetOptions{OifIndex: a.link.Attrs().Index})
+	if len(routes) > 0 && routes[0].Gw != nil {
+		*g = gateway{router: addrOf(routes[0].Gw)}
+	} else if err == nil || errors.Is(err, unix.ENETUNREACH) {
+		g.lost = a.Address.Contains(g.router)
 	}
-	g.lost = g.router.IsValid() && !router.IsValid()
 }
 
 // neighbourOf returns an address next to ip that another machine may have. The kernel has a route to its own and to

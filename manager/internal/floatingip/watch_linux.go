@@ -184,8 +184,6 @@ func (a *watched) addTo(f *Finding) {
 	switch silence := fmt.Errorf("nobody answers on %s. Check its cable, switch port and VLAN", name); {
 	case !p.answers() && (p.hadNode || p.hadARouter):
 		count(&f.Lost, p.hadARouter, silence)
-	case a.gateway.lost:
-		count(&f.Quiet, true, fmt.Errorf("%s has lost its default route via %v. Restore that route, or restart the app", name, a.gateway.router))
 	case !p.answers():
 		count(&f.Quiet, false, silence)
 	case a.route == routedAsOwner:
@@ -201,6 +199,10 @@ func (a *watched) addTo(f *Finding) {
 			f.RouterSilent++
 			f.Why = cmp.Or(f.Why, explain(a.FloatingIP, fmt.Errorf("the router does not answer on %s. Check the switch's uplink and the default route", name)).Error())
 		}
+	}
+	if a.gateway.lost && !f.Certain { // that moves nothing, because a check may be about to restore the route
+		why := fmt.Errorf("%s has lost its default route via %v. Restore that route, or restart the app", name, a.gateway.router)
+		f.Why, f.Certain = explain(a.FloatingIP, why).Error(), true
 	}
 	if other, ok := p.rivalFor(a.Address.Addr()); ok {
 		f.SecondHolder = fmt.Sprintf("floating_ip %v has a second holder: %v also answers for it on %s. Remove the address there", a.Address.Addr(), other, name)

@@ -317,7 +317,7 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	}
 	doc, store := c.remote().StatusFromStore(ctx), kv.Assume(c.nc, c.storeOptions())
 	if doc == nil {
-		return false
+		return f.checkUnusedServer(ctx, c, r)
 	}
 	if spec, err := store.Read(ctx, policy.ConfigKey()); err != nil || !spec.Absent() || len(c.remote().AllNodes(ctx)) > 0 {
 		return false
@@ -332,6 +332,24 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.apiPrefix, doc)); f.appContext != "" {
 		r.checks = append(r.checks, f.checkAccounts(ctx, c))
 	}
+	return true
+}
+
+// checkUnusedServer checks a NATS before the first "regent run". With a cookie or a login, nodes may be planned, so it returns false.
+func (f *doctorFlags) checkUnusedServer(ctx context.Context, c *client, r *clusterChecks) bool {
+	if f.login.HasLogin() || f.cookie.missingFile() == "" || f.appContext != "" {
+		return false
+	}
+	store := kv.Assume(c.nc, c.storeOptions())
+	if _, err := store.Read(ctx, policy.ConfigKey()); !errors.Is(err, kv.ErrNoBucket) || len(c.remote().AllNodes(ctx)) > 0 {
+		return false
+	}
+	r.external, r.onlyCandidates = true, true
+	r.checks = append(r.checks, doctor.Check{
+		Name: "JetStream", Result: doctor.Warning, Detail: fmt.Sprintf("works, but nothing of cluster %q has run here yet", f.cluster),
+		Hint: "check --cluster, or start regent run. Nodes also need a cookie: regent cookie init",
+	})
+	r.checks = append(r.checks, doctor.Limits(ctx, c.conn, store)...)
 	return true
 }
 

@@ -29,6 +29,7 @@ func TestLoginsOnVoters(t *testing.T) {
 func TestDoctorOnAStockServer(t *testing.T) {
 	w := newWorld(t)
 	w.ownNATS(server.Options{JetStream: true})
+	w.shows("regent doctor", "nothing of cluster .* has run here yet")
 	w.start(w.run + "-- ./app")
 	w.started(1)
 	w.shows("regent doctor", "(?s)skipped +cookie.*skipped +nodes.*ok +singleton.*ok +permissions")
@@ -40,6 +41,7 @@ func TestDoctorOnAStockServer(t *testing.T) {
 }
 
 func TestDocumentedPermissionsOfOneWorker(t *testing.T) {
+	rig.Slow(t)
 	w := newWorld(t)
 	page, err := os.ReadFile("../../docs/nats.md")
 	check(err)

@@ -1,0 +1,49 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// The older node is the first in the list, and its file has the job as an ordinary app that starts at boot.
+func TestReleaseNeverRunsAJobAsAnOrdinaryApp(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r rig.Released) {
+		if r == first {
+			t.Skip("its nodes can't talk to later ones")
+		}
+		const newer, older = "node1@lxw", "node2@lxw"
+		s := newSite(t, rig.Regent(t), 1, 1)
+		bootOlder := func() {
+			s.Program = rig.Release(t, r.Commit)
+			s.boot(older)
+			s.upgrade()
+		}
+		s.boot(newer)
+		bootOlder()
+		s.awaitRun(older, 0)
+		s.do("stop", "web")
+		before := s.Read("web")
+		s.Write("job.yaml", strings.Replace(s.Read("cluster.yaml"), "web: {", "web: {schedule: '0 0 29 2 *', ", 1))
+		rig.AwaitSeeing(t, "the schedule is refused", func() (string, bool) {
+			out := s.Run("config", "apply", "job.yaml", "--on", newer).ErrOut
+			return out, strings.Contains(out, older+" runs an older regent")
+		})
+
+		s.halt(older)
+		s.do("config", "apply", "job.yaml")
+		s.do("start", "web")
+		bootOlder()
+		s.do("permit", "web", "false", "--on", newer)
+		rig.AwaitStatus(t, "the older node leaves the job alone", func() (status.Document, error) { return s.Status() }, func(d status.Document) bool {
+			return len(d.Apps) > 0 && d.Apps[0].Candidates[0].Standing == status.StandingNewer
+		})
+		if s.halt(); s.Read("web") != before {
+			t.Errorf("the job has run: %v", s.runs())
+		}
+	})
+}

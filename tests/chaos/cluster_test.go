@@ -412,7 +412,7 @@ func (c *cluster) calm() {
 			}
 		}
 		for _, app := range c.apps {
-			if c.example == "" && len(c.rec.alive(app)) != 1 {
+			if _, isJob := jobSeconds[app]; !isJob && c.example == "" && len(c.rec.alive(app)) != 1 {
 				return false
 			}
 		}

@@ -120,7 +120,7 @@ func (s *sender) sendHistory(ctx context.Context) error {
 		return err
 	}
 	s.noteRecovery()
-	if err := s.losses.report(ctx, s.client); err != nil && ctx.Err() == nil { // that must not hold up the other events
+	if err := s.losses.report(ctx, s.client, s.read); err != nil && ctx.Err() == nil { // that must not hold up the other events
 		s.Logger.Warn("could not check the singletons", "err", err)
 	}
 	for time.Now().After(s.retryAt) && time.Now().After(s.quietUntil) && s.rev != 0 && s.cursor.Free(s.Self, time.Since(s.seenAt)) {

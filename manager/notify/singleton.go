@@ -18,7 +18,7 @@ type losses struct {
 	written audit.Seen
 }
 
-func (l *losses) report(ctx context.Context, c remote.Client) error {
+func (l *losses) report(ctx context.Context, c remote.Client, read notice.Position) error {
 	began := time.Now()
 	if began.Before(l.lookAt) {
 		return nil
@@ -31,7 +31,7 @@ func (l *losses) report(ctx context.Context, c remote.Client) error {
 	written := audit.Seen{}
 	for _, s := range all {
 		e, wait, lost := s.Loss()
-		if !lost || wait > 0 {
+		if !lost || wait > 0 || !notice.IsNews(e, s.Age, read) {
 			continue
 		}
 		if written[e.ID()] = true; !l.written[e.ID()] {
@@ -57,6 +57,11 @@ func (s *sender) isNeedless(ctx context.Context, e audit.Event) (_ bool, err err
 			}
 		}
 		needless, wait := notice.IsNeedless(e, all)
+		if needless && e.Type == audit.NodeDown { // the death is sent, unless its replacement is safe in the history
+			loss, _, _ := notice.RecordOf(e, all).Loss()
+			_, err := s.client.History().Append(ctx, loss)
+			return err == nil, nil
+		}
 		if wait == 0 || waited || !bus.Sleep(ctx, wait+pollEvery/10) {
 			return needless, ctx.Err()
 		}

@@ -36,7 +36,7 @@ func threeNodes() *machine.Status {
 
 func source(st *machine.Status) func() Values {
 	return func() Values {
-		return Values{Status: st, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
+		return Values{Status: st, Singletons: []status.App{deadWorker}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 
@@ -99,6 +99,7 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 		`regent_certificates_total{by="lease"} 1`, `regent_certificates_total{by="same_host"} 1`, `regent_certificates_total{by="warden"} 1`,
 		`regent_renewals_total{outcome="ok"} 1`, `regent_renewals_total{outcome="unknown"} 1`,
 		`regent_renewal_duration_seconds_count 1`, `regent_renewal_duration_seconds_bucket{le="0.0025"} 0`, `regent_renewal_duration_seconds_bucket{le="0.005"} 1`,
+		`regent_singleton_failed{app="worker"} 1`, `regent_singleton_running{app="worker"} 0`,
 		`regent_session 0`, `regent_deadline_seconds 0`, `regent_messages_dropped_total{reason="malformed"} 1`, `regent_events_lost_total 4`, `regent_events_waiting 5`,
 	} {
 		if !strings.Contains(text, line+"\n") {

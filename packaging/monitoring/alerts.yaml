@@ -124,12 +124,17 @@ groups:
           summary: "{{ $labels.node }} fails the check eligible of {{ $labels.app }}, and can't hand the app over"
           description: "Run: regent why {{ $labels.app }}"
 
+      # The metric is 0 during each new run, so three failures in ten minutes count too.
       - alert: RegentSingletonFailed
-        expr: min by (job, app) (label_replace(regent_singleton_failed, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+        expr: |
+          min by (job, app) (
+            label_replace(regent_singleton_failed + (changes(regent_singleton_failed[10m]) >= bool 5), "app", "$1", "exported_app", "(.+)")
+            and on (job, instance) regent_quorum == 1
+          ) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.app }} has failed under regent run, and runs nowhere"
+          summary: "{{ $labels.app }} has failed under regent run"
           description: "Run: regent why {{ $labels.app }}. If you no longer need it, run: regent forget {{ $labels.app }}"
 
       - alert: RegentJobFailed

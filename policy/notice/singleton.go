@@ -20,13 +20,7 @@ func IsNeedless(e audit.Event, singletons []candidate.Stored) (needless bool, wa
 	if !NeedsRecords(e) {
 		return e.End == audit.EndDone || e.End == audit.EndRequested, 0
 	}
-	var s candidate.Stored
-	if i := slices.IndexFunc(singletons, func(s candidate.Stored) bool {
-		return s.Record != nil && s.Record.Owner == "" && policy.Session(s.Record.Claim) == e.Session
-	}); i >= 0 {
-		s = singletons[i]
-	}
-	switch {
+	switch s := RecordOf(e, singletons); {
 	case e.Type == audit.NodeDown:
 		_, wait, lost := s.Loss()
 		return lost && wait == 0, wait
@@ -40,4 +34,21 @@ func IsNeedless(e audit.Event, singletons []candidate.Stored) (needless bool, wa
 var harmlessEnds = []string{
 	"the command has ended with exit code 0", "the command has returned",
 	"the command was ended by SIGTERM", "the command has ended with exit code 143", "the command was ended by SIGINT",
+}
+
+// RecordOf returns the record that shows the end of an event's run. It is empty if another run has followed.
+func RecordOf(e audit.Event, singletons []candidate.Stored) candidate.Stored {
+	for _, s := range singletons {
+		if s.Record != nil && s.Record.Owner == "" && policy.Session(s.Record.Claim) == e.Session {
+			return s
+		}
+	}
+	return candidate.Stored{}
+}
+
+// IsNews reports whether a loss of this age still deserves an event: it is recent, or the receiver has got nothing since then.
+// After 30 days the history may have dropped an earlier event of the same loss.
+func IsNews(loss audit.Event, age time.Duration, read Position) bool {
+	const day = 24 * time.Hour
+	return age < day || age < 30*day && loss.Time.After(read.Time)
 }

@@ -57,7 +57,9 @@ func (d *Document) Check() Verdict {
 // EndedLines has one line for each app that has ended by itself. That may be intended, so it does not change the verdict.
 func (d *Document) EndedLines() (lines []string) {
 	for i := range d.Apps {
-		if a := &d.Apps[i]; a.Ended && !a.ShouldRun() {
+		if a := &d.Apps[i]; a.Ended && a.Singleton {
+			lines = append(lines, fmt.Sprintf("%s has ended without an error, and runs nowhere. Start its regent run again. If its work is done, run: regent forget %[1]s", a.Name))
+		} else if a.Ended && !a.ShouldRun() {
 			lines = append(lines, fmt.Sprintf("%s has ended by itself, and stays stopped. Run: regent start %[1]s. If its work is done, run: regent stop %[1]s", a.Name))
 		}
 	}

@@ -168,6 +168,10 @@ func TestAlertRules(t *testing.T) {
 	s.must("reset", "mailer")
 	s.must("start", "mailer")
 
+	rig.Run(t, s.Command(s.Program, "run", "cleanup", "--cluster", s.cluster, "--once", "--", "false"))
+	fires("RegentSingletonFailed")
+	s.must("forget", "cleanup")
+
 	s.Write("done", "")
 	fires("RegentAppEnded")
 	s.must("start", "scheduler")

@@ -1,0 +1,36 @@
+package web
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
+)
+
+var deadWorker = status.App{Name: "worker", Singleton: true, State: status.AppFailed, Cause: status.CauseNoCandidate, Epoch: 2, Error: "its <machine> is lost"}
+
+func TestAFailedSingletonIsRed(t *testing.T) {
+	doc := crowd(0, 1, "")
+	doc.Singletons = []status.App{deadWorker}
+	s := newSite(t, doc, Exposure{})
+	_, cookie := s.logIn(s.url)
+	var pages strings.Builder
+	pages.WriteString(s.ask("GET", s.url, "Cookie", header(cookie)).Body.String())
+
+	v := &appView{Name: "worker", Row: &status.Row{App: &deadWorker, Tone: status.Alarm}, Why: doc.Explain(&deadWorker)}
+	v.setMoves([]status.Move{{Claim: audit.Event{Node: "pid1@h", Epoch: 1}}, {Claim: audit.Event{Node: "pid2@h", Epoch: 2}}})
+	if err := templates().ExecuteTemplate(&pages, "app", frame{Picture: remote.Picture{Document: doc}, View: v}); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		`class="strip alarm"`, `<tr id="a-worker" class="alarm">`, `<p>its &lt;machine&gt; is lost</p>`,
+		`<a href="/apps/worker"><code>regent why worker</code></a>`, `<a href="/events?app=worker"><code>`,
+		`<a href="#m1">epoch 1`, `class="ended alarm">epoch 2`, `class="ended alarm">failed`,
+	} {
+		if !strings.Contains(pages.String(), want) {
+			t.Errorf("the pages lack %s:\n%s", want, &pages)
+		}
+	}
+}

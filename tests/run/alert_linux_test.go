@@ -1,0 +1,110 @@
+package run
+
+import (
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// checkSays repeats "regent status --check" until it has this exit code and this output.
+func (w *world) checkSays(names string, code int, pattern string) {
+	w.Helper()
+	rig.AwaitSeeing(w.T, "the check says "+pattern, func() (string, bool) {
+		r := rig.Run(w.T, w.shell("regent status --check "+names))
+		return r.Out + r.ErrOut, r.Code == code && regexp.MustCompile(pattern).MatchString(r.Out)
+	})
+}
+
+// checkAlerts ends singletons in each way. Two senders together must report each failure once, and nothing else.
+func (w *world) checkAlerts(flags, admin string) {
+	run := func(name, rest string) string { return "regent run " + name + " " + flags + " " + rest }
+	stopped := w.start(run("solo", "-- ./app"))
+	w.started(1)
+	for range 2 {
+		w.start(`regent notify -- sh -c 'echo "$REGENT_EVENT_TYPE $REGENT_EVENT_TEXT" >>alerts'`).says("ready")
+	}
+	want := "^"
+	sends := func(pattern string) {
+		w.Helper()
+		want += pattern + ".*\n"
+		rig.AwaitSeeing(w.T, "the alerts match "+want, func() (string, bool) {
+			text := w.read("alerts")
+			return text, regexp.MustCompile(want + "$").MatchString(strings.Join(regexp.MustCompile(`.*pid\d.*\n`).FindAllString(text, -1), ""))
+		})
+	}
+	w.checkSays("solo", 0, "all is well")
+	w.checkSays("solo typo", 2, "^typo runs nowhere")
+	w.start("regent forget solo"+admin).exits(1, "solo runs on "+stopped.name())
+	w.start("regent forget typo"+admin).exits(1, "typo has not run")
+	stopped.Signal(syscall.SIGINT)
+	w.checkSays("solo", 2, "^solo runs nowhere")
+	w.must(run("good", "--or-skip -- true"))
+	w.checkSays("", 0, "all is well")
+
+	w.must(run("service", "-- true"))
+	w.checkSays("", 0, "^service has ended without an error, and runs nowhere")
+	sends("app_exited .*service exited")
+	w.must("regent forget service" + admin)
+
+	job := run("job@eu", "--once --window 1h -- false")
+	w.start(job).exits(1, "")
+	w.checkSays("", 2, "^job@eu has failed at .* exit code 1")
+	sends("app_exited .*job@eu exited")
+	w.must("regent forget job@eu" + admin)
+	w.start(job).exits(75, "has failed on")
+	w.checkSays("", 0, "all is well")
+
+	killed := w.start(run("killed", "-- sh -c 'echo >begun; exec sleep 1000'"))
+	w.await("the command runs", func() bool { return w.read("begun") != "" })
+	killed.Signal(syscall.SIGKILL)
+	sends("singleton_lost .*killed has failed")
+
+	lost := w.start(run("solo", "-- ./app"))
+	machine := []int{lost.PID, w.started(2).warden}
+	w.signal(syscall.SIGSTOP, machine...)
+	w.signal(syscall.SIGKILL, machine[1], machine[0])
+	w.checkSays("", 2, "(?s)^killed has failed.*solo has failed .* stopped renewing")
+	sends("singleton_lost .*solo has failed")
+	w.must("regent forget killed" + admin)
+	w.must("regent forget solo" + admin)
+	w.checkSays("", 0, "all is well")
+
+	w.start(run("solo", "-- ./app '' 'exit 3'")).exits(3, "does not renew its lease. Waiting")
+	w.started(3)
+	w.checkSays("", 2, "^solo has failed .* exit code 3")
+	sends("node_down .*\nfailover .*\napp_exited .*exit code 3")
+	w.shows("regent verify", "no violation")
+}
+
+func TestAlertsWithoutNodes(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.ownNATS(server.Options{JetStream: true})
+	w.checkAlerts("--lease "+lease.String(), "")
+}
+
+func TestAlertsWithANode(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.startNode()
+	w.shows("regent cookie creds --role admin --name admin", "")
+	w.checkAlerts("", " --creds admin")
+	w.start("regent forget web").exits(1, "web is an app")
+}
+
+func TestAlertsWithPeers(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.withCookie()
+	line := "regent run host --peers " + w.peers() + " -- sleep 1000"
+	for range 3 {
+		w.start(line)
+	}
+	w.shows("regent status", "regent run, 2 standbys")
+	w.checkAlerts("", "")
+}

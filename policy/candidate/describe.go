@@ -60,6 +60,7 @@ func describe(s Stored) status.App {
 		}
 	case r.Last.Outcome != "":
 		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: "the command " + r.Last.Text}
+		a.Ended = r.Last.Outcome == Succeeded && !r.Last.Requested && r.Window == 0 // a job has a window
 		if r.Last.Outcome != Succeeded {
 			a.LastExit.Status = -1 // the record has the exit code only in the text
 		}

@@ -36,7 +36,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 
 // belongsToItsBucket reports whether a key would be wrong in any other bucket.
 func belongsToItsBucket(key string) bool {
-	return key == identityKey || key == probeKey || key == termKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || isHandover(key) || isJob(key)
+	return key == identityKey || key == probeKey || key == termKey || key == RosterKey || strings.HasPrefix(key, cursorPrefix) || isHandover(key)
 }
 
 // Restored says what Restore did with one key.
@@ -137,6 +137,8 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		}
 		r = Restored{Changed: true, What: fmt.Sprintf("written: the name is free, and its next epoch is above %d", old.Epoch+policy.RestoreGap)}
 		value, err = policy.EncodeJSON(GlobalName{Name: old.Name, Epoch: old.Epoch + policy.RestoreGap})
+	case now.value() == nil && isJob(e.Key):
+		return restoredJob(e)
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:

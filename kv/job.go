@@ -3,6 +3,7 @@ package kv
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 
@@ -31,6 +32,18 @@ func decodeJob(app policy.App, value []byte) (_ *job.Record, err error) {
 	return r, nil
 }
 
+// restoredJob marks the record in a backup as an old copy, even if it returns to its own bucket.
+func restoredJob(e Entry) ([]byte, Restored, error) {
+	app, _ := node.Untoken(strings.TrimPrefix(e.Key, jobPrefix))
+	r, _ := decodeJob(policy.App(app), e.Value)
+	if r == nil {
+		return nil, Restored{What: "skipped: unusable in the backup"}, nil
+	}
+	r.Bucket = ""
+	value, err := policy.EncodeObject(r, r.Extra)
+	return value, Restored{Changed: true, What: "written: the times that were due since the backup don't run, and count as missed"}, err
+}
+
 // WatchedJob returns the record of a job that Watch has seen last, or nil. It sends no request.
 func (s *Store) WatchedJob(app policy.App) *job.Record {
 	r, _ := decodeJob(app, lastSeen(&s.jobs, jobKey(app)).value())
@@ -50,7 +63,9 @@ func (s *Store) ReadJob(ctx context.Context, app policy.App) (job.Stored, error)
 		return job.Stored{}, wrap(cmp.Or(err, ErrNoBucket), "read %s", identityKey)
 	}
 	r, err := decodeJob(app, m.value())
-	return job.Stored{Record: r, Rev: m.Seq, Bucket: policy.Identity(id.ID)}, wrap(err, "read %s", jobKey(app))
+	var emptied job.Record // the record of a removed job
+	damaged := r == nil && m.Seq != 0 && (json.Unmarshal(m.value(), &emptied) != nil || emptied.App != app || emptied.Schedule != "")
+	return job.Stored{Record: r, Damaged: damaged, Rev: m.Seq, Bucket: policy.Identity(id.ID)}, wrap(err, "read %s", jobKey(app))
 }
 
 // WriteJob replaces the record of a job if it has the expected revision. The new revision is 0 unless the store

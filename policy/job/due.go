@@ -49,30 +49,35 @@ func (r *Record) startOver(p Plan, now policy.Time, by node.Name, why string) {
 	r.useUp(p, now)
 }
 
-// catchUp uses up the times that are due. Only the newest one runs, if it is not too old. It reports whether any was missed.
-func (r *Record) catchUp(p Plan, now policy.Time, by node.Name, why string) (missed bool) {
+// catchUp uses up the times that are due. Only the newest one runs, if it is not too old.
+func (r *Record) catchUp(p Plan, now policy.Time, by node.Name, why string) {
 	first, newest := r.Next, p.latest(r.Next, now)
 	missedUntil := newest
-	if now.Sub(newest) <= p.LatestStart() {
+	if r.hasBegun(newest) { // a reset has freed it
+		missedUntil--
+	} else if now.Sub(newest) <= p.LatestStart() {
 		r.Run, missedUntil = Run{Due: newest, Node: by, Began: now}, newest-1
 	} else {
 		why += fmt.Sprintf(", and catch_up (%v) has passed", p.LatestStart())
 	}
-	if missed = first <= missedUntil; missed {
+	if first <= missedUntil {
 		r.add(Result{Run: Run{Due: first, Node: by}, Outcome: Missed, Ended: now, Until: p.latest(first, missedUntil), Reason: why})
 	}
 	r.useUp(p, newest)
-	return missed
+}
+
+func (r *Record) hasBegun(due policy.Time) bool {
+	return slices.ContainsFunc(r.Results, func(e Result) bool { return e.Due == due && e.Began != 0 && !e.Triggered })
 }
 
 // A record keeps resultsKept results, or up to resultsMax while the history lacks their events.
 const resultsKept, resultsMax = 10, 100
 
 func (r *Record) add(result Result) {
-	if result.Outcome == Succeeded {
-		r.LastSuccess = result.Ended
-	} else {
+	if result.Outcome != Succeeded {
 		r.Trouble = result
+	} else if r.LastSuccess = result.Ended; result.Due > r.Trouble.Ended { // a run that catches up must not hide it
+		r.Trouble = Result{}
 	}
 	if result.Outcome != Succeeded || r.Untold > 0 {
 		r.Untold = min(r.Untold+1, resultsMax)

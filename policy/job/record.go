@@ -38,9 +38,10 @@ type Record struct {
 
 // Stored is what a read of the key job.APP finds.
 type Stored struct {
-	Record *Record // nil: absent or damaged
-	Rev    policy.Revision
-	Bucket policy.Identity // of the bucket that was read
+	Record  *Record // nil: absent or damaged
+	Damaged bool
+	Rev     policy.Revision
+	Bucket  policy.Identity // of the bucket that was read
 }
 
 // Run is one start of a job.

@@ -21,7 +21,6 @@ type Timer struct {
 	adopted bool // a write has shown that record follows from the newest stored one
 
 	running     bool   // the record's run has started
-	followsMiss bool   // that run must not hide the times that were missed just before it
 	lateBecause string // why a due time would have had to wait until now
 	told        int    // this many of the record's untold results are on their way to the history
 	overdue     policy.Time
@@ -115,17 +114,17 @@ func (t *Timer) Next(f Facts) Step {
 func (t *Timer) update(f Facts) {
 	switch r := &t.record; {
 	case r.hasRun() && !t.running:
-		if !f.Held {
+		if !f.Held && f.Now.Sub(r.Run.Due) <= f.Plan.LatestStart() {
 			return
 		}
-		if !r.Run.Triggered { // it has certainly not started, so the next owner may have it
+		if !r.Run.Triggered { // it has certainly not started, so it is due again
 			r.Due, r.Next = r.Run.Due-1, r.Run.Due
 		}
 		r.Run = Run{}
 	case r.Schedule != f.Plan.line():
 		r.startOver(f.Plan, f.Now, t.self, "the schedule was changed")
 	case r.Next <= f.Now && !t.running && !f.Held:
-		t.followsMiss = r.catchUp(f.Plan, f.Now, t.self, t.lateBecause)
+		r.catchUp(f.Plan, f.Now, t.self, t.lateBecause)
 	case t.told > 0 && f.AllTold:
 		r.Untold, t.told = r.Untold-t.told, 0
 	case t.running:
@@ -141,7 +140,10 @@ func (t *Timer) update(f Facts) {
 	t.changed()
 }
 
-func (t *Timer) changed() { t.store = min(t.store, unsaved) }
+func (t *Timer) changed() {
+	t.store = min(t.store, unsaved)
+	t.told = min(t.told, resultsMax-1) // a new result may have pushed out one that was told
+}
 
 var eventOf = map[Outcome]audit.EventType{Failed: audit.JobFailed, Interrupted: audit.JobInterrupted, Missed: audit.JobMissed}
 
@@ -174,6 +176,9 @@ func (t *Timer) Found(f Facts, s Stored) {
 		if *r = (Record{App: t.app}); s.Record != nil {
 			*r = *s.Record
 		}
+		if s.Damaged {
+			r.add(Result{Run: Run{Due: f.Now, Node: t.self}, Outcome: Missed, Ended: f.Now, Reason: "the job's record was damaged, so nobody knows which times until then have run"})
+		}
 		if r.hasRun() {
 			r.end(f.Now, Result{Outcome: Interrupted, Reason: fmt.Sprintf("%s has lost the job before it could store a result", r.Run.Node)})
 		}
@@ -204,9 +209,7 @@ func (t *Timer) Compare(seen *Record) {
 // Ended takes the Outcome, Status and Reason of the run, and returns the whole result.
 func (t *Timer) Ended(now policy.Time, result Result) Result {
 	r := &t.record
-	if r.end(now, result); result.Outcome == Succeeded && !t.followsMiss {
-		r.Trouble = Result{}
-	}
+	r.end(now, result)
 	t.running = false
 	t.changed()
 	return r.Results[len(r.Results)-1]
@@ -222,12 +225,13 @@ func (t *Timer) Trigger(f Facts) error {
 	case t.store != saved || !f.HasLease:
 		return errors.New("the store does not answer. See: regent status")
 	}
-	t.record.Run, t.followsMiss = Run{Due: f.Now, Node: t.self, Began: f.Now, Triggered: true}, false
+	t.record.Run = Run{Due: f.Now, Node: t.self, Began: f.Now, Triggered: true}
 	t.changed()
 	return nil
 }
 
-// Reset forgets the last bad result. It also frees the times that a wrong clock has used up, so these may run again.
+// Reset forgets the last bad result. It also frees the times that a wrong clock has used up. Those that have
+// run may run again, unless the record still has their results.
 func (t *Timer) Reset(f Facts) {
 	r := &t.record
 	if r.Trouble = (Result{}); r.isAhead(f.Now) {

@@ -13,7 +13,7 @@ var jobTeeth = []tooth{
 	jobTooth("3: a write without an answer counts", "timer.go", "t.store = unread; rev != 0", "t.store = unread; rev != 0 || t.adopted"),
 	jobTooth("4: a new owner skips the times that have passed", "timer.go", "r.useUp(f.Plan, r.Due)", "r.useUp(f.Plan, f.Now)"),
 	jobTooth("4: a slow clock frees due times", "timer.go", "r.useUp(f.Plan, r.Due)", "r.Next = f.Plan.Next(min(r.Due, f.Now))"),
-	jobTooth("4: catch_up has no limit", "due.go", "now.Sub(newest) <= p.LatestStart()", "true"),
+	jobTooth("4: a slow store outlasts catch_up", "timer.go", " && f.Now.Sub(r.Run.Due) <= f.Plan.LatestStart()", ""),
 	jobTooth("4: a single missed time is not reported", "due.go", "first <= missedUntil", "first < missedUntil"),
 	jobTooth("4: a due time replaces the open run", "timer.go", "r.Next <= f.Now && !t.running", "r.Next <= f.Now"),
 	jobTooth("5: an old copy of the record is trusted", "timer.go", "r.Bucket != s.Bucket", "s.Record == nil"),

@@ -70,11 +70,9 @@ func (a *attempt) judge() job.Result {
 		r = *verdict
 	case !e.Started:
 		r.Reason = "it could not start: " + r.Reason
-	case !e.Normal:
+	case !e.Normal, e.Cause.Kind == status.ExitBackground:
 	case e.CleanupErr != nil:
 		r.Reason = "its cleanup has failed: " + e.CleanupErr.Error()
-	case e.Cause.Kind == status.ExitBackground:
-		r.Outcome, r.Reason = job.Succeeded, "it has left processes, and the node has killed them"
 	default:
 		r.Outcome, r.Reason = job.Succeeded, ""
 	}
@@ -83,7 +81,6 @@ func (a *attempt) judge() job.Result {
 }
 
 // conclude handles the end of a run. The job stays here, unless this machine is to blame: the rules for apps then move it.
-// A job never moves its group just because it could not start.
 func (j *instance) conclude() {
 	a, e := j.current, j.current.Result()
 	j.current, j.result.CleanupErr = nil, e.CleanupErr
@@ -93,7 +90,7 @@ func (j *instance) conclude() {
 	}
 	if j.ending.Err() != nil {
 		j.result.StopErr = e.StopErr
-	} else if e.CleanupErr != nil || a.wasStuck.Load() || !e.Started && !j.InGroup(j.start.App) && j.problem() != nil {
+	} else if e.CleanupErr != nil || a.wasStuck.Load() || !e.Started && j.problem() != nil {
 		j.result.Normal, j.result.Status, j.result.Reason = false, e.Status, r.String()
 		j.quit()
 	}

@@ -215,7 +215,11 @@ func (j *instance) showHold(order *machine.SteerJob, idle bool) {
 }
 
 // problem returns why no run could start on this machine. A disk that hangs holds up neither the job nor a kill.
+// A job in a group reports none: its runs fail, but the other members stay up.
 func (j *instance) problem() error {
+	if j.InGroup(j.start.App) {
+		return nil
+	}
 	var err error
 	if looked := async.Go(func() { err = j.Problem(j.start.App) }); !async.ReceiveWithin(j.ending, looked, problemMax) {
 		return nil

@@ -159,12 +159,17 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	go r.watchProgram(i, c)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
+	if exited := time.Now(); !s.Due.IsZero() && r.Command.Unit == "" { // cron lets children finish, such as a logger behind a pipe
+		waitWhile(func() bool {
+			return i.Ending().Err() == nil && time.Since(exited) < r.Command.StopTimeout && c.leftProcesses()
+		})
+	}
 	stopped := i.Ending().Err() != nil
 	if stopped {
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
 		<-c.exited
 	}
-	ran, left := time.Since(began), !stopped && c.leftProcesses()
+	ran, left := time.Since(began), !stopped && r.Command.Unit == "" && c.leftProcesses()
 	killed := i.Killed()
 	// The whole group got the stop signal, so every process may use the full stop timeout.
 	waitWhile(func() bool { return stopped && r.Command.Unit == "" && i.Killed() == nil && c.groupAlive() })

@@ -23,7 +23,7 @@ func newLedger(since policy.Time) ledger {
 
 func (w *world) started(o *owner, r job.Run) {
 	w.counts["runs"]++
-	switch late := r.Began.Sub(r.Due); {
+	switch late := w.facts(o).Now.Sub(r.Due); {
 	case o != w.owner || o.endsAt != 0:
 		w.fail("overlap", "%+v starts beside another run, or without a lease", r)
 	case o.held:
@@ -34,7 +34,7 @@ func (w *world) started(o *owner, r job.Run) {
 		w.fail("twice", "%v starts again", r.Due.UTC())
 	case r.Due <= w.since:
 		w.fail("surprise", "a first start, an edit or a restore has fired %v", r.Due.UTC())
-	case w.plan.Next(r.Due-1) != r.Due, late < 0, late > w.plan.LatestStart(), w.plan.Next(r.Due) <= r.Began:
+	case w.plan.Next(r.Due-1) != r.Due, r.Began < r.Due, late > w.plan.LatestStart(), w.plan.Next(r.Due) <= r.Began:
 		w.fail("wrong time", "%v starts after %v, with %v", r.Due.UTC(), late, w.plan.Schedule)
 	}
 	w.starts[r.Due] = true
@@ -59,7 +59,7 @@ func (w *world) audit(calmSince policy.Time) {
 		w.counts["due times"]++
 		switch {
 		case w.successes[due]:
-		case due > calmSince:
+		case due > calmSince && !w.starts[due]: // a clock that was ahead may have started it in the storm
 			w.fail("calm", "%v has not run", due.UTC())
 		case !slices.ContainsFunc(w.reports, func(r [2]policy.Time) bool { return r[0] <= due && due <= r[1] }):
 			w.fail("silence", "%v has neither succeeded, nor is it in the history", due.UTC())

@@ -161,7 +161,7 @@ func (w *world) stored() job.Stored { return w.versions[len(w.versions)-1] }
 
 func (w *world) write(s job.Write) policy.Revision {
 	if w.happens("a write is delayed", 10) {
-		w.late = append(w.late, s)
+		w.late, w.now = append(w.late, s), w.now.Add(w.upTo(10*time.Minute))
 		return 0
 	}
 	if rev := w.compareAndSet(s); !w.happens("an answer is lost", 10) {

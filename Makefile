@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-run examples soak soak-calm vm night clean
+.PHONY: chaos-jobs build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -137,6 +137,7 @@ SINGLETON_DURATION ?= 2m
 sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 	go test ./tests/sim/singleton -v -count=1 -timeout 0 -duration=$(SINGLETON_DURATION) -seeds=$(SEEDS) -from=$(FROM)
+	go test ./tests/sim/schedule -v -count=1 -timeout 0 -years=100
 
 sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes ten minutes and needs 16 GB
 	GOGC=50 go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
@@ -212,13 +213,16 @@ soak-calm: ## random stalls and loads, and no other fault; fails if an app is ki
 	go test ./tests/chaos -run 'TestCalmSoak$$' -v -count=1 -timeout 0 -calm=$(DURATION) -seed=$(SEED) $(CHAOSFLAGS)
 
 # make chaos-run DURATION=20m SEED=17
+chaos-jobs: ## jobs that are due each minute, with a fault around each due time; takes 20 minutes
+	go test ./tests/chaos -run TestJobsUnderFaults -v -count=1 -timeout 0 -jobs=20m $(CHAOSFLAGS)
+
 chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = chaos soak chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test race demo
+NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test race demo
 NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: chaos-jobs build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -199,9 +199,9 @@ examples: ## redis and a floating address on three hosts, with faults
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
 	go test ./tests/install -count=1 -parallel 4 -timeout 20m $(if $(SLOW),,-short) -install $(TESTFLAGS)
 
-# Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
+# Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2 and e2fsprogs. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine
-	go test ./tests/vm -v -count=1 -timeout 20m -vm $(TESTFLAGS)
+	go test ./tests/vm -v -count=1 -timeout 40m -vm $(TESTFLAGS)
 
 # make soak DURATION=30m SEED=17
 SEED ?= 0

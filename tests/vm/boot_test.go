@@ -13,15 +13,20 @@ import (
 
 var enabled = flag.Bool("vm", false, "run the tests in a virtual machine")
 
-// fetchKernel unpacks Debian's kernel and its module softdog into $KERNEL, unless they are there.
+// modules are those that the tests use, and those that these need.
+const modules = "watchdog softdog loop libcrc32c nfnetlink nf_tables veth llc stp bridge tls bonding garp mrp 8021q " +
+	"macvlan ipvlan udp_tunnel ip6_udp_tunnel vxlan ip_tunnel gre ip_gre dummy"
+
+// fetchKernel unpacks Debian's kernel and some of its modules into $KERNEL, unless they are there.
 const fetchKernel = `
-test -e "$KERNEL/vmlinuz" && exit
+test "$(cat "$KERNEL/modules" 2>/dev/null)" = "$MODULES" && exit
 cd "$ROOT/.."
 apt-get download $(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')
 dpkg-deb -x linux-image-*.deb kernel
 mkdir -p "$KERNEL"
-cp $(find kernel -name 'softdog.ko*' -o -name 'watchdog.ko*') "$KERNEL"
+for module in $MODULES; do find kernel -name "$module.ko*" -exec cp {} "$KERNEL" ';'; done
 cp kernel/boot/vmlinuz-* "$KERNEL/vmlinuz"
+echo "$MODULES" > "$KERNEL/modules"
 `
 
 // fetchChrony unpacks Debian's chrony into $KERNEL. An installed one would change the clock of the host.
@@ -36,12 +41,14 @@ cp chrony/usr/bin/chronyc chrony/usr/sbin/chronyd "$KERNEL"
 // guestMark is in the command line of the guest's kernel.
 const guestMark = "regent_test_guest=1"
 
-// packRoot adds regent, busybox, chrony and the modules to $ROOT, and packs it.
+// packRoot adds the programs and the modules to $ROOT, and packs it.
 const packRoot = `
 go build -buildvcs=false -ldflags '-s -w' -o "$ROOT/bin/regent" ../../cmd/regent
 cd "$ROOT"
 mkdir -p dev etc modules proc root sys tmp var/run
 cp "$(command -v busybox)" "$KERNEL"/chrony? bin
+cp "$(command -v ip)" bin/IP
+cp /sbin/mkfs.ext4 bin
 cp "$KERNEL"/*.ko* modules
 for library in $(ldd bin/* 2>/dev/null | grep -o ' /[^ ]*\|/lib64/[^ ]*'); do cp --parents "$library" .; done
 printf 'root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n' > etc/passwd
@@ -71,8 +78,8 @@ poweroff -f
 const succeeded = "the script has ended with status 0"
 
 // boot runs a shell script as root in a new virtual machine. It returns the text of the console when the
-// script has ended or the machine was reset. The machine has regent, busybox, chrony, /modules/watchdog.ko and
-// /modules/softdog.ko. For each given package below tests/, it also has the program PACKAGE.test.
+// script has ended or the machine was reset. The machine has regent, busybox, chrony, mkfs.ext4, iproute2's ip as IP, and the
+// modules in /modules. For each given package, relative to tests/, it also has the program PACKAGE.test.
 func boot(t *testing.T, script string, packages ...string) string {
 	t.Helper()
 	if !*enabled {
@@ -92,7 +99,7 @@ func boot(t *testing.T, script string, packages ...string) string {
 	shell := func(commands string) string {
 		t.Helper()
 		cmd := exec.CommandContext(ctx, "sh", "-ec", commands)
-		cmd.Env = append(os.Environ(), "ROOT="+root, "KERNEL="+filepath.Join(cache, "regent-vm"))
+		cmd.Env = append(os.Environ(), "ROOT="+root, "MODULES="+modules, "KERNEL="+filepath.Join(cache, "regent-vm"))
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s\n%v\n%s", commands, err, out)

@@ -209,6 +209,8 @@ func (p *probe) hear(in packet) {
 		for _, ip := range in.neighbours {
 			p.meet(contact{ip: ip})
 		}
+		p.hadNode = p.hadNode || p.answers() // an ipvlan gets calls, but no echoes
+
 		if !p.answers() && p.calledBackAt < p.round { // so both nodes notice at the same moment that they are connected
 			p.calledBackAt = p.round
 			p.call()

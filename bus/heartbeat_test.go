@@ -41,7 +41,7 @@ func fullBeat() machine.Heartbeat {
 		Config:  &policy.Files{State: policy.FilesChanged, OtherSpec: true, Cookie: "0123456789abcdef", Hashes: map[string]string{"apps.runs": "fedcba9876543210"}},
 		Waiting: []string{"node3@lxw to come", "a quorum"},
 		Remarks: status.Remarks{{App: "runs", Kind: status.RemarkKilled, Text: "it was killed", Time: 1767366245123}},
-		Edition: 4, Changes: true, Direct: true, Asks: true,
+		Edition: 4, Changes: true, Direct: true, Asks: true, Rest: "yes", Short: 1e9, WhyLong: "it needs three voters",
 		Seq: 4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
 	}
 }

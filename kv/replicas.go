@@ -51,6 +51,12 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 	return q, nil
 }
 
+// Redundant reports whether the bucket has three replicas, and the connection knows another server to turn to.
+func (s *Store) Redundant() bool {
+	nc := s.records.nc
+	return s.replicas.Load() >= 3 && len(nc.Servers()) > 1
+}
+
 // firstCopyMax is how long after the creation of a stream AwaitCopies waits for its copies.
 const firstCopyMax = 3 * time.Second
 

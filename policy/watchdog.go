@@ -16,5 +16,8 @@ const WatchdogTimeout = 5 * time.Second
 func (l Lease) WithWatchdog() Lease {
 	l.Reset = 2*WatchdogTimeout + time.Second
 	l.TTL += l.Reset
+	if l.Short > 0 {
+		l.Short += l.Reset
+	}
 	return l
 }

@@ -180,7 +180,7 @@ func (l *loop) step(ctx context.Context) {
 // urgencyOf returns async.Rush or async.Alert, or nil for what a node does on a quiet day.
 func urgencyOf(a machine.Action) chan<- struct{} {
 	switch a := a.(type) {
-	case machine.SendHeartbeat:
+	case machine.SendHeartbeat, machine.SendPulse:
 		return nil
 	case machine.StopApp, machine.KillApp:
 		return async.Rush

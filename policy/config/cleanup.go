@@ -136,5 +136,8 @@ func (d *decoder) warnAboutLongerLease(c *Config) {
 	if l, err := c.Timing(false); err == nil && l.Cleanup > 0 && c.Lease == 0 {
 		w := d.warnf(c.at.cleanup, "the lease grows to %v (%v with an external NATS), because cleanup may take %v", l.TTL, c.defaultLease(true), l.Cleanup)
 		w.Hint = fmt.Sprintf("set lease to end this warning. The shortest lease that fits is %v", policy.ShortestLease(l.KVOutage, l.Cleanup))
+		if c.KVOutage == 0 {
+			w.Hint += fmt.Sprintf(", or %v on three voters", shortestEmbedded+l.Cleanup)
+		}
 	}
 }

@@ -15,8 +15,9 @@ func TestCleanupIsPartOfTheLease(t *testing.T) {
 		`[{regent, [{apps, [{a, [{cleanup, [{command, ["x"]}, {timeout, 500}]}]}]}]}].`: "3.5s",
 		slow:                   "8s",
 		slow + "\nlease: 7.9s": "7.9s",
-		slow + "\nlease: 7.8s": "the shortest lease that fits is 7.9s",
-		"apps: {a: {cleanup: {command: [x], timeout: 1h}}}":                                              "does not fit into the longest lease",
+		slow + "\nlease: 7.8s\nkv_outage: 1301ms":           "the shortest lease that fits is 7.9s",
+		slow + "\nlease: 5.9s":                              "the shortest lease that fits is 6s",
+		"apps: {a: {cleanup: {command: [x], timeout: 1h}}}": "does not fit into the longest lease",
 		"distributed: [{app: a, nodes: [n@h]}]\napps: {a: {cleanup: [x]}, b: {cleanup: [x], with: [a]}}": "5s",
 
 		"apps: {a: {cleanup: [x]}, b: {cleanup: [x]}, c: {cleanup: [x]}, d: {cleanup: [x]}, e: {cleanup: [x]}, f: {cleanup: [x]}}": "4.1s",

@@ -134,7 +134,7 @@ func TestLeaseSettingsAreValidated(t *testing.T) {
 	if err != nil || external.TTL != policy.ExternalTTL || external.KVOutage != policy.ExternalKVOutage {
 		t.Errorf("external %+v, %v", external, err)
 	}
-	_, err = yamlConfig(t, "\nlease: 2s").Timing(false)
+	_, err = yamlConfig(t, "\nlease: 900ms").Timing(false)
 	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{File: "c.yaml", Line: 2, Column: 8}) {
 		t.Errorf("short lease: %v", err)
 	}
@@ -240,5 +240,34 @@ func TestCheckNodeValidatesNameFormAndHidden(t *testing.T) {
 	}
 	if err := yamlConfig(t, "").CheckNode("n@h.example.org", true); err != nil {
 		t.Error(err)
+	}
+}
+
+// Only a lease that can't outlast an election is a short one. All other times then stay as by default.
+func TestWhichLeaseIsShort(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		text       string
+		external   bool
+		ttl, short time.Duration // 0, 0: refused
+	}{
+		{"lease: 1s", false, 3 * s, s},
+		{"lease: 2900ms", false, 2900 * time.Millisecond, 0},
+		{"lease: 1s\nkv_outage: 250ms", false, s, 0},
+		{"lease: 1s\nkv_outage: 2s", false, 0, 0},
+		{"lease: 2s\napps: {a: {cleanup: [x]}}", false, 4 * s, 2 * s},
+		{"lease: 1s\napps: {a: {cleanup: [x]}}", false, 0, 0},
+		{"lease: 1s\nwatchdog: /dev/watchdog", false, 14 * s, 12 * s},
+		{"lease: 5s", true, 20 * s, 5 * s},
+		{"lease: 4s", true, 0, 0},
+		{"lease: 19s", true, 19 * s, 0},
+	} {
+		l, err := yamlConfig(t, tt.text).Timing(tt.external)
+		if l.TTL != tt.ttl || l.Short != tt.short || (err != nil) != (tt.ttl == 0) {
+			t.Errorf("%q: %+v, %v", tt.text, l, err)
+		}
+		if fence := l.WithApps(1000).ShortFence(); l.Short > 0 && fence < 600*time.Millisecond {
+			t.Errorf("%q leaves many apps only %v", tt.text, fence)
+		}
 	}
 }

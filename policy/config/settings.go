@@ -3,6 +3,7 @@ package config
 // This file says who owns each key, and compares the keys that belong to a node.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -83,7 +84,7 @@ const comparedAppsMax = 100
 // entry "apps.APP" for each app that has a command. Its addresses have an entry of their own, because they must be the same.
 // A client node needs no timing and no ports in its files.
 func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
-	s := Settings{"lease": (lease.TTL - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
+	s := Settings{"lease": (cmp.Or(lease.Short, lease.TTL) - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
 	if c.ClientOnly(self) {
 		unset := map[string]bool{"lease": c.Lease == 0, "kv_outage": c.KVOutage == 0, "ports": c.Ports == defaultPorts}
 		for _, key := range sortedKeys(unset) {

@@ -177,7 +177,7 @@ func (m *Machine) decideWrite(a *app) {
 		m.decideMissing(a)
 	case a.order == orderStop:
 		m.requestStop(a)
-	case a.order.starts() && !m.endedHere(a):
+	case a.order.starts() && !m.endedHere(a) && !(a.isStopped() && m.mayRemoveNote(a)): // a start may wait for minutes, a reset must not
 		m.requestStart(a)
 	case m.outdated(a):
 		m.reassert(a)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -64,6 +65,10 @@ type Heartbeat struct {
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
+
+	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
+	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
+	WhyLong string          `json:"why_long,omitempty"` // why that lease does not hold; only for display
 }
 
 // Brief returns the heartbeat without its details.
@@ -246,7 +251,10 @@ func (m *Machine) details() Heartbeat {
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
-		Remarks: m.remarks.Shown(),
+		Remarks: m.remarks.Shown(), Rest: consentToRest(m),
+	}
+	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
+		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())
 	}
 	if m.spec.files != m.spec.current.Digest {
 		b.Files = m.spec.files

@@ -30,6 +30,8 @@ type bucket struct {
 	lostAt  Instant
 	watched bool // a decision waits for the next change, even if that is only a renewal
 
+	exposed bool // see policy.View
+
 	highest policy.Revision // highest revision seen anywhere
 	ahead   policy.Revision // revision that is known from answers and not in the mirror yet; 0: none
 	aheadAt Instant         // when this node began to wait for the revision in the field ahead
@@ -102,6 +104,7 @@ func (m *Machine) replaceMirror(v policy.View) {
 		m.lease.MirrorReturned(m.now)
 	}
 	m.markDirty()
+	b.exposed = v.Exposed
 	b.mirror, b.floor = map[policy.Key]policy.Record{}, max(b.floor, v.Floor)
 	b.copyIn(v)
 	switch {
@@ -210,7 +213,7 @@ func (m *Machine) storeWasSetBack() {
 	old, b := m.bucket, &m.bucket
 	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the store was set back: it has lost writes that it had confirmed"})
 	m.newBucket(old.identity)
-	b.wasSetBack, b.lost = true, old.lost
+	b.wasSetBack, b.lost, b.exposed = true, old.lost, old.exposed
 	if old.mirror != nil {
 		b.mirror, b.ready = old.mirror, true
 		b.at, b.seq, b.highest = old.at, old.at, old.at

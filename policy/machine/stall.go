@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/lease"
 )
 
 // What does the operator hear of a stalled store? No decision reads this file.
@@ -16,9 +17,10 @@ func (m *Machine) noteStall() {
 	}
 	if m.passed(m.lease.RenewAt().Add(m.cfg.Lease.Request + slack)) {
 		m.lease.Stalls()
-	} else if since := m.lease.EndStall(); since != 0 {
+	} else if since := m.lease.EndStall(m.now); since != 0 {
 		// All nodes may have seen the stall. The first by name writes the event.
-		if !m.anyMember(func(mb *member) bool { return mb.name < m.cfg.Self && mb.isUp() && mb.heartbeat.Overdue }) {
+		sawIt := func(b *Heartbeat) bool { return b.Rest == lease.SawStall || b.Rest == "" && b.Overdue }
+		if !m.anyMember(func(mb *member) bool { return mb.name < m.cfg.Self && mb.isUp() && sawIt(&mb.heartbeat) }) {
 			detail := fmt.Sprintf("the store has not answered for %v. The apps ran on", m.now.Sub(since).Round(100*time.Millisecond))
 			m.emit(audit.Event{Type: audit.StoreStalled, Node: m.cfg.Self, Warning: true, Detail: detail})
 		}

@@ -45,7 +45,7 @@ func TestStatusFuncIgnoresALaterExitDuringAStall(t *testing.T) {
 	}))
 	run, _ := r.owns()
 	r.ownRenew = true
-	r.pass(r.lease().TTL)
+	r.pass(10*time.Second + r.lease().TTL) // the node rests first
 	r.call(VerbShutdown)
 	want, later := r.m.Status().Stall, r.m.StatusFunc()
 	r.step(Exited{Run: run})

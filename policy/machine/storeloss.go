@@ -25,7 +25,7 @@ func (m *Machine) Fence() Instant { return m.lease.Deadline().At }
 // FenceByWall returns that deadline in Unix milliseconds. It comes first if a virtual machine was paused.
 func (m *Machine) FenceByWall() int64 { return m.lease.Deadline().Wall }
 
-// FenceByStore returns the deadline that the session would have without pulses, or 0 if it has none.
+// FenceByStore returns when the long lease would end without the pulses of a stall, or 0 if there is none.
 func (m *Machine) FenceByStore() Instant { return m.lease.DeadlineByStore() }
 
 // fenceIfDue gives up the session at its deadline, without asking anybody.
@@ -86,8 +86,13 @@ func (m *Machine) cannotReadStore() bool {
 
 // mayMissChanges reports whether this node renews its lease through another server, and its own server has not
 // delivered that renewal yet. That server may be cut off. The next change that it delivers makes the node decide again.
+// A node that rests has not tested its server, so it renews first.
 func (m *Machine) mayMissChanges() bool {
-	behind := m.lease.Bypasses(m.bucket.seq)
+	renewAt := m.lease.RenewAt()
+	behind := m.lease.EndRest(m.now) || m.lease.Bypasses(m.bucket.seq)
+	if m.lease.RenewAt() != renewAt {
+		m.markDirty()
+	}
 	m.bucket.watched = m.bucket.watched || behind
 	return behind
 }

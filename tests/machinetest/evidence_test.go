@@ -27,7 +27,7 @@ func TestOutdatedRecordStartsNoSecondCopy(t *testing.T) {
 	c.node("n3").boot()
 	c.run(3 * time.Second)
 	c.starts("n3")
-	c.run(time.Minute) // the cluster fails the test if two instances run
+	c.run(c.lease.Grace - 10*time.Second) // the cluster fails the test if two instances run
 	c.runsOn(t, "n2")
 	last := c.node("n2").runs
 	c.node("n2").kill()

@@ -112,7 +112,7 @@ func TestOldNodeDoesNotActOnAnOutdatedSpec(t *testing.T) {
 		c.apps = []machine.AppConfig{distributedApp(baseSpec), localApp}
 		c.node("n1").reboot()
 		c.node("n2").reboot()
-		c.run(time.Minute)
+		c.run(c.lease.Grace - 10*time.Second)
 		old.deaf = true // it learns late that n1 announces the app
 		c.starts("n1")
 		c.wantCopies(1)

@@ -3,6 +3,7 @@ package machinetest
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -50,13 +51,14 @@ func TestAppOutlastsAStall(t *testing.T) {
 			for _, n := range c.nodes {
 				st := n.m.Status()
 				doc := st.Document("c", status.Quorum{OK: true}, nil)
-				want := "the store has not answered for 59 s. Apps run on for another 12 s, but nothing can start or move"
-				if v := doc.Check(); v.Level != status.Degraded || !strings.Contains(v.Reasons[0], want) {
+				// A node notices the stall with its first renewal, and its rest has used up to 10 s of Grace.
+				want := regexp.MustCompile(`the store has not answered for 5[7-9] s. Apps run on for another (1[2-9]|2[0-2]) s, but nothing can start or move`)
+				if v := doc.Check(); v.Level != status.Degraded || !want.MatchString(v.Reasons[0]) {
 					t.Errorf("%s says %+v", n.name, v)
 				}
 			}
 			c.thaw(time.Minute)
-			c.wantTracedTimes(1, "store_stalled at n1 (the store has not answered for 59.")
+			c.wantTracedTimes(1, "store_stalled at n1 (the store has not answered for 5")
 			c.wantTracedTimes(1, "\n")
 			if stall := c.node("n1").m.Status().Stall; stall != nil {
 				t.Errorf("after the stall: %+v", stall)
@@ -106,7 +108,7 @@ func TestStarvedNodeNamesTheShortage(t *testing.T) {
 		c.conf = func(cfg *machine.Config) { cfg.Shortage = func() policy.Shortage { return policy.ShortOfMemory } }
 	})
 	c.node("n1").frozen = true
-	c.run(2800 * time.Millisecond)
+	c.run(c.node("n1").m.Fence().Sub(c.now) + c.lease.Late)
 	c.node("n1").frozen = false
 	c.run(time.Second)
 	c.wantTraced("the lease ran out: memory: the node stood still")

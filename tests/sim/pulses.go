@@ -20,7 +20,7 @@ func (a *simNode) diskID() policy.DiskID {
 
 // sendPulse sends a pulse or an answer. Like a heartbeat, it may be lost, late or duplicated.
 func (w *World) sendPulse(a *simNode, act machine.SendPulse) {
-	if act.Pulse.Witness == "" {
+	if act.Pulse.Witness == "" && act.Pulse.Session != "" {
 		w.check.Pulsed(a.pid, act.Pulse)
 	}
 	for _, to := range w.all {

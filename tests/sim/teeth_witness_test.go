@@ -3,16 +3,16 @@ package sim
 // witnessTeeth break the rules for pulses and witnesses.
 var witnessTeeth = []tooth{
 	{name: "pulse: one answer is enough", by: `I[14]`, edits: []edit{
-		{inParts + "lease/deadline.go", "l.countPulse(s.pulses.slowest().answered)", "l.countPulse(a.Sent)"},
+		{inParts + "lease/deadline.go", "l.countPulse(now, s.pulses.slowest().answered)", "l.countPulse(now, a.Sent)"},
 	}},
 	{name: "pulse: counts from the arrival of the answer", by: `I[14]`, edits: []edit{
-		{inParts + "lease/deadline.go", "\t\tl.countPulse(s.pulses.slowest()", "\t\ts.pulses.needed[s.pulses.find(a.Witness)].answered = a.Sent.add(now.Sub(a.Sent.At))\n\t\tl.countPulse(s.pulses.slowest()"},
+		{inParts + "lease/deadline.go", "\t\tl.countPulse(now, s.pulses.slowest()", "\t\ts.pulses.needed[s.pulses.needed.find(a.Witness)].answered = a.Sent.add(now.Sub(a.Sent.At))\n\t\tl.countPulse(now, s.pulses.slowest()"},
 	}},
 	{name: "pulse: counts for ever", by: `I[14]`, edits: []edit{
 		{inParts + "lease/deadline.go", "l.terms.PulsesFor()", "100*l.terms.PulsesFor()"},
 	}},
 	{name: "pulse: the witnesses of an unanswered write are not asked", by: `I[14]`, edits: []edit{
-		{inParts + "lease/pulse.go", "if p.find(w.Disk) < 0 {", "if false {"},
+		{inParts + "lease/pulse.go", "p.needed = p.needed.with(chosen)", ""},
 	}},
 	{name: "pulse: counts although an unanswered write names no witnesses", by: `I[14]`, edits: []edit{
 		{inParts + "lease/pulse.go", "p.count && count", "p.count"},
@@ -40,5 +40,38 @@ var witnessTeeth = []tooth{
 	}},
 	{name: "pulse: nobody waits from the first doubt on", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.outlived(a.since, a.rev)"},
+	}},
+	{name: "rest: a pulse counts as a renewal", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/deadline.go", "s.renewAt = s.rest.postpone(", "s.acked = sent\n\ts.renewAt = s.rest.postpone("},
+	}},
+	{name: "rest: it never ends", pkg: "tests/machinetest", by: "TestRestEndsInTimeForAStall", edits: []edit{
+		{inParts + "lease/rest.go", "t.Grace / restShare", "t.Grace"},
+	}},
+	{name: "rest: it needs no consent", pkg: "tests/machinetest", by: "TestRestNeedsEveryConsent", edits: []edit{
+		{inMachine + "rest.go", " && b.Rest == lease.MayRest", ""},
+	}},
+	{name: "rest: a node asks for an app without a renewal", pkg: "tests/machinetest", by: "TestNodeWithAnIsolatedServerTakesNoAppBack", edits: []edit{
+		{inMachine + "storeloss.go", "m.lease.EndRest(m.now) || ", ""},
+	}},
+	{name: "short: one witness is enough", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/pair.go", "return p.agreed >= over", "return true"},
+	}},
+	{name: "short: an agreement lasts for ever", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/pair.go", "return p.agreed >= over", "return p.agreed > 0"},
+	}},
+	{name: "short: the second witness always agrees", by: `I[1489]`, edits: []edit{
+		{inMachine + "pair.go", ">= time.Duration(s.For)", ">= 0*time.Duration(s.For)"},
+	}},
+	{name: "short: the node needs no answers", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/short.go", "if len(s.needed) == 0 {", "if true {"},
+	}},
+	{name: "short: an unanswered write takes the promise back", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/short.go", "s.needed.with(paired)", "s.needed.only(paired)"},
+	}},
+	{name: "short: it is promised under a far deadline", pkg: "tests/machinetest", by: "TestShortLeaseBeginsAfterTheLongOne", edits: []edit{
+		{inParts + "lease/short.go", " && l.session.deadline.At <= now.Add(l.terms.ShortFence())", ""},
+	}},
+	{name: "short: it outlasts the long lease", by: `I[1489]`, edits: []edit{
+		{inParts + "lease/deadline.go", "to = to.atMost(s.short", "to = (s.short"},
 	}},
 }

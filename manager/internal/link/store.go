@@ -83,9 +83,18 @@ func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	return s.opened.Load().Watch(ctx, func(v policy.View) {
 		if v.Snapshot {
 			s.Loaded()
+			v.Exposed = s.exposed()
 		}
 		deliver(v)
 	})
+}
+
+// exposed returns policy.View.Exposed. Each reconnect brings a new snapshot.
+func (s *Store) exposed() bool {
+	if s.Opts.OwnAccount {
+		return s.NATS.ConnectedAddr() != "pipe" // the address of a server in this process
+	}
+	return !s.opened.Load().Redundant()
 }
 
 func (s *Store) open(ctx context.Context, deliver func(policy.View)) error {

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -15,6 +16,7 @@ import (
 //     Lease.PulsesFor after that renewal, and only while pulsesCount holds.
 //
 // The time of an answer never counts, because other nodes may have begun their wait before it.
+// That is the long lease. A short lease can only hold the deadline back (short.go).
 
 // Moment is one time on both clocks of this host.
 type Moment struct {
@@ -23,6 +25,16 @@ type Moment struct {
 }
 
 func (t Moment) add(d time.Duration) Moment { return Moment{t.At.Add(d), t.Wall + d.Milliseconds()} }
+
+func (t Moment) atMost(limit Moment) Moment {
+	return Moment{min(t.At, limit.At), min(t.Wall, limit.Wall)}
+}
+
+func (t *Moment) advance(to Moment) {
+	if to.At >= t.At {
+		*t = to
+	}
+}
 
 // Renewal is an acknowledged registration or renewal.
 type Renewal struct {
@@ -39,7 +51,10 @@ func (l *State) Renewed(now clock.Instant, r Renewal) {
 	}
 	s.rev, s.acked, s.viaOtherServer, s.renewAt = r.Rev, r.Sent, r.ViaOtherServer, r.Sent.At.Add(l.terms.Renew)
 	s.pulses.noteAcknowledged()
-	l.moveDeadline(r.Sent)
+	s.short.noteAcknowledged()
+	s.rest = newRest(r.Sent.At, l.terms)
+	s.long.advance(r.Sent.add(l.terms.Fence()))
+	l.moveDeadline(r.Sent.add(now.Sub(r.Sent.At)))
 }
 
 // Refused is called if the store has refused a renewal that expected this revision. It may have lost the session.
@@ -52,50 +67,75 @@ type Hindrances struct {
 	Unreadable   bool // the session's record can't be read
 }
 
-// pulsesCount reports whether pulses may move the deadline now. Only the store gives a session its first deadline.
-func (l *State) pulsesCount(now clock.Instant, h Hindrances) bool {
+// unhindered reports whether anything but a renewal may move the deadline. Only the store gives a session its first one.
+func (l *State) unhindered(now clock.Instant, h Hindrances) bool {
 	s := &l.session
-	return l.Valid(now) && s.pulses.count && s.pulses.refused != s.rev && !s.bucketGone && h == Hindrances{}
+	return l.Valid(now) && s.pulses.refused != s.rev && !s.bucketGone && h == Hindrances{}
 }
 
-// Pulse is called at PulseAt. It returns the witnesses to which the caller must send a pulse.
-func (l *State) Pulse(now Moment, h Hindrances) (to []node.Name) {
-	p := &l.session.pulses
-	if p.sentAt = now.At; !l.pulsesCount(now.At, h) {
-		return nil
+// pulsesCount reports whether pulses may move the end of the long lease now.
+func (l *State) pulsesCount(now clock.Instant, h Hindrances) bool {
+	return l.session.pulses.count && l.unhindered(now, h)
+}
+
+// Pulse is called at PulseAt. It returns the witnesses to which the caller must send a pulse, and whether
+// that pulse counts only for the short lease. Such a pulse keeps no node from being calm.
+func (l *State) Pulse(now Moment, around Surroundings) (to []node.Name, onlyShort bool) {
+	s, panel := &l.session, around.Panel.usable(l.terms)
+	if s.pulses.sentAt = now.At; !l.unhindered(now.At, around.Hindrances) {
+		return nil, false
 	}
-	for _, w := range p.needed {
-		to = append(to, w.Name)
+	if l.moveDeadline(now); l.shortNeedsWrite(now, panel) {
+		s.renewAt = min(s.renewAt, now.At)
 	}
-	if l.askedAt = now.At; len(to) == 0 {
-		l.countPulse(now)
+	around.Idle = around.Idle && !s.viaOtherServer && around.Mirror >= s.ackedRev && panel.suffices() && slices.Equal(panel.Ready, s.pulses.latest)
+	if rests := s.rest.try(now.At, s.renewAt, around); !s.pulses.count || !rests && now.At < l.OverdueAt() {
+		return s.short.needed.names(), true
 	}
-	return to
+	if l.askedAt = now.At; len(s.pulses.needed) == 0 {
+		l.countPulse(now.At, now)
+		l.moveDeadline(now)
+	}
+	return s.pulses.needed.names(), false
 }
 
 // Answer is the answer of a witness to a pulse.
 type Answer struct {
-	Session policy.Session
-	Witness policy.DiskID
-	Sent    Moment // of the pulse
+	Session   policy.Session
+	Witness   policy.DiskID
+	Sent      Moment // of the pulse
+	OnlyShort bool
 }
 
 // Answered takes any answer, also a late or repeated one.
 func (l *State) Answered(now clock.Instant, a Answer, h Hindrances) {
-	if s := &l.session; a.Session == s.id && s.pulses.noteAnswer(a) && l.pulsesCount(now, h) {
-		l.countPulse(s.pulses.slowest().answered)
+	s := &l.session
+	if a.Session != s.id || a.Sent.At > s.pulses.sentAt {
+		return
+	}
+	// An older witness drops the mark of a short pulse, so askedAt must cover the pulse too.
+	if !a.OnlyShort && a.Sent.At <= l.askedAt && s.pulses.needed.noteAnswer(a) && l.pulsesCount(now, h) {
+		l.countPulse(now, s.pulses.slowest().answered)
+	}
+	if s.short.needed.noteAnswer(a); l.unhindered(now, h) {
+		l.moveDeadline(a.Sent)
 	}
 }
 
-func (l *State) countPulse(sent Moment) {
-	limit := l.session.acked.add(l.terms.PulsesFor())
-	l.moveDeadline(Moment{min(sent.At, limit.At), min(sent.Wall, limit.Wall)})
+func (l *State) countPulse(now clock.Instant, sent Moment) {
+	s := &l.session
+	s.long.advance(sent.atMost(s.acked.add(l.terms.PulsesFor())).add(l.terms.Fence()))
+	s.renewAt = s.rest.postpone(now, sent.At, s.renewAt, l.terms.Renew)
 }
 
-func (l *State) moveDeadline(sent Moment) {
-	if to := sent.add(l.terms.Fence()); to.At >= l.session.deadline.At {
-		l.session.deadline, l.goneBy = to, to.At
+// moveDeadline moves the deadline as far as both leases allow. The given moment must not lie in the future.
+func (l *State) moveDeadline(now Moment) {
+	s, to := &l.session, l.session.long
+	if s.short.binds() {
+		to = to.atMost(s.short.from(now, s.acked).add(l.terms.ShortFence()))
 	}
+	s.deadline.advance(to)
+	l.goneBy = s.deadline.At
 }
 
 // When does the lease end? At Ends, or earlier if SawRecord says so.
@@ -108,9 +148,9 @@ func (l *State) Valid(now clock.Instant) bool {
 // Deadline returns the deadline of the session. It is zero if there is none.
 func (l *State) Deadline() Moment { return l.session.deadline }
 
-// DeadlineByStore returns the deadline that the session would have without pulses, or 0 if it has none.
+// DeadlineByStore returns when the long lease would end without the pulses of a stall, or 0 if there is none.
 func (l *State) DeadlineByStore() clock.Instant {
-	return min(l.session.deadline.At, l.session.acked.At.Add(l.terms.Fence()))
+	return min(l.session.long.At, l.session.rest.fresh.Add(l.terms.Fence()))
 }
 
 // Ends returns when the lease runs out, by the boot clock or the wall clock, whichever is sooner.

@@ -3,7 +3,10 @@
 //   - lease.go: the session begins, follows its record, and ends.
 //   - deadline.go: what moves the deadline, and when the lease ends. No other file moves it.
 //   - pulse.go: who must answer this node's pulses, and when it sends them.
+//   - rest.go: when a pulse replaces a renewal.
+//   - short.go: how this node keeps a short lease.
 //   - witness.go: the leases of other nodes.
+//   - pair.go: their short leases.
 //   - stall.go: what the operator hears of a stall. No decision reads it.
 //
 // The durations are in policy.Lease.
@@ -31,6 +34,9 @@ type State struct {
 	longest    time.Duration
 	askedAt    clock.Instant // when this node last sent a pulse
 	answeredAt clock.Instant // when this node last answered a pulse
+
+	stallEndedAt  clock.Instant
+	restlessUntil clock.Instant // see AwaitCalm
 }
 
 // session is this node's own session. It becomes valid when the store acknowledges its registration or a renewal.
@@ -41,11 +47,14 @@ type session struct {
 	firstRev       policy.Revision
 	ackedRev       policy.Revision
 	deadline       Moment // zero: none yet
+	long           Moment // the deadline by the long lease alone
 	acked          Moment // when the last acknowledged renewal was sent
 	renewAt        clock.Instant
 	bucketGone     bool
 	viaOtherServer bool
 	pulses         pulses
+	rest           rest
+	short          short
 	stalledAt      clock.Instant // since when a renewal is overdue; 0: none is
 }
 
@@ -57,7 +66,7 @@ func New(terms policy.Lease, longest time.Duration) State {
 // Begin starts a session whose registration is in the store. It has no deadline until Renewed is called.
 func (l *State) Begin(now clock.Instant, id policy.Session, rev policy.Revision) {
 	l.latest = id
-	l.session = session{id: id, rev: rev, firstRev: rev, began: now, pulses: l.session.pulses}
+	l.session = session{id: id, rev: rev, firstRev: rev, began: now, pulses: l.session.pulses, short: l.session.short}
 }
 
 // Close ends the session of a node that stops.

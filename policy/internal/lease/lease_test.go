@@ -19,7 +19,7 @@ func at(seconds int) Moment {
 
 // voters returns a panel of this node and the given others.
 func voters(others ...policy.DiskID) Panel {
-	p := Panel{Size: len(others) + 1, HasSelf: true, AreVoters: true}
+	p := Panel{Size: len(others) + 1, HasSelf: true, AreVoters: true, Own: "a"}
 	for _, d := range others {
 		p.Ready = append(p.Ready, Witness{Name: node.Name(d), Disk: d})
 	}
@@ -29,7 +29,7 @@ func voters(others ...policy.DiskID) Panel {
 // registered returns a valid lease at revision 5, and its record.
 func registered(p Panel) (*State, *policy.SessionRecord) {
 	l, rec := New(terms, 0), &policy.SessionRecord{TTL: policy.Duration(terms.TTL)}
-	l.NameWitnesses(rec, "a", p)
+	l.NameWitnesses(at(0).At, rec, p)
 	l.Begin(at(0).At, "s", 5)
 	l.Renewed(at(0).At, Renewal{Sent: at(0), Rev: 5})
 	return &l, rec
@@ -37,18 +37,18 @@ func registered(p Panel) (*State, *policy.SessionRecord) {
 
 func TestWhatMovesTheDeadline(t *testing.T) {
 	type steps = []func(*State)
-	pulse := func(l *State) { l.Pulse(at(1), Hindrances{}) }
+	pulse := func(l *State) { l.Pulse(at(1), Surroundings{}) }
 	answer := func(now int, a Answer, h Hindrances) func(*State) {
 		return func(l *State) { l.Answered(at(now).At, a, h) }
 	}
 	write := func(p Panel) func(*State) {
-		return func(l *State) { l.NameWitnesses(&policy.SessionRecord{}, "a", p) }
+		return func(l *State) { l.NameWitnesses(at(0).At, &policy.SessionRecord{}, p) }
 	}
 	renewed := func(sent int) func(*State) {
 		return func(l *State) { l.Renewed(at(2).At, Renewal{Sent: at(sent), Rev: 6}) }
 	}
-	ofC := Answer{"s", "c", at(1)}
-	b, c := answer(2, Answer{"s", "b", at(1)}, Hindrances{}), answer(2, ofC, Hindrances{})
+	ofC := Answer{"s", "c", at(1), false}
+	b, c := answer(2, Answer{"s", "b", at(1), false}, Hindrances{}), answer(2, ofC, Hindrances{})
 	for _, tt := range []struct {
 		name  string
 		steps steps
@@ -59,7 +59,7 @@ func TestWhatMovesTheDeadline(t *testing.T) {
 		{"an older renewal takes nothing back", steps{pulse, b, c, renewed(0)}, 1},
 		{"one witness answers twice", steps{pulse, b, b}, 0},
 		{"answers without a pulse", steps{b, c}, 0},
-		{"an answer for another session", steps{pulse, b, answer(2, Answer{"old", "c", at(1)}, Hindrances{})}, 0},
+		{"an answer for another session", steps{pulse, b, answer(2, Answer{"old", "c", at(1), false}, Hindrances{})}, 0},
 		{"an answer after the deadline", steps{pulse, b, answer(3, ofC, Hindrances{})}, 0},
 		{"a doubtful store", steps{pulse, b, answer(2, ofC, Hindrances{MaybeSetBack: true})}, 0},
 		{"a refused renewal", steps{pulse, func(l *State) { l.Refused(5) }, b, c}, 0},
@@ -82,7 +82,7 @@ func TestWhatMovesTheDeadline(t *testing.T) {
 func TestPulsesCountOnlyForTheGrace(t *testing.T) {
 	l, _ := registered(voters())
 	for second := range 200 {
-		l.Pulse(at(second), Hindrances{})
+		l.Pulse(at(second), Surroundings{})
 	}
 	if got, want := l.Deadline().At.Sub(at(0).At), terms.PulsesFor()+terms.Fence(); got != want {
 		t.Errorf("the lease lasted %v, want %v", got, want)

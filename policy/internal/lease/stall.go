@@ -34,8 +34,10 @@ type lastingStall struct {
 func (l *State) Stalls() { l.session.stalledAt = cmp.Or(l.session.stalledAt, l.session.renewAt) }
 
 // EndStall returns when the stall began, or 0 if there was none.
-func (l *State) EndStall() (since clock.Instant) {
-	since, l.session.stalledAt = l.session.stalledAt, 0
+func (l *State) EndStall(now clock.Instant) (since clock.Instant) {
+	if since, l.session.stalledAt = l.session.stalledAt, 0; since != 0 {
+		l.stallEndedAt = now
+	}
 	return since
 }
 
@@ -48,7 +50,7 @@ func (l *State) Stall(now clock.Instant, mirror policy.Revision, h Hindrances) *
 	if s.stalledAt == 0 {
 		return nil
 	}
-	end := s.deadline.At
+	end := s.long.At
 	if l.pulsesCount(now, h) && l.silentWitness(now) == "" {
 		end = s.acked.At.Add(l.terms.PulsesFor() + l.terms.Fence())
 	}
@@ -77,21 +79,25 @@ func (l *State) silentWitness(now clock.Instant) node.Name {
 // causeOfLoss says why the lease has run out. It begins with the word for the cause.
 func (l *State) causeOfLoss(now clock.Instant, c Circumstances) string {
 	s, t := &l.session, l.terms
-	waited, silent := now.Sub(s.acked.At).Round(100*time.Millisecond), l.silentWitness(now)
+	waited, silent := now.Sub(s.rest.fresh).Round(100*time.Millisecond), l.silentWitness(now)
 	switch {
-	case now.Add(t.Late+now.Sub(s.acked.At)/100*slew.MaxPercent) < s.deadline.At: // more than a time service can gain by slewing
+	case now.Add(t.Late+now.Sub(s.rest.fresh)/100*slew.MaxPercent) < s.deadline.At: // more than a time service can gain by slewing
 		return "the machine was suspended, or its clock was set ahead"
 	case s.bucketGone || c.MaybeSetBack || s.pulses.refused == s.rev:
 		return "the store has lost records"
 	case c.ThawedAt > s.deadline.At.Add(-t.Fence()/2) && c.FrozenFor > t.Fence()/4:
 		return c.Shortage().Explain()
+	case s.deadline.At < s.long.At && now.Sub(s.pulses.sentAt) > t.ShortFence()/2: // the node has not even sent its pulses
+		return c.Shortage().Explain()
+	case s.deadline.At < s.long.At:
+		return fmt.Sprintf("network: neither the store nor enough other nodes have answered within the short lease of %v", t.Short-t.Reset)
 	case s.pulses.count && silent == "":
 		return fmt.Sprintf("disk: the store has not answered for %v, although the network works. Check the disks of its servers", waited)
 	case c.Shortage() == policy.ShortOfMemory:
 		return policy.ShortOfMemory.Explain()
 	case !c.HearsOthers:
 		return fmt.Sprintf("network: neither the store nor another node answers. The last renewal was %v ago", waited)
-	case silent != "" && s.deadline.At > s.acked.At.Add(t.Fence()):
+	case silent != "" && s.deadline.At > l.DeadlineByStore():
 		return fmt.Sprintf("disk and network: the store has not answered for %v, and then %s was stopped or fell silent", waited, silent)
 	case silent != "":
 		return fmt.Sprintf("network: neither the store nor %s has answered for %v", silent, waited)

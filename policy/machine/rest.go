@@ -1,0 +1,25 @@
+package machine
+
+import "github.com/regent/regent/policy/internal/lease"
+
+// Is all well enough for pulses to replace renewals? Package lease has the rule; this file tells it what the node sees.
+
+// consentToRest withholds the consent while this node needs to see renewals, or needs the panel to become calm.
+func consentToRest(m *Machine) lease.Consent {
+	unclear := func(mb *member) bool { return !mb.readable() || !mb.isUp() && mb.liveSession() != nil }
+	return m.lease.Consent(m.now, m.mayWrite() && m.bucket.lost == "" && !m.anyMember(unclear))
+}
+
+func surroundings(m *Machine) lease.Surroundings {
+	s := lease.Surroundings{
+		Hindrances: m.hindrances(), Panel: m.surveyPanel(), Mirror: m.bucket.seq, Newest: m.bucket.highest,
+		Idle: m.phase == PhaseUp && len(m.requests) == 0 && !m.throttle.slow && consentToRest(m) == lease.MayRest,
+	}
+	for _, mb := range m.members {
+		if b := &mb.heartbeat; mb.isUp() && !b.Hidden {
+			s.Idle = s.Idle && b.Rest == lease.MayRest && b.Identity.Same(m.bucket.identity)
+			s.Newest = max(s.Newest, b.Seq)
+		}
+	}
+	return s
+}

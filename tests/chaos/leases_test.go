@@ -98,6 +98,7 @@ func sideBySide(t *testing.T, setups []setup, volumes [][]int, measure func(*run
 				r.atHome()
 				next <- struct{}{}
 				<-allBooted
+				r.atHome()
 				rows[i] = append([]string{s.String()}, measure(r, s)...)
 				res := r.judge()
 				t.Log(&res)

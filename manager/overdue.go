@@ -9,19 +9,16 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 )
 
-// watchOverdue writes an event about each overdue job that no node runs, until ctx ends. The other events of a job come from its owner.
-// The first node that is up writes it, once for each outage.
+// watchOverdue writes an event about each overdue job without a run, until ctx ends. Such a job has no owner, or one
+// that may not notice. The first node that is up writes the event, once for each delay.
 func (r *reporter) watchOverdue(ctx context.Context) {
 	told := map[policy.App]policy.Time{}
 	for bus.SleepToBeat(ctx, 10*time.Second) {
-		st := r.agent.Status()
-		if !slices.ContainsFunc(st.Apps, func(a status.App) bool {
-			s := policy.FindSpec(st.Specs, a.Name)
-			return s != nil && s.Schedule.IsSet() && a.ShouldRun() && a.State != status.AppRunning
-		}) {
+		if !r.mayHaveOverdueJobs() {
 			continue // the whole status costs a request to the store
 		}
 		doc := r.sharedStatus(httpStatusAge)
@@ -29,10 +26,25 @@ func (r *reporter) watchOverdue(ctx context.Context) {
 			continue
 		}
 		for _, a := range doc.Apps {
-			if a.Job != nil && a.Job.Overdue && a.State != status.AppRunning && told[a.Name] != a.Job.Next {
+			if a.Job != nil && a.Job.Overdue && !a.InRun() && told[a.Name] != a.Job.Next {
 				told[a.Name] = a.Job.Next
 				r.agent.Note(audit.Event{Type: audit.JobOverdue, App: a.Name, Warning: true, Detail: doc.JobProblems(&a)[0]})
 			}
 		}
 	}
+}
+
+func (r *reporter) mayHaveOverdueJobs() bool {
+	sources, st := r.sources.Load(), r.agent.Status()
+	if sources == nil {
+		return false
+	}
+	bucket := sources.store.Opened()
+	return bucket != nil && slices.ContainsFunc(st.Apps, func(a status.App) bool {
+		if s := policy.FindSpec(st.Specs, a.Name); s == nil || !s.Schedule.IsSet() || !a.ShouldRun() {
+			return false
+		}
+		record := bucket.WatchedJob(a.Name)
+		return record != nil && time.Since(record.Next.UTC()) > job.Grace
+	})
 }

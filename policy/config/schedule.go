@@ -4,6 +4,7 @@ package config
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,7 +82,7 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 			continue
 		}
 		if len(nodes) == 0 {
-			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no node on which the job %s can run", a.Name).Hint = "add the job to distributed, or the nodes to servers"
+			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no nodes for the job %s", a.Name).Hint = "unless this machine is a cluster of its own, add the job to distributed"
 			continue
 		}
 		if MostSimilar(string(a.Name), withoutCommand) != "" {
@@ -89,6 +90,23 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 		}
 		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
 	}
+}
+
+// WithOwnJobs returns the configuration of a node with the embedded NATS. If the files have neither distributed nor servers,
+// the node founds a cluster with those of sync, and the jobs run there. It does not change c.
+func (c *Config) WithOwnJobs(self node.Name) *Config {
+	nodes := slices.DeleteFunc(union(c.Sync.Mandatory, c.Sync.Optional, []node.Name{self}), func(n node.Name) bool { return n == c.Arbiter })
+	if len(c.Specs) > 0 || len(nodes) == 0 || c.ClientOnly(self) || c.countApps(func(a App) bool { return a.Schedule.IsSet() }) == 0 {
+		return c
+	}
+	c = new(*c)
+	c.Apps, c.Specs = slices.Clone(c.Apps), nil
+	for i, a := range c.Apps {
+		if a.Schedule.IsSet() {
+			c.Apps[i].Local, c.Specs = false, append(c.Specs, c.Distribute(a.Name, 0, [][]node.Name{nodes}))
+		}
+	}
+	return c
 }
 
 // checkJobs refuses the keys that need an app which runs all the time.

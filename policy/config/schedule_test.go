@@ -81,3 +81,21 @@ func TestStepBeyondItsFieldGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestJobsOfFilesWithoutNodes(t *testing.T) {
+	for keys, want := range map[string]string{
+		"": "[[n@a]]",
+		"sync: {optional: [n@b, n@c]}\narbiter: n@c": "[[n@a n@b]]",
+		"servers: [n@b]":                    "[[n@b]]",
+		"addresses: {n@b: {client: 'b:1'}}": "",
+	} {
+		files := yamlConfig(t, keys+"\napps: {a: {schedule: '@daily'}}")
+		before, c, got := files.YAML(), files.WithOwnJobs("n@a"), ""
+		if s, ok := c.Spec("a"); ok && s.Schedule.IsSet() && !c.Apps[0].Local {
+			got = fmt.Sprint(s.Groups)
+		}
+		if got != want || files.YAML() != before {
+			t.Errorf("%s: got %s, want %s", keys, got, want)
+		}
+	}
+}

@@ -66,7 +66,7 @@ func (d *Document) JobProblems(a *App) (lines []string) {
 	j := cmp.Or(a.Job, &Job{})
 	switch {
 	case j.ClockAhead:
-		lines = append(lines, fmt.Sprintf("a clock was ahead, so nothing is due before %s. Correct the clocks, then run: regent reset %s", d.TimeText(j.Next), a.Name))
+		lines = append(lines, fmt.Sprintf("nothing is due before %s: a clock was ahead, or that of %s is behind. Correct the clocks. To let the times until then run again, run: regent reset %s", d.TimeText(j.Next), d.Node, a.Name))
 	case j.Overdue && a.InRun():
 		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because the one before has not ended. To end it, run: regent restart %s", d.TimeText(j.Next), a.Name))
 	case j.Overdue && a.State == AppRunning:
@@ -131,6 +131,8 @@ func (d *Document) resultText(r job.Result) string {
 		text += " was missed"
 	case r.Outcome == job.Interrupted:
 		text += fmt.Sprint(" was interrupted on ", r.Node)
+	case r.Outcome == job.Failed: // the reason has the duration
+		text += fmt.Sprint(" has failed on ", r.Node)
 	default:
 		text += fmt.Sprintf(" has %s on %s after %v", r.Outcome, r.Node, max(r.Ended.Sub(r.Began), 0).Round(time.Millisecond))
 	}

@@ -71,10 +71,14 @@ func (b *lab) clusterOf(count int, k kind, config string, apps ...string) *clust
 	var text strings.Builder
 	text.WriteString(config + "servers: [node1@lab, node2@lab, node3@lab]\nhosts: {lab: 127.0.0.1}\n" + c.addresses.YAML())
 	var starts []string
-	if k == processApp {
+	if k != goApp {
+		rest := "]"
+		if k == scheduledApp {
+			rest = `, exit], schedule: "* * * * *"`
+		}
 		text.WriteString("apps:\n")
 		for _, app := range apps {
-			fmt.Fprintf(&text, "  %s: {command: [%q, %q, \"-\"]}\n", app, b.path("stamp"), c.stamps.path)
+			fmt.Fprintf(&text, "  %s: {command: [%q, %q, \"-\"%s}\n", app, b.path("stamp"), c.stamps.path, rest)
 			starts = append(starts, "--start", app)
 		}
 	}
@@ -86,7 +90,7 @@ func (b *lab) clusterOf(count int, k kind, config string, apps ...string) *clust
 	}
 	for _, name := range nodeNames(count) {
 		args := []string{b.path("gonode"), name, file, cookie, filepath.Join(dir, name), c.stamps.path}
-		if k == processApp {
+		if k != goApp {
 			args = []string{b.path("regent"), "node", "--sname", name, "--config", file, "--cookie-file", cookie, "--data", filepath.Join(dir, name)}
 			args = append(args, starts...)
 		}
@@ -97,7 +101,14 @@ func (b *lab) clusterOf(count int, k kind, config string, apps ...string) *clust
 	for _, n := range c.nodes {
 		c.boot(n)
 	}
-	c.stamps.after(0)
+	if k == scheduledApp {
+		rig.Await(b.t, "a job has an owner", func() bool {
+			log, _ := os.ReadFile(c.logOf(c.nodes[0]))
+			return strings.Contains(string(log), "msg=app_started")
+		})
+	} else {
+		c.stamps.after(0)
+	}
 	c.connect()
 	return c
 }

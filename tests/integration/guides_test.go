@@ -49,6 +49,7 @@ func TestGuides(t *testing.T) {
 		r.follow(page)
 	}
 	r.follow("apps")
+	r.follow("jobs")
 	r.follow("run")
 }
 

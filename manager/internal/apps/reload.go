@@ -86,7 +86,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		return config.Reload{}, fmt.Errorf("%w: no configuration", ErrConfig)
 	}
 	self, st := r.Roster.Self, r.Agent.Status()
-	c = WithOneshots(c, r.Agent.Config())
+	c = WithOneshots(r.withOwnJobs(c), r.Agent.Config())
 	_, badLease := c.Timing(r.External)
 	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
 		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -119,6 +119,13 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		})
 	}
 	return config.PlanReload(running, c), nil
+}
+
+func (r *Reloader) withOwnJobs(c *config.Config) *config.Config {
+	if r.External || r.Hidden {
+		return c
+	}
+	return c.WithOwnJobs(r.Roster.Self)
 }
 
 // CheckRestart returns why an app that runs here could not start again.
@@ -254,7 +261,7 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 		r.Runners.Log.Warn("reload: the configuration has errors", "err", err)
 		reply.Errors, details.Errors = config.DescribeErrors(err)
 	} else {
-		reply.Files = r.survey(p.files, plan)
+		reply.Files = r.survey(r.withOwnJobs(p.files), plan)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -2,6 +2,7 @@
 package guide
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
@@ -38,7 +39,7 @@ func (e Example) AddTo(config string) string {
 		return config
 	}
 	distributed, apps, _ := strings.Cut(e.Config, "apps:\n")
-	return strings.NewReplacer("distributed:\n", distributed, "apps:\n", "apps:\n"+apps).Replace(config)
+	return strings.NewReplacer("distributed:\n", cmp.Or(distributed, "distributed:\n"), "apps:\n", "apps:\n"+apps).Replace(config)
 }
 
 // varies matches what differs from run to run: times, addresses, versions, durations, PIDs, and who leads or answers.

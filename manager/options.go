@@ -166,6 +166,9 @@ func (o *Options) complete() (err error) {
 	if err := o.forwardDeprecated(); err != nil {
 		return err
 	}
+	if o.NATS.Server == "" && !o.Hidden {
+		o.Config = o.Config.WithOwnJobs(node.Name(o.Name))
+	}
 	o.Config = apps.WithOneshots(o.Config, nil)
 	if o.Config.Watchdog != "" && (o.Warden == WardenOff || o.Shared || runtime.GOOS != "linux") {
 		return errors.New("a watchdog needs Linux and a warden. Remove the key watchdog, or don't use --warden off")

@@ -282,5 +282,12 @@ func sendJob(a *status.App, send func(name string, l prometheus.Labels, value fl
 	for _, outcome := range []job.Outcome{job.Failed, job.Interrupted, job.Missed} {
 		labels := prometheus.Labels{"app": string(a.Name), "outcome": string(outcome)}
 		send("regent_job_failed", labels, boolToFloat(j.Trouble.Outcome == outcome), "1 after a run with the outcome failed, interrupted or missed, until a later success or regent reset.")
+		var last policy.Time
+		for _, r := range j.Results {
+			if r.Outcome == outcome {
+				last = r.Ended
+			}
+		}
+		send("regent_job_last_failure_timestamp_seconds", labels, last.Sub(0).Seconds(), "When the job last had this outcome, as a Unix time; 0: not among its last results.")
 	}
 }

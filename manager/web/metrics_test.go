@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -34,9 +35,11 @@ func threeNodes() *machine.Status {
 	}
 }
 
+var missedBackup = status.App{Name: "backup", Job: &status.Job{Next: policy.TimeOf(time.Unix(60, 0)), Overdue: true, Trouble: job.Result{Outcome: job.Missed}}}
+
 func source(st *machine.Status) func() Values {
 	return func() Values {
-		return Values{Status: st, Singletons: []status.App{deadWorker}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
+		return Values{Status: st, Singletons: []status.App{deadWorker}, Jobs: []status.App{missedBackup}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 
@@ -100,6 +103,8 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 		`regent_renewals_total{outcome="ok"} 1`, `regent_renewals_total{outcome="unknown"} 1`,
 		`regent_renewal_duration_seconds_count 1`, `regent_renewal_duration_seconds_bucket{le="0.0025"} 0`, `regent_renewal_duration_seconds_bucket{le="0.005"} 1`,
 		`regent_singleton_failed{app="worker"} 1`, `regent_singleton_running{app="worker"} 0`,
+		`regent_job_failed{app="backup",outcome="missed"} 1`, `regent_job_failed{app="backup",outcome="failed"} 0`,
+		`regent_job_overdue{app="backup"} 1`, `regent_job_next_timestamp_seconds{app="backup"} 60`,
 		`regent_session 0`, `regent_deadline_seconds 0`, `regent_messages_dropped_total{reason="malformed"} 1`, `regent_events_lost_total 4`, `regent_events_waiting 5`,
 	} {
 		if !strings.Contains(text, line+"\n") {

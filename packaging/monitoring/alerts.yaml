@@ -137,8 +137,14 @@ groups:
           summary: "{{ $labels.app }} has failed under regent run"
           description: "Run: regent why {{ $labels.app }}. If you no longer need it, run: regent forget {{ $labels.app }}"
 
+      # It fires for at least five minutes, because the next run may succeed before the next scrape.
       - alert: RegentJobFailed
-        expr: max by (job, app, outcome) (label_replace(regent_job_failed, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
+        expr: |
+          max by (job, app, outcome) (
+            label_replace(regent_job_failed == 1 or abs(time() - (regent_job_last_failure_timestamp_seconds > 0)) < 300, "app", "$1", "exported_app", "(.+)")
+            and on (job, instance) regent_quorum == 1
+          )
+          and on (job, app) label_replace(regent_app_wanted, "app", "$1", "exported_app", "(.+)") == 1
         labels: {severity: warning}
         annotations:
           summary: "A run of {{ $labels.app }} has not succeeded ({{ $labels.outcome }})"

@@ -13,6 +13,7 @@ import (
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
 	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
+	"docs/jobs.md":                "TestGuides in tests/integration",
 	"docs/recipes.md":             "TestGuides in tests/integration",
 	"docs/commands.md":            "not run: these are the examples of the help, which TestTypedCommandsParse in cmd/regent parses",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",

@@ -166,6 +166,7 @@ type kind int
 const (
 	goApp kind = iota
 	processApp
+	scheduledApp // a command that runs each minute
 )
 
 func failovers(k kind) func(*lab, int) (ours, theirs []series) {

@@ -97,7 +97,8 @@ func TestAlertRules(t *testing.T) {
 	s.config = strings.Replace(s.config, "mailer: *app", "mailer: {command: [sleep, \"1000\"], restart: {max: 9, within: 10m}}", 1)
 	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.File("broken"))
 	s.config = strings.Replace(s.config, "scheduler: *app", fmt.Sprintf("scheduler: {command: [sh, -c, 'until rm %s 2>/dev/null; do sleep 1; done']}", s.File("done")), 1)
-	s.apps = append(s.apps, "agent")
+	s.config += "  backup: {command: ['false'], schedule: '0 0 29 2 *'}\n"
+	s.apps = append(s.apps, "agent", "backup")
 	s.open()
 	untested := map[string]bool{}
 	rules, _ := os.ReadFile(monitoring + "alerts.yaml")
@@ -142,6 +143,25 @@ func TestAlertRules(t *testing.T) {
 	if problem := s.promtool(last, stalled, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: {`{alertname="RegentStoreStalls"}`}}); problem != "" {
 		t.Error(problem)
 	}
+
+	for _, c := range []struct{ alert, metric, value string }{ // a real job would need minutes
+		{"RegentJobOverdue", "regent_job_overdue{", "1"},
+		{"RegentJobFailed", "regent_job_last_failure_timestamp_seconds{", "1700"},
+	} {
+		changed := maps.Clone(last)
+		for series := range changed {
+			if strings.HasPrefix(series, c.metric) {
+				changed[series] = c.value
+			}
+		}
+		delete(untested, c.alert)
+		if problem := s.promtool(last, changed, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: {fmt.Sprintf("{alertname=%q}", c.alert)}}); problem != "" {
+			t.Error(problem)
+		}
+	}
+	s.must("trigger", "backup")
+	fires("RegentJobFailed")
+	s.must("reset", "backup")
 
 	// What an operator wants is no reason to wake anybody.
 	s.must("stop", "billing")

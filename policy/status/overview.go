@@ -155,8 +155,8 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm || a.Singleton) {
 		r.Notes = append(r.Notes, a.LastExit.Text(d.Zone))
 	}
-	if r.Notes = append(r.Notes, d.jobNotes(a)...); a.Job != nil && a.Job.Next != 0 {
-		r.Progress += ", next " + timeText(a.Job.Next, d.Zone, "Jan 2 15:04 MST")
+	if r.Notes = append(r.Notes, d.jobNotes(a)...); a.isBetweenRuns() && a.Job.Next != 0 {
+		r.Progress = strings.Replace(r.Progress, "scheduled", "due "+timeText(a.Job.Next, d.Zone, "Jan 2 15:04 MST"), 1)
 	}
 	if r.Notes = append(r.Notes, a.ConditionLines()...); len(a.DownOn) > 0 && a.ShouldRun() {
 		r.Notes = append(r.Notes, "it should also run on "+listOf(a.DownOn))

@@ -112,6 +112,9 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	}
 	first := s.replicas.Swap(int64(info.Config.Replicas)) == 0
 	clustered := info.Cluster != nil && info.Cluster.Name != ""
+	if clustered {
+		s.cluster.Store(info.Cluster.Name)
+	}
 	if first && clustered && info.Config.Replicas == 1 && s.wantedReplicas() == 0 && s.opts.Warn != nil {
 		s.opts.Warn("the bucket has one replica in a cluster of NATS servers: if "+info.Cluster.Leader+" goes down, all apps stop",
 			"if there are three servers, run: nats stream edit "+s.records.name+" --replicas 3")

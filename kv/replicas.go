@@ -52,9 +52,10 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 }
 
 // Redundant reports whether the bucket has three replicas, and the connection knows another server to turn to.
+// Leaf nodes and gateways count as one server, because they need long to give up a silent link.
 func (s *Store) Redundant() bool {
 	nc := s.records.nc
-	return s.replicas.Load() >= 3 && len(nc.Servers()) > 1
+	return s.replicas.Load() >= 3 && len(nc.Servers()) > 1 && s.cluster.Load() == nc.ConnectedClusterName()
 }
 
 // firstCopyMax is how long after the creation of a stream AwaitCopies waits for its copies.

@@ -92,10 +92,21 @@ func (m *Machine) selfStatus() status.Node {
 		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(),
 	}
+	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
+		showLease(&s, rec, &m.heartbeat.told)
+	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
 	}
 	return s
+}
+
+// showLease takes the time from the record, by which the other nodes go. The heartbeat only explains it.
+func showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
+	s.LeaseMS, s.ShortLeaseMS, s.LeaseReason = rec.Lease().Milliseconds(), time.Duration(b.Short).Milliseconds(), b.WhyLong
+	if rec.Pair > 0 {
+		s.LeaseMS, s.LeaseReason = time.Duration(rec.Pair).Milliseconds(), ""
+	}
 }
 
 // nodeStatus combines a node's heartbeats and its session record. It returns false if there is
@@ -112,7 +123,8 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 		s.Session, s.Since = rec.Session, rec.Since
 	}
 	if rec != nil && mb.isUp() && rec.Process == mb.process {
-		s.PID, s.LeaseMS = rec.PID, rec.Lease().Milliseconds()
+		s.PID = rec.PID
+		showLease(&s, rec, &mb.heartbeat)
 	}
 	switch {
 	case mb.process == "" && rec == nil:

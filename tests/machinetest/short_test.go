@@ -1,22 +1,35 @@
 package machinetest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 func shortLease(c *cluster) { c.lease.Short = time.Second }
 
+func (c *cluster) wantLeaseLines(want ...string) {
+	c.t.Helper()
+	doc := status.Document{Nodes: c.node("n2").m.Status().Nodes}
+	if got := doc.LeaseLines(); !slices.Equal(got, want) {
+		c.t.Errorf("the status says %q, want %q", got, want)
+	}
+}
+
 func TestShortLeaseReplacesALostMachine(t *testing.T) {
 	for _, voters := range []int{0, 3} {
 		c := runningOnN1(t, voters, shortLease)
+		c.wantLeaseLines()
 		c.node("n1").cut = true
 		c.run(1050 * time.Millisecond)
 		c.wantOn("n2")
 		c.wantTraced("within the short lease of 1s")
+		c.run(time.Second)
+		c.wantLeaseLines("the lease of n2@h, n3@h is 3s, not 1s: a short lease needs two other nodes as witnesses, and too few are up")
 	}
 }
 
@@ -58,6 +71,7 @@ func TestShortLeaseCostsNothingWhereItCannotAct(t *testing.T) {
 	c.node("n1").frozen = false
 	c.run(5 * time.Second)
 	c.wantTracedTimes(0, "fenced")
+	c.wantLeaseLines("the lease of n1@h, n2@h, n3@h is 3s, not 1s: a short lease needs three voters")
 }
 
 // A warden can't take a deadline back, so no record may promise an earlier one.

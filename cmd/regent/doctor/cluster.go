@@ -104,7 +104,18 @@ func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 
 // Cluster checks the status of the cluster.
 func Cluster(d *status.Document) []Check {
-	return slices.Concat([]Check{Quorum(d)}, nodes(d), versions(d), files(d), orders(d), apps(d))
+	return slices.Concat([]Check{Quorum(d)}, nodes(d), leases(d), versions(d), files(d), orders(d), apps(d))
+}
+
+// leases says whether a short lease holds.
+func leases(d *status.Document) (checks []Check) {
+	for _, line := range d.LeaseLines() {
+		checks = append(checks, warning("lease", `remove the cause, or plan for the longer failover. See "Which lease do I need?" in the manual`, "%s", line))
+	}
+	if short := d.NodesWhere(func(n status.Node) bool { return n.ShortLeaseMS > 0 && n.LeaseReason == "" }); len(short) > 0 {
+		checks = append(checks, ok("lease", "%v holds for %s", time.Duration(d.FindNode(short[0]).LeaseMS)*time.Millisecond, names(short)))
+	}
+	return checks
 }
 
 // orders reminds of pauses and drains, because people forget to end them.

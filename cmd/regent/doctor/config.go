@@ -24,6 +24,10 @@ func Config(c *config.Config, self node.Name, external bool, running []config.Ad
 	l, err := c.Timing(external)
 	if err != nil {
 		checks = append(checks, failed("lease", "raise lease or lower kv_outage", "%v", err))
+	} else if l.Short > 0 && len(c.Nodes()) < 3 && (external || len(running) < 3) {
+		checks = append(checks, warning("lease", "add a third node, or remove lease", "%v, not %v: a short lease needs three nodes", l.TTL, l.Short))
+	} else if l.Short > 0 {
+		checks = append(checks, ok("lease", "%v while two other nodes witness it, and otherwise %v. To see which holds, run: regent status", l.Short, l.TTL))
 	} else {
 		checks = append(checks, ok("lease", "%v: if a machine is lost, its apps start elsewhere after at most %v, or after their failover timeout if that is longer", l.TTL, l.FailoverMax()))
 	}

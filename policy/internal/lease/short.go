@@ -52,11 +52,11 @@ func shortInterval(t policy.Lease) time.Duration { return min(t.ShortFence()/6, 
 type obstacle string
 
 const (
-	fewVoters  obstacle = "it needs three voters"
-	fewNodes   obstacle = "it needs three nodes in the lists of the apps"
-	noVoter    obstacle = "only a voter keeps its connection when another machine is lost"
+	fewVoters  obstacle = "a short lease needs three voters"
+	fewNodes   obstacle = "a short lease needs three nodes in the lists of the apps"
+	noVoter    obstacle = "only voters can have a short lease, because other nodes need seconds to leave a lost server"
 	newVoter   obstacle = "a new voter uses the server of another voter until you restart it"
-	oneServer  obstacle = "it needs three NATS servers that hold the records, and no leaf node or single address before them"
+	oneServer  obstacle = "a short lease needs three NATS servers that hold the records, and no leaf node or single address before them"
 	olderNodes obstacle = "other nodes run an older version, or their files set no short lease"
 )
 
@@ -115,7 +115,7 @@ func (l *State) WhyLong(p Panel) string {
 	case why == olderNodes && len(p.Long) > 0:
 		return fmt.Sprintf("%s (%s)", why, status.Join(p.Long, ", "))
 	case why != "" || !p.hasPair():
-		return cmp.Or(string(why), "it needs two other nodes as witnesses, and too few are up")
+		return cmp.Or(string(why), "a short lease needs two other nodes as witnesses, and too few are up")
 	}
 	return "the short lease begins when the present lease has run down"
 }

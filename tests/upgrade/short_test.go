@@ -1,0 +1,49 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// Two new voters have a short lease, which the third one does not know. The long lease must hold until it is upgraded.
+func TestShortLeaseBesideARelease(t *testing.T) {
+	t.Parallel()
+	for _, r := range rig.Releases[1:] {
+		t.Run(r.Name, func(t *testing.T) {
+			const older, owner = "node2@lxw", "node3@lxw"
+			s := newSite(t, rig.Release(t, r.Commit), 3, 0)
+			awaitStatus := func(want string, times int, flags ...string) {
+				rig.AwaitSeeing(t, "the status has "+want, func() (string, bool) {
+					out := s.Run(append([]string{"status", "--on", "node1@lxw"}, flags...)...).Out
+					return out, strings.Count(strings.ReplaceAll(out, `": `, `":`), want) == times
+				})
+			}
+			s.Write("cluster.yaml", strings.Replace(s.Read("cluster.yaml"), rig.LongLease, "", 1))
+			s.boot(older)
+			s.upgrade()
+			s.Write("short.yaml", "lease: 2500ms\n")
+			bootShort := func(names ...string) {
+				s.flags = []string{"--config", "short.yaml"}
+				s.boot(names...)
+			}
+			bootShort("node1@lxw", owner)
+			epoch := s.awaitRun(owner, 0)
+			awaitStatus("node3@lxw is 3s, not 2.5s: other nodes run an older version", 1)
+			s.awaitCopies()
+
+			s.nodes[owner].Kill()
+			epoch = s.awaitRun(older, epoch) // it also looks for two copies
+			bootShort(owner)
+			s.awaitRun(owner, epoch)
+			s.awaitCopies()
+			s.halt(older)
+			bootShort(older)
+			awaitStatus(`"lease_ms":2500`, 3, "--json")
+			s.runs()
+		})
+	}
+}

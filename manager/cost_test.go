@@ -23,26 +23,26 @@ import (
 //
 // Some counts depend on the order of goroutines at one instant, so their limits have some room. "go test -v" prints all counts.
 
-// An idle node renews its lease twice a second, and sends four heartbeats. The number of apps must not matter.
-var idleCost = virtual.Cost{Sessions: 33, Requests: 6, Heartbeats: 63, KiloAllocs: 35}
+// An idle node renews its lease every 10 s, and sends five pulses and four heartbeats a second. The number of apps must not matter.
+var idleCost = virtual.Cost{Sessions: 3, Requests: 6, Heartbeats: 63, Pulses: 160, KiloAllocs: 35}
 
 func TestCostOfOneApp(t *testing.T) {
 	checkCosts(t, 1, costs{
-		boot:     virtual.Cost{RoundTrips: 28, Writes: 15, Sessions: 33, Events: 9, Requests: 85, Heartbeats: 95, KiloAllocs: 100},
+		boot:     virtual.Cost{RoundTrips: 28, Writes: 15, Sessions: 33, Events: 9, Requests: 85, Heartbeats: 95, Pulses: 160, KiloAllocs: 100},
 		idle:     idleCost,
-		kill:     virtual.Cost{RoundTrips: 2, Writes: 2, Sessions: 23, Events: 11, Requests: 11, Heartbeats: 47, Others: 3, KiloAllocs: 75},
-		takeover: virtual.Cost{RoundTrips: 3, Writes: 4, Sessions: 22, Events: 6, Requests: 4, Heartbeats: 50, KiloAllocs: 75},
-		stop:     virtual.Cost{RoundTrips: 2, Writes: 2, Sessions: 12, Events: 7, Requests: 3, Heartbeats: 28, KiloAllocs: 65},
+		kill:     virtual.Cost{RoundTrips: 2, Writes: 2, Sessions: 23, Events: 11, Requests: 11, Heartbeats: 47, Others: 3, Pulses: 160, KiloAllocs: 75},
+		takeover: virtual.Cost{RoundTrips: 3, Writes: 4, Sessions: 22, Events: 6, Requests: 4, Heartbeats: 50, Pulses: 160, KiloAllocs: 75},
+		stop:     virtual.Cost{RoundTrips: 2, Writes: 2, Sessions: 12, Events: 7, Requests: 3, Heartbeats: 28, Pulses: 160, KiloAllocs: 65},
 	})
 }
 
 func TestCostOfManyApps(t *testing.T) {
 	checkCosts(t, 100, costs{
-		boot:     virtual.Cost{RoundTrips: 45, Writes: 320, Sessions: 33, Events: 306, Requests: 85, Heartbeats: 550, KiloAllocs: 520},
+		boot:     virtual.Cost{RoundTrips: 45, Writes: 320, Sessions: 33, Events: 306, Requests: 85, Heartbeats: 550, Pulses: 160, KiloAllocs: 520},
 		idle:     idleCost,
-		kill:     virtual.Cost{RoundTrips: 15, Writes: 200, Sessions: 23, Events: 406, Requests: 11, Heartbeats: 350, Others: 3, KiloAllocs: 600},
-		takeover: virtual.Cost{RoundTrips: 20, Writes: 400, Sessions: 22, Events: 600, Requests: 4, Heartbeats: 450, KiloAllocs: 1100},
-		stop:     virtual.Cost{RoundTrips: 20, Writes: 700, Sessions: 12, Events: 601, Requests: 200, Heartbeats: 350, KiloAllocs: 900},
+		kill:     virtual.Cost{RoundTrips: 15, Writes: 200, Sessions: 23, Events: 406, Requests: 11, Heartbeats: 350, Others: 3, Pulses: 160, KiloAllocs: 600},
+		takeover: virtual.Cost{RoundTrips: 20, Writes: 400, Sessions: 22, Events: 600, Requests: 4, Heartbeats: 450, Pulses: 160, KiloAllocs: 1100},
+		stop:     virtual.Cost{RoundTrips: 20, Writes: 700, Sessions: 12, Events: 601, Requests: 200, Heartbeats: 350, Pulses: 160, KiloAllocs: 900},
 	})
 }
 

@@ -180,7 +180,7 @@ func TestInvalidOptionsAreRefusedBeforeStart(t *testing.T) {
 		{"cluster name", Options{Name: self, Cluster: "a b"}, threeNodes, ErrOptions, "a b"},
 		{"long name in a short cluster", Options{Name: "n@a.b"}, threeNodes, ErrConfig, "cluster.yaml:4:39"},
 		{"hidden and distributed", Options{Name: self, Hidden: true}, threeNodes, ErrConfig, "cluster.yaml:"},
-		{"lease", Options{Name: self}, threeNodes + "lease: 1s\n", ErrConfig, "cluster.yaml:8:8"},
+		{"lease", Options{Name: self}, threeNodes + "lease: 500ms\n", ErrConfig, "cluster.yaml:8:8"},
 		{"external without URL", Options{Name: self, NATS: Access{Server: " , "}}, threeNodes, ErrOptions, "no server URL"},
 		{"credentials", Options{Name: self, NATS: Access{Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}}, threeNodes, ErrOptions, "credentials file"},
 	} {

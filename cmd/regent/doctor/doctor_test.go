@@ -78,9 +78,13 @@ func TestConfigCheckFindsBadVotersNameAndLease(t *testing.T) {
 	if got := results(Config(two, "n1@h", true, nil), "voters"); got != nil {
 		t.Errorf("voters with an external NATS: %v", got)
 	}
-	short := load(t, "lease: 1s\ndistributed:\n  - {app: a, nodes: [n1@h]}\n")
+	short := load(t, "lease: 500ms\ndistributed:\n  - {app: a, nodes: [n1@h]}\n")
 	if got := results(Config(short, "", false, nil), "lease"); got[0] != Failed {
 		t.Errorf("a short lease: %v", got)
+	}
+	short = load(t, "lease: 1s\ndistributed:\n  - {app: a, nodes: [n1@h]}\n")
+	if got := results(Config(short, "", false, nil), "lease"); got[0] != Warning {
+		t.Errorf("a short lease that can't act: %v", got)
 	}
 }
 

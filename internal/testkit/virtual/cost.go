@@ -22,6 +22,7 @@ type Cost struct {
 	Events     int
 	Requests   int // all other requests to JetStream, such as reads
 	Heartbeats int // also the hellos of candidates
+	Pulses     int // also their answers
 	Others     int
 
 	KiloAllocs int // thousands of allocations in the whole process; they stand for CPU time
@@ -42,6 +43,8 @@ func (s *Server) count(subject string) {
 		c.Events++
 	case kind == "regent hb", kind == "regent singleton", kind == "regent node" && tokens[4] == "hb":
 		c.Heartbeats++
+	case kind == "regent node" && tokens[4] == "pulse":
+		c.Pulses++
 	default:
 		c.Others++
 	}

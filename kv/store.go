@@ -80,13 +80,14 @@ type Store struct {
 	prefix  string // subject prefix of all keys
 
 	singletons, handovers, jobs sync.Map // key → the message that Watch has seen last
-	listed                sync.Map // like singletons, but only the present keys, with the times of their writes
+	listed                      sync.Map // like singletons, but only the present keys, with the times of their writes
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]
 	floor    atomic.Uint64 // the last policy.View.Floor
 	replicas atomic.Int64  // the bucket's replicas at the last check
+	cluster  atomic.Value  // a string: the NATS cluster that had the bucket then
 	created  atomic.Bool   // this store has created the bucket; see Abandon
 }
 

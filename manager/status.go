@@ -68,6 +68,9 @@ func (r *reporter) connected(b *bus.Bus, s *link.Store, own *voter.Seat) {
 	r.sources.Store(&statusSources{b, s, own})
 	l := r.plan.lease
 	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kill_grace", l.KillGrace(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
+	if l.Short > 0 {
+		r.log.Info("a short lease holds while two other nodes witness it", "lease", l.Short, "fence", l.ShortFence())
+	}
 	if tick := r.opts.Config.NetTicktime; tick > 0 {
 		r.log.Info("net_ticktime affects only messages. The lease decides when apps fail over", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
 	}
@@ -221,7 +224,7 @@ func (r *reporter) Unready() (why []string) {
 	return append(why, st.Waiting...)
 }
 
-// canWrite reports whether the store has acknowledged one of the last two renewals of the lease.
+// canWrite reports whether the store has acknowledged one of the last two renewals of the lease, or the node rests.
 func (r *reporter) canWrite() bool {
 	fence, lease := r.agent.FenceByStore(), r.plan.lease
 	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew

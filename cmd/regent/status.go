@@ -198,6 +198,9 @@ func statusText(d *status.Document, colours palette) string {
 	for _, line := range d.Notices() {
 		b.WriteString(colours.paint(noticeTone, oneLine(line)) + "\n")
 	}
+	for _, line := range d.LeaseLines() {
+		b.WriteString(colours.paint(status.Warning, line) + "\n")
+	}
 	for _, p := range d.Files {
 		b.WriteString(colours.paint(status.Warning, oneLine(p.Text+". "+p.Hint)) + "\n")
 	}

@@ -261,8 +261,11 @@ type Node struct {
 	Joined  policy.Time    `json:"-"` // when its last session or process began
 	Running []policy.App   `json:"running"`
 	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
-	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
+	LeaseMS int64          `json:"lease_ms,omitempty"` // the lease that holds now; 0: unknown
 	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
+
+	ShortLeaseMS int64  `json:"short_lease_ms,omitempty"` // the lease in the node's files, if that needs two witnesses
+	LeaseReason  string `json:"lease_reason,omitempty"`   // why the short lease does not hold now
 
 	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
 	Remarks     Remarks `json:"remarks,omitempty"`

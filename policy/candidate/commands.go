@@ -39,8 +39,8 @@ func (m *Machine) conflicts(h Hello) bool {
 	return h.Command != m.commandHash() && !m.NewCommand && !h.NewCommand && !h.Refused
 }
 
-func (m *Machine) likeOwner() bool {
-	return m.view.current(m.now.Boot).Active() && m.view.Record.Command == m.commandHash()
+func (m *Machine) ownerAccepts() bool {
+	return m.view.current(m.now.Boot).Active() && m.accepts(m.view.Record)
 }
 
 // heardConflict refuses this candidate if the other one was there first.
@@ -52,7 +52,7 @@ func (m *Machine) heardConflict(r rival) {
 	case r.Text == "" || m.runs() || !r.Runs && r.born >= m.born:
 		m.rivals.withText = true
 		m.answerSoon()
-	case r.Runs || !m.likeOwner():
+	case r.Runs || !m.ownerAccepts():
 		m.refuse(fmt.Sprintf("%s has another command on %s: %s. The command here is: %s", m.Name, r.Node, status.OneLine(r.Text), m.Command))
 	}
 }
@@ -75,12 +75,12 @@ func (m *Machine) refuse(why string) {
 	m.tell(Note{Warning: true, Text: why + ". This process only votes, until no candidate with another command is left", Hint: hintNewCommand})
 }
 
-// staysRefused ends a refusal if the owner has this command, or if the record is free and no candidate with another
+// staysRefused ends a refusal if the owner accepts this command, or if the record is free and no candidate with another
 // command answers a Hello. Silence counts only while the store works.
 func (m *Machine) staysRefused() bool {
 	switch r := m.refusal; {
 	case r == nil:
-	case m.likeOwner():
+	case m.ownerAccepts():
 		m.refusal, m.rivals.helloAt = nil, 0
 	case !m.reached(m.view.freeAt()) || m.request.failingSince != 0:
 		*r = refusal{}

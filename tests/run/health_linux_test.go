@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 func TestFrozenWorkerIsReplaced(t *testing.T) {
@@ -57,6 +59,19 @@ func TestStopTimeout(t *testing.T) {
 	owner.Signal(syscall.SIGTERM)
 	owner.exits(128+9, "has not ended within 200ms after SIGTERM")
 	w.started(2)
+}
+
+func TestCrashLongAfterAThreadDumpIsAFailure(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	owner := w.start(w.run + `-- ./app 'trap "echo >dumped" QUIT' 'until [ -e crash ]; do sleep 0.2; done; exit 1'`)
+	w.started(1)
+	owner.Signal(syscall.SIGQUIT)
+	w.await("the command has got the signal", func() bool { return w.read("dumped") != "" })
+	time.Sleep(10 * time.Second) // an earlier end counts as requested
+	w.write("crash", "")
+	owner.exits(1, "")
+	w.shows("regent why $NAME", "failed")
 }
 
 func TestFormsOfHealth(t *testing.T) {

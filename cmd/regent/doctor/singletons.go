@@ -26,7 +26,7 @@ func Singletons(d *status.Document) (checks []Check) {
 	for _, a := range d.Singletons {
 		name, hint := "singleton "+string(a.Name), "for the next step, run: regent why "+string(a.Name)
 		switch unable := a.UnableStandbys(); {
-		case a.State == status.AppFailed:
+		case d.Lacks(&a):
 			checks = append(checks, failed(name, hint, "%s", a.Error))
 		case len(unable) > 0:
 			checks = append(checks, warning(name, hint, "%s", unable[0].Text))

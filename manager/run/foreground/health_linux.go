@@ -89,15 +89,24 @@ func (e *execCheck) start(output *os.File, result chan<- error) {
 	null, err := os.Open(os.DevNull)
 	if err == nil {
 		defer func() { _ = null.Close() }()
-		attr := &syscall.ProcAttr{Env: e.env, Files: []uintptr{null.Fd(), output.Fd(), output.Fd()}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
-		samehost.Unprotected(func() { e.pid, err = syscall.ForkExec(e.args[0], e.args, attr) })
+		env := append([]string{fmt.Sprint(samehost.ParentVariable, "=", os.Getpid())}, e.env...)
+		attr := &syscall.ProcAttr{Env: env, Files: []uintptr{null.Fd(), output.Fd(), output.Fd()}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
+		samehost.Unprotected(func() { e.pid, err = syscall.ForkExec("/proc/self/exe", append([]string{checkName}, e.args...), attr) })
 	}
-	switch e.result = result; {
-	case null == nil, errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOMEM), errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
+	if e.result = result; err != nil {
 		result <- fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
-	case err != nil:
-		result <- fmt.Errorf("can't start %s: %w", e.args[0], err)
 	}
+}
+
+const checkName = "regent-run-check"
+
+// becomeCheck replaces this process by a check. The warden does not start the check's program itself: on a slow
+// disk that would block its loop, and the child would keep the tripwires open.
+func becomeCheck(args []string) {
+	_ = os.Unsetenv(samehost.ParentVariable)
+	err := syscall.Exec(args[0], args, os.Environ())
+	fmt.Fprintf(os.Stderr, "can't start %s: %v\n", args[0], err)
+	os.Exit(ExitCode(err))
 }
 
 func (e *execCheck) kill() {

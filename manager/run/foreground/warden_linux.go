@@ -36,6 +36,9 @@ const (
 
 // Main must be the first call in main. In a warden it never returns.
 func Main(connect Connect) {
+	if len(os.Args) > 1 && os.Args[0] == checkName && os.Getenv(samehost.ParentVariable) != "" {
+		becomeCheck(os.Args[1:])
+	}
 	if _, ok := samehost.StartedAs(wardenName); !ok {
 		return
 	}
@@ -68,7 +71,7 @@ type warden struct {
 	deadline time.Duration
 	warned   bool             // the command has got OnLost, so the deadline can't move later
 	gotInt   bool             // the candidate has passed SIGINT on
-	gotQuit  bool             // the same for SIGQUIT
+	askedAt  time.Time        // when it last passed SIGINT or SIGQUIT on
 	gotTerm  bool             // the command has got SIGTERM
 	pid      int              // of the command's first process, and of its group
 	status   *unix.WaitStatus // set when that process has ended
@@ -325,7 +328,9 @@ func (w *warden) signal(s syscall.Signal) {
 	case w.status != nil: // the kernel may have reused the number
 	case s == unix.SIGTERM || s == unix.SIGINT || s == unix.SIGQUIT:
 		w.gotTerm, w.gotInt = w.gotTerm || s == unix.SIGTERM, w.gotInt || s == unix.SIGINT
-		w.gotQuit = w.gotQuit || s == unix.SIGQUIT
+		if s != unix.SIGTERM {
+			w.askedAt = time.Now()
+		}
 		_ = unix.Kill(-w.pid, s)
 		_ = unix.Kill(-w.pid, unix.SIGCONT) // a stopped process handles no signal
 	case s == unix.SIGSTOP || s == unix.SIGCONT:
@@ -375,7 +380,8 @@ func (w *warden) finish(why string) Result {
 	case r.Code == 0:
 		r.Outcome = candidate.Succeeded
 	}
-	r.Requested = w.gotInt || w.gotQuit || hadTerminal && r.Code == ExitSignal+int(unix.SIGINT)
+	// A program may use SIGINT or SIGQUIT for a thread dump, and crash a week later.
+	r.Requested = time.Since(w.askedAt) < max(restMax, w.StopTimeout) || hadTerminal && r.Code == ExitSignal+int(unix.SIGINT)
 	if w.hung != "" { // also if it has ended with 0 after SIGTERM
 		return Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: r.At, Text: "was stopped: " + w.hung}, Hung: true}
 	}

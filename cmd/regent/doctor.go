@@ -315,6 +315,7 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	if c.onVoters() || f.who.Role != "" {
 		return false
 	}
+	defer waitsFor(ctx, step{text: "the checks of NATS"})()
 	doc, store := c.remote().StatusFromStore(ctx), kv.Assume(c.nc, c.storeOptions())
 	if doc == nil {
 		return f.checkUnusedServer(ctx, c, r)
@@ -335,9 +336,9 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	return true
 }
 
-// checkUnusedServer checks a NATS before the first "regent run". With a cookie or a login, nodes may be planned, so it returns false.
+// checkUnusedServer checks a NATS before the first "regent run". With a cookie or a file with a login, nodes may be planned, so it returns false.
 func (f *doctorFlags) checkUnusedServer(ctx context.Context, c *client, r *clusterChecks) bool {
-	if f.login.HasLogin() || f.cookie.missingFile() == "" || f.appContext != "" {
+	if f.files.HasLogin() || f.context != "" || f.cookie.missingFile() == "" || f.appContext != "" {
 		return false
 	}
 	store := kv.Assume(c.nc, c.storeOptions())

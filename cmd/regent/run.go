@@ -177,9 +177,8 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 		f.stopTimeout = max(f.stopTimeout, time.Nanosecond)
 	}
 	_, err := campaign.NewConfig(args[0], cmp.Or(f.lease, policy.ExternalTTL))
-	if err == nil && changed("health") {
+	if changed("health") {
 		f.stopTimeout, f.checks.StartTimeout = cmp.Or(f.stopTimeout, config.DefaultStopTimeout), max(f.checks.StartTimeout, time.Nanosecond)
-		f.checks.Health, err = parseHealth(f.health)
 	}
 	return onLost, err
 }
@@ -191,9 +190,10 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	path, err := findProgram(args[1])
-	if err != nil {
-		return err
+	options := foreground.Options{Args: args[1:], OnLost: onLost, IsJob: f.job.Once, Checks: f.checks, StopTimeout: f.stopTimeout}
+	missing := f.findPrograms(&options)
+	if missing != nil && !f.hasVoted() {
+		return missing
 	}
 	if e := config.FindEscape(args[1:]); e != "" {
 		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), config.EscapeHint)
@@ -202,7 +202,6 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	defer stop(nil)
 	var o campaign.Options
 	var login func() []byte
-	options := foreground.Options{Path: path, Args: args[1:], OnLost: onLost, IsJob: f.job.Once, Checks: f.checks, StopTimeout: f.stopTimeout}
 	options.Env = func(s candidate.Start) []string { return runEnvironment(&o, s) }
 	options.Warning = func() time.Duration { return o.Warning() }
 	options.Watched = func() any {
@@ -226,6 +225,11 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	defer store.close()
 	if err := store.checkLogin(ctx, policy.App(args[0])); err != nil {
 		return cmp.Or(stoppedBy(), err)
+	}
+	if missing != nil {
+		if err := f.voteWithoutProgram(ctx, missing, &command.Options); err != nil {
+			return cmp.Or(stoppedBy(), failureOf(ctx), err)
+		}
 	}
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
 	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), foreground.InheritsInput()
@@ -324,6 +328,14 @@ func (f *runFlags) passSignals(command *foreground.Command, stop context.CancelC
 		}
 		return nil
 	}
+}
+
+// findPrograms completes the options with the command's path and its health check.
+func (f *runFlags) findPrograms(o *foreground.Options) (err error) {
+	if o.Path, err = findProgram(o.Args[0]); err == nil && f.command.Flags().Changed("health") {
+		o.Checks.Health, err = parseHealth(f.health)
+	}
+	return err
 }
 
 // findProgram finds a program as a shell does. A candidate must not stand by with a command that can't start.

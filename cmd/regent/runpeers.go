@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/foreground"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
@@ -100,15 +101,34 @@ func peersConfig(peers []peer) (*config.Config, error) {
 	return config.Load(func(string) ([]byte, error) { return text, nil }, "peers.yaml")
 }
 
+func (p peer) hasData() bool {
+	dir, _ := manager.DefaultDataDir(p.node())
+	_, err := os.Stat(dir)
+	return err == nil
+}
+
+// hasVoted reports whether this machine has been a peer of a service before. The command may then run elsewhere, and need this voter.
+func (f *runFlags) hasVoted() bool {
+	peers, _ := parsePeers(f.peers)
+	return !f.job.Once && slices.ContainsFunc(peers, peer.hasData)
+}
+
+// voteWithoutProgram keeps the voter of a peer until its programs exist. A wrong path in a deployment must not take the quorum away.
+func (f *runFlags) voteWithoutProgram(ctx context.Context, missing error, o *foreground.Options) error {
+	if !f.seated.Load() {
+		return missing
+	}
+	f.print(candidate.Note{Warning: true, Text: missing.Error() + ". This process only votes, and can't take over", Hint: "install the program, or start regent run again with the right line"})
+	for missing != nil && bus.Sleep(ctx, time.Second) {
+		missing = f.findPrograms(o)
+	}
+	return missing
+}
+
 // takeSeat returns a peer that is this machine, and that no other process runs. Closing the lock gives the seat up.
 func takeSeat(peers []peer) (own peer, lock net.Listener) {
-	hasData := func(p peer) bool {
-		dir, _ := manager.DefaultDataDir(p.node())
-		_, err := os.Stat(dir)
-		return err == nil
-	}
 	// One machine may be several peers. Then a restarted candidate must find its old data.
-	for _, p := range append(slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !hasData(p) }), peers...) {
+	for _, p := range append(slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !p.hasData() }), peers...) {
 		if !p.isThisMachine() {
 			continue
 		}

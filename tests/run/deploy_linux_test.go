@@ -102,6 +102,19 @@ func TestRefusedPeersKeepVoting(t *testing.T) {
 	s.wantOneRestart(3)
 }
 
+func TestPeerWithoutItsProgramKeepsVoting(t *testing.T) {
+	rig.Slow(t)
+	s := supervise(t, v1)
+	_, standby, _ := s.roles()
+	s.install(standby, "--new-command -- ./late")
+	s.signal(syscall.SIGTERM, s.pid(standby))
+	s.loops[standby].says("late: command not found. This process only votes")
+	s.shows("regent doctor --measure 10ms", "(?s)with 1 standby.*every voter has a complete copy")
+	s.write("late", app)
+	s.shows("regent status", "(?s)2 standbys.*has the command ./late")
+	s.started(1)
+}
+
 func TestRollbackNeedsOnlyTheOldLine(t *testing.T) {
 	w := newWorld(t)
 	owner := w.start(w.run + "--new-command " + v2)

@@ -24,7 +24,7 @@ func InheritsInput() bool { return false }
 func EndAsCtrlC(Result) {}
 
 // Command does not exist on this system.
-type Command struct{}
+type Command struct{ Options }
 
 // New always fails.
 func New(Options) (*Command, error) {

@@ -77,18 +77,23 @@ func (r *run) loseMachine(s setup, m *member, led bool) (l loss) {
 	_, r.old = r.owner(r.apps[m.host.i-1])
 	healthy := slices.DeleteFunc(r.rec.alive(""), func(in *trace.Instance) bool { return in.Node == m.name })
 
-	r.hitAt = trace.Now()
+	r.hitAt, m.away = trace.Now(), true
 	r.must(r.net.isolate(hosts...))
 	for _, i := range hosts {
 		r.net.hosts[i].powerOff()
 	}
 	rig.Await(r.t, "the store takes a write", func() bool {
+		r.revive()
 		ctx, cancel := context.WithTimeout(r.t.Context(), lease.Request/2)
 		defer cancel()
 		_, err := r.obs.others[(server+1)%3].store.Probe(ctx)
 		return err == nil
 	})
 	l.election = trace.Now().Sub(r.hitAt)
+	rig.Await(r.t, "another node runs the app", func() bool {
+		r.revive() // if a survivor has ended, the trial must go on and count its app
+		return slices.ContainsFunc(r.rec.alive(r.old.App), func(in *trace.Instance) bool { return in.Node != m.name })
+	})
 	l.start = r.moves().Begin().Sub(r.hitAt)
 	time.Sleep(max(time.Second, r.hitAt.Add(lease.TTL).Sub(trace.Now()))) // the others must last without the machine
 

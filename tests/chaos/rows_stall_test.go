@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -215,7 +214,7 @@ func (c *cluster) witnessed() {
 	c.t.Helper()
 	rig.Await(c.t, "each node has its witnesses", func() bool {
 		return c.eachRenewal(func(rec trace.Record) bool {
-			return len(strings.Fields(rec.Node.Witnesses)) >= 2 && (c.short == 0 || rec.Node.Pair != "")
+			return len(rec.Node.OtherWitnesses()) >= 2 && (c.short == 0 || rec.Node.Pair != "")
 		})
 	})
 }

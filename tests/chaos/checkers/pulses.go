@@ -2,7 +2,6 @@ package checkers
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/tests/chaos/trace"
@@ -33,7 +32,7 @@ func (h *History) shortEnd(renewal trace.Record) (_ trace.Instant, ok bool) {
 
 // answered returns for each witness when the last pulse left that it has answered, or else the time of the renewal. The list is sorted.
 func (h *History) answered(renewal trace.Record, counts func(trace.Answer) bool) []trace.Instant {
-	witnesses := strings.Fields(renewal.Node.Witnesses)
+	witnesses := renewal.Node.OtherWitnesses()
 	last := slices.Repeat([]trace.Instant{renewal.At}, len(witnesses))
 	for _, a := range h.Answers[renewal.Node.Session] {
 		if i := slices.Index(witnesses, a.Witness); i >= 0 && counts(a) {

@@ -29,7 +29,7 @@ func TestOnlyAnsweredPulsesExtendALease(t *testing.T) {
 		l := sound().Leases["a"]
 		l.Short = time.Second
 		renewal := session(1, 4, "a", "sa", "live")
-		renewal.Node.Witnesses, renewal.Node.Pair = "x y", c.pair
+		renewal.Node.Witnesses, renewal.Node.Pair = "own x y", c.pair
 		h := History{
 			Leases: map[string]Lease{"a": l}, Instances: []*trace.Instance{instance("a", 1, 1, c.gone)},
 			Records: []trace.Record{renewal, session(2, c.expired, "a", "sa", "expired")},

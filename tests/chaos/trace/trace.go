@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -179,8 +180,14 @@ type NodeRecord struct {
 	TTL     string `json:"ttl"`
 	Agent   string `json:"agent"`
 
-	Witnesses string `json:"witnesses"` // separated by spaces
+	Witnesses string `json:"witnesses"` // separated by spaces; the first is the node itself
 	Pair      string `json:"pair"`      // the short lease, if one holds
+}
+
+// OtherWitnesses returns the witnesses that answer the node's pulses.
+func (r *NodeRecord) OtherWitnesses() []string {
+	_, others, _ := strings.Cut(r.Witnesses, " ")
+	return strings.Fields(others)
 }
 
 // Answer is the answer of a witness to a pulse.

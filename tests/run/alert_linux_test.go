@@ -46,6 +46,9 @@ func (w *world) checkAlerts(flags, admin string) {
 	w.must(run("good", "--or-skip -- true"))
 	w.checkSays("", 0, "all is well")
 
+	w.start(run("good", "--or-skip -- ./gone")).exits(127, "command not found")
+	sends("app_start_failed .*good start failed .*command not found")
+
 	w.must(run("service", "-- true"))
 	w.checkSays("", 0, "^service has ended without an error, and runs nowhere")
 	sends("app_exited .*service exited")

@@ -193,6 +193,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	options := foreground.Options{Args: args[1:], OnLost: onLost, IsJob: f.job.Once, Checks: f.checks, StopTimeout: f.stopTimeout}
 	missing := f.findPrograms(&options)
 	if missing != nil && !f.hasVoted() {
+		f.reportMissingJob(cmd.Context(), args[0], missing)
 		return missing
 	}
 	if e := config.FindEscape(args[1:]); e != "" {

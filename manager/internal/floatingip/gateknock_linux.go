@@ -54,7 +54,11 @@ type ladder struct {
 }
 
 // next returns a ladder with a new secret. It fits the longest time so far, which is that after a punctual renewal.
+// A time below all rungs begins anew, because the lease may have become a short one.
 func (l ladder) next(left time.Duration) ladder {
+	if left < rungMin*l.step {
+		l.step = 0
+	}
 	l.step = max(l.step, left/rungUsual, 10*time.Millisecond)
 	_, _ = rand.Read(l.secret[:])
 	return l

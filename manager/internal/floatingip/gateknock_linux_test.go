@@ -71,7 +71,7 @@ func TestRenewalsLeaveTheRulesetAlone(t *testing.T) {
 		return
 	}
 	for _, g := range openGates(t, time.Hour) {
-		for _, left := range []time.Duration{70 * time.Minute, 31 * time.Minute, time.Hour} {
+		for _, left := range []time.Duration{70 * time.Minute, 31 * time.Minute, time.Hour, 15 * time.Minute, time.Hour} {
 			await(t, "a renewal changes no rule", func() bool { // a busy kernel may be late with a receipt
 				before := generation(t, g)
 				must(t, g.openFor(func() time.Duration { return left }))

@@ -11,9 +11,11 @@ func consentToRest(m *Machine) lease.Consent {
 }
 
 func surroundings(m *Machine) lease.Surroundings {
+	quick := !m.throttle.slow && m.throttle.took <= m.cfg.Lease.Request/2 // only renewals bring that average down
 	s := lease.Surroundings{
 		Hindrances: m.hindrances(), Panel: m.surveyPanel(), Mirror: m.bucket.seq, Newest: m.bucket.highest,
-		Idle: m.phase == PhaseUp && len(m.requests) == 0 && !m.throttle.slow && consentToRest(m) == lease.MayRest,
+		Idle:   m.phase == PhaseUp && len(m.requests) == 0 && quick && consentToRest(m) == lease.MayRest,
+		AllNew: !m.anyMember(func(mb *member) bool { return mb.heartbeat.Rest == "" && !mb.heartbeat.Hidden }),
 	}
 	for _, mb := range m.members {
 		if b := &mb.heartbeat; mb.isUp() && !b.Hidden {

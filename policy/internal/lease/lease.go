@@ -37,6 +37,7 @@ type State struct {
 
 	stallEndedAt  clock.Instant
 	restlessUntil clock.Instant // see AwaitCalm
+	allNew        bool          // see Surroundings
 }
 
 // session is this node's own session. It becomes valid when the store acknowledges its registration or a renewal.

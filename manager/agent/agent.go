@@ -229,7 +229,7 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 // The Status has this time too, but with many apps the Status can be seconds old.
 func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load()) }
 
-// FenceByStore is like Fence, without the time that pulses have added. It shows whether renewals succeed.
+// FenceByStore is the end of the long lease, without the pulses of a stall. It shows whether a renewal is overdue.
 func (a *Agent) FenceByStore() machine.Instant { return machine.Instant(a.byStore.Load()) }
 
 // Active reports whether a ready instance runs here within its deadline. It needs neither the loop, which may hang, nor the Status.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ type Container struct {
 		Status             string
 		Running, OOMKilled bool
 		Pid, ExitCode      int
+		StartedAt          time.Time
 		Health             struct{ Status string }
 	}
 	HostConfig struct {
@@ -26,8 +26,8 @@ type Container struct {
 		RestartPolicy struct{ Name string }
 	}
 	Mounts []struct {
-		Name, Source string
-		RW           bool
+		Name, Source, Destination string
+		RW                        bool
 	}
 	Config `json:"Config"`
 }
@@ -43,6 +43,7 @@ type Config struct {
 		OneOff    string `json:"com.docker.compose.oneoff"`
 		Dir       string `json:"com.docker.compose.project.working_dir"`
 		Files     string `json:"com.docker.compose.project.config_files"`
+		EnvFiles  string `json:"com.docker.compose.project.environment_file"`
 		DependsOn string `json:"com.docker.compose.depends_on"`
 	}
 }
@@ -60,12 +61,6 @@ func (c Container) InSliceOfApp() bool {
 	return strings.HasPrefix(c.HostConfig.CgroupParent, "regent-") && strings.HasSuffix(c.HostConfig.CgroupParent, ".compose.slice")
 }
 
-func (c Container) cameFrom(file string) bool {
-	return slices.ContainsFunc(strings.Split(c.Labels.Files, ","), func(name string) bool {
-		return name == file || filepath.Join(c.Labels.Dir, name) == file // compose 1 wrote relative paths
-	})
-}
-
 func (c Container) needs(other Container) bool {
 	return strings.Contains(","+c.Labels.DependsOn, ","+other.Labels.Service+":")
 }
@@ -77,14 +72,20 @@ func (d Daemon) Inspect(ctx context.Context, id string) (c Container, _ error) {
 	return c, err
 }
 
-// Containers returns the containers of all Compose projects, also those that don't run.
-func (d Daemon) Containers(ctx context.Context) (all []Container, _ error) {
-	var list []struct{ ID string }
+// Containers returns the containers of all Compose projects, also those that don't run. Those of other projects have
+// only their ID and labels, because a question about a stuck container hangs.
+func (d Daemon) Containers(ctx context.Context, m Model) (all []Container, _ error) {
+	var list []struct {
+		ID string
+		Config
+	}
 	if err := d.get(ctx, "/containers/json?all=1&filters="+url.QueryEscape(`{"label":["com.docker.compose.project"]}`), &list); err != nil {
 		return nil, err
 	}
 	for _, entry := range list {
-		if c, err := d.Inspect(ctx, entry.ID); err == nil {
+		if c := (Container{ID: entry.ID, Config: entry.Config}); !m.sharesName(c) && !m.isSourceOf(c) {
+			all = append(all, c)
+		} else if c, err := d.Inspect(ctx, entry.ID); err == nil {
 			all = append(all, c)
 		} else if !errors.Is(err, ErrNotFound) {
 			return nil, err

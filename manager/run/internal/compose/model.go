@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -25,7 +25,13 @@ type Model struct {
 type resolved struct {
 	Name     string
 	Services map[string]*service
-	Volumes  map[string]struct{ Name string }
+
+	Volumes, Networks, Secrets, Configs map[string]resource
+}
+
+type resource struct {
+	Name, File string
+	External   bool
 }
 
 type service struct {
@@ -34,12 +40,15 @@ type service struct {
 	Init                *bool
 	Entrypoint, Command []string
 	Provider            *struct{}
-	Ports               []json.RawMessage
+	Healthcheck         *struct{ Disable bool }
+	VolumesFrom         []string `json:"volumes_from"`
+	Ports, Expose       []json.RawMessage
 	Volumes             []volume
 	DependsOn           map[string]struct{ Condition string } `json:"depends_on"`
 	Deploy              deploy
 
-	ownInit bool // its program must be the first process, as with s6 or systemd
+	imageVolumes map[string]struct{}
+	ownInit      bool // its program must be the first process, as with s6 or systemd
 }
 
 type deploy struct {
@@ -74,7 +83,7 @@ func (m Model) refusal() error {
 	return nil
 }
 
-// findImages also notes which services bring their own init.
+// findImages also notes what the images add to the services.
 func (m Model) findImages(ctx context.Context, d Daemon) error {
 	for _, name := range m.names() {
 		s, verb := m.Services[name], "pull"
@@ -82,7 +91,10 @@ func (m Model) findImages(ctx context.Context, d Daemon) error {
 			verb = "build"
 		}
 		var found struct {
-			Config struct{ Entrypoint, Cmd []string }
+			Config struct {
+				Entrypoint, Cmd []string
+				Volumes         map[string]struct{}
+			}
 		}
 		image := cmp.Or(s.Image, m.Name+"-"+name)
 		if err := d.get(ctx, "/images/"+image+"/json", &found); errors.Is(err, ErrNotFound) {
@@ -91,9 +103,30 @@ func (m Model) findImages(ctx context.Context, d Daemon) error {
 			return err
 		}
 		first := path.Base(cmp.Or(slices.Concat(s.Entrypoint, found.Config.Entrypoint, s.Command, found.Config.Cmd)...))
-		s.ownInit = first == "init" || first == "systemd"
+		s.imageVolumes, s.ownInit = found.Config.Volumes, strings.HasSuffix("-"+first, "-init") || first == "systemd"
 	}
 	return nil
+}
+
+// findExternals looks for the things that compose does not make.
+func (m Model) findExternals(ctx context.Context, d Daemon) error {
+	kinds := map[string]map[string]resource{"volume": m.Volumes, "network": m.Networks, "secret": m.Secrets, "config": m.Configs}
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		for _, key := range slices.Sorted(maps.Keys(kinds[kind])) {
+			r := kinds[kind][key]
+			if _, err := os.Stat(r.File); r.File != "" && err != nil {
+				return fmt.Errorf("the %s %s: %w. Copy it to this machine", kind, key, err)
+			} else if r.External && errors.Is(d.get(ctx, "/"+kind+"s/"+r.Name, &struct{}{}), ErrNotFound) {
+				return fmt.Errorf("the external %s %s is missing. Run: docker %[1]s create %[2]s", kind, r.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// AddsInit reports whether regent puts an init in front of the service's program.
+func (m Model) AddsInit(name string) bool {
+	return m.Services[name].Init == nil && !m.Services[name].ownInit
 }
 
 // overlay returns the file that regent adds to the project.
@@ -115,7 +148,7 @@ func (m Model) overlay() []byte {
 	all := map[string]settings{}
 	for name, s := range m.Services {
 		own := common
-		if own.Init = s.Init == nil && !s.ownInit; s.Deploy.RestartPolicy != nil { // it would override "restart"
+		if own.Init = m.AddsInit(name); s.Deploy.RestartPolicy != nil { // it would override "restart"
 			own.Deploy.RestartPolicy = &restartPolicy{Condition: "none"}
 		}
 		all[name] = own
@@ -129,79 +162,14 @@ const NoFile = "/dev/null"
 
 // MayFinish reports whether the exit code 0 of a service means that it has done its work.
 func (m Model) MayFinish(name string) bool {
+	s := m.Services[name]
+	serves := len(s.Ports)+len(s.Expose) > 0 || s.Healthcheck != nil && !s.Healthcheck.Disable
 	for _, other := range m.Services {
+		serves = serves || other.DependsOn[name].Condition == "service_healthy"
 		if other.DependsOn[name].Condition == "service_completed_successfully" {
 			return true
 		}
 	}
-	s := m.Services[name]
 	restart := cmp.Or(s.Deploy.RestartPolicy, &restartPolicy{Condition: s.Restart}).Condition
-	return len(s.Ports) == 0 && !slices.Contains([]string{"always", "unless-stopped", "any"}, restart)
-}
-
-// Has reports whether a container belongs to the project. If the project has no name, its file tells.
-func (m Model) Has(c Container) bool {
-	if name := cmp.Or(m.Name, m.variable("COMPOSE_PROJECT_NAME")); name != "" {
-		return c.Labels.Project == name
-	}
-	return c.cameFrom(m.File)
-}
-
-// Makes reports whether Create makes or replaces the container.
-func (m Model) Makes(c Container) bool {
-	return m.Has(c) && m.Services[c.Labels.Service] != nil && c.Labels.OneOff != "True"
-}
-
-// Misnamed reports whether somebody has started the project's file under another name, and nothing says that this is intended.
-func (m Model) Misnamed(c Container, all []Container) bool {
-	return c.cameFrom(m.File) && m.variable("COMPOSE_PROJECT_NAME") == "" && !slices.ContainsFunc(all, m.Has)
-}
-
-var anonymous = regexp.MustCompile(`^[0-9a-f]{64}$`)
-
-// conflict returns an error if somebody has started the project with other flags or variables. New containers would then
-// come up without their data, or a service would be missing.
-func (m Model) conflict(all []Container) error {
-	for _, c := range all {
-		switch {
-		case c.HostConfig.CgroupParent == m.Slice, c.Labels.OneOff == "True":
-		case m.Misnamed(c, all):
-			return fmt.Errorf("%s was started as the project %s, but compose names it %s, which has other volumes. Set COMPOSE_PROJECT_NAME in the app's env", m.File, c.Labels.Project, m.Name)
-		case !m.Has(c):
-		case c.InSliceOfApp() && c.State.Running:
-			return fmt.Errorf("another app runs a project that is also named %s. Set COMPOSE_PROJECT_NAME in the app's env", m.Name)
-		case !m.Makes(c) && c.State.Running:
-			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
-		case m.Makes(c):
-			for _, mount := range c.Mounts {
-				if source := cmp.Or(mount.Name, mount.Source); mount.RW && source != "" && !anonymous.MatchString(source) && !m.mounts(source) {
-					return fmt.Errorf("the container %s has data in %s, which %s does not mount. Set COMPOSE_FILE or the missing variables in the app's env. If the file is right, %s", c.Name, source, m.File, m.advice("create"))
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// mounts reports whether a service has this volume or this path of the machine.
-func (m Model) mounts(source string) bool {
-	for _, s := range m.Services {
-		if slices.ContainsFunc(s.Volumes, func(v volume) bool {
-			return cmp.Or(m.Volumes[v.Source].Name, path.Clean(v.Source)) == path.Clean(source)
-		}) {
-			return true
-		}
-	}
-	return false
-}
-
-// removeHalfMade removes the replacements that an interrupted Create has left beside the old containers. They have never run.
-func (m Model) removeHalfMade(ctx context.Context, d Daemon) error {
-	all, err := d.Containers(ctx)
-	for _, c := range all {
-		if m.Makes(c) && c.State.Status == "created" && slices.ContainsFunc(all, func(old Container) bool { return strings.HasPrefix(c.Name, fmt.Sprintf("%.12s_", old.ID)) }) {
-			err = cmp.Or(err, d.change(ctx, "DELETE", "/containers/"+c.ID, ""))
-		}
-	}
-	return err
+	return !serves && !slices.Contains([]string{"always", "unless-stopped", "any"}, restart)
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,11 +61,11 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	if err = cmp.Or(refusal, err, m.refusal()); err != nil {
 		return m, err
 	}
-	all, err := d.Containers(ctx)
+	all, err := d.Containers(ctx, m)
 	if err != nil {
 		return m, err
 	}
-	return m, cmp.Or(m.conflict(all), m.findImages(ctx, d))
+	return m, cmp.Or(m.findImages(ctx, d), m.conflict(all), m.findExternals(ctx, d))
 }
 
 // fileFlags returns no flag if compose finds the file by itself. Only then does it read an override file and COMPOSE_FILE.
@@ -114,7 +115,10 @@ func (p Project) load(ctx context.Context, d Daemon) (Model, error) {
 }
 
 func (m Model) advice(verb string) string {
-	return fmt.Sprintf("run in %s: %s %s", filepath.Dir(m.File), strings.Join(slices.Concat(m.program, m.fileFlags()), " "), verb)
+	if m.fileFlags() != nil {
+		verb = "--file '" + strings.ReplaceAll(filepath.Base(m.File), "'", `'\''`) + "' " + verb
+	}
+	return fmt.Sprintf("run in %s: %s %s", filepath.Dir(m.File), strings.Join(m.program, " "), verb)
 }
 
 func (m Model) config(ctx context.Context, flags ...string) ([]byte, error) {
@@ -131,11 +135,11 @@ type Snapshot struct {
 
 // Create makes new containers in the slice, and does not start them. compose gives them the volumes of the old ones,
 // also the anonymous volumes. The files of the snapshot go into dir.
-func (m Model) Create(ctx context.Context, d Daemon, dir string) (Snapshot, error) {
+func (m Model) Create(ctx context.Context, d Daemon, dir string, log *slog.Logger) (Snapshot, error) {
 	files := []string{filepath.Join(dir, "project.yaml"), filepath.Join(dir, "regent.yaml")}
 	s := Snapshot{m, []string{"--ansi=never", "--project-name", m.Name, "--project-directory", filepath.Dir(m.File), "--file", files[0], "--file", files[1]}}
 	text, err := m.config(ctx)
-	if err = cmp.Or(err, os.MkdirAll(dir, 0o700), os.WriteFile(files[0], text, 0o600), os.WriteFile(files[1], m.overlay(), 0o600), m.removeHalfMade(ctx, d)); err != nil {
+	if err = cmp.Or(err, os.MkdirAll(dir, 0o700), os.WriteFile(files[0], text, 0o600), os.WriteFile(files[1], m.overlay(), 0o600), m.clearWay(ctx, d, log)); err != nil {
 		return s, err
 	}
 	return s, s.run(ctx, "up", "--no-start", "--no-build", "--force-recreate")

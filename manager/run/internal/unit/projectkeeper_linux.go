@@ -37,10 +37,10 @@ func (s sight) isStray(c compose.Container) bool { return s.model.Has(c) && !c.I
 
 func (s sight) runsAstray(c compose.Container) bool { return s.isStray(c) && c.State.Running }
 
+func (s sight) runsMisnamed(c compose.Container) bool { return c.State.Running && s.model.Misnamed(c) }
+
 func (s sight) runsWithoutRegent() bool {
-	return slices.ContainsFunc(s.all, func(c compose.Container) bool {
-		return s.runsAstray(c) || c.State.Running && s.model.Misnamed(c, s.all)
-	})
+	return slices.ContainsFunc(s.all, s.runsAstray) || slices.ContainsFunc(s.all, s.runsMisnamed)
 }
 
 // look asks the daemon. It runs compose only if the last sight does not explain the containers.
@@ -52,15 +52,16 @@ func (p Project) look(ctx context.Context, last sight) (s sight, err error) {
 			return last, err
 		}
 	}
-	if s.all, err = s.daemon.Containers(ctx); err != nil {
+	if s.all, err = s.daemon.Containers(ctx, s.model); err != nil {
 		return sight{}, err
 	}
 	if s.model.Name == "" || s.problem != nil || slices.ContainsFunc(s.all, func(c compose.Container) bool {
-		return !slices.ContainsFunc(last.all, func(old compose.Container) bool { return old.ID == c.ID }) && !c.InSliceOfApp() || s.isStray(c) && s.model.Makes(c)
+		return !slices.ContainsFunc(last.all, func(old compose.Container) bool { return old.ID == c.ID }) && !c.InSliceOfApp() || s.isStray(c) && s.model.Makes(c) || s.runsMisnamed(c)
 	}) {
 		s.model, s.problem = p.spec.Examine(ctx, s.daemon)
+		s.all, err = s.daemon.Containers(ctx, s.model)
 	}
-	return s, nil
+	return s, err
 }
 
 // MayRun reports whether the project runs without regent.
@@ -120,7 +121,8 @@ func (k *projectKeeper) holdBackIfUnsure(why error) {
 	if k.unsure && why != nil && len(looseContainers()) > 0 {
 		text = "its containers may run without regent, and " + why.Error()
 	}
-	k.Remark(status.RemarkAdopting, text)
+	k.Remark(status.RemarkStray, text)
+	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
 }
 
 func (k *projectKeeper) round(ctx context.Context) {
@@ -162,7 +164,14 @@ func (p Project) take(ctx context.Context, k Keeper, s sight) error {
 	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
 		return s.problem
 	}
-	err, running := p.installGate(ctx), s.where(s.runsAstray)
+	if err := s.stopStrays(ctx, k); err != nil || slices.ContainsFunc(s.all, s.runsMisnamed) {
+		return cmp.Or(err, s.problem)
+	}
+	return p.installGate(ctx) // comes last, so that a node that restarts meanwhile is still unsure
+}
+
+func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
+	running := s.where(s.runsAstray)
 	ctx, cancel := context.WithTimeout(ctx, stopTime(running)+time.Duration(len(running))*k.StopTimeout)
 	defer cancel()
 	for _, c := range s.where(s.isStray) {
@@ -211,6 +220,6 @@ func (k *projectKeeper) replaceStrays(ctx context.Context) error {
 	defer func() { _ = lock.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, createMax)
 	defer cancel()
-	_, err = s.model.Create(ctx, s.daemon, snapshot.of(k.name))
+	_, err = s.model.Create(ctx, s.daemon, snapshot.of(k.name), k.Log)
 	return err
 }

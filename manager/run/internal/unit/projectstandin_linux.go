@@ -104,10 +104,10 @@ func (r *projectRun) create(ctx context.Context, k Keeper) error {
 		err = r.take(ctx, k, s)
 	}
 	if err == nil {
-		r.snapshot, err = s.model.Create(ctx, s.daemon, snapshot.of(r.name))
+		r.snapshot, err = s.model.Create(ctx, s.daemon, snapshot.of(r.name), k.Log)
 	}
 	if err == nil {
-		s.all, err = s.daemon.Containers(ctx)
+		s.all, err = s.daemon.Containers(ctx, s.model)
 	}
 	if err != nil {
 		return err
@@ -206,6 +206,8 @@ func (r *projectRun) ending(ctx context.Context, c compose.Container) error {
 		return errors.New("was stopped through Docker")
 	case now.State.Status != "exited":
 		return errors.New("has no process")
+	case now.State.ExitCode != 0 && r.snapshot.AddsInit(c.Labels.Service) && time.Since(now.State.StartedAt) < WorkMax:
+		return fmt.Errorf("has ended with the exit code %d. If its program must be process 1, give the service init: false", now.State.ExitCode)
 	case now.State.ExitCode != 0 || !mayFinish:
 		return fmt.Errorf("has ended with the exit code %d", now.State.ExitCode)
 	}

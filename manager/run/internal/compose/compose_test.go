@@ -1,0 +1,78 @@
+package compose
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+func decode[T any](t *testing.T, text string) (v T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func TestWhichServicesMayFinish(t *testing.T) {
+	m := Model{resolved: decode[resolved](t, `{"services": {
+		"plain": {}, "retried": {"restart": "on-failure:3"}, "awaited": {"restart": "always"},
+		"always": {"restart": "always", "depends_on": {"awaited": {"condition": "service_completed_successfully"}}},
+		"deployed": {"deploy": {"restart_policy": {"condition": "any"}}}, "server": {"ports": [{}]}, "watched": {"healthcheck": {}}}}`)}
+	if got, want := slices.DeleteFunc(m.names(), m.MayFinish), []string{"always", "deployed", "server", "watched"}; !slices.Equal(got, want) {
+		t.Errorf("%v must keep running, want %v", got, want)
+	}
+}
+
+func TestTheOverlayKeepsTextAndAnOwnInit(t *testing.T) {
+	m := Model{Project: Project{Env: []string{"SECRET=x", `REGENT_ARGS="${HOME}"`}}}
+	m.Services = map[string]*service{"plain": {}, "without": {Init: new(false)}, "s6": {ownInit: true}}
+	type settings struct {
+		Init        bool
+		Environment []string
+	}
+	all := decode[struct{ Services map[string]settings }](t, string(m.overlay())).Services
+	for name := range m.Services {
+		if s := all[name]; s.Init != (name == "plain") || !slices.Equal(s.Environment, []string{`REGENT_ARGS="$${HOME}"`}) {
+			t.Errorf("%s: %+v", name, s)
+		}
+	}
+}
+
+func TestAnOldContainerMustKeepItsData(t *testing.T) {
+	m := Model{Project: Project{Slice: "s"}, resolved: decode[resolved](t, `{"name": "web", "volumes": {"data": {"name": "web_data"}},
+		"services": {"db": {"volumes": [{"source": "data", "target": "/n"}, {"source": "/srv/a/", "target": "/b"}, {"target": "/a"}]}}}`)}
+	unnamed := `"Name": "` + strings.Repeat("a", 64) + `"`
+	for mount, lost := range map[string]bool{
+		`"/n", "Name": "web_data"`: false, `"/b", "Source": "/srv/a"`: false, `"/a", ` + unnamed: false,
+		`"/n", "Name": "prod_data"`: true, `"/b", "Source": "/srv/b"`: true, `"/n", ` + unnamed: true, `"/x", ` + unnamed: true,
+	} {
+		c := decode[Container](t, `{"Mounts": [{"RW": true, "Destination": `+mount+`}]}`)
+		c.Labels.Project, c.Labels.Service = "web", "db"
+		if err := m.conflict([]Container{c}); (err != nil) != lost {
+			t.Errorf("%s: got %v", mount, err)
+		}
+	}
+}
+
+func TestStopOrderSurvivesACycle(t *testing.T) {
+	var all []Container
+	for name, needs := range map[string]string{"a": "b", "b": "c", "c": "d", "d": "c"} {
+		var c Container
+		c.Labels.Service, c.Labels.DependsOn = name, needs+":service_started:false"
+		all = append(all, c)
+	}
+	var mu sync.Mutex
+	var order string
+	err := InStopOrder(all, func(c Container) error {
+		mu.Lock()
+		defer mu.Unlock()
+		order += c.Labels.Service
+		return nil
+	})
+	if err != nil || order != "abcd" && order != "abdc" {
+		t.Errorf("got %s, %v", order, err)
+	}
+}

@@ -1,0 +1,148 @@
+package compose
+
+// Which containers belong to a project, and can regent replace them without a loss?
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/internal/disk"
+)
+
+func sameFile(a, b string) bool {
+	x, _ := os.Stat(a)
+	y, _ := os.Stat(b)
+	return a == b || os.SameFile(x, y)
+}
+
+// paths splits a label. compose 1 wrote relative paths.
+func (c Container) paths(label string) (all []string) {
+	for name := range strings.SplitSeq(strings.ReplaceAll(label, c.Labels.Dir+"/", "./"), ",") { // the directory may have a comma
+		if filepath.IsAbs(name) {
+			all = append(all, name)
+		} else if name != "" {
+			all = append(all, filepath.Join(c.Labels.Dir, name))
+		}
+	}
+	return all
+}
+
+func (m Model) isSourceOf(c Container) bool {
+	return slices.ContainsFunc(c.paths(c.Labels.Files), func(name string) bool { return sameFile(name, m.File) })
+}
+
+// sharesName reports whether compose would take the container for its own. If the project has no name, its file tells.
+func (m Model) sharesName(c Container) bool {
+	if name := cmp.Or(m.Name, m.variable("COMPOSE_PROJECT_NAME")); name != "" {
+		return c.Labels.Project == name
+	}
+	return m.isSourceOf(c)
+}
+
+// Has reports whether a container belongs to the project. The name is not enough: all directories named "docker" give the same one.
+func (m Model) Has(c Container) bool {
+	return m.sharesName(c) && (c.HostConfig.CgroupParent == m.Slice || sameFile(c.Labels.Dir, filepath.Dir(m.File)) || m.isSourceOf(c) ||
+		disk.Missing(c.Labels.Dir) && !c.InSliceOfApp()) // somebody has moved the project
+}
+
+// Makes reports whether Create makes or replaces the container.
+func (m Model) Makes(c Container) bool {
+	return m.Has(c) && m.Services[c.Labels.Service] != nil && c.Labels.OneOff != "True"
+}
+
+// Misnamed reports whether somebody has started the project's file under another name, and nothing says that this is intended.
+func (m Model) Misnamed(c Container) bool {
+	return !m.sharesName(c) && m.isSourceOf(c) && m.variable("COMPOSE_PROJECT_NAME") == ""
+}
+
+// conflict returns an error if somebody has started the project with other flags or variables. New containers would then
+// come up without their data or their settings, or a service would be missing.
+func (m Model) conflict(all []Container) error {
+	for _, c := range all {
+		switch {
+		case c.HostConfig.CgroupParent == m.Slice, c.Labels.OneOff == "True":
+		case m.Misnamed(c) && (c.State.Running || !slices.ContainsFunc(all, m.Has)):
+			return fmt.Errorf("%s was started as the project %s, but compose names it %s, which has other volumes. Set COMPOSE_PROJECT_NAME in the app's env", m.File, c.Labels.Project, m.Name)
+		case !m.sharesName(c):
+		case !m.Has(c), c.InSliceOfApp() && c.State.Running:
+			return fmt.Errorf("the project in %s is also named %s, so both would share containers and volumes. Set COMPOSE_PROJECT_NAME in the app's env", c.Labels.Dir, m.Name)
+		case !m.Makes(c) && c.State.Running:
+			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
+		case m.Makes(c):
+			if loss := cmp.Or(m.lostData(c), m.lostFile(c)); loss != "" {
+				return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
+					c.Name, loss, m.advice("create --force-recreate"))
+			}
+		}
+	}
+	return nil
+}
+
+var anonymous = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+// lostData describes a volume or a directory that a new container would not have.
+func (m Model) lostData(c Container) string {
+	s := m.Services[c.Labels.Service]
+	for _, old := range c.Mounts {
+		source := cmp.Or(old.Name, old.Source)
+		kept := len(s.VolumesFrom) > 0
+		for target := range s.imageVolumes {
+			kept = kept || filepath.Clean(target) == old.Destination && anonymous.MatchString(source)
+		}
+		for _, v := range s.Volumes {
+			if filepath.Clean(v.Target) == old.Destination {
+				kept = v.Source == "" && old.Name != "" || sameFile(cmp.Or(m.Volumes[v.Source].Name, filepath.Clean(v.Source)), filepath.Clean(source))
+			}
+		}
+		if old.RW && source != "" && !kept {
+			return "has data in " + source
+		}
+	}
+	return ""
+}
+
+// lostFile describes a file of settings that only a flag has added.
+func (m Model) lostFile(c Container) string {
+	dotEnv, _ := os.ReadFile(filepath.Join(filepath.Dir(m.File), ".env")) // it may set COMPOSE_FILE
+	named := fmt.Appendln(dotEnv, m.variable("COMPOSE_FILE"), m.variable("COMPOSE_ENV_FILES"))
+	for _, file := range c.paths(c.Labels.Files + "," + c.Labels.EnvFiles) {
+		name := filepath.Base(file)
+		usual := name == filepath.Base(m.File) || name == ".env" || strings.Contains(name, "compose.override.") && m.fileFlags() == nil
+		if !c.InSliceOfApp() && !(usual && filepath.Dir(file) == c.Labels.Dir) && !sameFile(file, m.File) && !bytes.Contains(named, []byte(name)) {
+			return "has settings from " + file
+		}
+	}
+	return ""
+}
+
+// clearWay saves each container that has run without regent as an image, because it may have data outside of volumes.
+// It also removes the replacements that an interrupted Create has left beside the old containers. They have never run.
+func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger) error {
+	all, err := d.Containers(ctx, m)
+	for _, c := range all {
+		tag := fmt.Sprintf("%.100s-%.12s", c.Name, c.ID)
+		switch {
+		case err != nil, !m.Makes(c):
+		case c.State.StartedAt.IsZero():
+			if slices.ContainsFunc(all, func(old Container) bool { return strings.HasPrefix(c.Name, fmt.Sprintf("%.12s_", old.ID)) }) {
+				err = d.change(ctx, "DELETE", "/containers/"+c.ID, "")
+			}
+		case !c.InSliceOfApp() && d.get(ctx, "/images/regent-saved:"+tag+"/json", &struct{}{}) != nil:
+			answer, err := d.request(ctx, "POST", "/commit?repo=regent-saved&tag="+tag+"&container="+c.ID, "{}")
+			if err != nil {
+				return fmt.Errorf("can't save the container %s before it is replaced: %w", c.Name, err)
+			}
+			_ = answer.Close()
+			log.Warn("the node replaces a container. Its files outside of volumes are now in an image", "image", "regent-saved:"+tag)
+		}
+	}
+	return err
+}

@@ -1,0 +1,175 @@
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// The override file brings a migration, a profile, a variable from .env, and settings that work against regent's.
+const withOverride = `cat >/srv/web/compose.override.yaml <<'END'
+services:
+  db: {init: false, deploy: {restart_policy: {condition: on-failure, max_attempts: 3}}, environment: {WORD: "$WORD", PRICE: "$$5"}, volumes: ["named:/named"]}
+  front: {depends_on: {migrate: {condition: service_completed_successfully}}}
+  migrate: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [sh, -c, "echo migrated >&2; exit $CODE"]}
+  seed: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [sleep, "0"]}
+  extra: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [worker, extra], volumes: [/notes, /data], profiles: [more], tty: true}
+  debug: {image: missing, profiles: [debug]}
+volumes: {named: {}}
+END
+printf 'WORD=fine\nCODE=0\n' >/srv/web/.env
+`
+
+// TestComposeFromTakeoverToRelease follows one project, because each daemon is expensive. The dash in the app's name needs an escape in its slice.
+func TestComposeFromTakeoverToRelease(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	const (
+		idle = "idle: {command: [sleep, infinity]}\n"
+		app  = "my-web: {compose: /srv/web/compose.yaml, restart: {max: 99, backoff: 0s}, start_timeout: 5m, env: {COMPOSE_PROFILES: more}, ready: {http: 'http://127.0.0.1/'}}"
+	)
+	m := alone(t, idle)
+	m.asRoot(t, withDocker(t, twoServices)+withOverride+"systemctl start regent; "+byHand+"--profile more up --detach; docker exec web-db-1 sh -c 'echo old >/data/x; echo old >/named/x; echo loose >/x'")
+	t.Cleanup(func() {
+		if events, _ := m.try("sudo regent events"); t.Failed() {
+			t.Log(events)
+		}
+	})
+	keepsData := func() {
+		t.Helper()
+		m.awaits(t, `sudo docker exec web-db-1 sh -c 'echo $(cat /data/x /named/x) $WORD $PRICE'`, "old old fine $5")
+	}
+	const theDB = "docker inspect web-db-1 --format '{{.State.Pid}}'"
+	restartsAfter := func(script, event string) {
+		t.Helper()
+		before := m.asRoot(t, theDB)
+		m.asRoot(t, script)
+		m.awaits(t, "sudo regent events", event)
+		m.awaits(t, "pid=$(sudo "+theDB+"); [ $pid != "+before+" ]; grep regent /proc/$pid/cgroup; sudo regent status --check", "all is well")
+		keepsData()
+	}
+
+	t.Log("a project that would lose a service or its data is left alone")
+	for env, want := range map[string]string{"A: b": "Set COMPOSE_PROFILES", "COMPOSE_FILE: compose.yaml": "COMPOSE_FILE"} {
+		m.configure(t, idle+"my-web: {compose: /srv/web/compose.yaml, env: {"+env+"}}")
+		m.awaits(t, "! sudo regent apply --yes", want)
+	}
+	m.asRoot(t, "systemctl restart regent")
+	m.awaits(t, "! sudo regent status --check", "may run without regent, and the container")
+	keepsData()
+
+	t.Log("takeover")
+	m.configure(t, idle)
+	m.asRoot(t, "systemctl restart regent")
+	m.configure(t, idle+app)
+	m.awaits(t, "sudo regent apply --dry-run", "stop my-web.compose")
+	m.run(t, "sudo regent apply --yes")
+	equal(t, "the stops", m.run(t, "cat /srv/web/notes/stops"), "front TERM\ndb USR1")
+	keepsData()
+	m.says(t, "sudo docker run --rm --cap-drop MKNOD --network none $(sudo docker images -q 'regent-saved:web-db-*') cat /x", "loose")
+	for _, line := range []string{"db | db has epoch 1 on regent@alone", "migrate | migrated", "extra | extra has"} {
+		m.awaits(t, "sudo regent logs my-web", line)
+	}
+	m.says(t, `sudo docker exec web-db-1 sh -c 'cat $REGENT_NATS_CA; echo $REGENT_NATS_URL'`, "CERTIFICATE")
+	equal(t, "the restart policy", m.asRoot(t, "docker inspect web-db-1 --format '{{.HostConfig.RestartPolicy.Name}}'"), "no")
+	equal(t, "the starts", m.run(t, "cat /srv/web/notes/db"), "2")
+
+	t.Log("crashes")
+	restartsAfter("docker exec web-db-1 sh -c 'kill -USR2 1' || true", "the service db has ended with the exit code 7")
+	restartsAfter("docker stop web-extra-1", "the service extra was stopped through Docker")
+	restartsAfter(byHand+"up --detach || true", "")
+	restartsAfter(`echo '{"storage-driver": "vfs", "live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker`, "")
+
+	t.Log("with live-restore, the project survives a restart of Docker")
+	before := m.asRoot(t, theDB)
+	m.asRoot(t, "systemctl restart docker; docker exec web-db-1 sh -c 'echo later >/proc/1/fd/1'")
+	m.awaits(t, "sudo regent logs my-web", "db | later")
+	equal(t, "the process of db", m.asRoot(t, theDB), before)
+	m.asRoot(t, "docker pause web-db-1")
+	m.awaits(t, "! sudo regent status --check", "web-db-1 is paused")
+	m.asRoot(t, "docker unpause web-db-1")
+
+	t.Log("a container without an init dies with regent")
+	m.asRoot(t, noRestart+killRegent)
+	rig.Await(t, "no container runs", func() bool { return !m.has("worker") })
+	restartsAfter(restart, "")
+
+	t.Log("compose up by hand while the app does not run here")
+	m.asRoot(t, "regent stop my-web; "+byHand+"up --detach db")
+	m.awaits(t, "sudo docker inspect web-db-1 --format '{{.HostConfig.CgroupParent}}'", "regent-my")
+	m.refusesDockerStart(t)
+
+	t.Log("a failed migration")
+	m.asRoot(t, "sed -i s/CODE=0/CODE=3/ /srv/web/.env")
+	m.fails(t, "sudo regent start my-web", "exit 3")
+	m.asRoot(t, "regent stop my-web; sed -i s/CODE=3/CODE=0/ /srv/web/.env")
+
+	t.Log("release")
+	m.fails(t, "sudo regent release my-web.compose", "a running node has")
+	m.configure(t, idle)
+	m.run(t, "sudo regent apply --yes")
+	m.awaits(t, "sudo regent status", "regent release my-web.compose")
+	m.says(t, "sudo regent release my-web.compose", "docker compose up")
+	equal(t, "files that are left", m.asRoot(t, "find /etc/systemd /run -name '*web.compose*'"), "")
+	m.asRoot(t, byHand+"up --detach")
+	keepsData()
+	equal(t, "the settings", m.asRoot(t, "docker inspect web-front-1 --format '{{.HostConfig.CgroupParent}}{{.HostConfig.RestartPolicy.Name}}'"), "always")
+}
+
+func TestComposeOnADiskAndRefusals(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	m := alone(t, "web: {compose: /srv/disk/stack.yml, mount: {device: /dev/disk/by-id/one, path: /srv/disk}}")
+	disk := m.attach(t, newImage(t, "mkfs.ext4"), "one")
+	m.asRoot(t, withDocker(t, strings.Replace(twoServices, "stop_signal: SIGUSR1", "stop_signal: SIGWINCH, stop_grace_period: 1s", 1))+
+		"mkdir /srv/disk; mount /dev/disk/by-id/one /srv/disk; cp /srv/web/compose.yaml /srv/disk/stack.yml; umount /srv/disk; systemctl start regent")
+	m.awaits(t, property("StatusText"), "runs no app")
+	m.run(t, "sudo regent start web")
+	m.awaits(t, "cat /srv/disk/notes/front", "1")
+	m.says(t, "sudo regent stop web", "stop_grace_period")
+	if disk.mount("ext4") != 0 {
+		t.Error("the disk is still mounted")
+	}
+
+	rootless, err := net.Listen("unix", "/proc/"+m.pid+"/root/run/rootless.sock")
+	rig.Check(t, err)
+	defer func() { _ = rootless.Close() }()
+	go func() {
+		_ = http.Serve(rootless, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprint(w, `{"SecurityOptions": ["name=rootless"]}`)
+		}))
+	}()
+	for _, c := range []struct{ service, env, script, want string }{
+		{script: "rm /srv/web/compose.yaml", want: "Copy the project"},
+		{service: "nonsense: 1", want: "compose refuses"},
+		{service: "env_file: secrets.env", want: "needs /srv/web/secrets.env"},
+		{service: "cgroup_parent: own.slice", want: "has cgroup_parent"},
+		{service: "networks: [proxy]", script: "printf '\\nnetworks: {proxy: {external: true}}' >>/srv/web/compose.yaml", want: "docker network create proxy"},
+		{service: "profiles: [x]", want: "no active service"},
+		{env: "DOCKER_HOST: 'tcp://127.0.0.1:1'", want: "is remote"},
+		{env: "DOCKER_HOST: 'unix:///run/rootless.sock'", want: "is rootless"},
+		{script: byHand + "--project-name shop create", want: "started as the project shop"},
+		{script: byHand + "create; sed -i s/one:/two:/ compose.yaml", service: "volumes: ['./one:/data']", want: "has data in /srv/web/one"},
+		{script: "cd /srv/web; echo 'services: {db: {user: x}}' >prod.yaml; docker compose -f compose.yaml -f prod.yaml create", want: "settings from /srv/web/prod.yaml"},
+		{script: "cp -r /srv/web /opt; cd /opt/web; docker compose create --force-recreate", want: "in /opt/web is also named web"},
+		{script: "rm -r /usr/local/lib/docker", want: "compose plugin"},
+		{script: "systemctl stop docker.socket docker", want: "daemon does not answer"},
+		{script: `sed -i 's/}/, "exec-opts": ["native.cgroupdriver=cgroupfs"]}/' /etc/docker/daemon.json; systemctl start docker`, want: "cgroup driver cgroupfs"},
+	} {
+		m.run(t, "sudo tee /srv/web/compose.yaml", "services: {db: {image: worker, command: [worker], "+c.service+"}}")
+		m.asRoot(t, c.script)
+		m.configure(t, "web: {compose: /srv/web/compose.yaml, env: {"+c.env+"}}")
+		m.awaits(t, "! sudo regent apply --dry-run", c.want)
+	}
+
+	t.Log("a node that is not root")
+	m.asRoot(t, "systemctl stop regent; install -m 644 /etc/regent/cluster.yaml own.yaml")
+	m.run(t, "regent node --sname regent --config own.yaml >node.log 2>&1 &")
+	m.awaits(t, "cat node.log", "Run the node as root")
+}

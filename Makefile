@@ -195,9 +195,9 @@ examples: ## redis and a floating address on three hosts, with faults
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
-# nginx and needrestart. SLOW=1 adds rare faults, and needs podman and runc.
+# nginx, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
-	go test ./tests/install -count=1 -parallel 4 -timeout 20m $(if $(SLOW),,-short) -install $(TESTFLAGS)
+	go test ./tests/install -count=1 -parallel 4 -timeout 30m $(if $(SLOW),,-short) -install $(TESTFLAGS)
 
 # Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2 and e2fsprogs. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine

@@ -292,6 +292,9 @@ func (p nodePlan) text() string {
 	}
 	for _, u := range p.stoppedUnits() {
 		lines = append(lines, fmt.Sprintf("%s runs there, and will stop: it then runs only as the app %s. To do that with one restart, run instead: regent apply", u.Unit, u.App))
+		if strings.HasSuffix(u.Unit, ".compose") {
+			lines = append(lines, "its containers will be replaced: they keep their volumes, and other files remain only in the images regent-saved")
+		}
 	}
 	if p.mayStopUnit() {
 		lines = append(lines, "If a new app is a unit that runs there, the unit will stop. That node's regent is too old to tell")

@@ -242,7 +242,9 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 		}
 	}
 	if app == "" {
-		moving = append(moving, doc.RemarkLines(func(_ status.Node, r status.Remark) bool { return r.Kind == status.RemarkAdopting })...)
+		moving = append(moving, doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
+			return r.Kind == status.RemarkAdopting || r.Kind == status.RemarkStray
+		})...)
 	}
 	return strings.Join(append([]string{what}, moving...), ". ")
 }

@@ -20,10 +20,10 @@ func (in Remarked) apply(m *Machine) {
 }
 
 // earlierCopy returns a node that still stops a unit of the app's group, which ran before it became an app. Like a local copy,
-// that unit has no lease, and no other copy may start beside it. It outlives its node, too.
+// that unit has no lease, and no other copy may start beside it. It outlives its node, too. So do stray containers.
 func earlierCopy(m *Machine, a *app) node.Name {
 	stops := func(r status.Remark) bool {
-		return isAdopting(r) && isAboutGroup(r, a)
+		return (isAdopting(r) || r.Kind == status.RemarkStray) && isAboutGroup(r, a)
 	}
 	if slices.ContainsFunc(m.remarks, stops) {
 		return m.cfg.Self

@@ -5,6 +5,7 @@ package rollout
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -109,6 +110,9 @@ func (p *planner) planReloads() {
 				continue
 			}
 			p.effect("stop %s on %s: it becomes the app %s", u.Unit, join(p.where(func(n Node) bool { return slices.Contains(n.Running, u) })), u.App)
+			if strings.HasSuffix(u.Unit, ".compose") {
+				p.effect("replace the containers of %s: they keep their volumes, and other files remain only in the images regent-saved", u.App)
+			}
 			if lateness[n.Name]++; cmp.Or(p.hosts(u.App)...) == n.Name {
 				lateness[n.Name]++
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting and RemarkForeignMount
+// Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting, RemarkStray and RemarkForeignMount
 // affect decisions: they delay claims.
 type Remark struct {
 	App  policy.App  `json:"app"` // empty: the remark is about no app
@@ -33,6 +33,7 @@ const (
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 
+	RemarkStray     RemarkKind = "stray"     // containers of the app may run without regent, and the node does not stop them
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
@@ -67,7 +68,7 @@ func (all Remarks) With(r Remark) Remarks {
 		return all
 	}
 	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() })
-	if r.Kind == RemarkAdopting || r.Kind == RemarkForeignMount {
+	if r.Kind == RemarkAdopting || r.Kind == RemarkStray || r.Kind == RemarkForeignMount {
 		at = 0
 	} else if at < 0 {
 		at = len(all)

@@ -436,7 +436,7 @@ var packageTeeth = []tooth{
 		{inMachine + "remark.go", `return on != "" ||`, `return on != "" && false ||`},
 	}},
 	{name: "an app starts beside the unit that a node takes over", pkg: "tests/machinetest", by: "TestNoStartBesideAnEarlierCopy", edits: []edit{
-		{inMachine + "remark.go", "return isAdopting(r) && ", "return false && "},
+		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == status.RemarkStray) && ", "return false && "},
 	}},
 	{name: "package manager: the state file is not synced", pkg: "internal/disk", by: "TestFileIsSynced", edits: []edit{
 		{fileDisk, "err = file.Sync()", "err = nil"},

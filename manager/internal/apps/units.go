@@ -95,6 +95,7 @@ func (a *Runners) keepUnits() {
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkTimer})
 		if kept[unit].app != old.app {
 			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
+			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkStray})
 		}
 	}
 	var firstRounds sync.WaitGroup

@@ -97,3 +97,26 @@ func TestShortLeaseBeginsAfterTheLongOne(t *testing.T) {
 		t.Error("the short lease has not begun")
 	}
 }
+
+// Each case hides n1 from the store, and from some witnesses, for more than its short lease.
+func TestShortLeaseEndsOnlyByTwoSilentWitnesses(t *testing.T) {
+	c := runningOnN1(t, 3, shortLease)
+	hide := func(from ...string) {
+		n1 := c.node("n1")
+		c.drops = func(sender, to *testNode, in machine.Input) bool {
+			_, pulse := in.(machine.Pulsed)
+			return pulse && sender == n1 && slices.Contains(from, to.name.Base())
+		}
+		n1.storeless = true
+		c.run(1500 * time.Millisecond)
+		n1.storeless, c.drops = false, nil
+		n1.snapshot()
+		c.run(10 * time.Second)
+		c.wantOn("n1")
+	}
+	hide("n2", "n3")
+	c.wantTracedTimes(1, "fenced")
+	hide("n2") // the agreement about the earlier session must not count
+	hide("n3")
+	c.wantTracedTimes(1, "fenced")
+}

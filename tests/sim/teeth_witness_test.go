@@ -41,7 +41,7 @@ var witnessTeeth = []tooth{
 	{name: "pulse: nobody waits from the first doubt on", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.outlived(a.since, a.rev)"},
 	}},
-	{name: "rest: a pulse counts as a renewal", by: `I[1489]`, edits: []edit{
+	{name: "rest: a pulse counts as a renewal", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/deadline.go", "s.renewAt = s.rest.postpone(", "s.acked = sent\n\ts.renewAt = s.rest.postpone("},
 	}},
 	{name: "rest: it never ends", pkg: "tests/machinetest", by: "TestRestEndsInTimeForAStall", edits: []edit{
@@ -59,22 +59,22 @@ var witnessTeeth = []tooth{
 	{name: "short: one witness is enough", by: `I[1489]`, edits: []edit{
 		{inParts + "lease/pair.go", "return p.agreed >= over", "return true"},
 	}},
-	{name: "short: an agreement lasts for ever", by: `I[1489]`, edits: []edit{
+	{name: "short: an agreement lasts for ever", pkg: "tests/machinetest", by: "TestShortLeaseEndsOnlyByTwoSilentWitnesses", edits: []edit{
 		{inParts + "lease/pair.go", "return p.agreed >= over", "return p.agreed > 0"},
 	}},
-	{name: "short: the second witness always agrees", by: `I[1489]`, edits: []edit{
+	{name: "short: the second witness always agrees", pkg: "tests/machinetest", by: "TestShortLeaseEndsOnlyByTwoSilentWitnesses", edits: []edit{
 		{inMachine + "pair.go", ">= time.Duration(s.For)", ">= 0*time.Duration(s.For)"},
 	}},
-	{name: "short: the node needs no answers", by: `I[1489]`, edits: []edit{
+	{name: "short: the node needs no answers", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/short.go", "if len(s.needed) == 0 {", "if true {"},
 	}},
-	{name: "short: an unanswered write takes the promise back", by: `I[1489]`, edits: []edit{
+	{name: "short: an unanswered write takes the promise back", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/short.go", "s.needed.with(paired)", "s.needed.only(paired)"},
 	}},
 	{name: "short: it is promised under a far deadline", pkg: "tests/machinetest", by: "TestShortLeaseBeginsAfterTheLongOne", edits: []edit{
 		{inParts + "lease/short.go", " && l.session.deadline.At <= now.Add(l.terms.ShortFence())", ""},
 	}},
-	{name: "short: it outlasts the long lease", by: `I[1489]`, edits: []edit{
+	{name: "short: it outlasts the long lease", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/deadline.go", "to = to.atMost(s.short", "to = (s.short"},
 	}},
 }

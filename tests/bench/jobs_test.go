@@ -45,7 +45,11 @@ func (b *lab) jobsDueTogether(count int) (delayMS, memoryMB float64) {
 	})
 	due := time.Now().Add(quietAfter).Truncate(time.Minute).Add(time.Minute)
 	time.Sleep(time.Until(due) + 5*time.Second)
-	starts := slices.DeleteFunc(c.stamps.all(), func(s stamp) bool { return s.at.Before(due) })
+	var starts []stamp
+	rig.Await(b.t, "all jobs have run", func() bool {
+		starts = slices.DeleteFunc(c.stamps.all(), func(s stamp) bool { return s.at.Before(due) })
+		return len(starts) >= count
+	})
 	if len(starts) != count {
 		b.t.Fatalf("%d jobs have started %d runs", count, len(starts))
 	}

@@ -14,6 +14,8 @@ import (
 const (
 	quietAfter = 4 * time.Second // a node and its warden release memory three seconds after their start
 	idle       = 6 * time.Second
+
+	restingRenewal = 10 * time.Second // between two renewals of an idle node
 )
 
 // cost has one figure for each node of a cluster. It covers all processes of the node, but not its apps.
@@ -83,7 +85,7 @@ func idleCosts(t *testing.T, period time.Duration, clusters ...[]int) []cost {
 			starts[pid] = start{pids, cpuTime(t, pids), procSum(pids, "io", "write_bytes:"), time.Now()}
 		}
 	}
-	time.Sleep(period)
+	time.Sleep(period.Round(restingRenewal)) // or the writes would depend on the moment
 	for i, nodes := range clusters {
 		for _, pid := range nodes {
 			c, s := &costs[i], starts[pid]

@@ -26,7 +26,7 @@ func TestLeasePauses(t *testing.T) {
 	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: 5 * time.Second, external: true}, {lease: policy.ExternalTTL, external: true}}
 	ladders := map[setup]ladder{
 		setups[0]: {[]float64{0.15, 0.3, 0.4, 0.5, 0.7}, 4},
-		setups[1]: {[]float64{0.7, 1.3, 1.7, 2.1, 2.7}, 3},
+		setups[1]: {[]float64{0.5, 1, 1.3, 1.7, 2.1}, 3},
 		setups[2]: {[]float64{1, 2, 3, 4}, 3},
 		setups[3]: {[]float64{10, 14}, 2},
 	}

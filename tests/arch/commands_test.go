@@ -50,6 +50,7 @@ var notRun = map[string]string{
 	"make chaos":          "CI runs its short form: make chaos-short",
 	"make chaos-run":      "make night calls it: it needs many rounds",
 	"make chaos-address":  "make night calls it: it needs many rounds",
+	"make chaos-leases":   "a part of make chaos",
 	"make bench-run":      "a part of make bench",
 	"make package":        "CI runs it as a part of make installation",
 	"make pictures":       "CI runs the same tests without writing: make screens",

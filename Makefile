@@ -212,10 +212,10 @@ soak: ## random faults; a failure prints the seed
 soak-calm: ## random stalls and loads, and no other fault; fails if an app is killed or a node ends
 	go test ./tests/chaos -run 'TestCalmSoak$$' -v -count=1 -timeout 0 -calm=$(DURATION) -seed=$(SEED) $(CHAOSFLAGS)
 
-# make chaos-run DURATION=20m SEED=17
 chaos-jobs: ## jobs that are due each minute, with a fault around each due time; takes 20 minutes
 	go test ./tests/chaos -run TestJobsUnderFaults -v -count=1 -timeout 0 -jobs=20m $(CHAOSFLAGS)
 
+# make chaos-run DURATION=20m SEED=17
 chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 

@@ -39,6 +39,8 @@ func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	m.asRoot(t, "systemctl start work; touch /run/work/busy")
 	m.startApps(t)
 	m.awaits(t, "! sudo regent status --check", "already running, and the stop of work.service has failed")
+	m.asRoot(t, "systemctl restart regent") // that does not wait for the work
+	m.awaits(t, "! sudo regent status --check", "already running, and the stop of work.service has failed")
 	m.fails(t, "sudo regent start work --timeout 1s", "")
 	m.asRoot(t, "rm -r /run/work; systemctl reset-failed work; regent start work")
 	m.fails(t, "sudo regent start all", "Write unit: all@main.service")

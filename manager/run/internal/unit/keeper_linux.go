@@ -94,6 +94,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		err = k.checkEarlierWork(ctx)
 	}
 	if err == nil {
+		k.Remark(status.RemarkStray, "")
 		k.Remark(status.RemarkAdopting, "")
 	}
 	if refusal == nil && !before.gated {

@@ -136,7 +136,8 @@ func (k Keeper) checkEarlierWork(ctx context.Context) error {
 		return os.RemoveAll(earlierWork.of(k.Name))
 	}
 	err = cmp.Or(err, st.failedStop(k.Name))
-	k.Remark(status.RemarkAdopting, "its unit was already running, and "+err.Error())
+	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
+	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
 	return err
 }
 

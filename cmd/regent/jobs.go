@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -61,6 +62,9 @@ func jobTable(d *status.Document, colours palette) string {
 			next = d.TimeText(a.Job.Next)
 		}
 		var last, outcomes []string
+		if a.InRun() {
+			last, outcomes = []string{d.TimeText(a.Job.Run.Due)}, []string{"running for " + ago(time.Now(), a.Job.Run.Began.UTC())}
+		}
 		for _, r := range slices.Backward(a.Job.Results[max(len(a.Job.Results)-resultsShown, 0):]) {
 			last, outcomes = append(last, d.TimeText(r.Due)), append(outcomes, string(r.Outcome))
 		}

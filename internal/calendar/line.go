@@ -53,8 +53,8 @@ func Parse(text string) (Line, error) {
 	const allDays, allWeekdays set = 1<<32 - 2, 1<<7 - 1
 	if !l.eitherDay && l.days != allDays && l.weekdays != allWeekdays {
 		return Line{}, &Error{
-			fmt.Sprintf("the day of month %.30q with the day of week %.30q is ambiguous: some crons need both to match, others only one", words[2], words[4]),
-			"write * in one of them. To run on the days of either, use a range such as 1-31/2 in place of */2",
+			fmt.Sprintf("the day of month %.30q with the day of week %.30q is ambiguous: Debian's cron needs both to match, and other crons only one", words[2], words[4]),
+			"write * in one of them. To keep Debian's meaning, let the command test that day itself",
 		}
 	}
 	for day := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC); day.Year() == 2000; day = day.AddDate(0, 0, 1) { // a leap year
@@ -94,7 +94,7 @@ func split(text string) ([]string, error) {
 func expand(words []string) ([]string, error) {
 	switch name := strings.ToLower(words[0]); {
 	case name == "@reboot":
-		return nil, &Error{"@reboot is not a time", "remove schedule: the app then runs when it is started"}
+		return nil, &Error{"@reboot is not a time", "for a program that runs all the time, remove schedule. Leave a task for each boot to cron or systemd"}
 	case nicknames[name] == "":
 		return nil, &Error{fmt.Sprintf("unknown name %.30q", words[0]), `write @hourly, @daily, @weekly, @monthly or @yearly, or five fields such as "*/5 * * * *"`}
 	case len(words) > 1:

@@ -175,6 +175,9 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		}
 		changes = append(changes, c)
 	}
+	if !a.Local && a.Schedule.IsSet() != b.Schedule.IsSet() { // the times belong to the specification, but a job needs another runner
+		changes = append(changes, Change{Key: appKey(a.Name) + ".schedule", Effect: Changed, Detail: fromTo(a.Schedule.String(), b.Schedule.String())})
+	}
 	if wanted.Local && !old.Local {
 		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Run \"regent config apply FILE\" if the cluster still distributes it. Then restart the node"})
 	}

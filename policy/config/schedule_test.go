@@ -99,3 +99,12 @@ func TestJobsOfFilesWithoutNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadNoticesThatAnAppBecomesAJob(t *testing.T) {
+	const app = "distributed: [{app: a, nodes: [n@a]}]\napps:\n a:\n  unit: a.service\n"
+	job := yamlConfig(t, app+"  schedule: '@daily'")
+	r := PlanReload(Running{Config: yamlConfig(t, app), Specs: job.Specs, Check: func(App) error { return nil }}, job)
+	if len(r.Changes) != 1 || r.Changes[0].Effect != Changed || r.Renewed != nil {
+		t.Errorf("changes %v, renewed %v", r.Changes, r.Renewed)
+	}
+}

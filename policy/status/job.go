@@ -80,12 +80,17 @@ func (d *Document) JobProblems(a *App) (lines []string) {
 	return lines
 }
 
-// jobNotes are the problems of a job, or else its last result.
+// jobNotes are the problems of a job, or else its present run, or else its last result.
 func (d *Document) jobNotes(a *App) []string {
-	if problems := d.JobProblems(a); problems != nil || a.Job == nil || len(a.Job.Results) == 0 {
+	switch problems := d.JobProblems(a); {
+	case problems != nil || a.Job == nil:
 		return problems
+	case a.InRun():
+		return []string{d.runText(a.Job.Run) + " is under way"}
+	case len(a.Job.Results) > 0:
+		return []string{d.resultText(a.Job.Results[len(a.Job.Results)-1])}
 	}
-	return []string{d.resultText(a.Job.Results[len(a.Job.Results)-1])}
+	return nil
 }
 
 // jobLines tell all about a job. The newest result comes first.
@@ -105,7 +110,9 @@ func (d *Document) jobLines(a *App) []string {
 		lines = append(lines, fmt.Sprintf("%s has begun on %s, and has left no result", d.runText(j.Run), j.Run.Node))
 	}
 	for _, r := range slices.Backward(j.Results) {
-		lines = append(lines, d.resultText(r))
+		if r != j.Trouble { // the problems have that one
+			lines = append(lines, d.resultText(r))
+		}
 	}
 	return lines
 }

@@ -44,6 +44,7 @@ func TestAllViewsAgreeAboutAJob(t *testing.T) {
 		{AppRunning, job.Record{Next: future, Trouble: result(job.Failed)}, Degraded, "has failed"},
 		{AppRunning, job.Record{Next: future, Trouble: result(job.Interrupted)}, Degraded, "was interrupted"},
 		{AppRunning, job.Record{Next: future, Trouble: result(job.Missed)}, Degraded, "was missed"},
+		{AppRunning, job.Record{Next: future, Run: run}, AllWell, "11:00:00 UTC is under way"},
 		{AppRunning, job.Record{Next: past}, Degraded, "is overdue"},
 		{AppRunning, job.Record{Next: past, Run: run}, Degraded, "the one before has not ended"},
 		{AppRunning, job.Record{Due: future, Next: future}, Degraded, "a clock was ahead"},

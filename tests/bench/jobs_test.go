@@ -32,7 +32,7 @@ func TestJobsDueTogether(t *testing.T) {
 // jobsDueTogether measures one due time of jobs that all have the same owner.
 func (b *lab) jobsDueTogether(count int) (delayMS, memoryMB float64) {
 	var text strings.Builder
-	text.WriteString("distributed:\n")
+	text.WriteString("lease: 10s\ndistributed:\n") // as "config check" advises for 100 commands
 	for _, name := range appNames(count) {
 		fmt.Fprintf(&text, "  - {app: %s, nodes: [node1@lab]}\n", name)
 	}

@@ -98,6 +98,7 @@ func TestAlertRules(t *testing.T) {
 	s.config += fmt.Sprintf("  agent: {command: [sh, -c, 'test ! -e %s-$REGENT_NODE && exec sleep 1000'], on_crash_loop: stop}\n", s.File("broken"))
 	s.config = strings.Replace(s.config, "scheduler: *app", fmt.Sprintf("scheduler: {command: [sh, -c, 'until rm %s 2>/dev/null; do sleep 1; done']}", s.File("done")), 1)
 	s.config += "  backup: {command: ['false'], schedule: '0 0 29 2 *'}\n"
+	s.config = strings.Replace(s.config, "distributed:\n", "distributed:\n  - {app: backup, nodes: [node2@lxw, node3@lxw, node1@lxw]}\n", 1)
 	s.apps = append(s.apps, "agent", "backup")
 	s.open()
 	untested := map[string]bool{}

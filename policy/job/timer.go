@@ -110,6 +110,8 @@ func (t *Timer) Next(f Facts) Step {
 	return w
 }
 
+const earlierRun = "an earlier run was still under way"
+
 // update makes the next change of the record, if one is due.
 func (t *Timer) update(f Facts) {
 	switch r := &t.record; {
@@ -128,7 +130,7 @@ func (t *Timer) update(f Facts) {
 	case t.told > 0 && f.AllTold:
 		r.Untold, t.told = r.Untold-t.told, 0
 	case t.running:
-		t.lateBecause = "an earlier run was still under way"
+		t.lateBecause = earlierRun
 		return
 	case f.Held:
 		t.lateBecause = "the job was about to move"
@@ -175,6 +177,9 @@ func (t *Timer) Found(f Facts, s Stored) {
 	if t.rev, t.store = s.Rev, unsaved; !t.adopted {
 		if *r = (Record{App: t.app}); s.Record != nil {
 			*r = *s.Record
+		}
+		if n := len(r.Results); n > 0 && r.Results[n-1].Began != 0 && r.Results[n-1].Ended > r.Next {
+			t.lateBecause = earlierRun
 		}
 		if s.Damaged {
 			r.add(Result{Run: Run{Due: f.Now, Node: t.self}, Outcome: Missed, Ended: f.Now, Reason: "the job's record was damaged, so nobody knows which times until then have run"})

@@ -15,7 +15,7 @@ func TestRunsOfAJob(t *testing.T) {
 	t.Parallel()
 	const schedule = "schedule: '0 0 29 2 *', "
 	m := newHost(t)
-	clients := m.Configure("c.yaml", inOrder+"apps:\n  myapp: {"+schedule+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
+	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+schedule+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
 	nodes := m.threeWith("c.yaml")
 	m.Ready(clients, "myapp")
 	trigger := func(script string) {

@@ -17,28 +17,32 @@ type attempt struct {
 	*run.Instance
 	verdict  atomic.Pointer[job.Result] // set if the node has stopped it
 	wasStuck atomic.Bool
+	steered  chan struct{}
 }
 
 // launch starts a run. Its timeout and a stop reach it even while the job waits for the store.
 func (j *instance) launch(r job.Run) {
 	s := j.start
 	s.Due, s.StartType, s.From = r.Due.UTC(), policy.StartNormal, ""
-	a := &attempt{Instance: j.body.Start(s)}
+	a := &attempt{Instance: j.body.Start(s), steered: make(chan struct{}, 1)}
 	j.current = a
 	j.last.Store(a)
 	if cause := j.self.Killed(); cause != nil { // the kill may have found the previous run
 		a.Kill(cause)
 	}
-	go a.supervise(j, time.Duration(j.plan.Timeout))
+	go a.supervise(j)
 }
 
-func (a *attempt) supervise(j *instance, timeout time.Duration) {
-	var timedOut <-chan time.Time
-	if timeout > 0 {
-		timedOut = time.After(timeout)
-	}
-	for ending := j.ending.Done(); ; {
+// supervise follows the present timeout, so that an edit can end a run that hangs.
+func (a *attempt) supervise(j *instance) {
+	for began, ending := time.Now(), j.ending.Done(); ; {
+		var timedOut <-chan time.Time
+		timeout := time.Duration(j.order.Load().Schedule.Timeout)
+		if timeout > 0 && a.verdict.Load() == nil {
+			timedOut = time.After(timeout - time.Since(began))
+		}
 		select {
+		case <-a.steered:
 		case <-a.Done():
 			return
 		case pid := <-a.Stuck():
@@ -48,7 +52,7 @@ func (a *attempt) supervise(j *instance, timeout time.Duration) {
 			a.stop(job.Failed, fmt.Sprintf("it has not ended within its timeout (%v)", timeout))
 		case <-ending:
 			ending = nil
-			a.stop(job.Interrupted, "the job was stopped on "+string(j.start.Node))
+			a.stop(job.Interrupted, "the job was stopped on "+string(j.start.Node)+", or a move could not wait for it")
 		}
 	}
 }

@@ -199,6 +199,9 @@ func (j *instance) wait(ctx context.Context, pause time.Duration) {
 
 func (j *instance) steer(order machine.SteerJob) {
 	j.order.Store(&order)
+	if a := j.last.Load(); a != nil {
+		async.Offer(a.steered, struct{}{})
+	}
 	async.Offer(j.steered, struct{}{})
 }
 

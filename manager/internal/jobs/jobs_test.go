@@ -160,7 +160,7 @@ func TestStopAndKillInterruptARun(t *testing.T) {
 		if i.Stop(); !i.Result().Normal {
 			t.Errorf("the stop has ended with %+v", i.Result())
 		}
-		b.until("02:00", "job_interrupted .*01:00:00Z.*stopped on n@h")
+		b.until("02:00", "job_interrupted .*01:00:00Z.*stopped on n@h.*")
 		i = b.start()
 		b.until("02:00", "run 02:00")
 		set(b, &b.dirt, errors.New("busy"))
@@ -184,6 +184,21 @@ func TestHeldJobFinishesItsRun(t *testing.T) {
 		b.until("02:20", "run 02:00")
 		b.Steer(machine.SteerJob{App: "report", Schedule: policy.Schedule{Cron: "15 * * * *"}})
 		b.until("03:20", "run 03:15")
+	})
+}
+
+func TestNewTimeoutEndsARunThatHangs(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.takes = 24 * time.Hour
+		i := b.start()
+		b.until("03:10", "run 01:00", "job_overdue .*")
+		b.schedule.Timeout, b.schedule.CatchUp = policy.Duration(time.Hour), policy.Duration(time.Minute)
+		b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule, Held: 1})
+		b.until("03:11", "job_failed .*timeout.*", "idle")
+		i.Stop()
+		<-i.Done()
+		b.start()
+		b.until("03:12", "job_missed .*earlier run.*")
 	})
 }
 

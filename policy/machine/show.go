@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -93,7 +94,7 @@ func (m *Machine) selfStatus() status.Node {
 		Remarks: m.remarks.Shown(),
 	}
 	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
-		showLease(&s, rec, &m.heartbeat.told)
+		showLease(m, &s, rec, &m.heartbeat.told)
 	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
@@ -102,10 +103,23 @@ func (m *Machine) selfStatus() status.Node {
 }
 
 // showLease takes the time from the record, by which the other nodes go. The heartbeat only explains it.
-func showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
+func showLease(m *Machine, s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
 	s.LeaseMS, s.ShortLeaseMS, s.LeaseReason = rec.Lease().Milliseconds(), time.Duration(b.Short).Milliseconds(), b.WhyLong
-	if rec.Pair > 0 {
-		s.LeaseMS, s.LeaseReason = time.Duration(rec.Pair).Milliseconds(), ""
+	if rec.Pair == 0 {
+		return
+	}
+	holds := policy.Duration(rec.Lease())
+	consider := func(witness *Heartbeat) { // the quickest witness asks first
+		if witness.Short > 0 && lease.MayPair(rec, witness.Disk) {
+			holds = min(holds, max(rec.Pair, witness.Short))
+		}
+	}
+	consider(&m.heartbeat.told)
+	for _, mb := range m.members {
+		consider(&mb.heartbeat)
+	}
+	if s.LeaseMS, s.LeaseReason = time.Duration(holds).Milliseconds(), ""; holds > rec.Pair {
+		s.LeaseReason = "its witnesses have a longer lease. Set the same lease on all nodes, and restart them"
 	}
 }
 
@@ -124,7 +138,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	}
 	if rec != nil && mb.isUp() && rec.Process == mb.process {
 		s.PID = rec.PID
-		showLease(&s, rec, &mb.heartbeat)
+		showLease(m, &s, rec, &mb.heartbeat)
 	}
 	switch {
 	case mb.process == "" && rec == nil:

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -22,8 +23,8 @@ func (d *Document) LeaseLines() (lines []string) {
 			lines = append(lines, OneLine(fmt.Sprintf("the lease of %s is %v, not %v: %s", Join(alike, ", "), d.lease(n.Name), ms(n.ShortLeaseMS), n.LeaseReason)))
 		}
 	}
-	if short > 0 && len(d.Singletons) > 0 {
-		lines = append(lines, fmt.Sprintf("the lease of %v does not apply to regent run, which has no witnesses: its own --lease holds, 20s by default", short))
+	if short > 0 && slices.ContainsFunc(slices.Concat(d.Singletons, d.Apps), func(a App) bool { return a.Singleton && a.State == AppRunning }) {
+		lines = append(lines, fmt.Sprintf("the lease of %v does not apply to regent run, which has no witnesses: its own --lease holds, %v unless it sets another", short, d.lease("")))
 	}
 	return lines
 }

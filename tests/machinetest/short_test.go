@@ -120,3 +120,10 @@ func TestShortLeaseEndsOnlyByTwoSilentWitnesses(t *testing.T) {
 	hide("n3")
 	c.wantTracedTimes(1, "fenced")
 }
+
+func TestShortLeaseOfTheWitnessesIsShown(t *testing.T) {
+	c := runningOnN1(t, 3, func(c *cluster) { c.lease.Short = 2 * time.Second })
+	shortLease(c)
+	c.node("n1").reboot()
+	c.wantLeaseLines("the lease of n1@h is 2s, not 1s: its witnesses have a longer lease. Set the same lease on all nodes, and restart them")
+}

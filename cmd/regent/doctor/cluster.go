@@ -109,7 +109,11 @@ func Cluster(d *status.Document) []Check {
 
 // leases says whether a short lease holds.
 func leases(d *status.Document) (checks []Check) {
-	for _, line := range d.LeaseLines() {
+	ofNodes := (&status.Document{Nodes: d.Nodes, Quorum: d.Quorum}).LeaseLines()
+	for _, line := range d.LeaseLines()[len(ofNodes):] { // about regent run: there is nothing to fix
+		checks = append(checks, ok("lease", "%s", line))
+	}
+	for _, line := range ofNodes {
 		checks = append(checks, warning("lease", `remove the cause, or plan for the longer failover. See "Which lease do I need?" in the manual`, "%s", line))
 	}
 	if short := d.NodesWhere(func(n status.Node) bool { return n.ShortLeaseMS > 0 && n.LeaseReason == "" }); len(short) > 0 {

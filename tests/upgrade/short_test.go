@@ -18,8 +18,8 @@ func TestShortLeaseBesideARelease(t *testing.T) {
 			s := newSite(t, rig.Release(t, r.Commit), 3, 0)
 			awaitStatus := func(want string, times int, flags ...string) {
 				rig.AwaitSeeing(t, "the status has "+want, func() (string, bool) {
-					out := s.Run(append([]string{"status", "--on", "node1@lxw"}, flags...)...).Out
-					return out, strings.Count(strings.ReplaceAll(out, `": `, `":`), want) == times
+					r := s.Run(append([]string{"status"}, flags...)...)
+					return r.Out + r.ErrOut, strings.Count(strings.ReplaceAll(r.Out, `": `, `":`), want) == times
 				})
 			}
 			s.Write("cluster.yaml", strings.Replace(s.Read("cluster.yaml"), rig.LongLease, "", 1))

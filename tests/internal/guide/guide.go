@@ -2,7 +2,6 @@
 package guide
 
 import (
-	"cmp"
 	"regexp"
 	"strings"
 )
@@ -39,7 +38,7 @@ func (e Example) AddTo(config string) string {
 		return config
 	}
 	distributed, apps, _ := strings.Cut(e.Config, "apps:\n")
-	return strings.NewReplacer("distributed:\n", cmp.Or(distributed, "distributed:\n"), "apps:\n", "apps:\n"+apps).Replace(config)
+	return strings.NewReplacer("distributed:\n", distributed, "apps:\n", "apps:\n"+apps).Replace(config)
 }
 
 // varies matches what differs from run to run: times, addresses, versions, durations, PIDs, and who leads or answers.

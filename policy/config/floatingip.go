@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"strings"
 
@@ -9,6 +10,10 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
 )
+
+// ErrNodeAddress is the cause of a warning that "regent config check" and a reload treat as an error.
+// A node still boots with such a file, as in version 0.2.0.
+var ErrNodeAddress = errors.New("a floating_ip is the address of a node")
 
 // FloatingIP is an address that moves with an app.
 type FloatingIP struct {
@@ -86,7 +91,8 @@ func (d *decoder) checkUnitsAndAddresses(c *Config) {
 		}
 		for _, ip := range a.FloatingIPs {
 			if n := nodeAt[ip.Address.Addr()]; n != "" {
-				d.errorf(at, "the floating_ip of %s can't move: %v is the address of %s", a.Name, ip.Address.Addr(), n).Hint = "use a free address of the machines' network"
+				w := d.warnf(at, "the floating_ip of %s can't move: %v is the address of %s", a.Name, ip.Address.Addr(), n)
+				w.Hint, w.cause = "use a free address of the machines' network", ErrNodeAddress
 			}
 		}
 		for _, thing := range owned {

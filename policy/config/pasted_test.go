@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -14,7 +15,12 @@ func TestSmallMistakesAreNamed(t *testing.T) {
 		floating("n@a", "hosts: {a: '10.0.0.1:5000'}"):                  "10.0.0.1 is the address of n@a",
 		floating("n@a", "addresses: {n@a: {cluster: '10.0.0.1:7000'}}"): "10.0.0.1 is the address of n@a",
 		floating("n@10.0.0.1", ""):                                      "10.0.0.1 is the address of n@10.0.0.1",
-
+	} {
+		if w := Diagnostics(yamlConfig(t, src).Warnings); !errors.Is(w, ErrNodeAddress) || !strings.Contains(w.Error(), want) {
+			t.Errorf("%s\ngives %v, want a warning with %q", src, w, want)
+		}
+	}
+	for src, want := range map[string]string{
 		"apps: {a: {vip: 10.0.0.9}}":        "did you mean floating_ip?",
 		"apps: {a: {Virtual-IP: 10.0.0.9}}": "did you mean floating_ip?",
 		"apps: {a: {cmd: [x]}}":             "did you mean command?",
@@ -38,7 +44,7 @@ func TestSmallMistakesAreNamed(t *testing.T) {
 		"{apps: {a: {command: [ls, //host/share, /*/x/*/]}}}",
 		`{"apps": {"a": {"command": ["curl", "http://a//b", "/* c */"]}}}`,
 	} {
-		if kind, text := outcome(src); kind == "error" || strings.Contains(text, "comment") {
+		if kind, text := outcome(src); kind == "error" || strings.Contains(text, "comment") || strings.Contains(text, "can't move") {
 			t.Errorf("%s\ngives %s:\n%s", src, kind, text)
 		}
 	}

@@ -79,6 +79,10 @@ func (t *target) refusedError(err error) error {
 		e.Hint = "the login was revoked or has expired, or it belongs to another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
 	case t.context != "" && t.login.HasLogin():
 		e.Hint = "check the credentials of nats context " + t.context
+	case t.login.User != "":
+		e.Hint = "check the user and the password in the server's URL (--server, NATS_URL). Write special characters as in any URL, such as %2F for /"
+	case t.login.Token != "":
+		e.Hint = "check the token in the server's URL (--server, NATS_URL). A user needs a password: nats://USER:PASSWORD@HOST"
 	default:
 		e.Hint = "use this cluster's cookie (--cookie-file, REGENT_COOKIE_FILE) or credentials (--creds, --nkey, --context); compare with: regent cookie show. If the node has a login of its own, commands need it too"
 	}

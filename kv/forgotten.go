@@ -28,18 +28,22 @@ func (m message) forgets(s candidate.Stored) bool {
 
 // ForgetSingleton takes a singleton out of the status until it runs again. It returns a refusal if the singleton runs, or is unknown.
 func (s *Store) ForgetSingleton(ctx context.Context, name policy.App) (refusal string, _ error) {
-	found, err := s.readSingletons(ctx, singletonKey(name))
+	stored, err := s.readListed(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	m, err := s.records.last(ctx, s.prefix+singletonKey(name)+missingSuffix)
 	switch {
 	case err != nil:
-		return "", err
-	case len(found) == 0 || found[0].Record == nil:
+		return "", wrap(err, "read the singletons")
+	case stored.Record == nil && m.Seq == 0:
 		return fmt.Sprintf("%s has not run under regent run. To forget a node, give its whole name, with @HOST. See: regent status", name), nil
-	case found[0].Active():
-		return fmt.Sprintf("%s runs on %s. End all its candidates first. To list them, run: regent why %[1]s", name, found[0].Record.Owner), nil
+	case stored.Active():
+		return fmt.Sprintf("%s runs on %s. End all its candidates first. To list them, run: regent why %[1]s", name, stored.Record.Owner), nil
+	case s.missing(m) != nil:
+		if err := s.writeBeside(ctx, name, missingSuffix, candidate.Missing{}); err != nil {
+			return "", err
+		}
 	}
-	value, err := policy.EncodeJSON(forgotten{Claim: found[0].Record.Claim})
-	if err == nil {
-		_, _, err = s.write(ctx, s.records, singletonKey(name)+forgottenSuffix, value, nil, "")
-	}
-	return "", err
+	return "", s.writeBeside(ctx, name, forgottenSuffix, forgotten{Claim: stored.LastClaim()})
 }

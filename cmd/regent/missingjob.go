@@ -2,19 +2,24 @@ package main
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"time"
 
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/candidate"
 )
 
-// reportMissingJob tries briefly to tell the history that a job of cron lacks its program, because nobody may read cron's mail.
+// reportMissingJob tries briefly to tell the history and the status that a job of cron lacks its program, because nobody may read cron's mail.
 // It makes no claim: that would make the machines that have the program skip the job.
 func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause error) {
 	if !f.job.Skip {
 		return
 	}
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	f.quiet = true
@@ -24,6 +29,16 @@ func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause erro
 	}
 	defer c.close()
 	self, _ := campaign.NewConfig(name, policy.ExternalTTL) // the flags are checked
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { // a write that the login may not make uses up all the time
+		job := f.job
+		job.WindowIsDefault, job.Waited = !f.command.Flags().Changed("window"), time.Since(began)
+		missing := candidate.Missing{Name: self.Name, Node: self.Self, At: policy.TimeOf(began), Text: cause.Error()}
+		if err := c.remote().Store().ReportMissing(ctx, job, missing); err != nil && !errors.Is(err, kv.ErrNoBucket) {
+			warnf(f.command, "regent status may not show this failure: %v", err)
+		}
+	})
 	_, _ = c.remote().History().Append(ctx, audit.Event{
 		Time: time.Now(), Type: audit.AppStartFailed, App: self.Name, Node: self.Self, Detail: cause.Error(), Singleton: true,
 		By: self.Self, Process: self.Process, N: 1, Clock: self.Clock,

@@ -226,7 +226,7 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, a := range v.Singletons {
 		if app, running := (labels{"app": string(a.Name)}), a.State == status.AppRunning; running || doc.FindApp(a.Name) == nil { // as in the status
 			send("regent_singleton_running", app, boolToFloat(running), "1 if a candidate of regent run runs the singleton.")
-			send("regent_singleton_failed", app, boolToFloat(doc.Lacks(&a)), "1 if the last run of the singleton has failed or was lost, until the next run or regent forget.")
+			send("regent_singleton_failed", app, boolToFloat(doc.Lacks(&a)), "1 if the last run of the singleton has failed or was lost, until the next run or regent forget. Also 1 in a crash loop.")
 		}
 	}
 	downFor := c.outages.update(doc, time.Now())

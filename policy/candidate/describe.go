@@ -18,17 +18,21 @@ const shownFor = 24 * time.Hour
 // Describe returns singletons as the status shows them.
 func Describe(all []Stored, now policy.Time) (apps []status.App) {
 	for _, s := range all {
+		if s.lacksProgram() {
+			apps = append(apps, describeMissing(s))
+			continue
+		}
 		if s.Record == nil || s.Forgotten {
 			continue
 		}
 		if _, failed := s.failure(); failed || s.Active() || s.Age < shownFor && now.Sub(s.Record.Since) < shownFor {
-			apps = append(apps, describe(s))
+			apps = append(apps, describe(s, now))
 		}
 	}
 	return apps
 }
 
-func describe(s Stored) status.App {
+func describe(s Stored, now policy.Time) status.App {
 	r := s.Record
 	a := status.App{
 		Name: r.Name, Singleton: true, State: status.AppStopped, Cause: status.CauseNoCandidate, Epoch: r.Epoch, Since: r.Since,
@@ -44,6 +48,9 @@ func describe(s Stored) status.App {
 	switch {
 	case s.Active():
 		a.State, a.Cause, a.Node, a.Wanted = status.AppRunning, status.CauseFirstCandidate, r.Owner, true
+		if a.Check = r.crashLoop(now); a.Check != "" {
+			a.Interrupted = true
+		}
 		add := func(n node.Name, standing status.Standing, command string) {
 			if a.StartedOn = append(a.StartedOn, n); standing != status.StandingRefused {
 				a.Nodes, a.Permitted[n] = append(a.Nodes, []node.Name{n}), true

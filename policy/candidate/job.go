@@ -33,11 +33,15 @@ func (m *Machine) awaitsResult() bool {
 
 // counts reports whether something that happened a while ago belongs to this candidate's job.
 func (m *Machine) counts(ago time.Duration) bool {
-	window := m.Job.Window
-	if m.Job.WindowIsDefault {
-		window = max(window, time.Duration(m.view.Record.Window))
-	}
+	window := m.Job.window(m.view.Record)
 	return m.now.Boot-ago >= m.born-m.Job.Waited-window
+}
+
+func (j Job) window(earlier *Record) time.Duration {
+	if j.WindowIsDefault {
+		return max(j.Window, time.Duration(earlier.Window))
+	}
+	return j.Window
 }
 
 // jobOver reports whether other candidates have made this one unnecessary.

@@ -39,7 +39,8 @@ type Record struct {
 	// The remaining fields give no right to run. They are for people, the events and the start type.
 	From     node.Name    `json:"from,omitempty"` // the owner before a failover
 	Standbys []Standby    `json:"standbys,omitempty"`
-	Death    policy.Death `json:"death,omitzero"` // of the last owner, until a start reports it
+	Death    policy.Death `json:"death,omitzero"`   // of the last owner, until a start reports it
+	Crashes  crashes      `json:"crashes,omitzero"` // of a service, before the last claim
 
 	// A candidate of 0.2.0 copies these two fields into its own claim. So they name the commands that they are about.
 	NewCommand string            `json:"new_command,omitempty"` // equals Command if that candidate has Config.NewCommand
@@ -92,9 +93,10 @@ type Stored struct {
 	// Age is the time since the write, by the clock of the NATS server. It never gives a right to run.
 	Age time.Duration
 
-	// Only a list of all singletons has these two. They are for people.
+	// Only a list of all singletons has these three. They are for people.
 	Written   policy.Time
 	Forgotten bool // by "regent forget", since the write
+	Missing   *Missing
 }
 
 // Overdue reports whether the owner seems to have stopped renewing its lease.

@@ -65,13 +65,16 @@ func (m *Machine) sendClaim() {
 		Process: m.Process, TTL: policy.Duration(m.Lease.TTL), Command: m.commandHash(), Failures: m.failuresSoFar(),
 	}}
 	if m.Job.Once || m.Job.Skip {
-		c.Window = policy.Duration(m.Job.Window)
+		c.Window = policy.Duration(max(m.Job.Window, time.Millisecond)) // the status knows a job by its window
 	}
 	if m.NewCommand {
 		c.NewCommand = c.Command
 	}
 	if old := v.Record; old != nil {
 		c.Extra, c.From = old.Extra, failedOwner(old)
+		if !m.Job.Once && !m.Job.Skip {
+			c.Crashes = old.crashesSoFar()
+		}
 	}
 	c.sent, c.deadline = m.now, m.now.Boot+m.Lease.Fence()
 	c.renewed, m.claim = m.now, c

@@ -46,8 +46,18 @@ func (w *world) checkAlerts(flags, admin string) {
 	w.must(run("good", "--or-skip -- true"))
 	w.checkSays("", 0, "all is well")
 
-	w.start(run("good", "--or-skip -- ./gone")).exits(127, "command not found")
+	w.start(run("good", "--or-skip --window 1h -- ./gone")).exits(127, "command not found")
 	sends("app_start_failed .*good start failed .*command not found")
+	w.checkSays("", 0, "all is well") // another machine has run this tick
+	for _, tt := range []struct{ name, cure string }{
+		{"good", run("good", "--or-skip --window 0 -- true")}, {"good", "regent forget good" + admin}, {"new", "regent forget new" + admin},
+	} {
+		w.start(run(tt.name, "--or-skip --window 0 -- ./gone")).exits(127, "command not found")
+		sends("app_start_failed .*" + tt.name)
+		w.checkSays("", 2, "^"+tt.name+" has failed .*command not found")
+		w.must(tt.cure)
+		w.checkSays("", 0, "all is well")
+	}
 
 	w.must(run("service", "-- true"))
 	w.checkSays("", 0, "^service has ended without an error, and runs nowhere")
@@ -82,6 +92,17 @@ func (w *world) checkAlerts(flags, admin string) {
 	w.checkSays("", 2, "^solo has failed .* exit code 3")
 	sends("node_down .*\nfailover .*\napp_exited .*exit code 3")
 	w.shows("regent verify", "no violation")
+}
+
+func TestCrashLoopFailsTheCheck(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.ownNATS(server.Options{JetStream: true})
+	for range 3 {
+		w.start(w.run+"-- false").exits(1, "")
+	}
+	w.start(w.run + "-- ./app")
+	w.checkSays("", 2, " is in a crash loop: the command has failed 3 times")
 }
 
 func TestAlertsWithoutNodes(t *testing.T) {

@@ -32,7 +32,7 @@ func TestDoctorOnAStockServer(t *testing.T) {
 	w.shows("regent doctor", "nothing of cluster .* has run here yet")
 	w.start(w.run + "-- ./app")
 	w.started(1)
-	w.shows("regent doctor", "(?s)skipped +cookie.*skipped +nodes.*ok +singleton.*ok +permissions")
+	w.shows("regent doctor", "(?s)skipped +cookie.*skipped +nodes.*ok +singleton.*ok +permissions.*every singleton")
 	w.start("regent status").exits(0, "^$")
 	w.start("regent run broken --lease 4s -- false").exits(1, "")
 	if p := w.start("regent doctor"); p.Wait() != 1 || !strings.Contains(p.Stdout(), "singleton broken") {
@@ -69,7 +69,12 @@ func TestDocumentedPermissionsOfOneWorker(t *testing.T) {
 
 	standby.Signal(syscall.SIGTERM)
 	standby.exits(128+15, "")
+	url := s.ClientURL()
 	s.Shutdown()
 	w.ownNATS(options)
 	w.must(w.run + "-- true") // it writes the new term
+
+	w.start(w.run+"--or-skip --window 0 -- /dev/null").exits(126, "")
+	w.checkSays("", 2, "worker has failed .*could not start")
+	w.start("regent status --server "+strings.Replace(url, "//", "//admin:wrong@", 1)).exits(4, "check the user and the password")
 }

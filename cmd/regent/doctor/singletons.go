@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -27,7 +28,7 @@ func Singletons(d *status.Document) (checks []Check) {
 		name, hint := "singleton "+string(a.Name), "for the next step, run: regent why "+string(a.Name)
 		switch unable := a.UnableStandbys(); {
 		case d.Lacks(&a):
-			checks = append(checks, failed(name, hint, "%s", a.Error))
+			checks = append(checks, failed(name, hint, "%s", cmp.Or(a.Error, a.Check)))
 		case len(unable) > 0:
 			checks = append(checks, warning(name, hint, "%s", unable[0].Text))
 		case a.State == status.AppRunning:
@@ -82,6 +83,8 @@ func CandidatePermissions(ctx context.Context, nc *nats.Conn, apiPrefix string, 
 		return skipped(name, "nothing has run yet")
 	case len(allowed) == 0:
 		return warning(name, hint, "this login may run none of the singletons that have run so far")
+	case len(allowed) == len(d.Singletons):
+		return ok(name, "this login may run every singleton in the status")
 	}
 	return ok(name, "this login may run %s", strings.Join(allowed, ", "))
 }

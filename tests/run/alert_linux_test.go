@@ -79,7 +79,7 @@ func (w *world) checkAlerts(flags, admin string) {
 
 	lost := w.start(run("solo", "-- ./app"))
 	machine := []int{lost.PID, w.started(2).warden}
-	w.signal(syscall.SIGSTOP, machine...)
+	w.freeze(machine...)
 	w.signal(syscall.SIGKILL, machine[1], machine[0])
 	w.checkSays("", 2, "(?s)^killed has failed.*solo has failed .* stopped renewing")
 	sends("singleton_lost .*solo has failed")

@@ -91,6 +91,11 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
 		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	for _, w := range c.Warnings {
+		if errors.Is(w, config.ErrNodeAddress) {
+			return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, w)
+		}
+	}
 	r.files.Store(c)
 	async.Offer(r.planned, struct{}{})
 	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, Voters: r.Roster.Get().Target(), Runs: st.Instances}

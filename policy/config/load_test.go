@@ -118,9 +118,9 @@ const rich = `
      {other, [{takeover, never}]},
      {never, [{start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
      {web, [{unit, "nginx.service"}, {mount, [{device, "LABEL=www"}, {path, "/srv/www"}, {type, xfs}, {options, "nodev"}]}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
-     {secure, [{cleanup, [{command, ["x"]}, {on_failure, block}]}, {eligible, [{tcp, ":22"}, {retries, 1}]}, {ready, [{http, "https://localhost"}, {ca_file, "/etc/ca.pem"}]}, {health, [{http, "https://localhost"}, {skip_verify, true}]}]},
+     {secure, [{compose, "/srv/compose.yaml"}, {cleanup, [{command, ["x"]}, {on_failure, block}]}, {eligible, [{tcp, ":22"}, {retries, 1}]}, {ready, [{http, "https://localhost"}, {ca_file, "/etc/ca.pem"}]}, {health, [{http, "https://localhost"}, {skip_verify, true}]}]},
      {job, [{schedule, [{cron, "@daily"}, {zone, "Asia/Tokyo"}, {catch_up, 60000}]}]},
-    {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
+     {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
 `
 

@@ -141,7 +141,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"limits": "{files: 99}", "nats": "false", "args": "1", "type": "transient, on_crash_loop: next_node", "ready": "notify", "start_timeout": "9s",
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
-		"start_type": "otp", "start_phases": "[go]", "with": "[db]",
+		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
 	}
 	check := func(prefix, name, format string) {
 		t.Run(prefix+name, func(t *testing.T) {

@@ -15,7 +15,7 @@ func surroundings(m *Machine) lease.Surroundings {
 	s := lease.Surroundings{
 		Hindrances: m.hindrances(), Panel: m.surveyPanel(), Mirror: m.bucket.seq, Newest: m.bucket.highest,
 		Idle:   m.phase == PhaseUp && len(m.requests) == 0 && quick && consentToRest(m) == lease.MayRest,
-		AllNew: !m.anyMember(func(mb *member) bool { return mb.heartbeat.Rest == "" && !mb.heartbeat.Hidden }),
+		AllNew: !m.anyMember(func(mb *member) bool { return mb.heartbeat.Rest == "" }), // a hidden node expires sessions too
 	}
 	for _, mb := range m.members {
 		if b := &mb.heartbeat; mb.isUp() && !b.Hidden {

@@ -75,7 +75,11 @@ func (d *Document) JobProblems(a *App) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because no node runs the job", d.TimeText(j.Next)))
 	}
 	if j.Trouble.Outcome != "" {
-		lines = append(lines, fmt.Sprintf("%s. To try again, run: regent trigger %s. To accept it, run: regent reset %[2]s", d.resultText(j.Trouble), a.Name))
+		line := fmt.Sprintf("%s. To try again, run: regent trigger %s", d.resultText(j.Trouble), a.Name)
+		if !j.ClockAhead { // a reset would also repeat due times
+			line += fmt.Sprintf(". To accept it, run: regent reset %s", a.Name)
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

@@ -33,7 +33,7 @@ const (
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 
-	RemarkStray     RemarkKind = "stray"     // containers of the app may run without regent, and the node does not stop them
+	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 

@@ -60,6 +60,7 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 			return k.adopt(ctx)
 		}
 	}
+	k.Remark(status.RemarkStray, "")
 	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
 	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(k.Scheduled); return err })

@@ -173,3 +173,19 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 	m.run(t, "regent node --sname regent --config own.yaml >node.log 2>&1 &")
 	m.awaits(t, "cat node.log", "Run the node as root")
 }
+
+// The services ignore their stop signal, so the test decides when each stop ends.
+func TestComposeContainerThatStartsDuringATakeover(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	m := alone(t, "web: {compose: /srv/web/compose.yaml}")
+	project := strings.NewReplacer("restart: always", "stop_signal: SIGWINCH, stop_grace_period: 1h", ", stop_signal: SIGUSR1", "").Replace(twoServices)
+	m.asRoot(t, withDocker(t, project)+byHand+"create; docker start web-db-1; systemctl start regent")
+	m.awaits(t, "! sudo regent status --check", "started without regent")
+	m.asRoot(t, "docker start web-front-1; docker kill web-db-1")
+	m.awaits(t, "sudo docker events --since 1 --until 0s --filter event=kill", "web-front-1")
+	m.fails(t, "sudo regent status --check", "started without regent")
+	equal(t, "images that were saved too early", m.asRoot(t, "docker images -q regent-saved"), "")
+	m.asRoot(t, "docker kill web-front-1")
+	m.awaits(t, "sudo docker inspect web-front-1 --format '{{.HostConfig.CgroupParent}}'", "regent-web")
+}

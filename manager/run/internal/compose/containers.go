@@ -15,11 +15,11 @@ import (
 type Container struct {
 	ID, Name string
 	State    struct {
-		Status             string
-		Running, OOMKilled bool
-		Pid, ExitCode      int
-		StartedAt          time.Time
-		Health             struct{ Status string }
+		Status                string
+		Running, OOMKilled    bool
+		Pid, ExitCode         int
+		StartedAt, FinishedAt time.Time
+		Health                struct{ Status string }
 	}
 	HostConfig struct {
 		CgroupParent  string

@@ -128,9 +128,11 @@ func (m Model) lostFile(c Container) string {
 func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger) error {
 	all, err := d.Containers(ctx, m)
 	for _, c := range all {
-		tag := fmt.Sprintf("%.100s-%.12s", c.Name, c.ID)
+		tag := fmt.Sprintf("%.100s-%s", c.Name, c.State.StartedAt.Format("20060102-150405"))
 		switch {
 		case err != nil, !m.Makes(c):
+		case c.State.Running && !c.InSliceOfApp():
+			return fmt.Errorf("somebody has just started the container %s without regent", c.Name)
 		case c.State.StartedAt.IsZero():
 			if slices.ContainsFunc(all, func(old Container) bool { return strings.HasPrefix(c.Name, fmt.Sprintf("%.12s_", old.ID)) }) {
 				err = d.change(ctx, "DELETE", "/containers/"+c.ID, "")

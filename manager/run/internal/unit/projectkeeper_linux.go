@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -164,7 +164,13 @@ func (p Project) take(ctx context.Context, k Keeper, s sight) error {
 	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
 		return s.problem
 	}
-	if err := s.stopStrays(ctx, k); err != nil || slices.ContainsFunc(s.all, s.runsMisnamed) {
+	err := s.stopStrays(ctx, k)
+	for err == nil && slices.ContainsFunc(s.all, s.runsAstray) { // a "compose up" may have started more meanwhile
+		if s, err = p.look(ctx, s); err == nil {
+			err = s.stopStrays(ctx, k)
+		}
+	}
+	if err != nil || slices.ContainsFunc(s.all, s.runsMisnamed) {
 		return cmp.Or(err, s.problem)
 	}
 	return p.installGate(ctx) // comes last, so that a node that restarts meanwhile is still unsure
@@ -181,21 +187,18 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 		return err
 	}
 	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
-	k.Log.Warn("the Compose project was already running: the node stops it. From now on it runs only as the app")
-	var killed atomic.Bool
-	err = cmp.Or(compose.InStopOrder(running, func(c compose.Container) error {
+	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second copy")
+	return cmp.Or(compose.InStopOrder(running, func(c compose.Container) error {
 		grace := k.StopTimeout
 		if k.OwnTime {
 			grace = c.Grace()
 		}
 		err := s.daemon.Stop(ctx, c, grace)
-		killed.CompareAndSwap(false, s.daemon.WasKilled(ctx, c))
+		if s.daemon.WasKilled(ctx, c) {
+			k.Remark(status.RemarkKilled, status.KilledText(fmt.Errorf("the container %s has not stopped within %v", c.Name, grace)))
+		}
 		return err
 	}), err)
-	if killed.Load() {
-		k.Remark(status.RemarkKilled, status.KilledText(errGrace))
-	}
-	return err
 }
 
 // stopTime returns how long Docker may take to stop these containers one after the other.
@@ -220,6 +223,14 @@ func (k *projectKeeper) replaceStrays(ctx context.Context) error {
 	defer func() { _ = lock.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, createMax)
 	defer cancel()
+	go func() { // a stray that starts now must not wait for the next round
+		for async.Sleep(ctx, tick) {
+			loose := fmt.Sprint(looseContainers())
+			if slices.ContainsFunc(s.where(s.isStray), func(c compose.Container) bool { return strings.Contains(loose, c.ID) }) {
+				cancel()
+			}
+		}
+	}()
 	_, err = s.model.Create(ctx, s.daemon, snapshot.of(k.name), k.Log)
 	return err
 }

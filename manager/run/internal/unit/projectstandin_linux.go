@@ -206,7 +206,7 @@ func (r *projectRun) ending(ctx context.Context, c compose.Container) error {
 		return errors.New("was stopped through Docker")
 	case now.State.Status != "exited":
 		return errors.New("has no process")
-	case now.State.ExitCode != 0 && r.snapshot.AddsInit(c.Labels.Service) && time.Since(now.State.StartedAt) < WorkMax:
+	case now.State.ExitCode != 0 && r.snapshot.AddsInit(c.Labels.Service) && now.State.FinishedAt.Sub(now.State.StartedAt) < time.Second:
 		return fmt.Errorf("has ended with the exit code %d. If its program must be process 1, give the service init: false", now.State.ExitCode)
 	case now.State.ExitCode != 0 || !mayFinish:
 		return fmt.Errorf("has ended with the exit code %d", now.State.ExitCode)

@@ -92,6 +92,8 @@ func (p Project) openGate(ctx context.Context) error {
 		dbus.PropDescription("regent's sentry for " + p.name), dbus.PropSlice(p.spec.Slice), dbus.PropType("exec"),
 		dbus.PropExecStart([]string{"/bin/sh", "-c", sentryScript}, true), set("Environment", []string{"SLICE=" + string(p.cgroup("")), "GATE=" + gate.of(p.name)}),
 		set("DefaultDependencies", false), set("IgnoreOnIsolate", true), set("CollectMode", "inactive-or-failed"), set("OOMScoreAdjust", int32(-1000)),
+		// A seal can remove the cgroup before systemd has seen it empty, so systemd must not wait for that.
+		set("KillMode", "process"), set("TimeoutStopUSec", uint64(time.Second/time.Microsecond)),
 	}
 	if err := meetCondition(p.name); err != nil {
 		return err

@@ -64,10 +64,13 @@ var messages = map[string]string{
 	"record run, drain, pause, forget": "policy Order",
 	"record term":                      "kv termRecord",
 	"record singleton":                 "policy/candidate Record",
+	"record singleton, forgotten":      "kv forgotten",
+	"record singleton, missing":        "policy/candidate Missing",
 	"record voters":                    "policy/voters Roster",
 
-	"event":        "policy/audit Event",
-	"notification": "policy/notice Notice",
+	"start of an instance": "manager/run Start",
+	"event":                "policy/audit Event",
+	"notification":         "policy/notice Notice",
 
 	"regent apps":             "policy/status AppList",
 	"regent backup":           "cmd/regent backup",
@@ -118,7 +121,7 @@ func TestFrozenJSON(t *testing.T) {
 	r := loaded(t)
 	var product []file
 	for _, f := range r.files {
-		if !f.test && folderOf(f.pkg) != nil {
+		if !f.test && folderOf(f.pkg) != nil && f.pkg != "manager/run/internal/compose" { // that JSON is Docker's
 			product = append(product, f)
 		}
 	}

@@ -2,6 +2,8 @@ package compose
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,10 +20,11 @@ func decode[T any](t *testing.T, text string) (v T) {
 
 func TestWhichServicesMayFinish(t *testing.T) {
 	m := Model{resolved: decode[resolved](t, `{"services": {
-		"plain": {}, "retried": {"restart": "on-failure:3"}, "awaited": {"restart": "always"},
+		"cache": {}, "seed": {}, "plain": {"depends_on": {"cache": {}, "retried": {}}}, "retried": {"restart": "on-failure:3"}, "awaited": {"restart": "always"},
 		"always": {"restart": "always", "depends_on": {"awaited": {"condition": "service_completed_successfully"}}},
 		"deployed": {"deploy": {"restart_policy": {"condition": "any"}}}, "server": {"ports": [{}]}, "watched": {"healthcheck": {}}}}`)}
-	if got, want := slices.DeleteFunc(m.names(), m.MayFinish), []string{"always", "deployed", "server", "watched"}; !slices.Equal(got, want) {
+	m.Services["cache"].imageServes, m.Services["seed"].imageServes = true, true
+	if got, want := slices.DeleteFunc(m.names(), m.MayFinish), []string{"always", "cache", "deployed", "server", "watched"}; !slices.Equal(got, want) {
 		t.Errorf("%v must keep running, want %v", got, want)
 	}
 }
@@ -53,6 +56,30 @@ func TestAnOldContainerMustKeepItsData(t *testing.T) {
 		c.Labels.Project, c.Labels.Service = "web", "db"
 		if err := m.conflict([]Container{c}); (err != nil) != lost {
 			t.Errorf("%s: got %v", mount, err)
+		}
+	}
+}
+
+func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
+	const one, both, onlyOne = "compose.yaml", "compose.yaml,compose.override.yaml", "COMPOSE_FILE=compose.yaml"
+	for _, test := range []struct {
+		files, env, dotEnv string
+		refused            bool
+	}{
+		{both, "", "", false}, {one, onlyOne, "", false}, {one, "", onlyOne, false},
+		{one, "", "", true}, {one, "", "# " + onlyOne, true}, {both, onlyOne, "", true},
+	} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{one: "", "compose.override.yaml": "", ".env": test.dotEnv} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m := Model{Project: Project{filepath.Join(dir, one), "s", []string{test.env}}, resolved: decode[resolved](t, `{"name": "web", "services": {"db": {}}}`)}
+		var c Container
+		c.Labels.Project, c.Labels.Service, c.Labels.Dir, c.Labels.Files = "web", "db", dir, test.files
+		if err := m.conflict([]Container{c}); (err != nil) != test.refused {
+			t.Errorf("%+v: got %v", test, err)
 		}
 	}
 }

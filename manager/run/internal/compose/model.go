@@ -48,6 +48,7 @@ type service struct {
 	Deploy              deploy
 
 	imageVolumes map[string]struct{}
+	imageServes  bool // it runs the default program of an image that exposes ports
 	ownInit      bool // its program must be the first process, as with s6 or systemd
 }
 
@@ -92,8 +93,8 @@ func (m Model) findImages(ctx context.Context, d Daemon) error {
 		}
 		var found struct {
 			Config struct {
-				Entrypoint, Cmd []string
-				Volumes         map[string]struct{}
+				Entrypoint, Cmd       []string
+				Volumes, ExposedPorts map[string]struct{}
 			}
 		}
 		image := cmp.Or(s.Image, m.Name+"-"+name)
@@ -104,6 +105,7 @@ func (m Model) findImages(ctx context.Context, d Daemon) error {
 		}
 		first := path.Base(cmp.Or(slices.Concat(s.Entrypoint, found.Config.Entrypoint, s.Command, found.Config.Cmd)...))
 		s.imageVolumes, s.ownInit = found.Config.Volumes, strings.HasSuffix("-"+first, "-init") || first == "systemd"
+		s.imageServes = len(found.Config.ExposedPorts) > 0 && len(s.Entrypoint)+len(s.Command) == 0
 	}
 	return nil
 }
@@ -165,8 +167,9 @@ func (m Model) MayFinish(name string) bool {
 	s := m.Services[name]
 	serves := len(s.Ports)+len(s.Expose) > 0 || s.Healthcheck != nil && !s.Healthcheck.Disable
 	for _, other := range m.Services {
-		serves = serves || other.DependsOn[name].Condition == "service_healthy"
-		if other.DependsOn[name].Condition == "service_completed_successfully" {
+		need, needed := other.DependsOn[name]
+		serves = serves || need.Condition == "service_healthy" || needed && s.imageServes
+		if need.Condition == "service_completed_successfully" {
 			return true
 		}
 	}

@@ -68,12 +68,14 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	return m, cmp.Or(m.findImages(ctx, d), m.conflict(all), m.findExternals(ctx, d))
 }
 
+// firstFile returns the first of these names that exists in the project's directory, or "".
+func (p Project) firstFile(names ...string) string {
+	return cmp.Or(slices.DeleteFunc(names, func(name string) bool { return disk.Missing(filepath.Join(filepath.Dir(p.File), name)) })...)
+}
+
 // fileFlags returns no flag if compose finds the file by itself. Only then does it read an override file and COMPOSE_FILE.
 func (p Project) fileFlags() []string {
-	found := slices.DeleteFunc([]string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}, func(name string) bool {
-		return disk.Missing(filepath.Join(filepath.Dir(p.File), name))
-	})
-	if cmp.Or(found...) == filepath.Base(p.File) {
+	if p.firstFile("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml") == filepath.Base(p.File) {
 		return nil
 	}
 	return []string{"--file", p.File}

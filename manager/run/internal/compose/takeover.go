@@ -77,9 +77,12 @@ func (m Model) conflict(all []Container) error {
 		case !m.Makes(c) && c.State.Running:
 			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
 		case m.Makes(c):
+			recreate := "save the containers' data, and " + m.advice("create --force-recreate")
 			if loss := cmp.Or(m.lostData(c), m.lostFile(c)); loss != "" {
 				return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
-					c.Name, loss, m.advice("create --force-recreate"))
+					c.Name, loss, recreate)
+			} else if file := m.skippedOverride(c); file != "" {
+				return fmt.Errorf("the container %s was made without %s, which the app would use. Set COMPOSE_FILE in the app's env. If the app is right, %s", c.Name, file, recreate)
 			}
 		}
 	}
@@ -109,19 +112,42 @@ func (m Model) lostData(c Container) string {
 	return ""
 }
 
+func (m Model) dotEnv() []byte {
+	text, _ := os.ReadFile(filepath.Join(filepath.Dir(m.File), ".env"))
+	return text
+}
+
+var setsFiles = regexp.MustCompile(`(?m)^\s*(export\s+)?COMPOSE_FILE\s*[=:]`)
+
+// readsOverride reports whether compose looks for an override file by itself.
+func (m Model) readsOverride() bool {
+	return m.fileFlags() == nil && m.variable("COMPOSE_FILE") == "" && !setsFiles.Match(m.dotEnv())
+}
+
+// skippedOverride returns an override file that a flag has left out. Such a file often has the settings for development.
+func (m Model) skippedOverride(c Container) string {
+	if c.InSliceOfApp() || c.Labels.Files == "" || strings.Contains(c.Labels.Files, "compose.override.") || !m.readsOverride() {
+		return ""
+	}
+	return m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
+}
+
 // lostFile describes a file of settings that only a flag has added.
 func (m Model) lostFile(c Container) string {
-	dotEnv, _ := os.ReadFile(filepath.Join(filepath.Dir(m.File), ".env")) // it may set COMPOSE_FILE
-	named := fmt.Appendln(dotEnv, m.variable("COMPOSE_FILE"), m.variable("COMPOSE_ENV_FILES"))
+	named := fmt.Appendln(m.dotEnv(), m.variable("COMPOSE_FILE"), m.variable("COMPOSE_ENV_FILES"))
 	for _, file := range c.paths(c.Labels.Files + "," + c.Labels.EnvFiles) {
 		name := filepath.Base(file)
-		usual := name == filepath.Base(m.File) || name == ".env" || strings.Contains(name, "compose.override.") && m.fileFlags() == nil
+		usual := name == filepath.Base(m.File) || name == ".env" || strings.Contains(name, "compose.override.") && m.readsOverride()
 		if !c.InSliceOfApp() && !(usual && filepath.Dir(file) == c.Labels.Dir) && !sameFile(file, m.File) && !bytes.Contains(named, []byte(name)) {
 			return "has settings from " + file
 		}
 	}
 	return ""
 }
+
+// withoutProject clears the labels of a saved image. A container inherits them, and compose could keep that container, with its
+// empty volumes, in place of the real one.
+const withoutProject = `{"Labels": {"com.docker.compose.project": "", "com.docker.compose.project.config_files": ""}}`
 
 // clearWay saves each container that has run without regent as an image, because it may have data outside of volumes.
 // It also removes the replacements that an interrupted Create has left beside the old containers. They have never run.
@@ -138,7 +164,7 @@ func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger) error {
 				err = d.change(ctx, "DELETE", "/containers/"+c.ID, "")
 			}
 		case !c.InSliceOfApp() && d.get(ctx, "/images/regent-saved:"+tag+"/json", &struct{}{}) != nil:
-			answer, err := d.request(ctx, "POST", "/commit?repo=regent-saved&tag="+tag+"&container="+c.ID, "{}")
+			answer, err := d.request(ctx, "POST", "/commit?repo=regent-saved&tag="+tag+"&container="+c.ID, withoutProject)
 			if err != nil {
 				return fmt.Errorf("can't save the container %s before it is replaced: %w", c.Name, err)
 			}

@@ -440,7 +440,7 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 	executed, started, conditions := i.Executed(), i.Started(), i.Conditions()
 	var pause <-chan time.Time
 	reportExecuted := func() {
-		if executed != nil && i.PID() != 0 {
+		if executed != nil && i.IsCommand() { // other apps are executed only at the end of their own start
 			l.Post(machine.Executed{Run: id})
 		}
 		executed = nil

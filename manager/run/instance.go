@@ -245,6 +245,10 @@ func (i *Instance) SetPID(pid int) { i.pid.Store(int64(pid)) }
 // PID returns the process of a command, or 0 for an app in Go.
 func (i *Instance) PID() int { return int(i.pid.Load()) }
 
+// IsCommand reports, after Executed, whether the node itself has executed the app's program. That is false for an app in Go,
+// and for one that others start: see AllowInterruptions.
+func (i *Instance) IsCommand() bool { return i.PID() != 0 && i.interruption.Load() == nil }
+
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
 func (i *Instance) MarkStuck(pid int) { async.Offer(i.stuck, pid) }
 

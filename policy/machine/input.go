@@ -74,7 +74,7 @@ type (
 		OK  bool
 	}
 
-	// Executed says that the command of a StartApp has begun to run. It comes before Started. An app in Go has no such input.
+	// Executed says that the command of a StartApp has begun to run. It comes before Started. An app in Go, a unit and a Compose project have no such input.
 	Executed struct{ Run InstanceID }
 
 	// Started answers a StartApp: the start is complete.

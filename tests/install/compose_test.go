@@ -156,6 +156,9 @@ func TestCompose(t *testing.T) {
 	c.serves(t)
 	c.suffer(t, composeFaults)
 	contains(t, c.b.run(t, "sudo regent verify"), "no violation")
+	if events := c.b.run(t, "sudo regent events"); strings.Contains(events, "to execute the command") {
+		t.Errorf("the node is blamed for the time that compose takes:\n%s", events)
+	}
 	c.b.run(t, "sudo regent stop web")
 	rig.Await(t, "no container runs", func() bool { return len(copies("worker", c.all)) == 0 })
 	equal(t, "the file", c.a.run(t, "cat /srv/web/compose.yaml"), twoServices)

@@ -35,13 +35,14 @@ const (
 
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
+	RemarkStopped   RemarkKind = "stopped"   // the node has stopped containers that ran without regent
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
 )
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
-func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled }
+func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled && r.Kind != RemarkStopped }
 
 // subject returns what the remark is about.
 func (r Remark) subject() string {

@@ -25,7 +25,7 @@ func TestKillsNeverCrowdTroubleOut(t *testing.T) {
 }
 
 func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
-	for kind, want := range map[RemarkKind][]string{RemarkMount: {"db on n@a, n@b: text"}, "newer": {"db on n@a, n@b: text"}, RemarkKilled: nil} {
+	for kind, want := range map[RemarkKind][]string{RemarkMount: {"db on n@a, n@b: text"}, "newer": {"db on n@a, n@b: text"}, RemarkKilled: nil, RemarkStopped: nil} {
 		said := Remarks{{App: "db", Kind: kind, Text: "text"}}
 		d := Document{Quorum: Quorum{OK: true}, Nodes: []Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}, {Name: "n@c"}}}
 		if v := d.Check(); !slices.Equal(v.Reasons, want) || (v.Level == AllWell) != (want == nil) {

@@ -188,4 +188,11 @@ func TestComposeContainerThatStartsDuringATakeover(t *testing.T) {
 	equal(t, "images that were saved too early", m.asRoot(t, "docker images -q regent-saved"), "")
 	m.asRoot(t, "docker kill web-front-1")
 	m.awaits(t, "sudo docker inspect web-front-1 --format '{{.HostConfig.CgroupParent}}'", "regent-web")
+	m.awaits(t, "sudo regent why web", "stopped containers that ran without regent: web-db-1, web-front-1")
+
+	t.Log("a container from a saved image is no part of the project")
+	m.asRoot(t, "docker run --detach --name rescue --cap-drop MKNOD --network none $(docker images -q 'regent-saved:web-db-*') sleep 1000; regent start web")
+	m.awaits(t, "cat /srv/web/notes/db", "2")
+	m.says(t, "sudo docker exec rescue cat /index.html", "hello")
+	m.awaits(t, "sudo regent status --check", "all is well")
 }

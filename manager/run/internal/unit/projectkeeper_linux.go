@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/run/internal/compose"
 	"github.com/regent/regent/policy/status"
 )
@@ -96,13 +97,12 @@ func (p Project) Keep(ctx context.Context, k Keeper) {
 	context.AfterFunc(ctx, func() { _ = used.Close() })
 	keeper := projectKeeper{Project: p, Keeper: k, unsure: !p.isTaken()}
 	keeper.holdBackIfUnsure(errors.New("the node is still asking Docker")) // the node's boot must not wait for Docker
-	loose := looseContainers()
 	keeper.round(ctx)
 	go func() {
 		for last := time.Now(); async.Sleep(ctx, 5*tick); {
-			if now := looseContainers(); !slices.Equal(now, loose) || time.Since(last) > 10*time.Second {
+			if !slices.Equal(looseContainers(), keeper.loose) || time.Since(last) > 10*time.Second {
 				keeper.round(ctx)
-				loose, last = now, time.Now()
+				last = time.Now()
 			}
 		}
 	}()
@@ -112,7 +112,8 @@ type projectKeeper struct {
 	Project
 	Keeper
 	seen   sight
-	unsure bool // a stray may run
+	loose  []string // the loose containers that the last round has left running
+	unsure bool     // a stray may run
 	logged string
 }
 
@@ -127,11 +128,13 @@ func (k *projectKeeper) holdBackIfUnsure(why error) {
 
 func (k *projectKeeper) round(ctx context.Context) {
 	var err error
+	k.loose = looseContainers()
 	k.seen, err = k.look(ctx, k.seen)
 	if k.Remark(status.RemarkContainer, k.trouble(err)); err == nil {
 		k.unsure = k.seen.runsWithoutRegent()
 		err = k.take(ctx, k.Keeper, k.seen)
 	}
+	k.loose = slices.DeleteFunc(k.loose, disk.Missing) // a stray that starts again has the same cgroup
 	if k.holdBackIfUnsure(err); err == nil {
 		k.unsure, err = false, k.replaceStrays(ctx)
 	}
@@ -164,8 +167,16 @@ func (p Project) take(ctx context.Context, k Keeper, s sight) error {
 	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
 		return s.problem
 	}
+	var stopped []string
 	err := s.stopStrays(ctx, k)
 	for err == nil && slices.ContainsFunc(s.all, s.runsAstray) { // a "compose up" may have started more meanwhile
+		for _, c := range s.where(s.runsAstray) {
+			if !slices.Contains(stopped, c.Name) {
+				stopped = append(stopped, c.Name)
+			}
+		}
+		k.Remark(status.RemarkStopped, "the node has stopped containers that ran without regent: "+status.JoinFirst(stopped, 3, ", ")+
+			". If the app ran too, they were a second copy")
 		if s, err = p.look(ctx, s); err == nil {
 			err = s.stopStrays(ctx, k)
 		}

@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/rollout"
 	"github.com/regent/regent/policy/status"
 )
@@ -33,7 +36,7 @@ files of the nodes agree, shows what will stop, restart and start, asks, and doe
     stops on all its machines, and starts on one.
   - A changed app restarts if it needs to. A removed app stops.
   - An app moves only if its node is no longer in its list.
-  - An app that somebody has stopped stays stopped.
+  - An app that somebody has stopped stays stopped. A failed app gets another try.
 The command restarts no node. It names the keys that need that, and the nodes that are down.
 If the command is interrupted, run it again.
 
@@ -178,7 +181,7 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	errs := []error{err}
 	for _, s := range plan.Start { // one app that fails must not keep the others down
 		if ctx.Err() == nil {
-			errs = append(errs, c.startInCluster(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type}))
+			errs = append(errs, c.startAsPlanned(ctx, doc, s))
 		}
 	}
 	for _, m := range plan.Move {
@@ -186,12 +189,32 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 		if err == nil {
 			err = printf(c.command, "%s has moved to %s\n", m.App, m.To)
 		}
-		errs = append(errs, err)
+		errs = append(errs, withApp(m.App, err))
 	}
-	if errors.Join(errs...) != nil || ctx.Err() != nil {
+	leavesWork := func(err error) bool { return err != nil && !errors.Is(err, errFailedBefore) }
+	if slices.ContainsFunc(errs, leavesWork) || ctx.Err() != nil {
 		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
 	}
 	return cmp.Or(joinErrors(errs), context.Cause(ctx))
+}
+
+var errFailedBefore = errors.New("had failed before this command, and still does not start")
+
+// startAsPlanned tells an old failure from a new one, because each plan retries the failed apps.
+func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rollout.Start) error {
+	err := c.startInCluster(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type})
+	if a := doc.FindApp(s.App); a != nil && a.State == status.AppFailed && errors.Is(err, machine.RefuseFailed) {
+		return failure("apply", "%s %w: %w", s.App, errFailedBefore, cmp.Or(errors.Unwrap(err), err)).
+			withHint("remove the cause, or run: regent stop " + string(s.App))
+	}
+	return withApp(s.App, err)
+}
+
+func withApp(app policy.App, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", app, err)
 }
 
 // surveyedOrAsBefore assumes that a node without a new answer still runs its units.

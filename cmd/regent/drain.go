@@ -27,6 +27,9 @@ func newDrain() *cobra.Command {
 		Long: `Moves all apps off a node, and waits until they run on other nodes. The node's local
 apps stop. You can then stop the node without a failover.
 
+If a job has a run under way, the command waits for its end: at most for the job's timeout, or
+for one hour if it has none. With --force, the run stops at once.
+
 The node stays drained, even if it restarts, until you run "regent undrain" or --for is over.
 
 If no other node can run one of the apps, the command changes nothing, unless you add --force.`,

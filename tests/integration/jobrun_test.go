@@ -3,19 +3,30 @@
 package integration
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// TestRunsOfAJob triggers its runs, because a due time would take a minute.
+// The tests trigger their runs, because a due time would take a minute.
+const rarelyDue = "schedule: '0 0 29 2 *', "
+
 func TestRunsOfAJob(t *testing.T) {
 	t.Parallel()
-	const schedule = "schedule: '0 0 29 2 *', "
 	m := newHost(t)
-	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+schedule+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
+	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+rarelyDue+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
 	nodes := m.threeWith("c.yaml")
 	m.Ready(clients, "myapp")
 	trigger := func(script string) {
@@ -40,7 +51,7 @@ func TestRunsOfAJob(t *testing.T) {
 	asJob := m.Read("c.yaml")
 	m.Write("script", "echo ordinary$REGENT_DUE >>due; exec sleep 1000")
 	m.Write("due", "")
-	m.Write("c.yaml", strings.Replace(asJob, schedule, "", 1))
+	m.Write("c.yaml", strings.Replace(asJob, rarelyDue, "", 1))
 	m.Must("apply", "--yes")
 	rig.Await(t, "the app runs", func() bool { return m.Read("due") != "" })
 	m.Write("c.yaml", asJob)
@@ -51,4 +62,124 @@ func TestRunsOfAJob(t *testing.T) {
 	trigger("exec sleep 1000")
 	nodes["node2@lxw"].Kill()
 	nodes["node3@lxw"].Says("job_interrupted", "node2@lxw has lost the job")
+}
+
+// hasResults reports whether a job has had n runs.
+func hasResults(app policy.App, n int) func(status.Document) bool {
+	return func(d status.Document) bool {
+		a := d.FindApp(app)
+		return a != nil && a.Job != nil && len(a.Job.Results) == n
+	}
+}
+
+// runJob triggers the nth run of a job, and returns its result.
+func (m *host) runJob(client string, app policy.App, n int) job.Result {
+	m.T.Helper()
+	rig.Await(m.T, "the trigger is accepted", func() bool { return m.Run("trigger", string(app)).Code == 0 })
+	d := m.Until("the run has ended", client, hasResults(app, n))
+	return d.FindApp(app).Job.Results[n-1]
+}
+
+func descendants(pid int) (commands []string) {
+	for _, child := range samehost.Children(pid) {
+		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child))
+		commands = append(append(commands, string(line)), descendants(child)...)
+	}
+	return commands
+}
+
+func TestJobsGetUserAndLimitsAndKeepNoProcess(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	needControllers(t)
+	m := newHost(t)
+	const keys = rarelyDue + "user: nobody, limits: {memory: 32M, files: 77}, "
+	p, client := limitedNode(m, `
+  web: {`+keys+`command: [sh, -c, 'echo $REGENT_DUE $(id -un) $(ulimit -Hn)']}
+  greedy: {`+keys+`command: [dd, if=/dev/zero, of=/dev/null, bs=200M]}
+  idle: {`+keys+`command: ['true']}`, "--start", "greedy", "--start", "idle")
+	for n := 1; n <= 2; n++ {
+		if r := m.runJob(client, "greedy", n); r.Outcome != job.Failed || !strings.Contains(r.Reason, "limits.memory is 32M") {
+			t.Error(r)
+		}
+		if r := m.runJob(client, "web", n); r.Outcome != job.Succeeded {
+			t.Error(r)
+		}
+	}
+	rig.Await(t, "the log has both runs", func() bool { return strings.Count(m.Run("logs", "web").Out, "Z nobody 77") == 2 })
+	rig.AwaitSeeing(t, "only the warden and the node's two helpers are left", func() (string, bool) {
+		left := descendants(p.PID)
+		return fmt.Sprintf("%q", left), len(left) == 3
+	})
+}
+
+func TestJobWithoutRootFollowsEligible(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	m := unprivileged(t)
+	m.Env = append(m.Env, "REGENT_COOKIE_FILE="+m.Write("cookie", rig.HostCookie))
+	clients := m.Configure("c.yaml", inOrder+`
+apps:
+  myapp: {`+rarelyDue+`command: [./shell, -c, 'echo $REGENT_NODE $(id -u) $(ulimit -Hn) >>runs'], limits: {files: 77},
+    eligible: {exec: [sh, -c, 'test ! -e unfit-$REGENT_NODE'], interval: 100ms, timeout: 10m}}
+  other: {command: [sleep, '1000']}
+`, three...)
+	m.give("cookie")
+	m.give("c.yaml")
+	rig.Check(t, os.Symlink("/bin/sh", m.File("shell")))
+	m.threeWith("c.yaml")
+	m.Ready(clients, "myapp")
+	client := clients["node3@lxw"]
+	m.UntilAll("node1 owns the job", clients, rig.RunsOn("myapp", "node1@lxw"))
+	m.runJob(client, "myapp", 1)
+	m.Write("unfit-node2@lxw", "")
+	m.Write("unfit-node1@lxw", "")
+	m.UntilAll("node3 owns the job", clients, rig.RunsOn("myapp", "node3@lxw"))
+	r := m.runJob(client, "myapp", 2)
+	if want := fmt.Sprintf("node1@lxw %d 77\nnode3@lxw %[1]d 77\n", cmp.Or(m.User, os.Getuid())); m.Read("runs") != want || r.Outcome != job.Succeeded {
+		t.Errorf("the runs are %q, and %v", m.Read("runs"), r)
+	}
+
+	t.Log("all nodes lack the program, and another app changes")
+	m.Remove("unfit-node1@lxw")
+	m.Remove("unfit-node2@lxw")
+	m.Must("stop", "myapp")
+	m.Remove("shell")
+	m.Fails(1, []string{"shell"}, "start", "myapp")
+	m.UntilAll("the job has failed", clients, func(d status.Document) bool { return d.Apps[0].State == status.AppFailed })
+	m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), "'1000'", "'2000'", 1))
+	if r := m.Run("apply", "--yes"); r.Code != 1 || strings.Count(r.Out, "reloaded ") != 3 || !strings.HasPrefix(rig.WithoutSlowNotices(r.ErrOut), "regent: apply: myapp had failed before") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestAppInGoAsAJob(t *testing.T) {
+	t.Parallel()
+	c := rig.NewCluster(t, "lease: 60s\ndistributed: [{app: myapp, nodes: [node2@lxw]}]\napps: {myapp: {"+rarelyDue+"}}\n")
+	starts, bodies := make(chan manager.Start, 10), make(chan func() error, 1)
+	app := manager.Func(func(_ context.Context, s manager.Start) error { starts <- s; return (<-bodies)() })
+	c.Boot("node2", func(o *manager.Options) {
+		o.NewCluster, o.Apps = true, map[string]func() manager.Application{"myapp": func() manager.Application { return app }}
+	})
+	c.StartOn("myapp", "node2")
+	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: manager.DefaultCluster}
+	for i, run := range []struct {
+		body    func() error
+		outcome job.Outcome
+		reason  string
+	}{
+		{func() error { return errors.New("no disk") }, job.Failed, "no disk"},
+		{func() error { panic("boom") }, job.Failed, "panic: boom"},
+		{func() error { return nil }, job.Succeeded, ""},
+	} {
+		bodies <- run.body
+		rig.Check(t, client.Do(t.Context(), "node2@lxw", service.Request{Verb: service.VerbRestart, App: "myapp", Trigger: true}, nil))
+		r := c.Until("the run has ended", "node2", hasResults("myapp", i+1)).Apps[0].Job.Results[i]
+		if len(starts) != 1 || r.Outcome != run.outcome || !strings.Contains(r.Reason, run.reason) {
+			t.Fatalf("after %d starts, %v", len(starts), r)
+		}
+		if s := <-starts; !s.Due.Equal(r.Due.UTC()) {
+			t.Errorf("Start.Due is %v, but %v", s.Due, r)
+		}
+	}
 }

@@ -53,6 +53,7 @@ func TestUnitsAsJobs(t *testing.T) {
 	m.asRoot(t, "touch /run/skip")
 	trigger("work", "")
 	logs("work", "systemd has skipped")
+	m.awaits(t, "echo between runs: $(ps -o args= --ppid "+m.asRoot(t, "echo "+theNode)+" | sort).", "between runs: regent-exec regent-exec regent-warden.")
 
 	t.Log("a run ends with its node")
 	m.asRoot(t, "rm /run/skip")

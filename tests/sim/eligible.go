@@ -35,7 +35,7 @@ func (w *World) checkEligibility(a *simNode) {
 				e.needsReset = false
 				w.after(50*time.Millisecond, func() { w.command(a, machine.Command{Verb: machine.VerbReset, App: s.App}) })
 			}
-			e.hasPassed, e.needsReset = e.hasPassed || !e.fails, e.needsReset || e.fails
+			e.hasPassed, e.needsReset = e.hasPassed || !e.fails, w.examineMachine(a, s.App) || e.needsReset || e.fails
 			a.eligible[s.App] = e
 			w.tell(a, 0, result)
 		}

@@ -68,6 +68,8 @@ func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 	}{
 		{both, "", "", false}, {one, onlyOne, "", false}, {one, "", onlyOne, false},
 		{one, "", "", true}, {one, "", "# " + onlyOne, true}, {both, onlyOne, "", true},
+		{one + ",prod.yaml", "", onlyOne + ":prod.yaml", false}, {one, "", onlyOne + ":dev.yaml", true},
+		{both + ",prod.yaml", "", "# " + onlyOne + ":prod.yaml", true}, {one + ",prod.yaml", onlyOne, onlyOne + ":prod.yaml", true},
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{one: "", "compose.override.yaml": "", ".env": test.dotEnv} {

@@ -3,7 +3,6 @@ package compose
 // Which containers belong to a project, and can regent replace them without a loss?
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -77,7 +76,7 @@ func (m Model) conflict(all []Container) error {
 		case !m.Makes(c) && c.State.Running:
 			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
 		case m.Makes(c):
-			recreate := "save the containers' data, and " + m.advice("create --force-recreate")
+			recreate := "save the containers' data, export the variables of the app's env, and " + m.advice("create --force-recreate")
 			if loss := cmp.Or(m.lostData(c), m.lostFile(c)); loss != "" {
 				return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
 					c.Name, loss, recreate)
@@ -117,16 +116,33 @@ func (m Model) dotEnv() []byte {
 	return text
 }
 
-var setsFiles = regexp.MustCompile(`(?m)^\s*(export\s+)?COMPOSE_FILE\s*[=:]`)
+var (
+	setsFiles = regexp.MustCompile(`(?m)^\s*(export\s+)?COMPOSE_FILE\s*[=:][^#\n]*`)
+	yamlName  = regexp.MustCompile(`[\w.-]+\.ya?ml`)
+)
 
-// readsOverride reports whether compose looks for an override file by itself.
-func (m Model) readsOverride() bool {
-	return m.fileFlags() == nil && m.variable("COMPOSE_FILE") == "" && !setsFiles.Match(m.dotEnv())
+// listedFiles returns a text with the COMPOSE_FILE that compose obeys.
+func (m Model) listedFiles() string {
+	if m.fileFlags() != nil {
+		return ""
+	}
+	return cmp.Or(m.variable("COMPOSE_FILE"), string(setsFiles.Find(m.dotEnv())))
 }
 
-// skippedOverride returns an override file that a flag has left out. Such a file often has the settings for development.
+// readsOverride reports whether compose looks for an override file by itself.
+func (m Model) readsOverride() bool { return m.fileFlags() == nil && m.listedFiles() == "" }
+
+// skippedOverride returns a file that a flag has left out. Such a file often has the settings for development.
 func (m Model) skippedOverride(c Container) string {
-	if c.InSliceOfApp() || c.Labels.Files == "" || strings.Contains(c.Labels.Files, "compose.override.") || !m.readsOverride() {
+	if c.InSliceOfApp() || c.Labels.Files == "" || m.variable("COMPOSE_FILE") != "" {
+		return ""
+	}
+	for _, name := range yamlName.FindAllString(m.listedFiles(), -1) {
+		if !strings.Contains(c.Labels.Files, name) {
+			return name
+		}
+	}
+	if strings.Contains(c.Labels.Files, "compose.override.") || !m.readsOverride() {
 		return ""
 	}
 	return m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
@@ -134,11 +150,11 @@ func (m Model) skippedOverride(c Container) string {
 
 // lostFile describes a file of settings that only a flag has added.
 func (m Model) lostFile(c Container) string {
-	named := fmt.Appendln(m.dotEnv(), m.variable("COMPOSE_FILE"), m.variable("COMPOSE_ENV_FILES"))
+	named := m.listedFiles() + "," + m.variable("COMPOSE_ENV_FILES")
 	for _, file := range c.paths(c.Labels.Files + "," + c.Labels.EnvFiles) {
 		name := filepath.Base(file)
 		usual := name == filepath.Base(m.File) || name == ".env" || strings.Contains(name, "compose.override.") && m.readsOverride()
-		if !c.InSliceOfApp() && !(usual && filepath.Dir(file) == c.Labels.Dir) && !sameFile(file, m.File) && !bytes.Contains(named, []byte(name)) {
+		if !c.InSliceOfApp() && !(usual && filepath.Dir(file) == c.Labels.Dir) && !sameFile(file, m.File) && !strings.Contains(named, name) {
 			return "has settings from " + file
 		}
 	}

@@ -80,21 +80,26 @@ func (r *Reloader) Close() {
 	r.closed = true
 }
 
-// Plan compares the running node with c. The error wraps ErrConfig: the node could not start with c.
+// Plan compares the running node with c. The error wraps ErrConfig: the node must not use c.
 func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 	if c == nil {
 		return config.Reload{}, fmt.Errorf("%w: no configuration", ErrConfig)
-	}
-	self, st := r.Roster.Self, r.Agent.Status()
-	c = WithOneshots(r.withOwnJobs(c), r.Agent.Config())
-	_, badLease := c.Timing(r.External)
-	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
-		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	for _, w := range c.Warnings {
 		if errors.Is(w, config.ErrNodeAddress) {
 			return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, w)
 		}
+	}
+	return r.plan(c)
+}
+
+// plan accepts all that a boot accepts.
+func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
+	self, st := r.Roster.Self, r.Agent.Status()
+	c = WithOneshots(r.withOwnJobs(c), r.Agent.Config())
+	_, badLease := c.Timing(r.External)
+	if err := cmp.Or(c.CheckNode(self, r.Hidden), badLease); err != nil {
+		return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	r.files.Store(c)
 	async.Offer(r.planned, struct{}{})
@@ -330,7 +335,7 @@ func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
 	d := machine.FilesRead{Files: policy.Files{Cookie: a.Fingerprint(), Hashes: used.Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}}
 	if files != nil && err == nil && r.ReadConfig != nil {
 		var plan config.Reload
-		plan, err = r.Plan(files)
+		plan, err = r.plan(files)
 		d.Files.State, d.Specs = plan.FileState(), files.Specs
 	}
 	if err != nil {

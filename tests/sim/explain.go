@@ -52,11 +52,11 @@ func (w *World) wrongExplanation(how rest) string {
 	return ""
 }
 
-// onlyOrderSaysStop reports whether the app's record was destroyed before any node could carry out a stop.
+// onlyOrderSaysStop reports whether the app's record has lost a stop, or was destroyed before any node could carry it out.
 func (w *World) onlyOrderSaysStop(app policy.App) bool {
 	order := w.store.register(policy.Key{Kind: policy.KeyRun, Name: string(w.Knobs.headOf(app))}).asOf(w.now).Order
 	rec := w.store.register(policy.AppKey(app)).asOf(w.now).App
-	return (rec == nil || w.Knobs.Corruption && rec.High.Impossible(1)) && order.Is(policy.OrderStop)
+	return (rec == nil || w.Knobs.Corruption && (rec.High.Impossible(1) || w.check.Overwritten(app))) && order.Is(policy.OrderStop)
 }
 
 func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i int) string {

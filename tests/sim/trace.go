@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// tracer writes one short line per event. Renewals, ticks and unchanged heartbeats appear only on
+// tracer writes one short line per event. Renewals, pulses, ticks and unchanged heartbeats appear only on
 // demand.
 type tracer struct {
 	on         bool
@@ -19,7 +19,7 @@ type tracer struct {
 	heartbeats map[*simNode]string // the last heartbeat that was written
 }
 
-// Trace writes one line per event. If all is set, it includes heartbeats, renewals and ticks.
+// Trace writes one line per event. If all is set, it includes heartbeats, renewals, pulses and ticks.
 func (w *World) Trace(out io.Writer, all bool) {
 	w.trace = tracer{on: true, all: all, out: out, heartbeats: map[*simNode]string{}}
 }
@@ -37,6 +37,10 @@ func (t *tracer) event(w *World, a *simNode, ev machine.Input) {
 	case machine.Heard:
 		if t.all {
 			t.line(w, a.name, "heard", "%s %d %s %s full=%t", ev.Heartbeat.Node, ev.Heartbeat.N, ev.Heartbeat.Phase, ev.Heartbeat.Session, ev.Heartbeat.Full)
+		}
+	case machine.Pulsed:
+		if t.all {
+			t.line(w, a.name, "pulsed", "%+v", ev.Pulse)
 		}
 	case machine.Viewed:
 		t.viewed(w, a, ev.View)
@@ -78,6 +82,10 @@ func (t *tracer) action(w *World, a *simNode, act machine.Action) {
 		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, recordText(act.Write.Record), act.Write.Expect, act.Write.Alt)
 	case machine.SendHeartbeat:
 		t.heartbeat(w, a, act.Heartbeat)
+	case machine.SendPulse:
+		if t.all {
+			t.line(w, a.name, "> pulse", "%+v", act)
+		}
 	case machine.Remember:
 		t.line(w, a.name, "> memory", "req %d %+v", act.Req, act.Memory)
 	case machine.Emit:

@@ -54,6 +54,12 @@ func (c *Checker) Wanted(name policy.App) bool {
 	return a.exists && a.record.Want == policy.WantRun
 }
 
+// Overwritten reports whether no node has written the present value of the app's record. Wanted may then be out of date.
+func (c *Checker) Overwritten(name policy.App) bool {
+	h := c.records[policy.AppKey(name)]
+	return h != nil && h.odd
+}
+
 func (c *Checker) aliveOf(name policy.App) (alive []instance) {
 	for _, in := range c.instances {
 		if in.app == name {

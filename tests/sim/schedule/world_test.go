@@ -104,7 +104,7 @@ func (w *world) disturb() {
 	case w.happens("a move begins or is called off", 60):
 		o.held = !o.held
 	case w.happens("a clock steps", 100):
-		w.skews[w.IntN(len(w.skews))] = w.upTo(3*time.Hour) - w.upTo(3*time.Hour)
+		w.skews[w.IntN(len(w.skews))] = w.upTo(6*time.Hour) - 3*time.Hour
 	case w.happens("a clock is years off", 20000):
 		w.skews[w.IntN(len(w.skews))] = time.Duration(w.IntN(21)-10) * year
 	case w.happens("a trigger", 100):

@@ -79,5 +79,6 @@ func compareReach(m *Machine, member *app) {
 			m.touch(a)
 			m.markChanged()
 		}
+		m.passed(a.fitness.CompareAt())
 	}
 }

@@ -82,6 +82,9 @@ func (s *State) Compare(now clock.Instant, own policy.Reach, peers []Peer, owner
 	return *r != before
 }
 
+// CompareAt returns a time at which the result of Compare can change without news.
+func (s *State) CompareAt() clock.Instant { return s.reach.leaveAt }
+
 func (p Peer) hasMoreRouters(own policy.Reach) bool {
 	return p.RouterAnswers > own.RouterAnswers && p.RouterSilent < own.RouterSilent
 }

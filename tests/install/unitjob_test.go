@@ -4,17 +4,18 @@ package install
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
 // TestUnitsAsJobs has Debian's dpkg-db-backup with its timer, and a unit whose timer elapses five times a second.
 func TestUnitsAsJobs(t *testing.T) {
 	t.Parallel()
-	var apps string
+	var apps strings.Builder
 	for _, name := range []string{"dpkg-db-backup", "work", "simple", "remains"} {
-		apps += fmt.Sprintf("%s: {unit: %[1]s.service, schedule: '0 0 29 2 *'}\n", name)
+		fmt.Fprintf(&apps, "%s: {unit: %[1]s.service, schedule: '0 0 29 2 *'}\n", name)
 	}
-	m := alone(t, apps+"slow: {unit: slow.service, schedule: {cron: '0 0 29 2 *', timeout: 1s}}",
+	m := alone(t, apps.String()+"slow: {unit: slow.service, schedule: {cron: '0 0 29 2 *', timeout: 1s}}",
 		"work.service\n[Unit]\nConditionPathExists=!/run/skip\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nExecStart=/bin/sh /run/work",
 		"work.timer\n[Timer]\nOnCalendar=*:*:0/0.2\nAccuracySec=1ms",
 		"simple.service\n[Service]\nExecStart=/bin/sh /run/work", "remains.service\n"+oneshot+"ExecStart=/bin/sync",

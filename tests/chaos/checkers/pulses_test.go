@@ -1,6 +1,7 @@
 package checkers
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -35,12 +36,12 @@ func TestOnlyAnsweredPulsesExtendALease(t *testing.T) {
 			Records: []trace.Record{renewal, session(2, c.expired, "a", "sa", "expired")},
 			Answers: map[string][]trace.Answer{"sa": {{Witness: "x", Sent: second(c.x), Short: c.onlyShort}, {Witness: "y", Sent: second(c.y), Short: c.onlyShort}}},
 		}
-		got := ""
+		var got strings.Builder
 		for _, v := range append(h.Fences(), h.Endings()...) {
-			got += v.Rule
+			got.WriteString(v.Rule)
 		}
-		if got != c.broken {
-			t.Errorf("%s: got %q, want %q", name, got, c.broken)
+		if got.String() != c.broken {
+			t.Errorf("%s: got %q, want %q", name, got.String(), c.broken)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -51,7 +52,7 @@ func (w *World) replied(a *simNode, r machine.Reply) {
 	if !open {
 		w.check.Fail("reply", "%s answered call %d twice, or never asked", a.name, r.ID)
 	}
-	if c.verb == machine.VerbStop && r.Err != nil && r.Err.Kind == machine.RefuseGivenUp {
+	if c.verb == machine.VerbStop && r.Err != nil && r.Err.Kind == machine.RefuseGivenUp && !strings.Contains(r.Err.Error(), "result is unknown") {
 		a.stops[w.Knobs.headOf(c.app)]--
 	}
 	if c.verb == machine.VerbLoad && r.Err == nil {

@@ -144,4 +144,6 @@ func testPods(t *testing.T, all []*machine) {
 	for _, m := range pods {
 		m.run(t, "sudo systemctl kill --signal=KILL pod || true") // the first pod has ended already
 	}
+	first.awaits(t, "! sudo regent status --check", "container-worker has failed")
+	first.run(t, "sudo regent forget container-worker")
 }

@@ -197,7 +197,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 		return missing
 	}
 	if e := config.FindEscape(args[1:]); e != "" {
-		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), config.EscapeHint)
+		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), e.Hint())
 	}
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
 	defer stop(nil)
@@ -228,9 +228,10 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 		return cmp.Or(stoppedBy(), err)
 	}
 	if missing != nil {
-		if err := f.voteWithoutProgram(ctx, missing, &command.Options); err != nil {
+		if err := f.voteWithoutProgram(ctx, missing, &options); err != nil {
 			return cmp.Or(stoppedBy(), failureOf(ctx), err)
 		}
+		command.SetOptions(options)
 	}
 	store.refuseLocalApp(ctx, policy.App(args[0]), stop)
 	f.job.WindowIsDefault, f.job.ReadsInput = !cmd.Flags().Changed("window"), foreground.InheritsInput()

@@ -92,7 +92,7 @@ func (d *decoder) finishApps(c *Config) {
 		s, isDistributed := c.Spec(a.Name)
 		a.Local = !isDistributed
 		if e := FindEscape(a.Command); e != "" {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = EscapeHint
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = e.Hint()
 		} else if a.Local && a.Checks.Eligible.IsSet() {
 			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s is not in distributed", a.Name)
 		}

@@ -21,7 +21,15 @@ func (e Escape) KeepsGuests() bool { return guestKeepers.MatchString(string(e)) 
 var guestKeepers = regexp.MustCompile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
 
 // EscapeHint says what to do instead.
-const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user, and for Docker the key compose: see docs/services.md"
+const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
+
+// Hint says what to do instead of this program.
+func (e Escape) Hint() string {
+	if strings.Contains(string(e), "docker") {
+		return "for Docker, a node has the key compose: see docs/compose.md. Otherwise " + EscapeHint
+	}
+	return EscapeHint
+}
 
 var (
 	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|virsh|machinectl|lxc-start|kubectl|ssh|sudo|doas|su|pkexec)$`)

@@ -122,7 +122,7 @@ func (r *threeNodes) begin(replicas int, leaders []string) {
 		r.t.Errorf("app %+v, want it running at node1@lxw with epoch %d", a, first.epoch)
 	}
 	for _, rec := range r.records() {
-		withWitnesses := rec.Quiet == policy.ExternalTTL.String() && rec.TTL == (policy.ExternalTTL+policy.StallGrace).String()
+		withWitnesses := rec.Quiet == policy.ExternalTTL.String() && rec.TTL == (policy.ExternalTTL+80*time.Second).String()
 		if !withWitnesses && (rec.TTL != policy.ExternalTTL.String() || rec.Quiet != "") {
 			r.t.Errorf("record %+v, want a lease of %v", rec, policy.ExternalTTL)
 		}

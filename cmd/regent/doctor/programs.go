@@ -90,7 +90,7 @@ func brokenProgram(name, host string, p checkup.Program) Check {
 		return warning(name, "set the key watchdog. Or, for ext4, stop the app and run: tune2fs -O mmp "+file,
 			"app %s: if all processes of regent are killed together, two machines can mount %s", p.App, p.Name)
 	case checkup.Escapes:
-		return warning(name, config.EscapeHint, "app %s: %s", p.App, config.Escape(p.Name).Warning())
+		return warning(name, config.Escape(p.Name).Hint(), "app %s: %s", p.App, config.Escape(p.Name).Warning())
 	case checkup.BadUnit, checkup.Unusable, checkup.NotPermitted:
 		cause, fix, _ := strings.Cut(p.Why, ". ")
 		return failed(name, "on "+host+": "+cmp.Or(fix, "repair that, "+orFix), "app %s: %s", p.App, cause)

@@ -267,3 +267,6 @@ func killDescendants(spared []int, reaped func(pid int, status unix.WaitStatus))
 		samehost.Pause(pause)
 	}
 }
+
+// SetOptions replaces the options. Call it only before the first Prepare or Start.
+func (c *Command) SetOptions(o Options) { c.Options = o }

@@ -24,13 +24,14 @@ func InheritsInput() bool { return false }
 func EndAsCtrlC(Result) {}
 
 // Command does not exist on this system.
-type Command struct{ Options }
+type Command struct{}
 
 // New always fails.
 func New(Options) (*Command, error) {
 	return nil, errors.New("this command needs Linux: only there can regent kill the command of a frozen process")
 }
 
+func (*Command) SetOptions(Options)                                          {}
 func (*Command) Prepare(bool)                                                {}
 func (*Command) Start(candidate.Start, time.Duration, func(candidate.Input)) {}
 func (*Command) SetDeadline(time.Duration)                                   {}

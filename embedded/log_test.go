@@ -9,10 +9,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 var _ server.Logger = (*serverLog)(nil)
@@ -140,7 +141,7 @@ func TestFrequentLogLinesAreLimited(t *testing.T) {
 
 // The next logged line says how many lines were suppressed.
 func TestSuppressedLogLinesAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b, out := newTestLog()
 		for range 5 {
 			b.Errorf("10.0.0.4:1 - cid:1 - authentication error")

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/voter"
 )
@@ -79,7 +80,7 @@ func TestHTTPIsOffByDefault(t *testing.T) {
 // A node accepts requests shortly before its state machine starts. During that gap it must not report
 // an empty list of apps.
 func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n := nodeWith(t, threeNodes)
 		n.reporter.roster.Store(n.newRoster("", nil))
 		n.reporter.connected(nil, new(link.Store), &voter.Seat{Server: &n.server, Clock: clock{}})

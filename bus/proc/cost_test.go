@@ -5,12 +5,14 @@ package proc
 import (
 	"testing"
 	"testing/synctest"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 // This test guards the figures about messages in docs/measurements.md by counts that are the same on every machine.
 // The counts include both nodes, and one allocation of the transport for each frame.
 func TestCostOfAMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		from, pid, frames := piped(t, defaultPace)
 		ctx := t.Context()
 		var dest Dest = pid

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -251,7 +251,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 // inBubble runs a test with a fake network and the fake clock of synctest.
 func inBubble(t *testing.T, test func(t *testing.T, f *fabric)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFabric(t)
 		defer f.close()
 		test(t, f)

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -38,7 +38,7 @@ func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 			events: rapid.SliceOfN(rapid.IntRange(0, 11), 0, 12).Draw(rt, "events"),
 		}
 		var failures []string
-		synctest.Test(t, func(t *testing.T) { failures = x.run(t) })
+		bubble.Test(t, func(t *testing.T) { failures = x.run(t) })
 		if len(failures) > 0 {
 			rt.Fatalf("%+v: %d failures, the first: %s", x, len(failures), failures[0])
 		}

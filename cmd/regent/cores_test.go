@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestNodeSavesCPUOnlyWhileIdle(t *testing.T) {
 	all := runtime.GOMAXPROCS(0)
-	if all == 1 {
-		t.Skip("SKIPPED: needs two cores")
-	}
 	for _, setting := range []string{"", "2"} {
 		t.Setenv("GOMAXPROCS", setting)
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
+			if runtime.GOMAXPROCS(0) == 1 {
+				t.Skip("SKIPPED: needs two cores, and no race detector")
+			}
 			var used, stall, slack atomic.Int64
 			rush, alert := make(chan struct{}, 1), make(chan struct{}, 1)
 			cpuTime := func() time.Duration {

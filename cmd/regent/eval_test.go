@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"regexp"
 	"testing"
-	"testing/synctest"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -174,7 +174,7 @@ func TestEvalLoadOnlyChecksThatTheAppExists(t *testing.T) {
 
 // The Erlang call net_kernel:connect_node/1 waits until the other node is up.
 func TestEvalConnectNodeWaitsForThePeer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []status.Node{
 			{Name: "b@h", State: status.NodeUp}, {Name: "c@h", State: status.NodeDown},
 		}}}

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -43,7 +43,7 @@ func document() *status.Document {
 }
 
 func TestStatusFitsOnOneScreen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		out.WriteString(statusText(document(), noColours))
 		want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
@@ -106,7 +106,7 @@ func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 }
 
 func TestOnlyTroubleHasAColour(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		text := statusText(document(), true)
 		if status.PlainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
 			t.Errorf("colours have changed the text:\n%s", text)

@@ -4,12 +4,13 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestWaitsEndWithTheContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		silent := make(chan int)
 		for name, wait := range map[string]func(context.Context) bool{
 			"Receive":       func(ctx context.Context) bool { return Receive(ctx, silent) },
@@ -27,7 +28,7 @@ func TestWaitsEndWithTheContext(t *testing.T) {
 }
 
 func TestOfferDropsWhatDoesNotFit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ch := make(chan int, 1)
 		Offer(ch, 1)
 		Offer(ch, 2)
@@ -41,7 +42,7 @@ func TestOfferDropsWhatDoesNotFit(t *testing.T) {
 }
 
 func TestStopWaitsForTheWork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ended := false
 		stop := Start(t.Context(), func(ctx context.Context) {
 			<-ctx.Done()
@@ -56,7 +57,7 @@ func TestStopWaitsForTheWork(t *testing.T) {
 }
 
 func TestMapWorksAtOnceAndKeepsTheOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		begun, pauses := time.Now(), []time.Duration{3, 1, 2}
 		got := Map(pauses, func(d time.Duration) time.Duration { time.Sleep(d); return time.Since(begun) })
 		if !slices.Equal(got, pauses) {

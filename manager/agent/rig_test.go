@@ -9,12 +9,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -55,7 +55,7 @@ type rigNode struct {
 
 // inBubble runs f with a new rig, and ends the rig's nodes afterwards.
 func inBubble(t *testing.T, f func(r *rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := &rig{
 			t: t, store: kvtest.New(), bus: &bus{}, clock: &clock{begin: time.Now()}, nodes: map[node.Name]*rigNode{},
 			spec: policy.Spec{

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy/notice"
 )
 
@@ -33,7 +33,7 @@ func TestRetryAfterInSecondsOrAsADate(t *testing.T) {
 
 // Neither a stand-in nor a lost quorum cuts the pause short.
 func TestNothingIsSentDuringRetryAfter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var posts []time.Time
 		s := &sender{refusedSince: map[string]time.Time{}, Options: Options{Logger: slog.New(slog.DiscardHandler)}}
 		s.Receiver = func(context.Context, notice.Notice) error {

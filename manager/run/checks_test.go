@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -47,7 +47,7 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 		{"never ready", "h", "-", never, "never ready: stopped"},
 		{"the node's problem", "", "+?", never, "stopped"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			check := func(script string) policy.Check {
 				return policy.Check{TCP: script, Interval: time.Second, Timeout: 2 * time.Second, Retries: 3}
 			}
@@ -147,7 +147,7 @@ func TestFailedHealthCheckEndsAGoApp(t *testing.T) {
 }
 
 func TestAppExtendsItsStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		i := Launch(10*time.Second, func(i *Instance) (Result, error) {
 			killed := make(chan error, 1)
 			i.OnKill(func(cause error) { killed <- cause })

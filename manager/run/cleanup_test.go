@@ -3,8 +3,9 @@ package run
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestOnlyAPlannedStopRepeatsTheCleanup(t *testing.T) {
@@ -19,7 +20,7 @@ func TestOnlyAPlannedStopRepeatsTheCleanup(t *testing.T) {
 		"a kill":                       {func(i *Instance) { i.Kill(nil) }, never, 0},
 		"a hang":                       {func(i *Instance) { i.MarkUnhealthy("hangs") }, never, 0},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			began := time.Now()
 			i := Launch(stopTimeout, func(i *Instance) (Result, error) {
 				i.cleanUp = func() error {

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy"
 )
 
@@ -102,7 +103,7 @@ func begun(a Application, s Start) (*Instance, *abort) {
 }
 
 // in runs f with the fake clock of synctest.
-func in(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
+func in(t *testing.T, f func(t *testing.T)) { t.Helper(); bubble.Test(t, f) }
 
 // The order is Start, the start phases, PrepStop, the return of Run, Stop.
 func TestCallbacksRunInErlangOrder(t *testing.T) {

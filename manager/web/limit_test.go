@@ -10,12 +10,13 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestIdleConnectionsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := make(pipeListener)
 		defer Serve(l, http.NotFoundHandler(), slog.New(slog.DiscardHandler))()
 		began, idle := time.Now(), make([]net.Conn, connsMax)
@@ -63,7 +64,7 @@ func (l pipeListener) Close() error {
 func TestClientThatDoesNotReadBlocksNothing(t *testing.T) {
 	example := httptest.NewTLSServer(nil) // only for its certificate
 	example.Close()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer theirs.Close()
 		stuck := tls.Server(ours, &tls.Config{Certificates: example.TLS.Certificates, SessionTicketsDisabled: true})

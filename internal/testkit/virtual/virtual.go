@@ -13,13 +13,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats-server/v2/server/ats"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/ownprocess"
 )
 
@@ -33,14 +33,13 @@ const RoundTrip = 10 * time.Millisecond
 // in virtual and in real time. So the test may also change global variables.
 func Test(t *testing.T, test func(t *testing.T, s *Server), change ...func(*server.Options)) {
 	t.Helper()
-	// With one thread the order of goroutines varies less. And the race detector of Go 1.26 crashes if two threads fire
-	// timers of one bubble at the same moment (golang/go#78156).
+	// With one thread the order of goroutines varies less.
 	if ownprocess.Done(t, "GOMAXPROCS=1") {
 		return
 	}
 	ats.Register() // starts a global goroutine of the server in real time; in virtual time it would stop the clock
 	defer ats.Unregister()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := &server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}
 		for _, f := range change {
 			f(o)

@@ -4,10 +4,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestHangingExaminationIsAProblemOfItsAppAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		looks, disk, looked := slowLooks{}, make(chan struct{}), 0
 		look := func() { looked++ }
 		if looks.hangs("a", func() { <-disk }) || looks.hangs("a", look) {

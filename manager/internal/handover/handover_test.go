@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy"
 )
 
@@ -98,7 +99,7 @@ func (n *node) handsOver(epoch policy.Epoch, state string) {
 }
 
 func twoNodes(t *testing.T, test func(t *testing.T, m *memory, old, next *node)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &memory{}
 		test(t, m, newNode(t, m), newNode(t, m))
 	})

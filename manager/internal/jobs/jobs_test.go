@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -37,7 +38,7 @@ type bench struct {
 }
 
 func onBench(t *testing.T, test func(*bench)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := &bench{t: t, schedule: policy.Schedule{Cron: "@hourly"}, takes: time.Minute, stored: job.Stored{Bucket: "b"}}
 		b.Jobs = New(Settings{
 			Open: func() (Store, error) { return b, nil }, Log: slog.New(slog.DiscardHandler),

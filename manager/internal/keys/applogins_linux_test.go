@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
@@ -52,7 +53,7 @@ func TestLoginsOfEndedInstancesAreForgotten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		logins := AppLogins{URLs: func() []string { return nil }, Authority: cred.NewCurrentAuthority(authority)}
 		ctx, end := context.WithCancel(t.Context())
 		ended, runs, unused := &run.Start{App: "web"}, &run.Start{App: "web"}, &run.Start{App: "web"}

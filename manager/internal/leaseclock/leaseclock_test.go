@@ -2,15 +2,15 @@ package leaseclock
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/regent/regent/internal/slew"
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestAtIsPunctualUnderAnySlew(t *testing.T) {
 	for _, speed := range []time.Duration{100 - slew.MaxPercent, 100, 100 + slew.MaxPercent} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			began, fired := time.Now(), make(chan time.Duration, 1)
 			now := func() time.Duration { return time.Since(began) * 100 / speed }
 			at(now, time.Minute, func() { fired <- now() })

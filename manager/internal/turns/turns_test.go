@@ -5,10 +5,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestFloodOfReadsLeavesTimeAndTurnsForOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const flood, readTakes = 50, time.Second
 		turns, begun := New(), time.Now()
 		read := func(login string) {

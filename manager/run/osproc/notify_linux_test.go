@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -17,7 +18,7 @@ import (
 
 func TestNotifySocketOnAHangingDiskFailsTheStart(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, dir, repaired := newNotifySocket(new(atomic.Int32)), t.TempDir(), make(chan struct{})
 		if err := n.awaitOpen(t.Context(), func() error { <-repaired; n.dir = dir; return nil }); !errors.Is(err, samehost.ErrDiskHangs) {
 			t.Errorf("awaitOpen: %v", err)

@@ -6,8 +6,9 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestHangingWriteBlocksNeitherStartNorEnd(t *testing.T) {
@@ -39,7 +40,7 @@ func TestWriteIsUndoneUnlessItSucceedsInTime(t *testing.T) {
 		{time.Minute, time.Hour, io.EOF, ErrDiskHangs, 1},
 		{time.Minute, time.Millisecond, nil, context.DeadlineExceeded, 1},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.endsAfter)
 			defer cancel()
 			var undone atomic.Int32

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 // stuck is a writer that waits until its channel is closed.
@@ -19,7 +21,7 @@ type stuck struct {
 func (s stuck) Write(p []byte) (int, error) { <-s.until; return s.Writer.Write(p) }
 
 func TestStuckLogCostsOneShortWaitAndLaterNamesTheGap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var q Queue
 		var text strings.Builder
 		out := stuck{make(chan struct{}), &text}
@@ -50,7 +52,7 @@ func TestStuckLogCostsOneShortWaitAndLaterNamesTheGap(t *testing.T) {
 }
 
 func TestFlushWaitsForASlowWriter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		out := stuck{make(chan struct{}), &text}
 		time.AfterFunc(time.Second, func() { close(out.until) })

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 type spy struct {
@@ -20,7 +21,7 @@ func TestOnlyALongSilenceWithAGoodVerdictFails(t *testing.T) {
 		silence, wellAfter time.Duration
 		fails              bool
 	}{{9, 0, false}, {12, 0, true}, {60, 60, false}, {60, 40, true}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			s, begun := &spy{TB: t}, time.Now()
 			w := Watch(s, "the client", func(context.Context) (string, error) {
 				if time.Since(begun) < c.wellAfter*time.Second {

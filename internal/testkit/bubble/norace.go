@@ -1,0 +1,5 @@
+//go:build !race
+
+package bubble
+
+func limitThreads() (undo func()) { return func() {} }

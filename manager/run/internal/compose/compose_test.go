@@ -70,6 +70,12 @@ func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 		{one, "", "", true}, {one, "", "# " + onlyOne, true}, {both, onlyOne, "", true},
 		{one + ",prod.yaml", "", onlyOne + ":prod.yaml", false}, {one, "", onlyOne + ":dev.yaml", true},
 		{both + ",prod.yaml", "", "# " + onlyOne + ":prod.yaml", true}, {one + ",prod.yaml", onlyOne, onlyOne + ":prod.yaml", true},
+		{one + ",prod.yaml", "", onlyOne + ":prod.yaml\n" + onlyOne + ":dev.yaml", true},
+		{one + ",prod.yaml", "", onlyOne + ":dev.yaml\n" + onlyOne + ":prod.yaml", false},
+		{one + ",prod/compose.yaml", "", onlyOne + ":dev/compose.yaml", true},
+		{one + ",prod.yaml", onlyOne + ":preprod.yaml", "", true},
+		{one + ",prod.yaml", "", "COMPOSE_PATH_SEPARATOR=;\r\nexport COMPOSE_FILE=\"compose.yaml;./prod.yaml\" # both\r\n", false},
+		{both, "COMPOSE_ENV_FILES=prod.env", onlyOne + ":dev.yaml", false},
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{one: "", "compose.override.yaml": "", ".env": test.dotEnv} {
@@ -78,10 +84,12 @@ func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 			}
 		}
 		m := Model{Project: Project{filepath.Join(dir, one), "s", []string{test.env}}, resolved: decode[resolved](t, `{"name": "web", "services": {"db": {}}}`)}
-		var c Container
-		c.Labels.Project, c.Labels.Service, c.Labels.Dir, c.Labels.Files = "web", "db", dir, test.files
-		if err := m.conflict([]Container{c}); (err != nil) != test.refused {
-			t.Errorf("%+v: got %v", test, err)
+		for _, madeIn := range []string{dir, dir + "-before-a-move"} {
+			var c Container
+			c.Labels.Project, c.Labels.Service, c.Labels.Dir, c.Labels.Files = "web", "db", madeIn, test.files
+			if err := m.conflict([]Container{c}); (err != nil) != test.refused {
+				t.Errorf("%+v in %s: got %v", test, madeIn, err)
+			}
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (c Container) paths(label string) (all []string) {
 }
 
 func (m Model) isSourceOf(c Container) bool {
-	return slices.ContainsFunc(c.paths(c.Labels.Files), func(name string) bool { return sameFile(name, m.File) })
+	return hasFile(c.paths(c.Labels.Files), m.File)
 }
 
 // sharesName reports whether compose would take the container for its own. If the project has no name, its file tells.
@@ -106,56 +106,6 @@ func (m Model) lostData(c Container) string {
 		}
 		if old.RW && source != "" && !kept {
 			return "has data in " + source
-		}
-	}
-	return ""
-}
-
-func (m Model) dotEnv() []byte {
-	text, _ := os.ReadFile(filepath.Join(filepath.Dir(m.File), ".env"))
-	return text
-}
-
-var (
-	setsFiles = regexp.MustCompile(`(?m)^\s*(export\s+)?COMPOSE_FILE\s*[=:][^#\n]*`)
-	yamlName  = regexp.MustCompile(`[\w.-]+\.ya?ml`)
-)
-
-// listedFiles returns a text with the COMPOSE_FILE that compose obeys.
-func (m Model) listedFiles() string {
-	if m.fileFlags() != nil {
-		return ""
-	}
-	return cmp.Or(m.variable("COMPOSE_FILE"), string(setsFiles.Find(m.dotEnv())))
-}
-
-// readsOverride reports whether compose looks for an override file by itself.
-func (m Model) readsOverride() bool { return m.fileFlags() == nil && m.listedFiles() == "" }
-
-// skippedOverride returns a file that a flag has left out. Such a file often has the settings for development.
-func (m Model) skippedOverride(c Container) string {
-	if c.InSliceOfApp() || c.Labels.Files == "" || m.variable("COMPOSE_FILE") != "" {
-		return ""
-	}
-	for _, name := range yamlName.FindAllString(m.listedFiles(), -1) {
-		if !strings.Contains(c.Labels.Files, name) {
-			return name
-		}
-	}
-	if strings.Contains(c.Labels.Files, "compose.override.") || !m.readsOverride() {
-		return ""
-	}
-	return m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
-}
-
-// lostFile describes a file of settings that only a flag has added.
-func (m Model) lostFile(c Container) string {
-	named := m.listedFiles() + "," + m.variable("COMPOSE_ENV_FILES")
-	for _, file := range c.paths(c.Labels.Files + "," + c.Labels.EnvFiles) {
-		name := filepath.Base(file)
-		usual := name == filepath.Base(m.File) || name == ".env" || strings.Contains(name, "compose.override.") && m.readsOverride()
-		if !c.InSliceOfApp() && !(usual && filepath.Dir(file) == c.Labels.Dir) && !sameFile(file, m.File) && !strings.Contains(named, name) {
-			return "has settings from " + file
 		}
 	}
 	return ""

@@ -13,7 +13,7 @@ func singletonTooth(name, by, file, old, broken string) tooth {
 // The numbers are those of the rules in docs/dev/singleton.md.
 var singletonTeeth = []tooth{
 	singletonTooth("1: a record from another bucket is trusted", twoAtOnce, "view.go", "lost || s.Record.Bucket != v.bucket", "lost"),
-	singletonTooth("1: a damaged record is free", twoAtOnce, "view.go", "lost || s.Rev > 0 || v.high > 0", "lost || v.high > 0"),
+	{name: "singleton 1: a damaged record is free", by: twoAtOnce, also: "epoch", singleton: true, edits: []edit{{inCandidate + "view.go", "lost || s.Rev > 0 || v.high > 0", "lost || v.high > 0"}}},
 	singletonTooth("2: an owned record is free a little early", twoAtOnce, "view.go", "v.seenAt+time.Duration(v.Record.TTL))", "v.seenAt+time.Duration(v.Record.TTL)*99/100)"),
 	singletonTooth("2: a standby waits for its own lease", twoAtOnce, "view.go", "v.seenAt+time.Duration(v.Record.TTL))", "v.seenAt+min(time.Duration(v.Record.TTL), 3*time.Second))"),
 	singletonTooth("2: a doubtful record is free", twoAtOnce, "view.go", "return max(at, v.seenAt+v.longest)", "return at"),

@@ -50,7 +50,7 @@ test-computing:
 
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first. The slow tests have larger clusters: four of them at once starve everything with an ordinary priority.
-LONGEST  = ./tests/integration ./tests/external ./kv
+LONGEST  = ./tests/integration ./tests/external ./manager ./cmd/regent ./embedded ./tests/run ./tests/security ./tests/examples ./kv
 RELEASES = ./tests/compat ./tests/upgrade
 WAITING  = $(filter-out $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...))
 test-waiting:

@@ -59,6 +59,7 @@ func TestThreeNodesFitIntoTenConnections(t *testing.T) {
 }
 
 func TestTooLowLimitIsNamed(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ conf, node, run, doctor string }{
 		"streams":       {account("max_streams: 1", ""), "2 streams. Raise max_streams", "2 streams. Raise max_streams", "failed +limits: max_streams"},
@@ -110,6 +111,7 @@ func TestAccountAllowsOnlyOneReplica(t *testing.T) {
 
 // nats-server 2.12 changes the creation time of a stream in this way.
 func TestEditBetweenTwoRestartsStopsNothing(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	r := newRun(t, s.URL(""))

@@ -264,6 +264,7 @@ func TestOneOfTwoNodesWithTheSameNameExits(t *testing.T) {
 // Two nodes with the same name start at the same moment. Exactly one may keep
 // running.
 func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	nc := rig.Connect(t, s.URL(""))

@@ -196,6 +196,7 @@ func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 // A server with an old version is refused. The test changes only the version that a real server
 // reports.
 func TestOldServerIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
 	url := older(t, s)

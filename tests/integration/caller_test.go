@@ -64,6 +64,7 @@ func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 // TestNoCommandWaitsAtAStalledNode: a command must not stay queued at a stalled node. Otherwise the
 // node would run it after the caller has gone.
 func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	at := m.Configure("two.yaml", "servers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]

@@ -152,6 +152,7 @@ func TestFailedCleanupNeedsReset(t *testing.T) {
 }
 
 func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := newCleaned(t, `apps: {myapp: {command: [sh, app.sh], cleanup: {command: ["yes"], timeout: 100ms}}}`, "node1@lxw")
 	c.did("start myapp node1")

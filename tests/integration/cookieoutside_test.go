@@ -51,6 +51,7 @@ func keyOf(t *testing.T, c manager.Cookie) string {
 // then refuses it. The node must keep its session and return to the old key. When asked again, the
 // node switches to the new key.
 func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
 	second := rig.Cookie(t, testcookie.Of("next"))

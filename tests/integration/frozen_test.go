@@ -60,6 +60,7 @@ func (m *host) awaitStart(n int) (pid int) {
 
 // The other voters are gone, so the node loses its lease. It must then confirm the end of its app without the disk.
 func TestNodeSurvivesAFrozenDisk(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		lease, keys string

@@ -15,6 +15,7 @@ import (
 )
 
 func TestAllSendersKeepRetryAfter(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	g := newGuarded(t, "")
 	type post struct {

@@ -37,6 +37,7 @@ func procStatus(t *testing.T, pid any, name string) string {
 }
 
 func TestNodeOutlivesItsOutput(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	// Each function sets cmd.Stdout. Its result, if any, runs when the app has started.
 	for name, spoil := range map[string]func(*testing.T, *exec.Cmd) func() error{
@@ -94,6 +95,7 @@ func TestNodeOutlivesItsOutput(t *testing.T) {
 }
 
 func TestStuckOutputHoldsUpNoCommand(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	begin := func(args ...string) *rig.Process {

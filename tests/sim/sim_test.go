@@ -72,7 +72,7 @@ func TestSeed(t *testing.T) {
 func TestSim(t *testing.T) {
 	hours, limit := *flagHours, *flagDuration
 	if testing.Short() {
-		limit = min(limit, 5*time.Second)
+		limit, hours = min(limit, 5*time.Second), min(hours, 1) // one simulation of ten hours would exceed the limit
 	}
 	if raceDetector {
 		limit, hours = min(limit, 15*time.Second), min(hours, 1)

@@ -76,6 +76,8 @@ func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 		{one + ",prod.yaml", onlyOne + ":preprod.yaml", "", true},
 		{one + ",prod.yaml", "", "COMPOSE_PATH_SEPARATOR=;\r\nexport COMPOSE_FILE=\"compose.yaml;./prod.yaml\" # both\r\n", false},
 		{both, "COMPOSE_ENV_FILES=prod.env", onlyOne + ":dev.yaml", false},
+		{one + ",compose.override.prod.yaml", "", "", true}, {one + ",prod.yaml", "COMPOSE_FILE=prod.yaml", "", true},
+		{one + ",dev.yaml,prod.yaml", "", onlyOne + ":prod.yaml:dev.yaml", true},
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{one: "", "compose.override.yaml": "", ".env": test.dotEnv} {
@@ -90,6 +92,28 @@ func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 			if err := m.conflict([]Container{c}); (err != nil) != test.refused {
 				t.Errorf("%+v in %s: got %v", test, madeIn, err)
 			}
+		}
+	}
+}
+
+func TestATakeoverDropsNoFileOfVariables(t *testing.T) {
+	dir := t.TempDir()
+	var c Container
+	c.Labels.Dir, c.Labels.EnvFiles = dir, dir+"/.env,"+dir+"/prod.env"
+	for list, lost := range map[string]bool{"": true, "prod.env": true, ".env,prod.env": false} {
+		m := Model{Project: Project{filepath.Join(dir, "compose.yaml"), "s", []string{"COMPOSE_ENV_FILES=" + list}}}
+		if got := m.lostFile(c); (got != "") != lost {
+			t.Errorf("%q: got %q", list, got)
+		}
+	}
+}
+
+func TestPathsInTheLabelsOfBothVersions(t *testing.T) {
+	for _, label := range []string{"/srv/web/a.yml,/srv/web/b.yml", "a.yml,./b.yml", "web/a.yml,web/b.yml", "srv/web/a.yml,srv/web/b.yml"} {
+		var c Container
+		c.Labels.Dir, c.Labels.Files = "/srv/web", label
+		if got := strings.Join(c.paths(label), " "); got != "/srv/web/a.yml /srv/web/b.yml" {
+			t.Errorf("%s: got %s", label, got)
 		}
 	}
 }

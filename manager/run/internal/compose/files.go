@@ -49,16 +49,16 @@ func (m Model) setting(name string) (value string) {
 	return cmp.Or(m.variable(name), value)
 }
 
-// listedFiles returns the files of the COMPOSE_FILE that compose obeys.
-func (m Model) listedFiles() []string {
+// files returns the files that compose reads for the app, in their order.
+func (m Model) files() []string {
 	if m.fileFlags() != nil {
-		return nil
+		return []string{m.File}
+	} else if list := m.setting("COMPOSE_FILE"); list != "" {
+		return m.pathsIn(list, cmp.Or(m.setting("COMPOSE_PATH_SEPARATOR"), ":"))
 	}
-	return m.pathsIn(m.setting("COMPOSE_FILE"), cmp.Or(m.setting("COMPOSE_PATH_SEPARATOR"), ":"))
+	override := m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
+	return append([]string{m.File}, m.pathsIn(override, ":")...)
 }
-
-// readsOverride reports whether compose looks for an override file by itself.
-func (m Model) readsOverride() bool { return m.fileFlags() == nil && m.listedFiles() == nil }
 
 // sourcesOf returns the files in a label, at the place where the project is now.
 func (m Model) sourcesOf(c Container, label string) []string {
@@ -73,32 +73,18 @@ func (m Model) sourcesOf(c Container, label string) []string {
 	return all
 }
 
-// skippedOverride returns a file that a flag has left out. Such a file often has the settings for development.
-func (m Model) skippedOverride(c Container) string {
-	if c.InSliceOfApp() || c.Labels.Files == "" || m.variable("COMPOSE_FILE") != "" {
-		return ""
-	}
-	for _, file := range m.listedFiles() {
-		if !hasFile(m.sourcesOf(c, c.Labels.Files), file) {
-			return file
-		}
-	}
-	if strings.Contains(c.Labels.Files, "compose.override.") || !m.readsOverride() {
-		return ""
-	}
-	return m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
+// hasOtherFiles reports whether flags have chosen other files than the app would read, or another order. A file that they
+// have left out often has the settings for development. The app's own COMPOSE_FILE says that a difference is intended.
+func (m Model) hasOtherFiles(c Container) bool {
+	return !c.InSliceOfApp() && c.Labels.Files != "" && m.variable("COMPOSE_FILE") == "" &&
+		!slices.EqualFunc(m.sourcesOf(c, c.Labels.Files), m.files(), sameFile)
 }
 
 // lostFile describes a file of settings that only a flag has added.
 func (m Model) lostFile(c Container) string {
-	if c.InSliceOfApp() {
-		return ""
-	}
-	dir := filepath.Dir(m.File)
-	used := slices.Concat([]string{m.File, filepath.Join(dir, ".env")}, m.listedFiles(), m.envFiles())
+	used := append(m.files(), m.envFiles()...)
 	for _, file := range m.sourcesOf(c, c.Labels.Files+","+c.Labels.EnvFiles) {
-		isOverride := strings.Contains(filepath.Base(file), "compose.override.") && sameFile(filepath.Dir(file), dir)
-		if !hasFile(used, file) && !(isOverride && m.readsOverride()) {
+		if !c.InSliceOfApp() && !hasFile(used, file) {
 			return "has settings from " + file
 		}
 	}

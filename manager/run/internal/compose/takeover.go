@@ -22,13 +22,15 @@ func sameFile(a, b string) bool {
 	return a == b || os.SameFile(x, y)
 }
 
-// paths splits a label. compose 1 wrote relative paths.
+// paths splits a label. compose 1 wrote paths that are relative to the directory of its caller.
 func (c Container) paths(label string) (all []string) {
+	first, _, _ := strings.Cut(c.Labels.Files, ",")
+	caller := strings.TrimSuffix(c.Labels.Dir, "/"+filepath.Dir(first))
 	for name := range strings.SplitSeq(strings.ReplaceAll(label, c.Labels.Dir+"/", "./"), ",") { // the directory may have a comma
 		if filepath.IsAbs(name) {
 			all = append(all, name)
 		} else if name != "" {
-			all = append(all, filepath.Join(c.Labels.Dir, name))
+			all = append(all, filepath.Join(caller+"/", name))
 		}
 	}
 	return all
@@ -80,8 +82,9 @@ func (m Model) conflict(all []Container) error {
 			if loss := cmp.Or(m.lostData(c), m.lostFile(c)); loss != "" {
 				return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
 					c.Name, loss, recreate)
-			} else if file := m.skippedOverride(c); file != "" {
-				return fmt.Errorf("the container %s was made without %s, which the app would use. Set COMPOSE_FILE in the app's env. If the app is right, %s", c.Name, file, recreate)
+			} else if m.hasOtherFiles(c) {
+				return fmt.Errorf("the container %s was made from %s, but the app would use %s. Set COMPOSE_FILE in the app's env. If the app is right, %s",
+					c.Name, c.Labels.Files, strings.Join(m.files(), ","), recreate)
 			}
 		}
 	}

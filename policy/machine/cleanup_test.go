@@ -42,6 +42,26 @@ func TestFailedCleanupBlocksUntilReset(t *testing.T) {
 	r.start()
 }
 
+// The start at boot waits for minutes, because the app has just made its nodes exit.
+func TestResetDoesNotWaitForAStartAtBoot(t *testing.T) {
+	r := newRig(t)
+	now := r.m.cfg.Wall()
+	r.put(policy.AppRecord{
+		App: theApp, Want: policy.WantStopped, Error: "the start hangs", Owner: policy.Slot{Epoch: 1},
+		Ended:   []policy.EndedNode{{Node: n1, At: now}, {Node: n2, At: now}},
+		Unclean: policy.Unclean{Node: n1, Epoch: 1, Error: "busy", Blocks: true},
+	})
+	r.call(VerbStart, func(c *Command) { c.AtBoot = true })
+	r.pass(time.Second)
+	r.quiet()
+
+	r.call(VerbReset)
+	r.ok(r.write(OpMarkClean))
+	if err := r.answer(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestNodeWithFailedCleanupTakesNoApp(t *testing.T) {
 	r := newRig(t, config(func(c *Config) { c.Apps[0].CleanupError = "busy" }))
 	r.follow()

@@ -255,3 +255,13 @@ func TestWaitEndsOnlyAStandby(t *testing.T) {
 		t.Errorf("the shortest wait does not get a free singleton: %s", said)
 	}
 }
+
+func TestOvertakenHelloChangesNothing(t *testing.T) {
+	later := Hello{Node: "b@x", Process: "b", Command: owned(0).Record.Command, Age: policy.Duration(2 * time.Second)}
+	earlier := later
+	earlier.Age, earlier.Refused = policy.Duration(time.Second), true
+	m, _ := play(Job{}, starts(later, earlier)...)
+	if got := m.listStandbys(); len(got) != 1 || got[0].Refused {
+		t.Errorf("the standbys are %+v", got)
+	}
+}

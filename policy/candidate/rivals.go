@@ -61,6 +61,7 @@ func (m *Machine) heard(h Hello) {
 		m.heardConflict(r)
 	case i >= 0 && h.Leaving:
 		all.known, all.changed = slices.Delete(all.known, i, i+1), true
+	case i >= 0 && h.Age < all.known[i].Age: // a later Hello has overtaken this one
 	case i >= 0:
 		all.changed = all.changed || all.known[i].Refused != h.Refused || all.known[i].Shown != h.Shown
 		all.known[i] = r // a late Hello makes its sender seem younger, so the next one must correct that

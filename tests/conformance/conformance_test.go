@@ -189,6 +189,9 @@ func judge(s *scenario.Scenario, virtual *scenario.Trace, seen []*keeper) (failu
 			failures = append(failures, scenario.Differences(s, a, b)...)
 		}
 	}
+	if len(failures) > 0 && seen[0].err == nil {
+		failures = append(failures, seen[0].c.log()) // of regent: a difference alone does not say why
+	}
 	return failures, excuse
 }
 

@@ -3,6 +3,7 @@ package schedule
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -15,6 +16,7 @@ type ledger struct {
 	since             policy.Time
 	starts, successes map[policy.Time]bool
 	reports           [][2]policy.Time // from, until
+	restoredNext      policy.Time      // of an old copy in which a wrong clock has used up the future; otherwise 0
 }
 
 func newLedger(since policy.Time) ledger {
@@ -44,6 +46,9 @@ var dueTimes = regexp.MustCompile(`^the runs? due (?:at|from) (\S+)(?: to (\S+))
 
 func (w *world) reported(e audit.Event) {
 	w.counts[string(e.Type)]++
+	if w.restoredNext != 0 && strings.HasPrefix(e.Detail, "nothing runs before "+w.restoredNext.Format(time.RFC3339)) {
+		w.reports = append(w.reports, [2]policy.Time{w.since, w.restoredNext - 1})
+	}
 	m := dueTimes.FindStringSubmatch(e.Detail)
 	if m == nil || e.Type == audit.JobOverdue {
 		return

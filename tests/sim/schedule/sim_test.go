@@ -45,6 +45,9 @@ func TestYear(t *testing.T) {
 // week has a storm and a calm. It ends with a change that must fire nothing.
 func (w *world) week() {
 	w.ledger = newLedger(w.now)
+	if r := w.stored().Record; r != nil && r.Due > w.now {
+		w.restoredNext = r.Next
+	}
 	w.live(time.Second)
 	w.stormy = true
 	w.live(5 * day)

@@ -39,7 +39,7 @@ demo-fast: build ## the same with shortened timeouts
 # SLOW=1 adds the tests that are slow and cover rare cases. More flags for go test: make test TESTFLAGS=-v
 # "make lint" runs vet.
 GOTEST = go test -vet=off -timeout 20m $(if $(SLOW),,-short) $(TESTFLAGS)
-test: ## run this after each change; needs only Go, takes three to four minutes on two cores
+test: ## run this after each change; needs only Go, takes about three minutes on two cores
 	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
 
 # These packages only compute, so they give way to the clusters. At a still lower priority they would starve on a busy machine.

@@ -50,11 +50,12 @@ test-computing:
 
 # The others run in real time and mostly wait, so more of them run in parallel than there are cores.
 # The longest start first. The slow tests have larger clusters: four of them at once starve everything with an ordinary priority.
-LONGEST  = ./tests/integration ./tests/external ./manager ./cmd/regent ./embedded ./tests/run ./tests/security ./tests/examples ./kv
+LONGEST  = ./tests/integration ./tests/external ./manager ./manager/singleton ./manager/internal/workload ./cmd/regent ./embedded \
+	./manager/run/samehost ./tests/run ./tests/examples ./manager/run/osproc ./tests/security ./kv
 RELEASES = ./tests/compat ./tests/upgrade
 WAITING  = $(filter-out $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...))
 test-waiting:
-	@$(GOTEST) -p 3 -parallel $(if $(SLOW),3,4) $(WAITING)
+	@$(GOTEST) -p $(if $(SLOW),3,4) -parallel $(if $(SLOW),3,4) $(WAITING)
 
 external: ## a part of "make test SLOW=1": external NATS, other voters, new cookies
 	go test ./tests/external -count=1 -parallel 6 -timeout 20m $(TESTFLAGS)

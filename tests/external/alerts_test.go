@@ -107,6 +107,7 @@ func TestAlertRules(t *testing.T) {
 		untested[m[1]] = true
 	}
 	last := s.scrape()
+	forged := false // one node has counted the forged record. The others may do so at any later time
 	fires := func(alert string) {
 		t.Helper()
 		var want []string
@@ -121,6 +122,11 @@ func TestAlertRules(t *testing.T) {
 		}()
 		rig.Await(t, fmt.Sprintf("exactly %v fires", want), func() bool {
 			last = s.scrape()
+			for series, value := range last {
+				if forged && strings.HasPrefix(series, "regent_double_owner_total{") {
+					before[series] = value
+				}
+			}
 			problem = s.promtool(before, last, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: want})
 			return problem == ""
 		})
@@ -235,6 +241,7 @@ func TestAlertRules(t *testing.T) {
 	s.must("takeover", "web", "--to", "node2@lxw")
 	s.setEpochBack("web")
 	fires("RegentTwoOwners")
+	forged = true
 
 	s.nodes["node1"].Kill()
 	fires("RegentNodeDown")

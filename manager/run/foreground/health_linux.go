@@ -48,15 +48,20 @@ func watchHealth(ctx context.Context, c policy.Checks, probe run.Probe) string {
 type execCheck struct {
 	args, env []string
 	inLoop    chan<- func()
+	busy      chan struct{} // holds a value until the last attempt's process is reaped
 
 	pid    int // 0: no attempt runs
 	result chan<- error
 }
 
-// probe implements run.Probe.
+// probe implements run.Probe. A killed attempt needs a moment to end, so the next one waits for it, within its own timeout.
 func (e *execCheck) probe(ctx context.Context) error {
+	if !async.Send(ctx, e.busy, struct{}{}) {
+		return ctx.Err()
+	}
 	output, input, err := os.Pipe()
 	if err != nil {
+		<-e.busy
 		return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
 	defer func() { _ = output.Close() }()
@@ -82,10 +87,6 @@ func (e *execCheck) probe(ctx context.Context) error {
 
 func (e *execCheck) start(output *os.File, result chan<- error) {
 	defer func() { _ = output.Close() }()
-	if e.pid != 0 {
-		result <- errors.New("the last check survives SIGKILL")
-		return
-	}
 	null, err := os.Open(os.DevNull)
 	if err == nil {
 		defer func() { _ = null.Close() }()
@@ -94,6 +95,7 @@ func (e *execCheck) start(output *os.File, result chan<- error) {
 		samehost.Unprotected(func() { e.pid, err = syscall.ForkExec("/proc/self/exe", append([]string{checkName}, e.args...), attr) })
 	}
 	if e.result = result; err != nil {
+		<-e.busy
 		result <- fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
 }
@@ -118,6 +120,7 @@ func (e *execCheck) kill() {
 // ended takes the status of the check's first process.
 func (e *execCheck) ended(s unix.WaitStatus) {
 	_ = unix.Kill(-e.pid, unix.SIGKILL)
+	<-e.busy
 	switch e.pid = 0; {
 	case s.Signaled():
 		e.result <- errors.New("ended by " + unix.SignalName(s.Signal()))
@@ -136,7 +139,7 @@ func (w *warden) startHealth() {
 	}
 	probe := run.NetworkProbe(w.Checks.Health)
 	if args := w.Checks.Health.Exec; len(args) > 0 {
-		w.check = execCheck{args: args, env: w.environment(), inLoop: w.calls}
+		w.check = execCheck{args: args, env: w.environment(), inLoop: w.calls, busy: make(chan struct{}, 1)}
 		probe = w.check.probe
 	}
 	go func() {

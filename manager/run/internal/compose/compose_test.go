@@ -109,7 +109,10 @@ func TestATakeoverDropsNoFileOfVariables(t *testing.T) {
 }
 
 func TestPathsInTheLabelsOfBothVersions(t *testing.T) {
-	for _, label := range []string{"/srv/web/a.yml,/srv/web/b.yml", "a.yml,./b.yml", "web/a.yml,web/b.yml", "srv/web/a.yml,srv/web/b.yml"} {
+	for _, label := range []string{
+		"/srv/web/a.yml,/srv/web/b.yml", "a.yml,./b.yml", "web/a.yml,web/b.yml", "srv/web/a.yml,srv/web/b.yml",
+		"web/a.yml,/srv/web/b.yml", "../a.yml,../b.yml,", "../../a.yml,../../b.yml", "../../srv/web/a.yml,../../srv/web/b.yml,",
+	} {
 		var c Container
 		c.Labels.Dir, c.Labels.Files = "/srv/web", label
 		if got := strings.Join(c.paths(label), " "); got != "/srv/web/a.yml /srv/web/b.yml" {

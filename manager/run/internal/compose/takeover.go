@@ -26,9 +26,11 @@ func sameFile(a, b string) bool {
 func (c Container) paths(label string) (all []string) {
 	first, _, _ := strings.Cut(c.Labels.Files, ",")
 	caller := strings.TrimSuffix(c.Labels.Dir, "/"+filepath.Dir(first))
-	for name := range strings.SplitSeq(strings.ReplaceAll(label, c.Labels.Dir+"/", "./"), ",") { // the directory may have a comma
-		if filepath.IsAbs(name) {
+	for name := range strings.SplitSeq(strings.ReplaceAll(label, c.Labels.Dir+"/", "\x00"), ",") { // the directory may have a comma
+		if name = strings.ReplaceAll(name, "\x00", c.Labels.Dir+"/"); filepath.IsAbs(name) {
 			all = append(all, name)
+		} else if beside, err := filepath.Rel(filepath.Dir(first), name); err == nil && strings.HasPrefix(first, "../") {
+			all = append(all, filepath.Join(c.Labels.Dir, beside)) // the caller's directory is unknown
 		} else if name != "" {
 			all = append(all, filepath.Join(caller+"/", name))
 		}

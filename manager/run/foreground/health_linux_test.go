@@ -14,10 +14,15 @@ func TestCheckWaitsForTheKilledOneBeforeIt(t *testing.T) {
 	loop, results := make(chan func()), make(chan error, 1)
 	e := &execCheck{args: []string{"/bin/sleep", "1000"}, inLoop: loop, busy: make(chan struct{}, 1)}
 	attempt := func(ctx context.Context) { results <- e.probe(ctx) }
+	start := func() {
+		if (<-loop)(); e.pid == 0 {
+			t.Fatal(<-results)
+		}
+	}
 
 	hung, giveUp := context.WithCancel(t.Context())
 	go attempt(hung)
-	(<-loop)() // starts it
+	start()
 	giveUp()
 	(<-loop)() // kills it
 	<-results
@@ -36,7 +41,7 @@ func TestCheckWaitsForTheKilledOneBeforeIt(t *testing.T) {
 
 	go attempt(t.Context())
 	e.ended(unix.WaitStatus(unix.SIGKILL))
-	(<-loop)()
+	start()
 	e.ended(0)
 	if err := <-results; err != nil {
 		t.Errorf("the check after the killed one: %v", err)

@@ -58,6 +58,7 @@ type sender struct {
 	rev    policy.Revision
 	seenAt time.Time       // when rev was first seen
 	read   notice.Position // nothing is left to send up to here; may be ahead of the cursor
+	unsent uint64          // this process has tried to claim the event with this sequence, and knows that the receiver lacks it
 
 	outageSince time.Time     // zero: the store answers
 	reported    bool          // this process has made a notice of the outage
@@ -70,9 +71,11 @@ type sender struct {
 	refusedSince map[string]time.Time // by the ID of the notice
 }
 
+func newSender(o Options) *sender { return &sender{Options: o, refusedSince: map[string]time.Time{}} }
+
 // Run sends events until ctx ends. It returns earlier only with an error that waiting can't fix.
 func Run(ctx context.Context, o Options) error {
-	s := &sender{Options: o, refusedSince: map[string]time.Time{}}
+	s := newSender(o)
 	if err := s.connect(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -210,7 +213,14 @@ func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Po
 	} else if needless {
 		return s.skip(ctx, e, stored)
 	}
-	claim, duplicate := s.cursor.Claim(s.Self, s.read, e.Seq)
+	cursor := s.cursor
+	if cursor.By == s.Self { // a change of the store's leader may have swallowed the release, or the answer to the claim
+		cursor = cursor.Release(cursor.Tried != s.unsent)
+	}
+	claim, duplicate := cursor.Claim(s.Self, s.read, e.Seq)
+	if s.unsent = e.Seq; duplicate {
+		s.unsent = 0
+	}
 	if ok, err := s.write(ctx, claim); !ok {
 		return false, err
 	}
@@ -218,10 +228,13 @@ func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Po
 		e.Detail += "; the node is up again now"
 	}
 	err := s.send(ctx, e, duplicate || notice.MayHaveComeEarly(e, stored))
+	if err == nil || errors.Is(err, errMayHaveArrived) {
+		s.unsent = 0
+	}
 	if err == nil {
 		return true, nil
 	}
-	released := claim.Release(duplicate || errors.Is(err, errMayHaveArrived))
+	released := claim.Release(claim.Tried != s.unsent)
 	released.PauseMS = max(time.Until(s.quietUntil), 0).Milliseconds()
 	_, err = s.write(context.WithoutCancel(ctx), released)
 	return false, err

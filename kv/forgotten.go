@@ -27,7 +27,12 @@ func (m message) forgets(s candidate.Stored) bool {
 }
 
 // ForgetSingleton takes a singleton out of the status until it runs again. It returns a refusal if the singleton runs, or is unknown.
-func (s *Store) ForgetSingleton(ctx context.Context, name policy.App) (refusal string, _ error) {
+func (s *Store) ForgetSingleton(ctx context.Context, name policy.App) (refusal string, err error) {
+	err = throughElection(ctx, func() (err error) { refusal, err = s.forgetSingleton(ctx, name); return err })
+	return refusal, err
+}
+
+func (s *Store) forgetSingleton(ctx context.Context, name policy.App) (refusal string, _ error) {
 	stored, err := s.readListed(ctx, name)
 	if err != nil {
 		return "", err

@@ -1,11 +1,13 @@
 package kv_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -43,4 +45,26 @@ func TestForgettingASingletonLeavesItsRecordAlone(t *testing.T) {
 	shown(true)
 	write() // the revision is still the same
 	shown(false)
+}
+
+func TestReportAndDismissalOutlastAnElection(t *testing.T) {
+	t.Parallel()
+	servers := []*server.Server{startServer(t)}
+	open(t, connect(t, servers))
+	var electing atomic.Bool
+	proxy(t, servers, func(_ string, answer []byte) []byte {
+		if electing.Swap(false) {
+			return []byte(`{"error": {"code": 503, "err_code": 10008}}`)
+		}
+		return answer
+	})
+	s := kv.Assume(connect(t, servers), kv.Options{Cluster: "test", APIPrefix: "FAKE", Attempt: patience})
+	electing.Store(true)
+	if err := s.ReportMissing(t.Context(), candidate.Job{Skip: true}, candidate.Missing{Name: "work", Node: "pid1@h", Text: "not found"}); err != nil {
+		t.Fatal(err)
+	}
+	electing.Store(true)
+	if refusal, err := s.ForgetSingleton(t.Context(), "work"); refusal != "" || err != nil { // it knows the name only from the report
+		t.Fatal(refusal, err)
+	}
 }

@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -24,12 +25,16 @@ func (s *Store) missing(m message) *candidate.Missing {
 
 // ReportMissing makes a job count as failed until its next claim, unless another machine has run this tick.
 func (s *Store) ReportMissing(ctx context.Context, job candidate.Job, m candidate.Missing) error {
-	stored, err := s.readListed(ctx, m.Name)
-	if err != nil || job.Skips(stored) {
-		return err
-	}
-	m.After = stored.LastClaim()
-	return s.writeBeside(ctx, m.Name, missingSuffix, m)
+	began, waited := time.Now(), job.Waited
+	return throughElection(ctx, func() error {
+		job.Waited = waited + time.Since(began)
+		stored, err := s.readListed(ctx, m.Name)
+		if err != nil || job.Skips(stored) {
+			return err
+		}
+		m.After = stored.LastClaim()
+		return s.writeBeside(ctx, m.Name, missingSuffix, m)
+	})
 }
 
 // readListed returns the record of one singleton with its age.

@@ -215,3 +215,12 @@ func (s *Store) retry(ctx context.Context, try func(waitedEnough bool) error, fi
 		}
 	}
 }
+
+// throughElection repeats try() for a few seconds while the store has no leader, or does not answer.
+func throughElection(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		if err := try(); !isAny(err, ErrNoAnswer, ErrNoQuorum, ErrNoJetStream) || time.Since(began) > writeMax || !async.Sleep(ctx, retryPause) {
+			return err
+		}
+	}
+}

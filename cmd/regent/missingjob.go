@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
@@ -35,12 +36,21 @@ func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause erro
 		job := f.job
 		job.WindowIsDefault, job.Waited = !f.command.Flags().Changed("window"), time.Since(began)
 		missing := candidate.Missing{Name: self.Name, Node: self.Self, At: policy.TimeOf(began), Text: cause.Error()}
-		if err := c.remote().Store().ReportMissing(ctx, job, missing); err != nil && !errors.Is(err, kv.ErrNoBucket) {
+		if err := c.remote().Store().ReportMissing(ctx, job, missing); errors.Is(err, kv.ErrNoBucket) {
+			cancel() // there is no history either
+		} else if err != nil {
 			warnf(f.command, "regent status may not show this failure: %v", err)
 		}
 	})
-	_, _ = c.remote().History().Append(ctx, audit.Event{
+	event := audit.Event{
 		Time: time.Now(), Type: audit.AppStartFailed, App: self.Name, Node: self.Self, Detail: cause.Error(), Singleton: true,
 		By: self.Self, Process: self.Process, N: 1, Clock: self.Clock,
-	})
+	}
+	for {
+		attempt, cancel := context.WithTimeout(ctx, time.Second) // an election can swallow a request
+		_, err := c.remote().History().Append(attempt, event)
+		if cancel(); !unavailable(err) || !bus.Sleep(ctx, retryPause) {
+			return
+		}
+	}
 }

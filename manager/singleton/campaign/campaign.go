@@ -164,6 +164,7 @@ func (c *campaign) close() {
 	}
 	if c.Conn.IsConnected() {
 		_ = c.Conn.FlushWithContext(limit) // the last Hello
+		async.ReceiveWithin(c.ctx, c.history.done, lastEventsMax-flushMax)
 	}
 	c.cancel()
 	c.workers.Wait()

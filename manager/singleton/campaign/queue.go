@@ -9,7 +9,9 @@ import (
 
 const (
 	queueMax = 256
-	flushMax = time.Second // how long a candidate that ends waits for its last events
+	flushMax = time.Second // how long a candidate that ends waits for its last messages
+	// The last event says how the command has ended, and alerts depend on it. So it may wait for an election.
+	lastEventsMax = 3 * time.Second
 )
 
 // queue runs functions in order, outside the loop. The loop renews the lease, so it must not wait for the

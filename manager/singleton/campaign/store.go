@@ -129,10 +129,11 @@ func (s *store) endIfHopeless(err error, running bool) {
 
 // append adds an event to the history. It retries until the candidate ends.
 func (s *store) append(e audit.Event) {
-	b := s.bucket.Load() // there are no events before the first Look
-	for {
-		_, err := kv.BindHistory(b).Append(s.ctx, e)
-		if err == nil || !bus.Sleep(s.ctx, appendPause) {
+	b := s.bucket.Load()                              // there are no events before the first Look
+	for limit := time.Second; ; limit = startingMax { // an election can swallow a request, but a slow link needs more time
+		ctx, cancel := context.WithTimeout(s.ctx, limit)
+		_, err := kv.BindHistory(b).Append(ctx, e)
+		if cancel(); err == nil || !bus.Sleep(s.ctx, appendPause) {
 			return
 		}
 		if errors.Is(err, kv.ErrNoQuorum) && s.Store.Recreate { // perhaps the history was lost

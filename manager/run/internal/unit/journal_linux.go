@@ -16,8 +16,9 @@ import (
 var routine = regexp.MustCompile(`^Failed to start |: (Failed with result|Consumed .* CPU time|Deactivated successfully|Control process exited|Can't open PID file .*\(yet\?\))`)
 
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
-// It waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
-func followJournal(name string) (end func()) {
+// For a daemon it waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
+// A job gets more time: its last lines may be its whole output.
+func followJournal(name string, kind Kind) (end func()) {
 	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
 	read := func(ctx context.Context, flags ...string) {
 		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE,_PID")...)
@@ -46,10 +47,24 @@ func followJournal(name string) (end func()) {
 	done := async.Go(func() {
 		read(following, "--follow", "--no-tail")
 		read(following, "--follow", "--no-tail") // the stop signal goes to the whole process group, and has ended the first one
+		if kind == Job {
+			syncJournal()
+		}
 		read(context.Background())
 	})
 	return func() {
 		cancel()
-		async.ReceiveWithin(context.Background(), done, time.Second)
+		patience := time.Second
+		if kind == Job {
+			patience = 5 * time.Second
+		}
+		async.ReceiveWithin(context.Background(), done, patience)
 	}
+}
+
+// syncJournal waits until journald has stored the lines that it has got. It does not wait for a slow disk.
+func syncJournal() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = exec.CommandContext(ctx, "/bin/journalctl", "--sync").Run()
 }

@@ -29,7 +29,7 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // the other threads still have the node's priority
 		_ = unix.Setpriority(unix.PRIO_PGRP, 0, 20-priority)
 	}
-	endJournal := followJournal(name)
+	endJournal := followJournal(name, kind)
 	if kind != Oneshot {
 		kind = cmp.Or(kind, Daemon)
 		go tether(samehost.Unit(name).Processes)

@@ -63,6 +63,7 @@ func TestUnitsAsJobs(t *testing.T) {
 	m.asRoot(t, "kill -9 "+theNode)
 	logs("work", "was interrupted")
 	m.fails(t, "pgrep -x sleep", "")
-	trigger("work", "true")
+	m.asRoot(t, "echo true >/run/work")
+	m.awaits(t, "sudo regent trigger work", "triggered on") // the node reports the interruption while the job is still starting
 	logs("work", "has succeeded")
 }

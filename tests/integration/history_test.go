@@ -43,6 +43,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	if r := g.Run("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera", server); r.Code != 0 {
 		t.Fatal(r.ErrOut)
 	}
+	g.awaitEvent(g.clients[last], "app_started", first) // in an empty history, the oldest event would be the last one too
 	follower := g.Begin("events", "--follow", "--json", server)
 	tails := []*rig.Process{g.followsLast(server)}
 

@@ -29,6 +29,7 @@ func TestRunsOfAJob(t *testing.T) {
 	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+rarelyDue+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
 	nodes := m.threeWith("c.yaml")
 	m.Ready(clients, "myapp")
+	m.UntilAll("node1 owns the job", clients, rig.RunsOn("myapp", "node1@lxw"))
 	trigger := func(script string) {
 		t.Helper()
 		m.Write("due", "")

@@ -1,6 +1,9 @@
 package run
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -20,9 +23,26 @@ func (w *world) checkSays(names string, code int, pattern string) {
 	})
 }
 
+// loseMachine kills a candidate and its warden, so that neither can report the end. The end of the warden's pipes
+// would wake the candidate, so the test keeps them open.
+func (w *world) loseMachine(candidate, warden int) {
+	w.freeze(candidate, warden)
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", warden))
+	for _, name := range files {
+		if target, _ := os.Readlink(name); strings.HasPrefix(target, "pipe:") {
+			pipe, err := os.OpenFile(name, os.O_RDWR, 0)
+			rig.Check(w.T, err)
+			defer func() { _ = pipe.Close() }()
+		}
+	}
+	w.signal(syscall.SIGKILL, warden, candidate)
+}
+
 // checkAlerts ends singletons in each way. Two senders together must report each failure once, and nothing else.
-func (w *world) checkAlerts(flags, admin string) {
-	run := func(name, rest string) string { return "regent run " + name + " " + flags + " " + rest }
+func (w *world) checkAlerts(admin string) {
+	run := func(name, rest string) string {
+		return "regent run " + name + " --lease " + lease.String() + " " + rest
+	}
 	stopped := w.start(run("solo", "-- ./app"))
 	w.started(1)
 	for range 2 {
@@ -49,6 +69,7 @@ func (w *world) checkAlerts(flags, admin string) {
 	w.start(run("good", "--or-skip --window 1h -- ./gone")).exits(127, "command not found")
 	sends("app_start_failed .*good start failed .*command not found")
 	w.checkSays("", 0, "all is well") // another machine has run this tick
+	awaitNextTick()
 	for _, tt := range []struct{ name, cure string }{
 		{"good", run("good", "--or-skip --window 0 -- true")}, {"good", "regent forget good" + admin}, {"new", "regent forget new" + admin},
 	} {
@@ -78,9 +99,7 @@ func (w *world) checkAlerts(flags, admin string) {
 	sends("singleton_lost .*killed has failed")
 
 	lost := w.start(run("solo", "-- ./app"))
-	machine := []int{lost.PID, w.started(2).warden}
-	w.freeze(machine...)
-	w.signal(syscall.SIGKILL, machine[1], machine[0])
+	w.loseMachine(lost.PID, w.started(2).warden)
 	w.checkSays("", 2, "(?s)^killed has failed.*solo has failed .* stopped renewing")
 	sends("singleton_lost .*solo has failed")
 	w.must("regent forget killed" + admin)
@@ -109,7 +128,7 @@ func TestAlertsWithoutNodes(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)
 	w.ownNATS(server.Options{JetStream: true})
-	w.checkAlerts("--lease "+lease.String(), "")
+	w.checkAlerts("")
 }
 
 func TestAlertsWithANode(t *testing.T) {
@@ -117,7 +136,7 @@ func TestAlertsWithANode(t *testing.T) {
 	w := newWorld(t)
 	w.startNode()
 	w.shows("regent cookie creds --role admin --name admin", "")
-	w.checkAlerts("", " --creds admin")
+	w.checkAlerts(" --creds admin")
 	w.start("regent forget web").exits(1, "web is an app")
 }
 
@@ -125,10 +144,10 @@ func TestAlertsWithPeers(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)
 	w.withCookie()
-	line := "regent run host --peers " + w.peers() + " -- sleep 1000"
+	line := "regent run host --lease 8s --peers " + w.peers() + " -- sleep 1000"
 	for range 3 {
 		w.start(line)
 	}
 	w.shows("regent status", "regent run, 2 standbys")
-	w.checkAlerts("", "")
+	w.checkAlerts("")
 }

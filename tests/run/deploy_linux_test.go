@@ -132,6 +132,7 @@ func TestNewCommandIsTheSameJob(t *testing.T) {
 	w.must(w.run + "--or-skip --window 1h -- true v1")
 	w.start(w.run+"--or-skip -- true v2").exits(125, "--new-command")
 	w.start(w.run+"--or-skip --new-command -- true v2").exits(75, "skipped")
+	awaitNextTick()
 	w.must(w.run + "--or-skip --new-command --window 0 -- true v2")
 	w.start(w.run+"--or-skip --window 1h -- true v1").exits(75, "skipped")
 }

@@ -23,6 +23,10 @@ func (w *world) together(line string, codes ...int) {
 	}
 }
 
+// awaitNextTick must come before a run with --window 0. A candidate knows the time of the earlier run only as
+// exactly as the store's answer is quick, and in doubt it skips.
+func awaitNextTick() { time.Sleep(2 * time.Second) }
+
 func TestOnce(t *testing.T) {
 	w := newWorld(t)
 	const job = " -- ./app '' 'exit 0'"
@@ -31,6 +35,7 @@ func TestOnce(t *testing.T) {
 	w.start(w.run+"--once --quiet"+job).exits(75, "^$")
 	w.start(w.run+"--once -- ./app '' 'exit 1'").exits(125, "with another command")
 	w.started(1)
+	awaitNextTick()
 	w.must(w.run + "--once --window 0" + job)
 	w.started(2)
 }
@@ -104,7 +109,8 @@ func TestOrSkip(t *testing.T) {
 	w.started(1)
 
 	w.write("slow", "")
-	next := w.start(w.run + "--or-skip --window 0" + job) // the next tick
+	awaitNextTick()
+	next := w.start(w.run + "--or-skip --window 0" + job)
 	second := w.started(2)
 	w.start(w.run+"--or-skip --window 0"+job).exits(75, "skipped: .* runs on "+next.name())
 

@@ -91,12 +91,8 @@ func (c *Cluster) onThisMachine(cfg config.Config) *config.Config {
 	cfg.Servers, cfg.Arbiter, cfg.Watchdog, cfg.Cookies = nil, "", "", nil
 	cfg.Hosts, cfg.Addresses = map[string]string{}, map[manager.NodeName]config.Address{}
 	for i := range voters {
-		client, errClient := net.Listen("tcp", "127.0.0.1:0")
-		cluster, errCluster := net.Listen("tcp", "127.0.0.1:0")
-		c.check(cmp.Or(errClient, errCluster))
-		defer func() { _, _ = client.Close(), cluster.Close() }() // at the end, so that all ports differ
 		voter := manager.NodeName(fmt.Sprintf("managertest%d@%s", i, host))
-		cfg.Servers, cfg.Addresses[voter] = append(cfg.Servers, voter), config.Address{Node: voter, Client: client.Addr().String(), Cluster: cluster.Addr().String()}
+		cfg.Servers, cfg.Addresses[voter] = append(cfg.Servers, voter), config.Address{Node: voter, Client: c.freeAddress(), Cluster: c.freeAddress()}
 	}
 	for _, name := range cfg.Nodes() {
 		cfg.Hosts[name.Host()] = "127.0.0.1"

@@ -58,7 +58,7 @@ type sender struct {
 	rev    policy.Revision
 	seenAt time.Time       // when rev was first seen
 	read   notice.Position // nothing is left to send up to here; may be ahead of the cursor
-	unsent uint64          // this process has tried to claim the event with this sequence, and knows that the receiver lacks it
+	tried  uint64          // of the events that this process has claimed, the receiver has none with a higher sequence
 
 	outageSince time.Time     // zero: the store answers
 	reported    bool          // this process has made a notice of the outage
@@ -215,11 +215,11 @@ func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Po
 	}
 	cursor := s.cursor
 	if cursor.By == s.Self { // a change of the store's leader may have swallowed the release, or the answer to the claim
-		cursor = cursor.Release(cursor.Tried != s.unsent)
+		cursor = cursor.Release(cursor.Tried <= s.tried)
 	}
 	claim, duplicate := cursor.Claim(s.Self, s.read, e.Seq)
-	if s.unsent = e.Seq; duplicate {
-		s.unsent = 0
+	if duplicate {
+		s.tried = max(s.tried, e.Seq)
 	}
 	if ok, err := s.write(ctx, claim); !ok {
 		return false, err
@@ -229,12 +229,12 @@ func (s *sender) sendStored(ctx context.Context, e audit.Event, stored notice.Po
 	}
 	err := s.send(ctx, e, duplicate || notice.MayHaveComeEarly(e, stored))
 	if err == nil || errors.Is(err, errMayHaveArrived) {
-		s.unsent = 0
+		s.tried = max(s.tried, e.Seq)
 	}
 	if err == nil {
 		return true, nil
 	}
-	released := claim.Release(claim.Tried != s.unsent)
+	released := claim.Release(duplicate || errors.Is(err, errMayHaveArrived))
 	released.PauseMS = max(time.Until(s.quietUntil), 0).Milliseconds()
 	_, err = s.write(context.WithoutCancel(ctx), released)
 	return false, err

@@ -39,6 +39,7 @@ func TestLongHistoryIsReadFromFarAway(t *testing.T) {
 	voter := m.Configure("c.yaml", "servers: [node1@lxw]\ndistributed: [{app: myapp, nodes: [node1@lxw]}]"+sleeper, "node1@lxw")["node1@lxw"]
 	m.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", "data", "--new-cluster", "--start", "myapp")
 	m.Until("the app runs", voter, runsWhere("node1@lxw", ""))
+	m.awaitEvent(voter, "app_started", "myapp")
 	store, err := kv.Bind(t.Context(), m.Connect(voter), kv.Options{Cluster: "default"})
 	rig.Check(t, err)
 	history, err := kv.OpenHistory(t.Context(), store)
@@ -56,7 +57,7 @@ func TestLongHistoryIsReadFromFarAway(t *testing.T) {
 	if r := m.Run("events", "--app", "myapp", "--server", far, "--timeout", "25s"); r.Code != 5 || !strings.Contains(r.ErrOut, "the link slow. Raise --timeout") {
 		t.Errorf("with a timeout: %+v", r)
 	}
-	if out := m.Must("why", "myapp", "--server", voter); !strings.Contains(out, "the last move, at") {
-		t.Errorf("why has lost the move among the later events:\n%s", out)
+	if r := m.whyWithHistory("myapp", "--server", voter); r.Code != 0 || !strings.Contains(r.Out, "the last move, at") {
+		t.Errorf("why has lost the move among the later events: %+v", r)
 	}
 }

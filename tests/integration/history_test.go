@@ -30,6 +30,16 @@ func eventsOf(t *testing.T, out string, what audit.EventType, node string) (even
 	return events
 }
 
+// whyWithHistory repeats "regent why" while it says that it has given up on the history. It does so after a few seconds.
+func (m *host) whyWithHistory(args ...string) (r rig.Result) {
+	m.T.Helper()
+	rig.Await(m.T, "the history answers in time", func() bool {
+		r = m.Run(append([]string{"why"}, args...)...)
+		return !strings.Contains(r.ErrOut, "the history has not answered in time")
+	})
+	return r
+}
+
 // Two of three voters die, one after the other. The last one tells the history from its own files. Then it
 // stops without a quorum, and all come back. Each death is one event, and the stop is none.
 func TestHistoryThroughALostQuorum(t *testing.T) {
@@ -67,7 +77,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	if r := g.does("verify"); !strings.Contains(r.Out, "INCOMPLETE") || !strings.Contains(r.ErrOut, "may be missing") {
 		t.Errorf("verify without a quorum:\n%s%s", r.Out, r.ErrOut)
 	}
-	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.Out, "node1@lxw is down (proved by") || !strings.Contains(r.Out, `"missing"`) {
+	if r := g.whyWithHistory("myapp", "--json", server); r.Code != 0 || !strings.Contains(r.Out, "node1@lxw is down (proved by") || !strings.Contains(r.Out, `"missing"`) {
 		t.Errorf("why without a quorum:\n%s%s", r.Out, r.ErrOut)
 	}
 	g.Fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)

@@ -110,7 +110,7 @@ func TestNATSCLI(t *testing.T) {
 // the command until the nats CLI has received enough messages.
 func (c *cli) messages() {
 	c.T.Helper()
-	p := rig.Start(c.T, c.Command(c.nats, "--context", c.context, "sub", "regent.default.node.>", "--count", "20"))
+	p := rig.Start(c.T, c.Command(c.nats, "--context", c.context, "sub", "regent.default.node.*.msg", "--count", "20"))
 	rig.Await(c.T, "the nats CLI has seen enough", func() bool {
 		c.output(c.Program, "send", "node1@lxw/inbox", "hello there", "--server", c.url)
 		return p.Ended()

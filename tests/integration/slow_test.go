@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -39,7 +42,7 @@ func TestSlowFailoverLeavesATraceAndAnExplanation(t *testing.T) {
 		t.Errorf("the file has %d bytes, and is no trace of the node", len(trace))
 	}
 	m.awaitEvent(node2, "slow_failover", "later than forecast")
-	if why := m.Run("why", "myapp", "--server", node2); !strings.Contains(why.Out, "the failover to node2@lxw was slow") || !strings.Contains(why.Out, "the store") {
+	if why := m.whyWithHistory("myapp", "--server", node2); !strings.Contains(why.Out, "the failover to node2@lxw was slow") || !strings.Contains(why.Out, "the store") {
 		t.Errorf("why does not name the slow step: %+v", why)
 	}
 }
@@ -50,7 +53,14 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, rig.LongLease)
 	signal(t, syscall.SIGWINCH, g.warden("node1@lxw"))
-	time.Sleep(2 * time.Second) // longer than the interval of renewals
+	time.Sleep(time.Second) // for the warden's read
+	store := kv.Assume(g.Connect(g.clients["node2@lxw"]), kv.Options{Cluster: "default"})
+	var read policy.Revision
+	rig.Await(t, "node1 renews its lease", func() bool {
+		r, _ := store.Read(t.Context(), policy.NodeKey("node1@lxw"))
+		read = cmp.Or(read, r.Rev)
+		return r.Rev > read
+	})
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	if len(w.left()) != len(old) {

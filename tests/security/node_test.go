@@ -125,7 +125,7 @@ func (n *target) records() *kv.Store {
 		if err != nil {
 			return false
 		}
-		if store, err = kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: "default", Node: "mallory@lxw"}); err != nil {
+		if store, err = kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: "default", Node: "mallory@lxw", Attempt: rig.Patience}); err != nil {
 			conn.Close()
 			return false
 		}

@@ -95,6 +95,7 @@ func NATSServer(t testing.TB) string {
 func (s *Server) Boot() {
 	s.T.Helper()
 	s.Process = Start(s.T, exec.Command(NATSServer(s.T), "-c", s.Conf))
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, s.PID, nodeNice) // otherwise the nodes of parallel tests starve it: see KeepUpWithNodes
 }
 
 // Restart stops the server gracefully and starts it again.

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/listener"
 	"github.com/regent/regent/internal/resolve"
 )
 
@@ -43,7 +44,7 @@ func (o *Options) checkPorts() error {
 		if err != nil {
 			return err
 		}
-		_ = l.Close()
+		_ = listener.Close(l)
 	}
 	return nil
 }
@@ -135,6 +136,8 @@ func (p *clientPort) Addr() net.Addr {
 	p.taken.Store(true)
 	return p.Listener.Addr()
 }
+
+func (p *clientPort) Close() error { return listener.Close(p.Listener) }
 
 func (p *clientPort) Accept() (net.Conn, error) {
 	<-p.open
@@ -254,7 +257,7 @@ func (s *Server) takeClusterPort(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.background.Go(func() { <-ctx.Done(); _ = ours.Close() })
+	s.background.Go(func() { <-ctx.Done(); _ = listener.Close(ours) })
 	s.background.Go(func() { s.acceptRoutes(ctx, ours) })
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
+
+	"github.com/regent/regent/internal/listener"
 )
 
 // A voter opens its ports a while after they were chosen. So they lie below those that the system hands out, to
@@ -21,7 +23,7 @@ func (c *Cluster) freeAddress() string {
 		address := fmt.Sprint("127.0.0.1:", lowestPort+(firstPort+portsTried.Add(1))%portCount)
 		l, err := net.Listen("tcp", address)
 		if err == nil {
-			_ = l.Close()
+			_ = listener.Close(l)
 			return address
 		} else if left == 0 {
 			c.check(err)

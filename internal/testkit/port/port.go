@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"github.com/regent/regent/internal/listener"
 )
 
 // The range of ports to reserve. Higher ports are unsafe, because Linux uses
@@ -96,5 +98,5 @@ func Take(n int) (ports []int, err error) {
 // free reports whether nobody listens on a port.
 func free(p int) bool {
 	l, err := net.Listen("tcp", net.JoinHostPort("", strconv.Itoa(p)))
-	return err == nil && l.Close() == nil
+	return err == nil && listener.Close(l) == nil
 }

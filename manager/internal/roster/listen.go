@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/listener"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/voters"
@@ -141,7 +142,7 @@ func (r *Roster) Offer(taken []voters.Seat) (voters.Seat, error) {
 			so.ClientListen, _ = r.BindAddress(context.Background(), so.ClientListen, false) // Listen reports the error
 			l, err := net.Listen("tcp", so.ClientListen)
 			if err == nil {
-				_ = l.Close()
+				_ = listener.Close(l)
 			}
 			if err == nil && !slices.Contains(used, *port.addr) {
 				break

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/listener"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/keys"
@@ -165,7 +166,7 @@ func (s *Seat) prepareAlone(o *embedded.Options) {
 		o.ClusterListen, o.ClusterAdvertise = l.Addr().String(), ""
 		o.Voters[0].ClusterAddr = o.ClusterListen
 	}
-	_ = l.Close()
+	_ = listener.Close(l)
 }
 
 func (s *Seat) stop(leave func()) {

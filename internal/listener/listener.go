@@ -1,0 +1,13 @@
+// Package listener frees the port of a listener at once.
+//
+// A new child has a copy of each socket until it calls exec. So in a process that starts programs, a closed listener
+// can keep its port for a moment, and the next attempt to listen there fails.
+package listener
+
+import "net"
+
+// Close closes a listener. On Linux, that also ends its copies.
+func Close(l net.Listener) error {
+	endCopies(l)
+	return l.Close()
+}

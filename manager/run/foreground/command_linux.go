@@ -144,11 +144,15 @@ func (c *Command) follow(w *wardenProcess, tell func(candidate.Input)) {
 	deadline := c.deadline
 	c.mu.Unlock()
 	if result == nil {
-		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because its warden has ended"}}
+		cause := "its warden has ended"
+		if !exited && samehost.Boottime() >= deadline { // after a pause of the machine, the warden's timer is quicker than the warden
+			cause = "the lease has ended"
+		}
+		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because " + cause}}
 		// This process may have been frozen. The kernel has killed the warden and the process group by that time.
 		result.At = min(samehost.Boottime(), deadline+wardenLate)
 		if !mayHaveStarted {
-			result.Text = "has not started, because its warden has ended"
+			result.Text = "has not started, because " + cause
 		}
 		if !mayHaveStarted && exited { // another attempt would probably fail too. But after a stall, the warden's own timer kills it
 			result.Outcome = ""

@@ -1,6 +1,7 @@
 package foreground
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -13,8 +14,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// On a stalled machine the lease may end before the warden runs. Only the outcome Killed lets the candidate stand by again.
-func TestStartAfterTheLeaseIsNoFailure(t *testing.T) {
+func newCommand(t *testing.T) *Command {
 	c, err := New(Options{
 		Path: "/bin/true", Args: []string{"true"},
 		Env:     func(candidate.Start) []string { return nil },
@@ -24,6 +24,12 @@ func TestStartAfterTheLeaseIsNoFailure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// On a stalled machine the lease may end before the warden runs. Only the outcome Killed lets the candidate stand by again.
+func TestStartAfterTheLeaseIsNoFailure(t *testing.T) {
+	c := newCommand(t)
 	for _, late := range []time.Duration{0, wardenLate, 10 * wardenLate} {
 		told := make(chan candidate.Input, 2)
 		c.Start(candidate.Start{}, samehost.Boottime()-late, func(in candidate.Input) { told <- in })
@@ -31,5 +37,13 @@ func TestStartAfterTheLeaseIsNoFailure(t *testing.T) {
 		if got, _ := (<-told).(candidate.Ended); got.Outcome != candidate.Killed {
 			t.Errorf("%v after the deadline: got %+v, want the outcome %s", late, got, candidate.Killed)
 		}
+	}
+}
+
+func TestLeaseIsNamedIfItsEndKillsTheWarden(t *testing.T) {
+	told := make(chan candidate.Input, 2)
+	newCommand(t).Start(candidate.Start{}, samehost.Boottime()-10*wardenLate, func(in candidate.Input) { told <- in })
+	if got, _ := (<-told).(candidate.Ended); !strings.HasSuffix(got.Text, "because the lease has ended") {
+		t.Errorf("got %+v", got)
 	}
 }

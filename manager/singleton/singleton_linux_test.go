@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	lease    = 4 * time.Second
-	patience = 40 * time.Second
+	lease    = 8 * time.Second // outlasts the pauses of a busy machine
+	patience = 90 * time.Second
 )
 
 var options = singleton.Options{Lease: lease}

@@ -40,9 +40,10 @@ func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 
 	rig.Check(t, syscall.Kill(on("node2@lxw"), syscall.SIGTERM)) // this time the node stays
 	h.Until("web has ended", clients["node3@lxw"], func(d status.Document) bool { return d.Apps[0].Ended })
-	if out := h.Run("status", "--check").Out; !strings.Contains(out, "web has ended by itself") {
-		t.Errorf("status --check says:\n%s", out)
-	}
+	rig.AwaitSeeing(t, "the check names the end", func() (string, bool) { // another node may answer, and learn of it later
+		out := h.Run("status", "--check").Out
+		return out, strings.Contains(out, "web has ended by itself")
+	})
 }
 
 func TestTwinOfAVoterExits(t *testing.T) {

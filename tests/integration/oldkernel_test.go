@@ -79,7 +79,7 @@ func TestWardensWorkOnAnOlderKernel(t *testing.T) {
 		t.Run(unix.ErrnoName(errno), func(t *testing.T) {
 			t.Parallel()
 			g := newGuardedWithout(t, errno, calls...)
-			candidate := g.beginWithout(errno, calls, "run", "--server", g.clients["node2@lxw"], "job", "--", "env", "REGENT_NODE=run", "sh", "tree.sh")
+			candidate := g.beginWithout(errno, calls, "run", "--server", g.clients["node2@lxw"], "job", "--lease", "8s", "--", "env", "REGENT_NODE=run", "sh", "tree.sh")
 			command := watch(t, g.runsOn("run")...)
 			candidate.Kill()
 			command.all(t)

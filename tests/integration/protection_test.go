@@ -76,7 +76,7 @@ func TestNodeProtectsOnlyItself(t *testing.T) {
 	isOrdinary("check")
 	m.Must("rpc", "node1@lxw", "exec", `{"command": ["sh", "standing.sh", "exec"]}`)
 	isOrdinary("exec")
-	candidate := begin("run", "job", "--", "sh", "-c", "sh standing.sh job; exec sleep 1000")
+	candidate := begin("run", "job", "--lease", "8s", "--", "sh", "-c", "sh standing.sh job; exec sleep 1000")
 	isOrdinary("job")
 	for _, pid := range []int{node.PID, childrenOf(node.PID, "regent-warden")[0], candidate.PID, childrenOf(candidate.PID, "regent-run-warden")[0]} {
 		awaitProtected(t, pid, len(caps) == 3)

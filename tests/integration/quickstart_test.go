@@ -63,14 +63,14 @@ func (p page) commands(heading string) (out [][]string) {
 }
 
 // TestQuickstart does what docs/quickstart.md says. It uses the configuration and
-// the commands of the page, with free ports and a long lease.
+// the commands of the page, with free ports and a longer lease.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")
 	h := newHost(t)
 	setup := "Start three nodes"
 	ports := port.Free(t, 6)
-	h.Write("cluster.yaml", doc.blocks[setup][0]+fmt.Sprintf(
+	h.Write("cluster.yaml", doc.blocks[setup][0]+rig.ShortLease+fmt.Sprintf(
 		"\naddresses:\n  node1@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
 	if err := os.Remove(h.File("cookie")); err != nil { // one of the documented commands creates the cookie

@@ -40,9 +40,7 @@ func (w *world) loseMachine(candidate, warden int) {
 
 // checkAlerts ends singletons in each way. Two senders together must report each failure once, and nothing else.
 func (w *world) checkAlerts(admin string) {
-	run := func(name, rest string) string {
-		return "regent run " + name + " --lease " + lease.String() + " " + rest
-	}
+	run := func(name, rest string) string { return runLine(name) + rest }
 	stopped := w.start(run("solo", "-- ./app"))
 	w.started(1)
 	for range 2 {
@@ -144,7 +142,7 @@ func TestAlertsWithPeers(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)
 	w.withCookie()
-	line := "regent run host --lease 8s --peers " + w.peers() + " -- sleep 1000"
+	line := runLine("host") + "--peers " + w.peers() + " -- sleep 1000"
 	for range 3 {
 		w.start(line)
 	}

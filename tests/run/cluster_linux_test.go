@@ -17,9 +17,9 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// withCookie makes the world use a cookie and the default lease, instead of the shared NATS.
+// withCookie makes the world use a cookie instead of the shared NATS.
 func (w *world) withCookie() {
-	w.Env, w.run = append(w.Env, "NATS_URL=", "NAME=solo"), "regent run solo "
+	w.Env, w.run = append(w.Env, "NATS_URL=", "NAME=solo"), runLine("solo")
 	w.must("regent cookie init")
 }
 
@@ -32,7 +32,7 @@ hosts: {here: 127.0.0.1}
 addresses: {n1@here: {client: %q, cluster: %q}}
 distributed: [{app: web, nodes: [n1@here]}]
 apps: {web: {command: [sleep, "1000"]}, local: {command: [sleep, "1000"]}}
-`, addrs[0], addrs[1]))
+`, addrs[0], addrs[1])+rig.LongLease)
 	w.start("regent node --sname n1@here --config cluster.yaml --new-cluster").says("node_up")
 	w.shows("regent status", "quorum ok")
 }
@@ -88,7 +88,7 @@ func TestAppsAndSingletonsKeepTheirNamesApart(t *testing.T) {
 	w := newWorld(t)
 	w.startNode()
 	for _, name := range []string{"web", "local"} {
-		w.start("regent run "+name+" -- ./app").exits(125, name+" is an app in the configuration of the cluster, on n1@here")
+		w.start(runLine(name)+"-- ./app").exits(125, name+" is an app in the configuration of the cluster, on n1@here")
 	}
 	owner := w.start(w.run + "-- ./app")
 	w.started(1)
@@ -167,7 +167,7 @@ func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)
 	w.withCookie()
-	w.write("slow", "#!/bin/sh\ntrap 'sleep 5; echo cleaned >done; exit 0' TERM\necho $$ >pid\nwhile :; do sleep 0.1; done\n")
+	w.write("slow", fmt.Sprintf("#!/bin/sh\ntrap 'sleep %v; echo cleaned >done; exit 0' TERM\necho $$ >pid\nwhile :; do sleep 0.1; done\n", (lease+lease/4).Seconds()))
 	line := w.run + "--peers " + w.peers() + " -- ./slow"
 	peers := []*process{w.start(line), w.start(line), w.start(line)}
 	w.shows("regent status", "regent run, 2 standbys")
@@ -193,7 +193,7 @@ func TestJobEndsIfItsPeersAreGone(t *testing.T) {
 	w.start(w.run+"--once --window 1s --peers "+w.peers()+" -- ./app").exits(125, "the job has not run here")
 }
 
-// TestDocumentedLines starts each "regent run" of the pages three times, and then runs the other commands.
+// TestDocumentedLines starts each "regent run" of the pages three times, with the lease of the tests. Then it runs the other commands.
 func TestDocumentedLines(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
@@ -212,6 +212,7 @@ func TestDocumentedLines(t *testing.T) {
 		name := strings.Fields(line)[2]
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
+			line = strings.Replace(line, "regent run "+name+" ", runLine(name), 1)
 			if strings.Contains(line, "--peers") {
 				w.withCookie()
 				line = strings.Replace(line, "host1,host2,host3", w.peers(), 1)

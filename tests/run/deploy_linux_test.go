@@ -20,7 +20,7 @@ type supervised struct {
 func supervise(t *testing.T, args string) *supervised {
 	s := &supervised{world: newWorld(t)}
 	s.withCookie()
-	s.line = s.run + "--lease 8s --peers " + s.peers()
+	s.line = s.run + "--peers " + s.peers()
 	for i := range 3 {
 		s.install(i, args)
 		s.loops = append(s.loops, s.start(fmt.Sprintf("sh -c 'while :; do sh unit%d; sleep 0.2; done'", i)))

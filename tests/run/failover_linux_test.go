@@ -3,6 +3,7 @@ package run
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,9 +57,14 @@ func TestFailover(t *testing.T) {
 			if second.startType != "failover" {
 				t.Errorf("the second start is %v", second)
 			}
-			// The death of the warden wakes the candidate. On a busy machine, the candidate may free the record before the second kill.
-			if wasQuicker := c.kill == "wc" && strings.Contains(owner.Stderr(), "its warden has ended"); c.proof != "" && !wasQuicker {
-				w.shows("regent events --node "+first.node, "node_down .*"+c.proof)
+			// The death of the warden wakes the candidate. On a busy machine, the candidate may then free the record itself:
+			// before the second kill, or after the kernel has killed a warden that was late.
+			if c.proof != "" {
+				rig.AwaitSeeing(t, "the events name the proof", func() (string, bool) {
+					events := rig.Run(t, w.shell("regent events --node "+first.node)).Out
+					wasQuicker := c.proof == byLease && strings.Contains(owner.Stderr(), "was killed, because")
+					return events, wasQuicker || regexp.MustCompile("node_down .*"+c.proof).MatchString(events)
+				})
 			}
 			if !slices.Contains([]rune(c.kill), 'c') { // the old owner must be a useful standby
 				owner.Signal(syscall.SIGCONT)

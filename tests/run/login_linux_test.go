@@ -34,7 +34,7 @@ func TestDoctorOnAStockServer(t *testing.T) {
 	w.started(1)
 	w.shows("regent doctor", "(?s)skipped +cookie.*skipped +nodes.*ok +singleton.*ok +permissions.*every singleton")
 	w.start("regent status").exits(0, "^$")
-	w.start("regent run broken --lease 4s -- false").exits(1, "")
+	w.start(runLine("broken")+"-- false").exits(1, "")
 	if p := w.start("regent doctor"); p.Wait() != 1 || !strings.Contains(p.Stdout(), "singleton broken") {
 		t.Errorf("doctor misses a failed singleton:\n%s", p.Stdout())
 	}
@@ -62,7 +62,7 @@ func TestDocumentedPermissionsOfOneWorker(t *testing.T) {
 	w.shows("regent events", "proved by its warden")
 
 	// The login is refused for another name, even where it would only stand by.
-	w.start("regent run other --lease 4s --server " + strings.Replace(s.ClientURL(), "//", "//admin:p@", 1) + " -- sleep 1000")
+	w.start(runLine("other") + "--server " + strings.Replace(s.ClientURL(), "//", "//admin:p@", 1) + " -- sleep 1000")
 	w.shows("regent status", "other +running")
 	w.start("regent run other -- sleep 1000").exits(125, "may not publish to .*singleton.other")
 	w.shows("regent doctor", "this login may run worker\n")

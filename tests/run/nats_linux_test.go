@@ -117,7 +117,7 @@ func TestStatusAnswersBeforeTheFirstStart(t *testing.T) {
 func TestDeletedRecordKeepsItsEpoch(t *testing.T) {
 	w := newWorld(t)
 	s, _ := w.ownNATS(server.Options{JetStream: true})
-	const line = "regent run job --lease 2s -- sh -c 'echo $REGENT_EPOCH'"
+	line := runLine("job") + "-- sh -c 'echo $REGENT_EPOCH'"
 	first, _ := strconv.Atoi(strings.TrimSpace(w.must(line).Stdout()))
 	nc, err := nats.Connect(s.ClientURL())
 	check(err)
@@ -178,7 +178,7 @@ func TestPowerFailureLosesAClaim(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			s, options := w.ownNATS(server.Options{JetStream: true})
-			w.must("regent run " + before + " --lease 4s -- true")
+			w.must(runLine(before) + "-- true")
 			onDisk := t.TempDir()
 			check(os.CopyFS(onDisk, os.DirFS(options.StoreDir)))
 			w.start(w.run + "-- ./app")
@@ -189,7 +189,7 @@ func TestPowerFailureLosesAClaim(t *testing.T) {
 			w.started(2)
 			// Others count the lease from when the server stored the new term. That can be as late as just before this claim.
 			time.Sleep(lease)
-			if said := w.must("regent run third --lease 4s -- true").Stderr(); strings.Contains(said, "Waiting") {
+			if said := w.must(runLine("third") + "-- true").Stderr(); strings.Contains(said, "Waiting") {
 				t.Errorf("another name waits again:\n%s", said)
 			}
 		})

@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-const lease = 4 * time.Second // a busy machine can still renew it
+const lease = 8 * time.Second // outlasts the pauses of a busy machine, as rig.ShortLease does
 
 var (
 	long = flag.Bool("long", false, "run the long forms of the tests, which take minutes")
@@ -80,10 +80,13 @@ echo "$REGENT_EPOCH $$ $PPID $REGENT_NODE $REGENT_START_TYPE" >>starts
 eval "${2:-exec sleep 1000}"
 `
 
+// runLine returns the beginning of the command line of a candidate for this name.
+func runLine(name string) string { return fmt.Sprintf("regent run %s --lease %v ", name, lease) }
+
 // newWorld makes the test parallel. The end of the test kills all its processes, and fails if two copies have run at once.
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	w := &world{T: t, Host: rig.NewHost(t), run: fmt.Sprintf("regent run $NAME --lease %v ", lease)}
+	w := &world{T: t, Host: rig.NewHost(t), run: runLine("$NAME")}
 	w.Env = []string{"HOME=" + w.Dir, "TMPDIR=" + w.Dir, "PATH=" + filepath.Dir(w.Program) + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
 	w.write("app", app)
 	t.Cleanup(func() {

@@ -54,7 +54,7 @@ func newRollout(t *testing.T, old, new string) *rollout {
 		fmt.Fprintf(&distributed, "  - {app: %s, timeout: 0s, nodes: [%s]}\n", app, nodes)
 		fmt.Fprintf(&apps, "  %s: {command: [%q, %q]}\n", app, pulse, r.voters[0].File(app))
 	}
-	r.voters[0].Configure("cluster.yaml", "lease: 3s\ndistributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
+	r.voters[0].Configure("cluster.yaml", rig.ShortLease+"distributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
 	config := r.voters[0].Read("cluster.yaml")
 	for _, v := range r.voters {
 		v.Write("cluster.yaml", config)

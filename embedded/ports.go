@@ -257,6 +257,7 @@ func (s *Server) takeClusterPort(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// This also ends the listener of nats-server. Because of StopAccepting, the server does not notice that.
 	s.background.Go(func() { <-ctx.Done(); _ = listener.Close(ours) })
 	s.background.Go(func() { s.acceptRoutes(ctx, ours) })
 	return nil

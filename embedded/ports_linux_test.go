@@ -3,8 +3,8 @@ package embedded_test
 import (
 	"net"
 	"os"
-	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -13,38 +13,41 @@ import (
 	"github.com/regent/regent/internal/testkit/port"
 )
 
-// holdListeners keeps copies of the sockets that listen on some addresses, as a child does until it calls exec.
-func holdListeners(t *testing.T, addresses ...string) (held map[string]bool) {
-	held = map[string]bool{}
+// describe returns the address of a listener, or else the path of an open file.
+func describe(fd int) string {
+	listens, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
+	name, _ := unix.Getsockname(fd)
+	if inet, ok := name.(*unix.SockaddrInet4); ok && listens == 1 {
+		return (&net.TCPAddr{IP: inet.Addr[:], Port: inet.Port}).String()
+	}
+	path, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
+	return path
+}
+
+// hold keeps a copy of a listener or of an open file, as a child does until it calls exec.
+func hold(t *testing.T, suffix string) {
 	files, _ := os.ReadDir("/proc/self/fd")
 	for _, f := range files {
-		fd, _ := strconv.Atoi(f.Name())
-		listens, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
-		name, _ := unix.Getsockname(fd)
-		inet, ok := name.(*unix.SockaddrInet4)
-		if !ok || listens != 1 {
-			continue
-		}
-		if address := (&net.TCPAddr{IP: inet.Addr[:], Port: inet.Port}).String(); slices.Contains(addresses, address) {
+		if fd, _ := strconv.Atoi(f.Name()); strings.HasSuffix(describe(fd), suffix) {
 			duplicate, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = unix.Close(duplicate) })
-			held[address] = true
+			return
 		}
 	}
-	return held
+	t.Fatalf("%s is not open", suffix)
 }
 
-func TestRestartWhileAChildHasTheListeners(t *testing.T) {
+func TestRestartWhileAChildStarts(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	o.Voters = embeddedtest.Voters(t, 1)
 	o.ClientListen, o.ClusterListen = port.Addrs(t, 1)[0], o.Voters[0].ClusterAddr
 	s := embeddedtest.StartWith(t, o)
-	if held := holdListeners(t, o.ClientListen, o.ClusterListen); len(held) != 2 {
-		t.Fatalf("the server listens only on %v", held)
-	}
+	hold(t, o.ClientListen)
+	hold(t, o.ClusterListen)
+	hold(t, "/lock")
 	embeddedtest.Stop(t, s)
 	embeddedtest.StartWith(t, o)
 }

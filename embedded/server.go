@@ -195,6 +195,6 @@ func (s *Server) Close() {
 			s.nats.WaitForShutdown()
 		}
 		s.stopCompanion()
-		_ = s.lock.Close() // the kernel frees a lock even if this fails
+		unlock(s.lock)
 	})
 }

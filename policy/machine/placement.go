@@ -113,7 +113,7 @@ func (m *Machine) awaitsStart(a *app) bool {
 	}
 	a.firstStart.waits = true
 	for _, n := range a.Spec.Nodes() {
-		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n, m.cfg.Self) || m.comingUp(a, n)) {
+		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n, m.cfg.Self) || m.comingUp(a, n) || m.isUnheardVoter(n)) {
 			a.firstStart.node = n
 			return true
 		}
@@ -148,6 +148,13 @@ func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 func (m *Machine) comingUp(a *app, n node.Name) bool {
 	r := m.reportOf(a, n)
 	return m.awaitable(a, n, m.cfg.Self) && (!r.hasSession || r.Unable == status.StandingUnchecked) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
+}
+
+// isUnheardVoter reports whether node n is a voter that this node has not heard in the first lease of its first boot. A new
+// cluster has a bucket only if all voters are up, but two of them may connect a second later.
+func (m *Machine) isUnheardVoter(n node.Name) bool {
+	mb := m.memberOf[n]
+	return m.cfg.Memory.Identity == "" && slices.Contains(m.cfg.Voters, n) && (mb == nil || mb.process == "") && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))
 }
 
 // awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for it. A

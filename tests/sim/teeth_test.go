@@ -689,6 +689,12 @@ var packageTeeth = []tooth{
 	{name: "starts: a failed first start makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitForAnUndoneStart", edits: []edit{
 		{inMachine + "placement.go", "return !undone && ", "return (!undone || true) && "},
 	}},
+	{name: "starts: a first boot does not wait for an unheard voter", pkg: "tests/machinetest", by: "TestFirstStartWaitsForAnUnheardVoter", edits: []edit{
+		{inMachine + "placement.go", " || m.isUnheardVoter(n)", ""},
+	}},
+	{name: "starts: the wait for an unheard voter never ends", pkg: "tests/machinetest", by: "TestFirstStartWaitsOnlyOneLease", edits: []edit{
+		{inMachine + "placement.go", " && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))", ""},
+	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
 		{inMachine + "showdetails.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
 	}},

@@ -101,10 +101,11 @@ upgrade: ## the programs and the data of each release, and upgrades of running c
 	go test -vet=off -p 2 -count=1 -parallel 4 -timeout 15m $(TESTFLAGS) $(RELEASES)
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
-long: ## wrong dates, attacks with messages, every change of the voters, and long waits of regent run
+long: ## wrong dates, attacks with messages, every change of the voters, long waits of regent run, and upgrades with the default lease
 	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
 	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
-	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone|AreGone' -long $(TESTFLAGS)
+	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone|AreGone|TestPeers$$' -long $(TESTFLAGS)
+	go test ./tests/upgrade -count=1 -run TestRolloutFromRelease -lease 3s $(TESTFLAGS)
 	$(SCREENS) -run TestPageIsLight -long -v $(TESTFLAGS)
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have

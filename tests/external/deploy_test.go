@@ -105,7 +105,7 @@ func TestDeployMachines(t *testing.T) {
 	tr := newTranscript(t, a.w, "machines", "regent ", rig.Regent(t)+" ", "~/.regent.cookie", a.w.File(".regent.cookie"), "~/.local/state/", a.w.File("state")+"/")
 	on := func(m *computer) *transcript { tr.at = m; return tr }
 	for _, m := range machines {
-		m.w.Write("cluster.yaml", config+"\n"+rig.ShortLease)
+		m.w.Write("cluster.yaml", config+"\n"+rig.ShortLease) // the transcript has exact epochs, so no pause may end the lease
 	}
 	on(a).run("regent cookie init")
 	cookie, err := os.ReadFile(a.w.File(".regent.cookie"))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/listener"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -117,6 +118,9 @@ func TestCookieRotation(t *testing.T) {
 func TestPeers(t *testing.T) {
 	w := newWorld(t)
 	w.withCookie()
+	if *long { // the default lease needs a quiet machine
+		w.run = "regent run solo "
+	}
 	line := w.run + "--peers " + w.peers() + " -- ./app"
 	for range 3 {
 		w.start(line)
@@ -156,7 +160,7 @@ func TestPeerWaitsForItsOwnVoter(t *testing.T) {
 	slow.Signal(syscall.SIGSTOP)
 	time.Sleep(10 * time.Second) // the limit of other candidates
 	slow.Signal(syscall.SIGCONT)
-	rig.Check(t, attempt.Close(), silent[0].Close(), silent[1].Close())
+	rig.Check(t, attempt.Close(), listener.Close(silent[0]), listener.Close(silent[1]))
 	w.start(line)
 	w.start(line)
 	w.started(1)

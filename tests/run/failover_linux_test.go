@@ -50,19 +50,20 @@ func TestFailover(t *testing.T) {
 			for _, who := range c.freeze {
 				w.freeze(pids[who])
 			}
-			for _, who := range c.kill {
-				w.signal(syscall.SIGKILL, pids[who])
+			if c.kill == "wc" {
+				w.loseMachine(owner.PID, first.warden)
+			} else if c.kill != "" {
+				w.signal(syscall.SIGKILL, pids[rune(c.kill[0])])
 			}
 			second := w.started(2)
 			if second.startType != "failover" {
 				t.Errorf("the second start is %v", second)
 			}
-			// The death of the warden wakes the candidate. On a busy machine, the candidate may then free the record itself:
-			// before the second kill, or after the kernel has killed a warden that was late.
+			// On a busy machine, the kernel may kill a warden that is late. That wakes a frozen candidate, which frees the record itself.
 			if c.proof != "" {
 				rig.AwaitSeeing(t, "the events name the proof", func() (string, bool) {
 					events := rig.Run(t, w.shell("regent events --node "+first.node)).Out
-					wasQuicker := c.proof == byLease && strings.Contains(owner.Stderr(), "was killed, because")
+					wasQuicker := c.kill == "" && strings.Contains(owner.Stderr(), "was killed, because")
 					return events, wasQuicker || regexp.MustCompile("node_down .*"+c.proof).MatchString(events)
 				})
 			}
@@ -185,7 +186,7 @@ func TestStandbyIsLight(t *testing.T) {
 		t.Skip("SKIPPED: measures memory and CPU on a quiet machine: make long")
 	}
 	w := newWorld(t)
-	_, standby, _ := w.pair("-- ./app")
+	_, standby, _ := w.pair("--lease 4s -- ./app")
 	pids := slices.DeleteFunc(w.living(), func(pid int) bool { return !inTree(standby.PID, pid) })
 	sum := func(fields ...int) (total int) {
 		for _, pid := range pids {

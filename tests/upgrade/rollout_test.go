@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -37,6 +39,8 @@ type voter struct {
 // times at which they run.
 var pulses = map[string]string{"one": "1 2 3", "two": "2 3 1", "three": "3 1 2", "fresh": "1 2 3"}
 
+var lease = flag.Duration("lease", 8*time.Second, "the lease of the rollouts; that of nodes by default, 3s, needs a quiet machine")
+
 const upgradePage = "../../docs/maintenance.md"
 
 func newRollout(t *testing.T, old, new string) *rollout {
@@ -54,7 +58,7 @@ func newRollout(t *testing.T, old, new string) *rollout {
 		fmt.Fprintf(&distributed, "  - {app: %s, timeout: 0s, nodes: [%s]}\n", app, nodes)
 		fmt.Fprintf(&apps, "  %s: {command: [%q, %q]}\n", app, pulse, r.voters[0].File(app))
 	}
-	r.voters[0].Configure("cluster.yaml", rig.ShortLease+"distributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
+	r.voters[0].Configure("cluster.yaml", "lease: "+lease.String()+"\ndistributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
 	config := r.voters[0].Read("cluster.yaml")
 	for _, v := range r.voters {
 		v.Write("cluster.yaml", config)

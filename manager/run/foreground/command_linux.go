@@ -145,7 +145,7 @@ func (c *Command) follow(w *wardenProcess, tell func(candidate.Input)) {
 	c.mu.Unlock()
 	if result == nil {
 		cause := "its warden has ended"
-		if !exited && samehost.Boottime() >= deadline { // after a pause of the machine, the warden's timer is quicker than the warden
+		if !exited && samehost.Boottime() >= deadline { // after a long pause, the warden's timer has killed it. Before the deadline, anybody may have
 			cause = "the lease has ended"
 		}
 		result = &Result{Ended: candidate.Ended{Outcome: candidate.Killed, Text: "was killed, because " + cause}}

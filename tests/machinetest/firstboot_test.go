@@ -7,14 +7,12 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// bootWithoutARoute boots a new cluster in which n1 and n2 hear only n3, and n1 has not started the app yet.
+// bootWithoutARoute boots a new cluster in which only n3 hears n1, and n1 has not read the store yet.
 func bootWithoutARoute(t *testing.T) *cluster {
-	c := clusterWith(t, distributedApp(specOf("myapp", "n1", "n2", "n3")))
-	c.conf = func(cfg *machine.Config) {
-		cfg.Voters, cfg.Apps = cfg.FirstBoot, []machine.AppConfig{cfg.Apps[0]}
-		cfg.Apps[0].Start = cfg.Self != c.node("n1").name
-	}
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2", "n3"))))
+	c.conf = func(cfg *machine.Config) { cfg.Voters = cfg.FirstBoot }
 	c.node("n2").deafTo = c.node("n1")
+	c.node("n1").storeless = true
 	for _, n := range c.nodes {
 		n.boot()
 	}
@@ -25,8 +23,8 @@ func bootWithoutARoute(t *testing.T) *cluster {
 
 func TestFirstStartWaitsForAnUnheardVoter(t *testing.T) {
 	c := bootWithoutARoute(t)
-	c.node("n2").deafTo = nil
-	c.order("n1", machine.Command{Verb: machine.VerbStart, App: "myapp"}, "")
+	c.node("n2").deafTo, c.node("n1").storeless = nil, false
+	c.node("n1").snapshot()
 	c.run(time.Second)
 	c.wantOn("n1")
 	c.wantTracedTimes(0, "takeover")

@@ -121,9 +121,9 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	}
 }
 
-// outlastingLease lasts longer than a test's work without a quorum. At the end of a lease a node has 300 ms to
-// kill its apps. On a busy machine it misses that, and its warden kills it.
-const outlastingLease = "lease: 25s\n"
+// outlastingLease lasts longer than a test's work without a quorum, of which awaitNoQuorum alone can take 20 s.
+// At the end of a lease a node has 50 ms to react. On a busy machine it misses that, and its warden kills it.
+const outlastingLease = "lease: 60s\n"
 
 // awaitNoQuorum also waits until the history has no leader. A leader that has lost its majority answers
 // reads for some more seconds.

@@ -175,11 +175,12 @@ func (s *site) history() (events []string) {
 		for line := range strings.Lines(s.do("events", "--json")) {
 			var e audit.Event
 			rig.Check(s.T, json.Unmarshal([]byte(line), &e))
-			events = append(events, fmt.Sprintln(e.Seq, e.Time, e.Type, e.App, e.Node, e.Epoch, e.Detail))
+			events = append(events, fmt.Sprintf("%6d ", e.Seq)+fmt.Sprintln(e.Time, e.Type, e.App, e.Node, e.Epoch, e.Detail))
 			found = found || e.Type == audit.AppStarting && e.Epoch >= epoch
 		}
 		return found
 	})
+	slices.Sort(events) // by their numbers: in the order of time, an event that is stored late would land among the others
 	return events
 }
 

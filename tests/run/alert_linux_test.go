@@ -31,6 +31,9 @@ func (w *world) loseMachine(candidate, warden int) {
 	for _, name := range files {
 		if target, _ := os.Readlink(name); strings.HasPrefix(target, "pipe:") {
 			pipe, err := os.OpenFile(name, os.O_RDWR, 0)
+			if os.IsPermission(err) {
+				continue // the warden has inherited this pipe from another user
+			}
 			rig.Check(w.T, err)
 			defer func() { _ = pipe.Close() }()
 		}

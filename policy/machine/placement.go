@@ -153,8 +153,8 @@ func (m *Machine) comingUp(a *app, n node.Name) bool {
 // isUnheardVoter reports whether node n is a voter that this node has not heard in the first lease of its first boot. A new
 // cluster has a bucket only if all voters are up, but two of them may connect a second later.
 func (m *Machine) isUnheardVoter(n node.Name) bool {
-	mb := m.memberOf[n]
-	return m.cfg.Memory.Identity == "" && slices.Contains(m.cfg.Voters, n) && (mb == nil || mb.process == "") && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))
+	mb, isNew := m.memberOf[n], m.cfg.Memory.Identity == "" && !m.bucket.notFirst
+	return isNew && slices.Contains(m.cfg.Voters, n) && (mb == nil || mb.process == "") && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))
 }
 
 // awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for it. A

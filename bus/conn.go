@@ -197,9 +197,6 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.ReconnectBufSize = -1                                      // don't buffer messages while disconnected
 		o.CustomDialer, o.SkipHostLookup = dialFunc(c.dialTCP), true // the lookup of nats.go has no time limit
 		o.AsyncErrorCB = c.asyncError
-		if o.InProcessServer != nil {
-			o.InProcessServer = inProcess{o.InProcessServer}
-		}
 		c.setKey(o)
 		adjust(o)
 		return nil

@@ -21,12 +21,6 @@ func openLocked(path string) (*os.File, error) {
 	return f, nil
 }
 
-// unlock closes a file from openLocked. A mere close would leave the lock to a child that has not called exec yet.
-func unlock(f *os.File) {
-	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
-	_ = f.Close()
-}
-
 const errLocked = syscall.EWOULDBLOCK
 
 // maxOpenFiles returns how many files and connections this process may have open.

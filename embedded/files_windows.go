@@ -19,8 +19,6 @@ func openLocked(path string) (*os.File, error) {
 	return os.NewFile(uintptr(h), path), nil
 }
 
-func unlock(f *os.File) { _ = f.Close() }
-
 const errLocked = syscall.Errno(32) // ERROR_SHARING_VIOLATION
 
 func maxOpenFiles() uint64 { return math.MaxUint64 }

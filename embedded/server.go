@@ -30,6 +30,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 )
 
 // Server is one running voter.
@@ -79,7 +80,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	if err := o.convertFirstRelease(ctx); err != nil {
-		_ = lock.Close()
+		disk.Unlock(lock)
 		return nil, err
 	}
 	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock, nodes: nodeConns{self: o.Name}}
@@ -195,6 +196,6 @@ func (s *Server) Close() {
 			s.nats.WaitForShutdown()
 		}
 		s.stopCompanion()
-		unlock(s.lock)
+		disk.Unlock(s.lock)
 	})
 }

@@ -165,7 +165,10 @@ func checkFile(name, path, content string, hasContent func([]byte) bool) error {
 // Options returns the options of one nats.go connection with this name. Each handshake reads the
 // files again, so renewed files work without a restart.
 func (a Access) Options(name string) ([]nats.Option, error) {
-	opts := []nats.Option{nats.Name(name), nats.InProcessServer(a.InProcess)}
+	opts := []nats.Option{nats.Name(name)}
+	if a.InProcess != nil {
+		opts = append(opts, nats.InProcessServer(inProcess{a.InProcess}))
+	}
 	if a.Embedded && a.cookie != nil {
 		return append(opts, a.cookie.login(a.as, name)...), nil
 	}

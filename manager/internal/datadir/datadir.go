@@ -63,7 +63,7 @@ func (d *Dir) Close() {
 	if d.Journal != nil {
 		d.Journal.Close()
 	}
-	_ = d.Lock.Close()
+	disk.Unlock(d.Lock)
 }
 
 // stateFile is a JSON file with what a node must remember over restarts.

@@ -110,6 +110,7 @@ func (o *onCall) diskFull() {
 
 func (o *onCall) voterDead() {
 	o.happens("node1 dies. It is a voter, and it runs the app.")
+	o.waitEvents(`app_started +myapp +node1`) // node1 never returns to add its events
 	o.nodes["node1"].Kill()
 	o.sees("regent status", "node1@lxw  down", "myapp  running  node2@lxw")
 	o.sees("regent status --check", "node1@lxw", "[exit 1]")

@@ -111,7 +111,9 @@ func TestNotify(t *testing.T) {
 	// The events outlast a receiver that is down, and the death of all senders.
 	p.set("down")
 	move("node1")
+	s.waitEvents(`takeover +web +node1`) // notices come in the order in which events are stored
 	move("node3")
+	s.waitEvents(`(?s)takeover +web +node1.*takeover +web +node3`)
 	p.awaitRefusals(t, 1)
 	first.Terminate()
 	second.Terminate()

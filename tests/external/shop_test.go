@@ -63,6 +63,11 @@ func (s *shop) open() *shop {
 	s.T.Helper()
 	s.configure(shopNodes...)
 	s.start(shopNodes...)
+	clients := map[string]string{}
+	for _, name := range shopNodes {
+		clients[name+"@lxw"] = strings.TrimPrefix(s.tls(name), "tls://")
+	}
+	s.UntilAll("the node sees all others", clients, rig.IsReady(len(shopNodes)))
 	s.awaitAllWell()
 	return s
 }

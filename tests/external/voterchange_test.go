@@ -243,8 +243,12 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 	v.restarted(v.tls("node1"), 0)
 	v.awaitVoters("node1 node2 node3")
 	single := v.writeAsApp("node1", "single", 1)
-	report, _ := v.report()
-	i := slices.IndexFunc(report.Voters, func(v policyvoters.Voter) bool { return len(v.OnlyCopy) > 0 })
+	var i int
+	rig.Await(t, "a voter has the only copy of the stream", func() bool {
+		report, _ := v.report()
+		i = slices.IndexFunc(report.Voters, func(v policyvoters.Voter) bool { return len(v.OnlyCopy) > 0 })
+		return i >= 0
+	})
 	holder, lost, other := three[i], three[(i+1)%3], three[(i+2)%3]
 	records := v.writeRecords(other)
 

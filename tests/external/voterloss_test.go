@@ -468,6 +468,7 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	v := votersToLose(t, "--start", app)
+	v.restarted(v.tls("node1"), 0)
 	const count, size = 8, 2 << 20
 	js := streams(t, v.asApp("node3"))
 	for i := range count {

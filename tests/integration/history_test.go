@@ -54,6 +54,9 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 		t.Fatal(r.ErrOut)
 	}
 	g.awaitEvent(g.clients[last], "app_started", first) // in an empty history, the oldest event would be the last one too
+	for _, n := range three {
+		g.awaitEvent(g.clients[last], `"type":"node_up"`, `"node":"`+n+`"`) // any node may have the oldest event, and write it late
+	}
 	follower := g.Begin("events", "--follow", "--json", server)
 	tails := []*rig.Process{g.followsLast(server)}
 

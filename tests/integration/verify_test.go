@@ -183,9 +183,9 @@ func (g *audited) findsNoViolation() {
 	processes := len(three) + 1 // node1@lxw ran twice
 	var v verdict
 	var r rig.Result
-	g.eventually("the history has all of it", func() bool {
+	rig.AwaitSeeing(g.T, "the history has all of it", func() (string, bool) {
 		v, r = g.verify()
-		return v.Instances >= 6 && v.Running == 1 && v.Lives >= processes
+		return r.Out, v.Instances >= 6 && v.Running == 1 && v.Lives >= processes && len(v.NotJudged) == 0
 	})
 	if r.Code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != processes || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
 		g.T.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d processes: %s%s", r.Code, processes, r.Out, r.ErrOut)

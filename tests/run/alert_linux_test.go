@@ -24,7 +24,7 @@ func (w *world) checkSays(names string, code int, pattern string) {
 }
 
 // loseMachine kills a candidate and its warden, so that neither can report the end. The end of the warden's pipes
-// would wake the candidate, so the test keeps them open.
+// would wake the candidate, so the test keeps them open. That also spares the children of the command, so it must have none.
 func (w *world) loseMachine(candidate, warden int) {
 	w.freeze(candidate, warden)
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", warden))

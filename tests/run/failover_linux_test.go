@@ -50,20 +50,19 @@ func TestFailover(t *testing.T) {
 			for _, who := range c.freeze {
 				w.freeze(pids[who])
 			}
-			if c.kill == "wc" {
-				w.loseMachine(owner.PID, first.warden)
-			} else if c.kill != "" {
-				w.signal(syscall.SIGKILL, pids[rune(c.kill[0])])
+			for _, who := range c.kill {
+				w.signal(syscall.SIGKILL, pids[who])
 			}
 			second := w.started(2)
 			if second.startType != "failover" {
 				t.Errorf("the second start is %v", second)
 			}
-			// On a busy machine, the kernel may kill a warden that is late. That wakes a frozen candidate, which frees the record itself.
+			// The death of the warden wakes the candidate. On a busy machine, the candidate may then free the record itself:
+			// before the second kill, or after the kernel has killed a warden that was late.
 			if c.proof != "" {
 				rig.AwaitSeeing(t, "the events name the proof", func() (string, bool) {
 					events := rig.Run(t, w.shell("regent events --node "+first.node)).Out
-					wasQuicker := c.kill == "" && strings.Contains(owner.Stderr(), "was killed, because")
+					wasQuicker := c.proof == byLease && strings.Contains(owner.Stderr(), "was killed, because")
 					return events, wasQuicker || regexp.MustCompile("node_down .*"+c.proof).MatchString(events)
 				})
 			}

@@ -185,16 +185,18 @@ func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 	kv := bucket(t, nc, 3)
 	putSoon(t, nc, "kept")
 	// nats-server may count an empty vote for a stream whose creation is still in the log of the meta group. Voters
-	// replace that log with a snapshot within seconds. The other stream makes sure that one more snapshot comes.
+	// replace that log with a snapshot within seconds. Each other stream makes sure that one more snapshot comes.
 	snapshots := func() []string {
 		all, _ := filepath.Glob(filepath.Join(c.Options(full).DataDir, "jetstream", "*", "_js_", "_meta_", "snapshots", "snap.*[0-9]"))
 		return all
 	}
-	before := snapshots()
-	namedBucket(t, nc, "later", 3)
-	embeddedtest.Eventually(t, "a snapshot has the bucket", func() bool {
-		return slices.ContainsFunc(snapshots(), func(name string) bool { return !slices.Contains(before, name) })
-	})
+	for _, other := range []string{"later", "last"} { // the first snapshot may have begun before the bucket was made
+		before := snapshots()
+		namedBucket(t, nc, other, 3)
+		embeddedtest.Eventually(t, "there is a new snapshot", func() bool {
+			return slices.ContainsFunc(snapshots(), func(name string) bool { return !slices.Contains(before, name) })
+		})
+	}
 	for _, i := range []int{empty, full, third} { // begin with the paused voter, so that it cannot catch up
 		c.Kill(i)
 	}

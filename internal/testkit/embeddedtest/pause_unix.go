@@ -4,8 +4,16 @@ package embeddedtest
 
 import "syscall"
 
-// Pause sends SIGSTOP to member i.
-func (c *Cluster) Pause(i int) { c.signal(i, syscall.SIGSTOP) }
+// Pause stops member i with SIGSTOP. It waits for that, because on a busy machine some threads work on after the signal.
+func (c *Cluster) Pause(i int) {
+	c.t.Helper()
+	c.signal(i, syscall.SIGSTOP)
+	Eventually(c.t, "the member has stopped", func() bool {
+		var status syscall.WaitStatus
+		pid, _ := syscall.Wait4(c.PID(i), &status, syscall.WUNTRACED|syscall.WNOHANG, nil)
+		return pid > 0 && !status.Exited() && !status.Signaled()
+	})
+}
 
 // Resume lets a paused member continue.
 func (c *Cluster) Resume(i int) { c.signal(i, syscall.SIGCONT) }

@@ -9,16 +9,21 @@ if (!other) {
   process.exit(2);
 }
 const regent = await Regent.connect(dir.includes("://") ? { servers: dir } : filesOf(dir));
+let sawStart;
+const started = new Promise((resolve) => (sawStart = resolve));
 const followed = (async () => {
   for await (const e of regent.events()) {
     console.log(`event ${e.type} ${e.app || "-"} ${e.node || "-"} ${e.epoch}`);
+    if (e.type === "app_started" && e.node === node) sawStart();
     if (e.type === "app_started" && e.node === other) return;
   }
 })();
 
 try {
   await Promise.all([node, other].map((n) => regent.start(app, n)));
-  console.log(`started: ${(await where(node)).node}`);
+  const first = (await where(node)).node;
+  if (first === node) await Promise.race([started, followed]); // the event can come later than the reply
+  console.log(`started: ${first}`);
   await regent.takeover(app, other);
   await followed;
   const { node: runs, epoch } = await where(other); // OTHER knows this at once, other nodes a moment later

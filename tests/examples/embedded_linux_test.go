@@ -16,7 +16,11 @@ import (
 func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	t.Parallel()
 	h, program := rig.NewHost(t), rig.Build(t, "./examples/embedded")
-	h.Write("ports.yaml", rig.LongLease+rig.NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw").YAML())
+	addresses, clients := rig.NewAddresses(t, "node1@lxw", "node2@lxw", "node3@lxw"), map[string]string{}
+	for name, a := range addresses {
+		clients[name] = a.Client
+	}
+	h.Write("ports.yaml", rig.LongLease+addresses.YAML())
 	nodes := map[int]*rig.Process{}
 	start := func(i int) {
 		nodes[i] = rig.Start(t, h.Command(program, "-name", fmt.Sprintf("node%d@lxw", i), "-config", rig.Path("examples/embedded/cluster.yaml"),
@@ -42,6 +46,8 @@ func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	}
 	expect(`node1@lxw: started as normal from "" with epoch 1 at 0`)
 	expect(`node1@lxw: count 2`) // the count is saved before it is printed
+	h.Write("cookie", h.Read("new-cookie"))
+	h.Ready(clients, "counter")
 
 	killed := time.Now()
 	nodes[1].Kill()

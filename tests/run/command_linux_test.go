@@ -202,8 +202,16 @@ func TestTerminal(t *testing.T) {
 	// A stopped command loses its lease, and starts again after fg.
 	press(w.run+"-- ./app '' ./ask\n", "ready")
 	press(ctrlZ, "(?s)Stopped.*prompt148:")
-	w.awaitEnd(w.started(3).pid)
-	press("fg\n", "(?s)stands by again.*ready")
+	third, seen := w.started(3), len(w.read("screen"))
+	w.awaitEnd(third.pid)
+	// The kernel kills a late warden, and that wakes the candidate. The command then starts before fg, and stops when it reads.
+	w.awaitEnd(third.warden)
+	var candidate int
+	_, err = fmt.Sscanf(third.node, "pid%d@", &candidate)
+	check(err)
+	w.await("the candidate is stopped", func() bool { return state(candidate) == "T" })
+	press("fg\n", `\./ask`)
+	w.awaitText(func() string { return w.read("screen")[seen:] }, "(?s)stands by again.*ready")
 	press("seven\n", "got-seven")
 
 	// The end of the shell ends everything.

@@ -46,6 +46,7 @@ func TestFailover(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
 			owner, standby, first := w.pair(fmt.Sprintf(`-- ./app 'trap "" TERM HUP INT; %s'`, c.others))
+			w.shows("regent events --app $NAME", "app_started") // from now on, the death of the warden kills the whole group
 			pids := map[rune]int{'c': owner.PID, 'w': first.warden, 'a': first.pid}
 			for _, who := range c.freeze {
 				w.freeze(pids[who])
@@ -94,6 +95,7 @@ func TestOnLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
+			w.favorCommands() // the trap has less than a quarter of the lease
 			owner, _, _ := w.pair(fmt.Sprintf(`--on-lost usr1 -- ./app 'trap "%s" USR1; sleep 1000 &' 'until wait; do :; done'`, c.trap))
 			w.freeze(owner.PID)
 			if w.started(2); owner.Stdout() != "warned\n" {
@@ -214,8 +216,6 @@ func TestDeathOfTheWardenSparesInheritedChildren(t *testing.T) {
 	w.signal(syscall.SIGKILL, w.started(1).warden)
 	w.started(2)
 	other, _ := strconv.Atoi(strings.TrimSpace(w.read("other")))
-	if state(other) != "S" {
-		t.Error("the other child is gone")
-	}
+	w.await("the other child still sleeps", func() bool { return state(other) == "S" })
 	w.signal(syscall.SIGKILL, other)
 }

@@ -16,6 +16,7 @@ import (
 
 func TestFrozenWorkerIsReplaced(t *testing.T) {
 	w := newWorld(t)
+	w.favorCommands() // each check has only a second
 	w.write("check", "#!/bin/sh\nif [ -e hangs$REGENT_EPOCH ]; then sleep 1000 & echo $! >check.pid; wait; fi\necho >passed\n")
 	owner, _, first := w.pair(`--health '{exec: [./check], interval: 50ms, timeout: 1s}' --stop-timeout 100ms -- ./app 'trap "" TERM; setsid sleep 1000 & sleep 1000 &'`)
 	w.await("a check passes", func() bool { return w.read("passed") != "" })
@@ -49,7 +50,7 @@ func TestHungJobHasFailedWhateverItsExitCode(t *testing.T) {
 func TestCommandThatNeverGetsHealthy(t *testing.T) {
 	w := newWorld(t)
 	for check, says := range map[string]string{`tcp: "` + port.Addrs(t, 1)[0] + `"`: "connection refused", `exec: [sh, -c, "echo stuck; exit 3"]`: "exit code 3: stuck"} {
-		w.start(w.run+"--start-timeout 0 --health '{"+check+", retries: 1}' -- ./app").exits(124, says)
+		w.start(w.run+"--start-timeout 0 --health '{"+check+", retries: 1, timeout: 1m}' -- ./app").exits(124, says)
 	}
 }
 

@@ -107,6 +107,13 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
+// favorCommands is for commands and checks that must be quicker than a timer. As root, they get the priority of the test.
+func (w *world) favorCommands() {
+	if os.Getuid() == 0 {
+		w.run = "nice -n -10 " + w.run
+	}
+}
+
 // living returns all processes of this world.
 func (w *world) living() (pids []int) {
 	entries, _ := os.ReadDir("/proc")

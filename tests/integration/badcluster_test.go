@@ -39,7 +39,13 @@ func TestFirstBootWaitsForAllVoters(t *testing.T) {
 			t.Errorf("%s has a quorum: %+v", n, doc.Quorum)
 		}
 	}
-	m.Fails(5, []string{"no quorum"}, "start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
+	rig.AwaitSeeing(t, "a start fails for lack of a quorum", func() (string, bool) { // on a busy machine, the timeout may come before the status
+		r := m.Run("start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
+		if r.Code == 0 {
+			t.Fatalf("a start has succeeded without a quorum: %+v", r)
+		}
+		return r.ErrOut, r.Code == 5 && strings.Contains(r.ErrOut, "no quorum")
+	})
 	for _, p := range nodes {
 		p.Says("waits for ")
 		if p.Ended() {

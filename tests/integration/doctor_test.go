@@ -28,6 +28,8 @@ func (m *host) doctorSays(code int, texts []string, args ...string) string {
 
 func (m *host) script(name, text string) string {
 	m.T.Helper()
+	syscall.ForkLock.RLock() // a child that inherits the open file would make it "busy" for exec
+	defer syscall.ForkLock.RUnlock()
 	m.Write(name, text)
 	if err := os.Chmod(m.File(name), 0o700); err != nil {
 		m.T.Fatal(err)

@@ -62,6 +62,9 @@ type reader struct {
 // onlyLooks matches the commands that the reader may repeat until the cluster has settled.
 var onlyLooks = regexp.MustCompile(`regent (status|why|doctor|logs|voters)\b`)
 
+// refusedInElection matches the error of a command that has not begun, because the store has no leader.
+var refusedInElection = regexp.MustCompile(`(?m)^regent: (apply: nothing was changed|trigger|drain): no quorum: 3 of 3 voters are up, but no leader answers yet`)
+
 func (r reader) follow(page string) {
 	r.T.Helper()
 	example := guide.Opening(r.Read(rig.Path("docs/" + page + ".md")))
@@ -73,7 +76,11 @@ func (r reader) follow(page string) {
 	}
 	for _, step := range example.Steps {
 		try := func() (string, bool) {
-			result := rig.Run(r.T, r.Command("/bin/sh", "-c", "exec 2>&1; "+r.local.Replace(step.Line)))
+			var result rig.Result
+			rig.Await(r.T, "the store has a leader for "+step.Line, func() bool {
+				result = rig.Run(r.T, r.Command("/bin/sh", "-c", "exec 2>&1; "+r.local.Replace(step.Line)))
+				return !refusedInElection.MatchString(result.Out)
+			})
 			return result.Out, step.Shows(rig.WithoutSlowNotices(result.Out), result.Code != 0)
 		}
 		shown := page + ".md shows\n$ " + step.Line + "\n" + step.Output

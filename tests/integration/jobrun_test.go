@@ -23,6 +23,19 @@ import (
 // The tests trigger their runs, because a due time would take a minute.
 const rarelyDue = "schedule: '0 0 29 2 *', "
 
+// applyWithLeader repeats "regent apply" while it refuses to begin because the store elects a leader.
+func (m *host) applyWithLeader(code int) (r rig.Result) {
+	m.T.Helper()
+	rig.Await(m.T, "the store has a leader", func() bool {
+		r = m.Run("apply", "--yes")
+		return !refusedInElection.MatchString(r.ErrOut)
+	})
+	if r.Code != code {
+		m.T.Fatalf("regent apply: want exit code %d, got %+v", code, r)
+	}
+	return r
+}
+
 func TestRunsOfAJob(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -53,10 +66,10 @@ func TestRunsOfAJob(t *testing.T) {
 	m.Write("script", "echo ordinary$REGENT_DUE >>due; exec sleep 1000")
 	m.Write("due", "")
 	m.Write("c.yaml", strings.Replace(asJob, rarelyDue, "", 1))
-	m.Must("apply", "--yes")
+	m.applyWithLeader(0)
 	rig.Await(t, "the app runs", func() bool { return m.Read("due") != "" })
 	m.Write("c.yaml", asJob)
-	if m.Must("apply", "--yes"); m.Read("due") != "ordinary\n" {
+	if m.applyWithLeader(0); m.Read("due") != "ordinary\n" {
 		t.Errorf("the starts are %q", m.Read("due"))
 	}
 
@@ -149,7 +162,7 @@ apps:
 	m.Fails(1, []string{"shell"}, "start", "myapp")
 	m.UntilAll("the job has failed", clients, func(d status.Document) bool { return d.Apps[0].State == status.AppFailed })
 	m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), "'1000'", "'2000'", 1))
-	if r := m.Run("apply", "--yes"); r.Code != 1 || strings.Count(r.Out, "reloaded ") != 3 || !strings.HasPrefix(rig.WithoutSlowNotices(r.ErrOut), "regent: apply: myapp had failed before") {
+	if r := m.applyWithLeader(1); strings.Count(r.Out, "reloaded ") != 3 || !strings.HasPrefix(rig.WithoutSlowNotices(r.ErrOut), "regent: apply: myapp had failed before") {
 		t.Errorf("%+v", r)
 	}
 }

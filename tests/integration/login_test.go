@@ -239,9 +239,10 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	if r := h.Run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.Code != 0 {
 		t.Errorf("stop: %d\n%s", r.Code, r.ErrOut)
 	}
-	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("after the stop: %v", err)
-	}
+	rig.Await(t, "the login is deleted", func() bool { // the stop does not wait for the disk
+		_, err := os.Stat(dir)
+		return errors.Is(err, os.ErrNotExist)
+	})
 	if code := node.Terminate(); code != 0 {
 		t.Errorf("the node ended with %d", code)
 	}

@@ -28,8 +28,9 @@ func bootThree(h *rig.Host, command string) (nodes []*rig.Process, clients map[s
 func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 	t.Parallel()
 	h := rig.NewHost(t)
-	nodes, clients := bootThree(h, `[sh, -c, "trap 'exit 0' TERM; sleep 1000 & p=$!; trap 'kill $p; wait; exit 0' TERM; wait"]`)
+	nodes, clients := bootThree(h, `[sh, -c, "trap 'kill $!; wait; exit 0' TERM; (: >trapped-$REGENT_NODE; exec sleep 1000) & wait"]`)
 	on := func(name string) int {
+		rig.Await(t, "web has its trap and its child on "+name, func() bool { _, err := os.Stat(h.File("trapped-" + name)); return err == nil })
 		return h.Until("web runs on "+name, clients["node3@lxw"], func(d status.Document) bool {
 			return string(d.Apps[0].Node) == name && d.Apps[0].State == status.AppRunning && d.Apps[0].PID != 0
 		}).Apps[0].PID

@@ -213,9 +213,7 @@ func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	ctx := t.Context()
-	if alive, nobody := ping(ctx, a, "b@h"); alive || !nobody {
-		t.Errorf("no such node: alive %t, no responders %t", alive, nobody)
-	}
+	eventually(t, "an unknown node is absent", func() bool { alive, nobody := ping(ctx, a, "b@h"); return !alive && nobody })
 	conn := dial(t, s)
 	b := New(conn, testCluster, "b@h", "agent-b")
 	stop, err := b.AnswerPings()

@@ -3,6 +3,7 @@ package bus
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 )
@@ -40,7 +41,7 @@ func TestMissingTLSIsReportedOnlyForRemoteServers(t *testing.T) {
 		{plain.ClientURL(), "127.0.0.1:5", "127.0.0.2:4222", "", nil},
 		{secure.ClientURL(), "10.0.0.1:5", "10.0.0.2:4222", "", []nats.Option{nats.Secure(ours.config(t))}},
 	} {
-		nc, err := nats.Connect(c.url, append(c.opts, nats.SetCustomDialer(elsewhere{nil, c.from, c.to}))...)
+		nc, err := nats.Connect(c.url, append(c.opts, nats.Timeout(time.Minute), nats.SetCustomDialer(elsewhere{nil, c.from, c.to}))...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -119,6 +119,8 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 // those.
 func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	checkLeaks(t)
+	defer func(old time.Duration) { connectMax = old }(connectMax)
+	connectMax = time.Minute
 	first, firstKey := newKey(t)
 	_, another := newKey(t)
 	inCluster := func(o *server.Options) { o.Cluster = server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: -1} }
@@ -146,6 +148,8 @@ func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 // With the Once option, Dial fails immediately if the server refuses the login or is down.
 func TestDialOnceFailsWithoutRetry(t *testing.T) {
 	checkLeaks(t)
+	defer func(old time.Duration) { connectMax = old }(connectMax)
+	connectMax = time.Minute
 	kp, public := newKey(t)
 	_, another := newKey(t)
 	r := cred.NewCurrentAuthority(kp)

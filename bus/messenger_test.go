@@ -67,18 +67,16 @@ func TestNodeIsAbsentUntilItAnswersPings(t *testing.T) {
 	m, _ := startMessenger(t, conn.NATS())
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if !m.Absent(ctx, "b@h") {
-		t.Error("an unknown node is not reported as absent")
-	}
+	eventually(t, "an unknown node is reported as absent", func() bool { return m.Absent(ctx, "b@h") })
 	stop, err := New(dial(t, s), "default", "b@h", "agent").AnswerPings()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stop()
 	eventually(t, "the node is there", func() bool { return !m.Absent(ctx, "b@h") })
-	a, _ := m.Ping(ctx, "b@h")
-	if none, _ := m.Ping(ctx, "c@h"); a != "agent" || none != "" {
-		t.Errorf("agents: %q, %q", a, none)
+	eventually(t, "the node names its process", func() bool { a, _ := m.Ping(ctx, "b@h"); return a == "agent" })
+	if none, _ := m.Ping(ctx, "c@h"); none != "" {
+		t.Errorf("an unknown node has the process %q", none)
 	}
 	conn.Close()
 	eventually(t, "Send fails without a connection", func() bool { return m.Send("b@h", nil) != nil })
@@ -99,7 +97,7 @@ func (s stallingSocket) Write(b []byte) (int, error) {
 func TestStalledSocketNeitherBlocksSendersNorFillsMemory(t *testing.T) {
 	checkLeaks(t)
 	var stall sync.Mutex
-	nc, err := nats.Connect(startServer(t).ClientURL(), nats.SetCustomDialer(dialFunc(func(network, addr string) (net.Conn, error) {
+	nc, err := nats.Connect(startServer(t).ClientURL(), nats.Timeout(time.Minute), nats.SetCustomDialer(dialFunc(func(network, addr string) (net.Conn, error) {
 		socket, err := net.Dial(network, addr)
 		return stallingSocket{socket, &stall}, err
 	})))

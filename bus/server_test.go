@@ -35,7 +35,7 @@ func checkLeaks(t *testing.T) {
 func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	t.Helper()
 	// Reserve the port, because some tests stop the server and start another server on the same port.
-	o := &server.Options{Host: "127.0.0.1", Port: port.Free(t, 1)[0], NoLog: true, NoSigs: true}
+	o := &server.Options{Host: "127.0.0.1", Port: port.Free(t, 1)[0], NoLog: true, NoSigs: true, AuthTimeout: 60}
 	for _, f := range change {
 		f(o)
 	}

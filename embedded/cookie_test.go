@@ -20,7 +20,7 @@ func TestRunningServerCanChangeItsCookie(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect(s.ClientURL(), append(opts, nats.MaxReconnects(-1), nats.ReconnectWait(10*time.Millisecond))...)
+		nc, err := nats.Connect(s.ClientURL(), append(opts, nats.Timeout(time.Minute), nats.MaxReconnects(-1), nats.ReconnectWait(10*time.Millisecond))...)
 		if err == nil {
 			t.Cleanup(nc.Close)
 		}

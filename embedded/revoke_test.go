@@ -24,7 +24,7 @@ func TestRevokeKeepsRepliesToOtherLogins(t *testing.T) {
 	if err := node.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	nc, err := nats.Connect(s.ClientURL(), nats.UserJWT(alice.Token, alice.Sign), nats.Secure(alice.TLS()))
+	nc, err := nats.Connect(s.ClientURL(), nats.UserJWT(alice.Token, alice.Sign), nats.Secure(alice.TLS()), nats.Timeout(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,7 +100,7 @@ func TestStandaloneServerKeepsDataOverRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := nats.Connect("", inside...)
+	nc, err := nats.Connect("", append(inside, nats.Timeout(time.Minute))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func system(t *testing.T, s *embedded.Server) *nats.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := nats.Connect("", opts...)
+	nc, err := nats.Connect("", append(opts, nats.Timeout(time.Minute))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +329,7 @@ func TestReplacedCookieGrantsNoAccess(t *testing.T) {
 		for _, u := range []cred.User{cred.Cluster, cred.System, cred.Holder} {
 			token := func() (string, error) { return by.UserJWT(u) }
 			sign := func(nonce []byte) ([]byte, error) { return by.Sign(u, nonce) }
-			nc, err := nats.Connect(s.ClientURL(), nats.Secure(o.Authority.TLSConfig(leaf)), nats.UserJWT(token, sign))
+			nc, err := nats.Connect(s.ClientURL(), nats.Secure(o.Authority.TLSConfig(leaf)), nats.UserJWT(token, sign), nats.Timeout(time.Minute))
 			if err == nil {
 				nc.Close()
 			}

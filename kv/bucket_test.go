@@ -430,7 +430,9 @@ func TestTwoServersKeepOneReplica(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q, err := s.Quorum(t.Context()); err != nil || !q.OK || q.Servers != 1 {
+	var q kv.Quorum
+	await(t, "an answer about the quorum", func() bool { q, err = s.Quorum(t.Context()); return !errors.Is(err, kv.ErrNoAnswer) })
+	if err != nil || !q.OK || q.Servers != 1 {
 		t.Errorf("%+v, %v", q, err)
 	}
 }

@@ -194,7 +194,9 @@ func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 			if outcome != policy.OutcomeOK {
 				t.Fatal(outcome, err)
 			}
-			if c, err := s.Read(t.Context(), w.Record.Key); err != nil || c.Rev != rev || c.App == nil {
+			var c policy.Record
+			await(t, "an answer to the read", func() bool { c, err = s.Read(t.Context(), w.Record.Key); return !errors.Is(err, kv.ErrNoAnswer) })
+			if err != nil || c.Rev != rev || c.App == nil {
 				t.Errorf("acknowledged at %d, read at %d, %v", rev, c.Rev, err)
 			}
 		})

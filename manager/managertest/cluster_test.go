@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -89,6 +90,12 @@ distributed: [{app: web, timeout: 0s, nodes: [n1@a.invalid, n2@b.invalid]}]`)
 		c.Revive("n1@a.invalid")
 		c.Await("web", "n1@a.invalid")
 		expect("stopped on n2@b.invalid", "takeover on n1@a.invalid")
+		// A view may lag. The next Await must not find the instance that has just stopped.
+		for n2, begun := c.Node("n2@b.invalid"), time.Now(); n2.View().Apps[0].Node == n2.Name(); time.Sleep(5 * time.Millisecond) {
+			if time.Since(begun) > time.Minute {
+				t.Fatalf("n2 does not see the takeover: %+v", n2.View().Apps)
+			}
+		}
 	}
 	if err := c.Node("n2@b.invalid").Takeover(t.Context(), "web", ""); err != nil {
 		t.Fatal(err)
@@ -121,7 +128,7 @@ func TestAppsReachNATSAndOtherNodes(t *testing.T) {
 	t.Parallel()
 	spawned, ended := make(chan error, 10), make(chan struct{}, 10)
 	app := manager.Func(func(ctx context.Context, s manager.Start) error {
-		nc, err := nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()))
+		nc, err := nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()), nats.Timeout(time.Minute))
 		if err == nil {
 			nc.Close()
 			_, err = s.Processes.Spawn(ctx, "node3@test", "work", nil)

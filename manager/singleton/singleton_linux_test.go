@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 
 // runChild is the program whose process the tests put at risk.
 func runChild(url string, hangs bool) error {
-	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
+	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.Timeout(patience))
 	if err != nil {
 		return err
 	}

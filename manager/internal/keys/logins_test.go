@@ -45,7 +45,7 @@ var storeOptions = kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.
 
 func openBucket(t *testing.T, url string, opts ...nats.Option) (*kv.Store, *nats.Conn) {
 	t.Helper()
-	nc, err := nats.Connect(url, opts...)
+	nc, err := nats.Connect(url, append(opts, nats.Timeout(time.Minute))...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func watchOfThreeServers(t *testing.T, formerVoter bool, onRead func(server stri
 		s.Start()
 		t.Cleanup(s.Shutdown)
 		s.ReadyForConnections(time.Minute)
-		nc, err := nats.Connect(s.ClientURL())
+		nc, err := nats.Connect(s.ClientURL(), nats.Timeout(time.Minute))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -127,7 +127,7 @@ func (p *pair) ask(r service.Request, reply any) error {
 	p.must(err)
 	login, err := authority.Access(cred.Cluster).Options("test")
 	p.must(err)
-	conn, err := nats.Connect("tls://"+p.ports[0], login...)
+	conn, err := nats.Connect("tls://"+p.ports[0], append(login, nats.Timeout(time.Minute))...)
 	p.must(err)
 	defer conn.Close()
 	return service.Client{Conn: conn, Cluster: manager.DefaultCluster}.Call(p.t.Context(), p.worse.Name(), r, reply)

@@ -16,8 +16,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
+// This test must run alone. All tests share samehost.Tidying, and no goroutine outside a bubble may close its channels.
 func TestNotifySocketOnAHangingDiskFailsTheStart(t *testing.T) {
-	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n, dir, repaired := newNotifySocket(new(atomic.Int32)), t.TempDir(), make(chan struct{})
 		if err := n.awaitOpen(t.Context(), func() error { <-repaired; n.dir = dir; return nil }); !errors.Is(err, samehost.ErrDiskHangs) {

@@ -237,7 +237,8 @@ var diskEvents = []struct {
 	{"drain", func(t *testing.T, d *database) {
 		d.owner.run(t, "sudo regent drain regent@"+d.owner.name)
 		d.runsOn(t, d.standbys...)
-		d.owner.says(t, "sudo regent undrain regent@"+d.owner.name+"; sudo journalctl -u regent", "ending sh (process")
+		d.owner.run(t, "sudo regent undrain regent@"+d.owner.name)
+		d.owner.awaits(t, "sudo journalctl -u regent", "ending sh (process")
 	}},
 	{"cut", func(t *testing.T, d *database) {
 		d.hub.asRoot(t, "ip link set to-"+d.owner.name+" nomaster")

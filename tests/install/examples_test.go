@@ -128,7 +128,8 @@ func testPods(t *testing.T, all []*machine) {
 		m.run(t, "image=$(echo regent_*.image.tar)"+unpackImage+"cat >pod.sh; echo 10.0.0.1 nats | sudo tee -a /etc/hosts", copies,
 			"exec setpriv --reuid=", user, " --regid=0 --clear-groups env -i PATH=/usr/bin HOME=/ ", strings.Join(slices.Concat(env, entryPoint), " "))
 		// unshare ignores SIGTERM while it waits, so the signal goes to its child.
-		m.run(t, "sudo systemd-run --unit=pod --same-dir unshare --pid --fork --mount-proc sh -e pod.sh")
+		// The pod gets a node's priority, because the worker has less than a second to report a lost lease.
+		m.run(t, "sudo systemd-run --unit=pod --same-dir nice -n -10 unshare --pid --fork --mount-proc sh -e pod.sh")
 	}
 	const stopPod = "pid=$(sudo systemctl show pod --value -p MainPID); sudo sh -c \"kill $(cat /proc/$pid/task/$pid/children)\""
 
@@ -138,9 +139,7 @@ func testPods(t *testing.T, all []*machine) {
 	second := worksOn(t, pods, "pod", 2)
 	second.run(t, "sudo nft -f -", "table inet cut { chain out { type filter hook output priority 0; meta skuid "+user+" drop; }; }\n")
 	worksOn(t, pods, "pod", 3)
-	if log := second.run(t, "sudo journalctl -u pod"); !strings.Contains(log, "epoch 2: lost the lease") {
-		t.Errorf("the worker that was cut off got no signal:\n%s", log)
-	}
+	second.awaits(t, "sudo journalctl -u pod", "epoch 2: lost the lease")
 	for _, m := range pods {
 		m.run(t, "sudo systemctl kill --signal=KILL pod || true") // the first pod has ended already
 	}

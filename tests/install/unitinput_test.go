@@ -80,9 +80,9 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		m.awaits(t, "sudo regent why "+name, cause)
 	}
 	m.awaits(t, "sudo regent logs failing", "the disk is missing")
-	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl unmask masked.service")
-	m.fails(t, "sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
-	m.fails(t, "sudo regent doctor", "Leave this unit to systemd")
+	m.awaits(t, "! sudo regent doctor", "on machine alone: Run: systemctl unmask masked.service")
+	m.awaits(t, "! sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
+	m.awaits(t, "! sudo regent doctor", "Leave this unit to systemd")
 	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
 
 	t.Log("a unit that is installed later finds its gate, whatever else it takes for a success")
@@ -121,7 +121,9 @@ func TestLifeOfAUnit(t *testing.T) {
 	t.Log("neither the socket nor a lost drop-in lets the unit run")
 	m.run(t, "sudo systemctl start my-echo@1.socket;"+connect)
 	m.awaits(t, "sudo journalctl -u my-echo@1", "Skipped due to 'exec-condition'")
-	m.asRoot(t, "test ! -e /tmp/ready; rm -r /etc/systemd/system/my-echo@1.service.d; systemctl daemon-reload; systemctl reset-failed; systemctl start my-echo@1")
+	m.asRoot(t, "test ! -e /tmp/ready")
+	// The node's next look at the unit may restore the drop-in before the start.
+	m.awaits(t, "sudo sh -ec 'rm -r /etc/systemd/system/my-echo@1.service.d; systemctl daemon-reload; systemctl reset-failed; systemctl start my-echo@1';"+active, "active")
 	m.awaits(t, "sudo journalctl -u regent", "the unit was already running")
 
 	m.run(t, "sudo regent start echo;"+connect)

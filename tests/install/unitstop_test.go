@@ -90,14 +90,14 @@ func TestMountsOfUnitsAreNamed(t *testing.T) {
 		"srv-db.mount\n[Mount]\nWhat=/tmp\nWhere=/srv/db\nOptions=bind\n"+enabled,
 		"srv-own.mount\n[Mount]\nWhat=/home\nWhere=/srv/own\nOptions=bind\n"+enabled)
 	m.asRoot(t, "systemctl enable db srv-own.mount")
-	m.fails(t, "sudo regent doctor --config /etc/regent/cluster.yaml", named)
+	m.awaits(t, "! sudo regent doctor --config /etc/regent/cluster.yaml", named)
 	m.asRoot(t, "systemctl start srv-db.mount regent")
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.fails(t, "sudo regent status --check", named)
 	if out := m.says(t, "sudo regent start db", named); strings.Contains(out, "/srv/own") {
 		t.Error(out)
 	}
-	m.fails(t, "sudo regent doctor", named)
+	m.awaits(t, "! sudo regent doctor", named)
 	m.asRoot(t, "systemctl enable srv-db.mount")
 	m.awaits(t, "sudo regent status --check", "all is well")
 }

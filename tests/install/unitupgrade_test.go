@@ -35,7 +35,8 @@ func TestUpgradeOfAUnit(t *testing.T) {
 	m.awaits(t, "! "+check, "systemctl start db.service")
 	m.fails(t, "sleep 1; sudo systemctl is-active db", "failed")
 	m.asRoot(t, replace+"systemctl start db")
-	equal(t, "the program", m.asRoot(t, "readlink /proc/$(systemctl show db --value -p MainPID)/exe"), "/opt/db")
+	// The start returns before systemd's child has executed the program.
+	m.awaits(t, `echo "<$(sudo readlink /proc/$(sudo systemctl show db --value -p MainPID)/exe)>"`, "</opt/db>")
 	m.awaits(t, "! "+check, "plain on regent@alone: its program /opt/db was replaced")
 	m.asRoot(t, "regent restart plain")
 	m.awaits(t, check, "all is well")

@@ -63,8 +63,9 @@ func TestOneVoterAfterTheOther(t *testing.T) {
 	s.halt("node2@lxw")
 	s.boot("node2@lxw")
 	s.nodes["node2@lxw"].Says("waits", "node1@lxw still runs the first release")
+	epoch = s.epoch()
 	s.halt("node1@lxw")
-	s.continues("node3@lxw", s.epoch()) // a majority is enough
+	s.continues("node3@lxw", epoch) // a majority is enough
 	s.keeps(history)
 
 	s.boot("node1@lxw")

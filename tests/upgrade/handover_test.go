@@ -51,6 +51,7 @@ func (c *counter) Stop(ctx context.Context) ([]byte, error) {
 	count := regexp.MustCompile(`stopped at (\d+)`).FindStringSubmatch(old.Stdout())[1]
 
 	s.upgrade()
+	rig.KeepUpWithNodes() // the node in this process has only a second to read the state
 	for _, dir := range []string{"data", "restored"} {
 		inherited := make(heir, 10)
 		n, err := manager.New(manager.Options{

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -111,8 +112,13 @@ func TestStuckOutputHoldsUpNoCommand(t *testing.T) {
 		nodes[n] = begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
 	m.Ready(clients, "myapp")
-	notify := begin("notify", "--events", "all", "--", "sh", "-c", "echo sent; touch sent")
+	notify := begin("notify", "--name", "stuck", "--events", "all", "--", "sh", "-c", "echo sent; touch sent")
 	begin("run", "job", "--", "sh", "-c", "exit 9").Exits(9)
+	store := kv.Assume(m.Connect(clients["node2@lxw"]), kv.Options{Cluster: "default"})
+	rig.Await(t, "notify has made its cursor", func() bool { // it sends only later events
+		cursor, _, _ := store.ReadCursor(t.Context(), "stuck")
+		return cursor != nil
+	})
 
 	nodes["node1@lxw"].Kill()
 	m.awaitEvent(clients["node2@lxw"], "node_down", "node1@lxw")

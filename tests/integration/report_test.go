@@ -121,7 +121,11 @@ func TestReportHasNoSecrets(t *testing.T) {
 	nodes[1].Kill()
 	nodes[2].Kill()
 	m.awaitNoQuorum(at)
-	reportHas(t, m.report(), map[string]string{
+	rig.Await(t, "the report has events from the files of node1", func() bool { // the command waits only a second for them
+		files = m.report()
+		return strings.Contains(files["events.txt"], "app_started")
+	})
+	reportHas(t, files, map[string]string{
 		"status/node1@lxw.json": "myapp", "why/myapp.txt": "myapp",
 		"events.txt": "app_started", "verify.txt": "INCOMPLETE", "doctor.txt": "no quorum", "README.txt": "Missing:",
 	})

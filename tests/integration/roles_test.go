@@ -28,14 +28,13 @@ func TestRolesTable(t *testing.T) {
 			t.Fatal(r.ErrOut)
 		}
 	}
-	rig.AwaitSeeing(t, "the viewer is refused", func() (string, bool) { // on a busy machine the command can time out before it asks
+	rig.AwaitSeeing(t, "the viewer is refused, and the node logs that", func() (string, bool) { // the command has only a second to tell the node
 		r := m.Run("stop", "web", "--creds", "viewer")
 		if r.Code == 0 {
 			t.Fatal("the viewer has stopped the app")
 		}
-		return r.ErrOut, r.Code == 4
+		return r.ErrOut, r.Code == 4 && strings.Contains(n1.Stderr(), "refused.stop")
 	})
-	n1.Says("refused.stop") // a refused command must also appear in the node's log
 	cookie := m.File("cookie")
 	for _, c := range roletable.Read(t, "web", "n1@lxw") {
 		for _, role := range roletable.Who {
@@ -95,9 +94,13 @@ func TestRevokedLogin(t *testing.T) {
 	if r := m.Run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.Out) {
 		t.Errorf("%+v", r)
 	}
-	m.Run("rpc", "n2@lxw", "echo", "secret")
+	runRecorded := func(args ...string) { // a command has only two seconds to add itself to the history
+		t.Helper()
+		rig.Await(t, args[0]+" is recorded in time", func() bool { return !strings.Contains(m.Run(args...).ErrOut, "may be missing in the history") })
+	}
+	runRecorded("rpc", "n2@lxw", "echo", "secret")
 	m.Run("backup", "saved.json")
-	m.Run("restore", "saved.json")
+	runRecorded("restore", "saved.json")
 	for _, command := range []string{"make a login for alice (operator)", "rpc echo", "restore"} {
 		rig.Await(t, "the history has: "+command, func() bool {
 			return strings.Contains(m.Run("events").Out, command+", by somebody with the cookie from n")

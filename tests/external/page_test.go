@@ -39,6 +39,10 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.do("type", "sched")
 	s.nodes["node1"].Kill()
 	b.sees("#a-web b", "^node2@lxw$")
+	rig.AwaitSeeing(t, "web has printed its first line on node2", func() (string, bool) { // the return of node1 stops it
+		out, errOut, _ := s.run("logs", "web")
+		return out + errOut, strings.Contains(out, "listening, with epoch 2")
+	})
 	b.sees("#strip", "needs attention.*4 of 4 apps running.*If one more voter goes down")
 	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
 	b.do("type", "uler")

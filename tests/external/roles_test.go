@@ -24,6 +24,7 @@ import (
 func withRoles(t *testing.T, more string, flags ...string) (*world, *rig.Server) {
 	t.Helper()
 	w := newWorld(t, "", "node1")
+	more += "authorization { timeout: 60 }\n" // on a busy machine, a login can take more than the default of 2 s
 	s := rig.StartServer(t, more+w.must(append([]string{"cookie", "creds", "--stanza"}, flags...)...))
 	w.node("node1", append(flags, "--server", s.URL(""), "--start", app)...)
 	w.waitStart(1, []string{"node1"}, "normal")

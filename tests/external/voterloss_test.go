@@ -329,10 +329,16 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	rig.Await(t, "node3 has all messages", func() bool {
 		blocks, _ := filepath.Glob(filepath.Join(v.data("node3"), "nats/jetstream/*/streams/s?/msgs/1.blk"))
-		return len(blocks) == len(writers)
+		return len(blocks) == len(writers) && !slices.ContainsFunc(blocks, func(block string) bool {
+			info, err := os.Stat(block) // the file exists before the first message is written
+			return err != nil || info.Size() == 0
+		})
 	})
 	v.nodes["node3"].Kill()
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
+	rig.Await(t, "the app on node2 has written its line", func() bool {
+		return slices.ContainsFunc(v.starts(), func(i instance) bool { return i.node == "node2@lxw" })
+	})
 	for _, name := range three[:2] {
 		v.nodes[name].Kill()
 	}

@@ -94,7 +94,7 @@ func TestVanishedProgramIsNoticed(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	program := filepath.Join(t.TempDir(), "web")
-	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
+	if err := os.WriteFile(program, []byte("#!/bin/sh\n: >\"$0.read\"\nexec sleep 1000\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	at := m.Configure("c.yaml", `servers: [node1@lxw]
@@ -104,7 +104,10 @@ apps: {web: {command: [`+program+`]}}
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
 		m.Begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster", "--start", "web")
 	}
-	m.Until("web runs", at, rig.RunsOn("web", "node1@lxw"))
+	m.Until("web runs", at, func(d manager.ClusterStatus) bool {
+		return rig.IsReady(2, "web")(d) && rig.RunsOn("web", "node1@lxw")(d)
+	})
+	rig.Await(t, "the shell has read the program", func() bool { _, err := os.Stat(program + ".read"); return err == nil })
 
 	_ = os.Remove(program)
 	if r := m.Run("restart", "web", "--server", "tls://"+at); !strings.Contains(fmt.Sprint(r), "web keeps running, because it could not start again") {

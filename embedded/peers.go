@@ -60,6 +60,7 @@ func (s *Server) watchPeers(ctx context.Context, t natsd.Timing) {
 		}
 		if n := s.nats.NumRoutes(); n != counted || time.Since(named) >= namesEvery {
 			counted, named = n, time.Now()
+			natsd.ReplaceClosedRoutes(s.nats)
 			s.updatePeers()
 		}
 		s.keepCompanion()

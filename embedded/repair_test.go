@@ -221,7 +221,7 @@ func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
 	defer func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) }()
 	o.DataDir = filepath.Join(disk, "data")
 	s := embeddedtest.StartWith(t, o)
-	embeddedtest.WaitReady(t, s)
+	embeddedtest.Eventually(t, "the copy is complete", func() bool { return s.Ready() && s.WhyIncomplete() == "" })
 	filler := filepath.Join(disk, "filler")
 	if err := os.WriteFile(filler, make([]byte, 64<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")

@@ -87,8 +87,11 @@ func TestLinkedDeclarationsAreUnchanged(t *testing.T) {
 	declarations := map[string]string{
 		"(*Account).lookupStream":               "func (a *Account) lookupStream(name string) (*stream, error) {",
 		"(*Server).createRoute":                 "func (s *Server) createRoute(conn net.Conn, rURL *url.URL, rtype RouteType, gossipMode byte, accName string) *client {",
+		"(*Server).forEachRoute":                "func (s *Server) forEachRoute(f func(r *client)) {",
 		"(*Server).getJetStream":                "func (s *Server) getJetStream() *jetStream {",
 		"(*Server).lookupRaftNode":              "func (s *Server) lookupRaftNode(group string) RaftNode {",
+		"(*Server).removeRoute":                 "func (s *Server) removeRoute(c *client) {",
+		"(*client).reconnect":                   "func (c *client) reconnect() {",
 		"(*jetStream).metaSnapshot":             "func (js *jetStream) metaSnapshot() ([]byte, int, int, error) {",
 		"(*jetStream).reconcilePeerAssignments": "func (js *jetStream) reconcilePeerAssignments(peers map[string]struct{}) {",
 		"(*raft).cancelCatchup":                 "func (n *raft) cancelCatchup() {",

@@ -28,6 +28,8 @@ func (s *Server) keepCompanion() {
 		}
 	case len(*s.peers.Load()) > 0:
 		s.stopCompanion()
+	case s.companion != nil:
+		natsd.ReplaceClosedRoutes(s.companion)
 	}
 }
 

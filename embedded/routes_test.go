@@ -3,6 +3,7 @@ package embedded_test
 import (
 	"net"
 	"reflect"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 // private returns an unexported field of the struct that p points to.
@@ -26,33 +28,45 @@ func locked(p reflect.Value, do func()) {
 	do()
 }
 
-// registerClosedRoute does what a race in nats-server does: it registers the route of the cluster's account after its end.
+// registerClosedRoute does what a race in nats-server does: it registers the route of the cluster's account after its
+// end. No dial follows, as if the server had refused it as a duplicate.
 func registerClosedRoute(t *testing.T, s *embedded.Server) {
 	ns := private(reflect.ValueOf(s), "nats")
-	var routes, id, closed reflect.Value
-	embeddedtest.Eventually(t, "a closed route is registered", func() (done bool) {
+	var routes, id, route reflect.Value
+	embeddedtest.Eventually(t, "a route is open", func() (open bool) {
 		locked(ns, func() {
 			routes = private(ns, "accRoutes").MapIndex(reflect.ValueOf(s.Authority().Identity().Cluster))
-			if done = routes.Len() == 0 && closed.IsValid(); done {
-				routes.SetMapIndex(id, closed)
-				return
-			}
-			for id, closed = range routes.Seq2() {
-				locked(closed, func() {
-					if conn, ok := private(closed, "nc").Interface().(net.Conn); ok {
-						_ = conn.Close()
+			for id, route = range routes.Seq2() {
+				locked(route, func() {
+					if conn, ok := private(route, "nc").Interface().(net.Conn); ok && private(route, "rref").IsZero() {
+						private(route, "rref").SetUint(1) // the server dials when this count falls to 0
+						open, _ = true, conn.Close()
 					}
 				})
 			}
 		})
-		return done
+		return open
+	})
+	embeddedtest.Eventually(t, "the route has ended", func() (ended bool) {
+		locked(ns, func() {
+			locked(route, func() {
+				if ended = routes.Len() == 0 && private(route, "rref").Uint() == 1; ended {
+					private(route, "rref").SetZero()
+					routes.SetMapIndex(id, route)
+				}
+			})
+		})
+		return ended
 	})
 }
 
 func TestClosedRouteDoesNotSeparateVotersForEver(t *testing.T) {
 	c := embeddedtest.NewCluster(t, 3)
-	a, b := embeddedtest.StartWith(t, c.Options(0)), embeddedtest.StartWith(t, c.Options(1))
-	registerClosedRoute(t, a)
+	o := c.Options(1)
+	o.Voters = slices.Clone(o.Voters)
+	o.Voters[0].ClusterAddr = port.Addrs(t, 1)[0] // so only the other server can dial
+	b := embeddedtest.StartWith(t, o)
+	registerClosedRoute(t, embeddedtest.StartWith(t, c.Options(0)))
 	if _, err := c.Conn(1).Subscribe("echo", func(m *nats.Msg) { _ = m.Respond(nil) }); err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,10 @@ func reconnect(route unsafe.Pointer)
 // ReplaceClosedRoutes makes the server forget its closed routes, and dial them again.
 //
 // If a route times out at the end of its handshake, nats-server can register it after it was closed. The server would keep
-// that route for ever, and refuse each new one as a duplicate. For a route that is just closing, the cost is one needless dial.
+// that route for ever, and refuse each new one as a duplicate.
 func ReplaceClosedRoutes(ns *server.Server) {
 	for _, route := range routesOf(ns) {
-		if isClosed(route) {
+		if holdIfClosed(route) {
 			removeRoute(ns, route)
 			reconnect(route)
 		}
@@ -38,10 +38,16 @@ func routesOf(ns *server.Server) (routes []unsafe.Pointer) {
 	return routes
 }
 
-func isClosed(route unsafe.Pointer) bool {
+// holdIfClosed takes a reference to a closed route. reconnect drops one, and dials if that was the last.
+func holdIfClosed(route unsafe.Pointer) bool {
 	c := reflect.NewAt(inside(typeAt("Server.accRoutes")), route)
 	mu := field(c, "mu").Addr().Interface().(*sync.RWMutex)
-	mu.RLock()
-	defer mu.RUnlock()
-	return field(c, "nc").IsNil()
+	mu.Lock()
+	defer mu.Unlock()
+	if !field(c, "nc").IsNil() {
+		return false
+	}
+	references := field(c, "rref")
+	references.SetUint(references.Uint() + 1)
+	return true
 }

@@ -29,6 +29,7 @@ var fields = map[string]string{
 	"Server.accRoutes":                         "map[string]map[string]*server.client",
 	"Server.accRoutes.mu":                      "sync.RWMutex",
 	"Server.accRoutes.nc":                      "net.Conn",
+	"Server.accRoutes.rref":                    "uint8",
 	"Server.js.mu":                             "sync.RWMutex",
 	"Server.js.cluster":                        "*server.jetStreamCluster",
 	"Server.js.cluster.streams":                "map[string]map[string]*server.streamAssignment",

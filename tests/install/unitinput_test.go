@@ -123,7 +123,7 @@ func TestLifeOfAUnit(t *testing.T) {
 	m.awaits(t, "sudo journalctl -u my-echo@1", "Skipped due to 'exec-condition'")
 	m.asRoot(t, "test ! -e /tmp/ready")
 	// The node's next look at the unit may restore the drop-in before the start.
-	m.awaits(t, "sudo sh -ec 'rm -r /etc/systemd/system/my-echo@1.service.d; systemctl daemon-reload; systemctl reset-failed; systemctl start my-echo@1';"+active, "active")
+	m.awaits(t, "sudo sh -ec 'rm -rf /etc/systemd/system/my-echo@1.service.d; systemctl daemon-reload; systemctl reset-failed; systemctl start my-echo@1';"+active, "active")
 	m.awaits(t, "sudo journalctl -u regent", "the unit was already running")
 
 	m.run(t, "sudo regent start echo;"+connect)

@@ -168,13 +168,10 @@ func (c *Cluster) Await(app manager.App, on manager.NodeName) {
 	if _, ok := c.opts.Config.Spec(app); !ok {
 		c.check(fmt.Errorf("there is no distributed app %q", app))
 	}
-	isUp := func(n status.WhyNode) bool {
-		m := c.nodes[n.Node]
-		return m != nil && !m.cut.Load() && m.ended.Err() == nil
-	}
+	isUp := func(n status.WhyNode) bool { return c.nodes[n.Node].isUp() }
 	for m, begun := c.member(on), time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		for _, a := range m.View().Apps {
-			if a.Name == app && a.State == manager.AppRunning && a.Node == on && !slices.ContainsFunc(a.UnableStandbys(), isUp) {
+			if a.Name == app && a.State == manager.AppRunning && a.Node == on && !slices.ContainsFunc(a.UnableStandbys(), isUp) && !c.isSeenElsewhere(app, on) {
 				return
 			}
 		}
@@ -183,6 +180,19 @@ func (c *Cluster) Await(app manager.App, on manager.NodeName) {
 		}
 	}
 }
+
+// isSeenElsewhere reports whether the view of a node lags. The next Await could take its old instance for a new one.
+func (c *Cluster) isSeenElsewhere(app manager.App, on manager.NodeName) bool {
+	for name, m := range c.nodes {
+		runsThere := func(a status.App) bool { return a.Name == app && a.State == manager.AppRunning && a.Node == name }
+		if name != on && m.isUp() && slices.ContainsFunc(m.View().Apps, runsThere) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *member) isUp() bool { return m != nil && !m.cut.Load() && m.ended.Err() == nil }
 
 // Kill ends a node like kill -9: the others need not wait for its lease. The contexts of its apps end with
 // manager.ErrFenced, and PrepStop, HandOver and Stop are not called.

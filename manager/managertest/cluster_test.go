@@ -90,12 +90,6 @@ distributed: [{app: web, timeout: 0s, nodes: [n1@a.invalid, n2@b.invalid]}]`)
 		c.Revive("n1@a.invalid")
 		c.Await("web", "n1@a.invalid")
 		expect("stopped on n2@b.invalid", "takeover on n1@a.invalid")
-		// A view may lag. The next Await must not find the instance that has just stopped.
-		for n2, begun := c.Node("n2@b.invalid"), time.Now(); n2.View().Apps[0].Node == n2.Name(); time.Sleep(5 * time.Millisecond) {
-			if time.Since(begun) > time.Minute {
-				t.Fatalf("n2 does not see the takeover: %+v", n2.View().Apps)
-			}
-		}
 	}
 	if err := c.Node("n2@b.invalid").Takeover(t.Context(), "web", ""); err != nil {
 		t.Fatal(err)

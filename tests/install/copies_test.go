@@ -93,7 +93,7 @@ EOF
 	for _, m := range c.all {
 		m.awaits(t, property("StatusText"), "runs no app")
 	}
-	rig.Await(t, "the nodes have stopped the copies that ran before", func() bool { return len(copies(program, c.all)) < 2 })
+	rig.Await(t, "at most one of the copies from before regent is left", func() bool { return len(copies(program, c.all)) < 2 })
 	forbidTwoCopies(t, program, c.all)
 	c.b.run(t, "sudo regent start web")
 	c.settle(t)

@@ -199,7 +199,7 @@ func TestTerminal(t *testing.T) {
 	press(ctrlC, "prompt130:")
 	w.awaitEnd(second.pid)
 
-	// A stopped command loses its lease, and starts again after fg.
+	// A stopped command loses its lease, and runs again after fg.
 	press(w.run+"-- ./app '' ./ask\n", "ready")
 	press(ctrlZ, "(?s)Stopped.*prompt148:")
 	third, seen := w.started(3), len(w.read("screen"))

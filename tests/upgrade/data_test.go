@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +49,9 @@ func opensWhole(s *site, r rig.Released, kill bool) {
 		fillBucket(t, js, "notes", 1)
 		js.Conn().Close()
 	} else {
+		if r.Name == "0.1.0" {
+			s.makeStreamDirs("web", "imported")
+		}
 		fillAppAccount(t, s.jetStream("--app", "web"), replicas, jetstream.FileStorage)
 		fillBucket(t, s.jetStream("--app", "imported"), "notes", 1)
 		s.do("cookie", "creds", "--role", "viewer", "--name", "alice", "--dir", "alice")
@@ -92,6 +97,18 @@ func opensWhole(s *site, r rig.Released, kill bool) {
 	s.boot()
 	s.continues(best, epoch)
 	checkBucket(t, s.jetStream("--app", "web"), ledger)
+}
+
+// makeStreamDirs avoids a race in nats-server 2.15.2. If an account has no directory for its streams, that server makes
+// one and removes it again, at times with the account's first stream in it. The data is then gone before the upgrade.
+func (s *site) makeStreamDirs(apps ...string) {
+	id := rig.Authority(s.T, strings.TrimSpace(s.Read("cookie"))).Identity()
+	stores, _ := filepath.Glob(s.File("*/nats/jetstream"))
+	for _, store := range stores {
+		for _, app := range apps {
+			rig.Check(s.T, os.MkdirAll(filepath.Join(store, id.AppAccount(app), "streams"), 0o700))
+		}
+	}
 }
 
 // ledger is the name of web's stream, and of its bucket.

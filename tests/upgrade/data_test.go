@@ -104,6 +104,9 @@ func opensWhole(s *site, r rig.Released, kill bool) {
 func (s *site) makeStreamDirs(apps ...string) {
 	id := rig.Authority(s.T, strings.TrimSpace(s.Read("cookie"))).Identity()
 	stores, _ := filepath.Glob(s.File("*/nats/jetstream"))
+	if len(stores) == 0 {
+		s.T.Fatal("no node has a store")
+	}
 	for _, store := range stores {
 		for _, app := range apps {
 			rig.Check(s.T, os.MkdirAll(filepath.Join(store, id.AppAccount(app), "streams"), 0o700))

@@ -22,7 +22,7 @@ const accountsMax = 500
 // signing keys. It creates an app's account when the server first asks for it. So a server needs no list
 // of apps, and need not ask other servers.
 type accounts struct {
-	server.MemAccResolver                        // holds the tokens made so far
+	server.MemAccResolver                        // Fetch reads the tokens of the cluster's own accounts here
 	current               *cred.CurrentAuthority // ChangeCookie replaces the authority in it
 	first                 *cred.Authority        // the server trusts the operator of this authority
 	known                 func() []string        // Options.Apps
@@ -63,19 +63,18 @@ func (r *accounts) loadAll(ns *server.Server) error {
 	return err
 }
 
-// Fetch is called by the server for each account that it does not have yet.
+// Fetch is called by the server for each account that it does not have yet, or that has expired.
+//
+// An app gets a new token each time. If a route names its account while the server loads it, nats-server can mark
+// the account as expired. Only a token that differs ends that, and each token has the second in which it was made.
 func (r *accounts) Fetch(name string) (string, error) {
-	if token, err := r.MemAccResolver.Fetch(name); err == nil {
-		return token, nil
+	if !r.first.Identity().IsAppAccount(name) {
+		return r.MemAccResolver.Fetch(name)
 	}
-	if !r.first.Identity().IsAppAccount(name) || !r.canAddAccount(name) {
+	if !r.canAddAccount(name) {
 		return "", server.ErrMissingAccount
 	}
-	token, err := r.current.Get().AppAccountJWT(name, r.first)
-	if err != nil {
-		return "", err
-	}
-	return token, r.Store(name, token)
+	return r.current.Get().AppAccountJWT(name, r.first)
 }
 
 // canAddAccount reports whether the server may create one more account. The limit does not apply to

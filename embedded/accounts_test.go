@@ -3,8 +3,11 @@ package embedded
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
@@ -41,6 +44,27 @@ func TestOwnAccountsAreLoadedAtStart(t *testing.T) {
 		if !slices.Contains(loaded.Accounts, name) {
 			t.Errorf("account %s is not loaded", name)
 		}
+	}
+}
+
+// nats-server refuses all logins of an expired account.
+func TestAppAccountDoesNotStayExpired(t *testing.T) {
+	a := testAuthority(t)
+	s, err := Start(t.Context(), Options{Name: "a", Authority: a, DataDir: t.TempDir(), ClientListen: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	account, err := s.nats.LookupAccount(a.Identity().AppAccount("web"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	(*atomic.Bool)(reflect.ValueOf(account).Elem().FieldByName("expired").Addr().UnsafePointer()).Store(true)
+	for end := time.Now().Add(30 * time.Second); account.IsExpired(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the account stays expired; its last lookup has returned:", err)
+		}
+		_, err = s.nats.LookupAccount(account.Name)
 	}
 }
 

@@ -164,6 +164,9 @@ func TestInstall(t *testing.T) {
 	if out, err := d.try("sudo regent join", a.run(t, "sudo regent invite")); err == nil || !strings.Contains(out, "config apply") {
 		t.Fatalf("join before config apply: %v\n%s", err, out)
 	}
+	// systemd keeps starting the refused node. Each time, it can look up for a moment, and apply then refuses to begin.
+	d.run(t, "sudo systemctl stop regent")
+	a.awaits(t, "sudo regent apply --dry-run", "")
 	contains(t, p.follow(t, "How do I add a fourth machine?"), "as seen by regent@d, quorum ok")
 	a.awaits(t, "sudo regent apps", "regent@c > regent@d")
 

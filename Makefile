@@ -53,7 +53,9 @@ test-computing:
 LONGEST  = ./tests/integration ./tests/external ./manager ./manager/singleton ./manager/internal/workload ./cmd/regent ./embedded \
 	./manager/run/samehost ./tests/run ./tests/examples ./manager/run/osproc ./tests/security ./kv
 RELEASES = ./tests/compat ./tests/upgrade
-WAITING  = $(filter-out $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...))
+# The slow tests of regent run fill two cores by themselves. Beside them, clusters can lose their quorum.
+LAST     = $(if $(SLOW),$(shell go list ./tests/run))
+WAITING  = $(filter-out $(LAST) $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...)) $(LAST)
 test-waiting:
 	@$(GOTEST) -p $(if $(SLOW),3,4) -parallel $(if $(SLOW),3,4) $(WAITING)
 

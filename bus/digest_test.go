@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/ownprocess"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -29,13 +31,34 @@ func FuzzChangedNumbersRestoreTheText(f *testing.F) {
 	})
 }
 
+// distant is a server whose messages take some time to arrive.
+type distant struct{ *server.Server }
+
+func (d distant) InProcessConn() (net.Conn, error) {
+	conn, err := d.Server.InProcessConn()
+	return lateReader{conn}, err
+}
+
+type lateReader struct{ net.Conn }
+
+func (c lateReader) Read(data []byte) (int, error) {
+	defer time.Sleep(7 * time.Millisecond)
+	return c.Conn.Read(data)
+}
+
 // A client must get each change, in order, with or without digests, and while its voter begins to send them.
+// The time is virtual, because a server that stalls may cause a gap.
 func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
-	if ownprocess.Done(t) {
-		return
+	if !ownprocess.Done(t) {
+		bubble.Test(t, digestsCarryEverything)
 	}
-	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
-	voter, conn, sender := New(dial(t, s), "c", "voter@h", "p0"), dial(t, s), New(dial(t, s), "c", "other@h", "p1")
+}
+
+func digestsCarryEverything(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // the readers must end before the virtual time does
+	s := startServer(t, func(o *server.Options) { o.ServerName, o.DontListen = "voter@h", true })
+	near, far := func(c *client) { c.Server, c.InProcess = "", s }, func(c *client) { c.Server, c.InProcess = "", distant{s} }
+	voter, conn, sender := New(dial(t, s, near), "c", "voter@h", "p0"), dial(t, s, far), New(dial(t, s, near), "c", "other@h", "p1")
 	conn.access.Embedded = true
 	client := New(conn, "c", "client@h", "p2")
 	var heard atomic.Uint64

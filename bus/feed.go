@@ -105,7 +105,9 @@ func (f *feed) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.unsubscribe() // the digests continue where these subscriptions are, or earlier
+	// The digests continue where these subscriptions are, or earlier. Only a change that the server has held
+	// since before the hello is lost, and the reader notices that gap.
+	f.unsubscribe()
 	for silence := time.NewTimer(digestSilence); ; {
 		select {
 		case <-ctx.Done():

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded/internal/natsd"
 )
 
 // accountsMax limits the accounts that a server creates for unknown apps. The server looks up an
@@ -27,6 +29,9 @@ type accounts struct {
 	first                 *cred.Authority        // the server trusts the operator of this authority
 	known                 func() []string        // Options.Apps
 	loaded                chan struct{}          // closed after loadAll, or after a failed start
+
+	loading sync.Mutex
+	running *server.Server // nil before loadAll
 
 	mu      sync.Mutex
 	asked   map[string]bool // accounts of apps that the server has asked for
@@ -55,6 +60,9 @@ func (r *accounts) storeAll() error {
 // until the server restarts.
 func (r *accounts) loadAll(ns *server.Server) error {
 	defer close(r.loaded)
+	r.loading.Lock()
+	r.running = ns
+	r.loading.Unlock()
 	_, err := ns.LookupAccount(r.first.Identity().Cluster) // first, because the others import from it
 	for name := range r.first.AccountJWTs(r.first, nil) {
 		_, otherErr := ns.LookupAccount(name)
@@ -64,9 +72,6 @@ func (r *accounts) loadAll(ns *server.Server) error {
 }
 
 // Fetch is called by the server for each account that it does not have yet, or that has expired.
-//
-// An app gets a new token each time. If a route names its account while the server loads it, nats-server can mark
-// the account as expired. Only a token that differs ends that, and each token has the second in which it was made.
 func (r *accounts) Fetch(name string) (string, error) {
 	if !r.first.Identity().IsAppAccount(name) {
 		return r.MemAccResolver.Fetch(name)
@@ -74,7 +79,13 @@ func (r *accounts) Fetch(name string) (string, error) {
 	if !r.canAddAccount(name) {
 		return "", server.ErrMissingAccount
 	}
-	return r.current.Get().AppAccountJWT(name, r.first)
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	token, err := r.current.Get().AppAccountJWT(name, r.first)
+	if err != nil || r.running == nil {
+		return token, err
+	}
+	return natsd.LoadAccount(r.running, token)
 }
 
 // canAddAccount reports whether the server may create one more account. The limit does not apply to
@@ -92,7 +103,7 @@ func (r *accounts) canAddAccount(name string) bool {
 			return false
 		}
 	}
-	r.asked[name] = true
+	r.asked[strings.Clone(name)] = true // the name may lie in the read buffer of a route
 	return true
 }
 

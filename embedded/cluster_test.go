@@ -5,6 +5,7 @@ package embedded_test
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"path/filepath"
@@ -111,6 +112,27 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 		t.Errorf("missing %v", missing)
 	}
 	servers[2].Close()
+}
+
+// A voter that finds no account, or one without JetStream, rejects a new stream. The leader then deletes that
+// stream, even if the other voters have acknowledged messages.
+func TestNewAccountHasJetStreamAtOnce(t *testing.T) {
+	servers := startVoters(t, allOptions(t, embeddedtest.Voters(t, 3)))
+	for app := 0; app < 60 && !t.Failed(); app++ {
+		name := servers[0].Authority().Identity().AppAccount(fmt.Sprint("app", app))
+		var lookups sync.WaitGroup
+		for i := range 12 {
+			lookups.Go(func() {
+				time.Sleep(rand.N(2 * time.Millisecond)) // sometimes a route names the account first
+				if account, err := servers[i%3].NATS().LookupAccount(name); err != nil {
+					t.Errorf("app %d: %v", app, err)
+				} else if !account.JetStreamEnabled() {
+					t.Errorf("the account of app %d has no JetStream", app)
+				}
+			})
+		}
+		lookups.Wait()
+	}
 }
 
 func TestOnlyTheLeaderKnowsWhoCanTakeACopy(t *testing.T) {

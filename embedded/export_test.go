@@ -8,3 +8,5 @@ func StartCompanion(o Options) (*server.Server, error) {
 	err := s.startCompanion()
 	return s.companion, err
 }
+
+func (s *Server) NATS() *server.Server { return s.nats }

@@ -124,7 +124,7 @@ func (s *Server) start(ctx context.Context) error {
 		return fmt.Errorf("configure server: %w", err)
 	}
 	natsd.SetResolver(s.nats, routeResolver{})
-	s.nats.SetLoggerV2(s.log, false, false, false)
+	natsd.SetLogger(s.nats, s.log)
 	if err := s.startOnClientPort(so.TLSConfig); err != nil {
 		return err
 	}

@@ -90,7 +90,9 @@ func TestLinkedDeclarationsAreUnchanged(t *testing.T) {
 		"(*Server).forEachRoute":                "func (s *Server) forEachRoute(f func(r *client)) {",
 		"(*Server).getJetStream":                "func (s *Server) getJetStream() *jetStream {",
 		"(*Server).lookupRaftNode":              "func (s *Server) lookupRaftNode(group string) RaftNode {",
+		"(*Server).registerAccount":             "func (s *Server) registerAccount(acc *Account) *Account {",
 		"(*Server).removeRoute":                 "func (s *Server) removeRoute(c *client) {",
+		"(*Server).updateAccountWithClaimJWT":   "func (s *Server) updateAccountWithClaimJWT(acc *Account, claimJWT string) error {",
 		"(*client).reconnect":                   "func (c *client) reconnect() {",
 		"(*jetStream).metaSnapshot":             "func (js *jetStream) metaSnapshot() ([]byte, int, int, error) {",
 		"(*jetStream).reconcilePeerAssignments": "func (js *jetStream) reconcilePeerAssignments(peers map[string]struct{}) {",
@@ -137,6 +139,8 @@ func TestLogTextsAreUnchanged(t *testing.T) {
 	sourceHas(t, `"RAFT [%s - %s] %s"`)
 	sourceHas(t, `"%s - cid:%d"`)
 	sourceHas(t, `"%s - rid:%d"`)
+	sourceHas(t, `c.Debugf("`+unknownAccount+`", accountName, sub.subject)`)
+	sourceHas(t, `s.Debugf("`+expiredAccount+`", name)`)
 	about := func(kind ProblemKind, text string) Line {
 		return Line{Addr: "10.0.0.4:1", Problem: Problem{kind, text}}
 	}

@@ -35,6 +35,11 @@ var fields = map[string]string{
 	"Server.js.cluster.streams":                "map[string]map[string]*server.streamAssignment",
 	"Server.js.cluster.streams.Group":          "*server.raftGroup",
 	"Server.js.cluster.streams.Group.Excluded": "[]string",
+	"Account.mu":                               "sync.RWMutex",
+	"Account.claimJWT":                         "string",
+	"Account.expired":                          "atomic.Bool",
+	"Account.incomplete":                       "bool",
+	"Account.updated":                          "time.Time",
 	"StoreMsg.msg":                             "[]uint8",
 }
 
@@ -68,6 +73,7 @@ func check(version string, fields map[string]string) error {
 func typeAt(path string) reflect.Type {
 	t := reflect.TypeFor[struct {
 		Server   *server.Server
+		Account  *server.Account
 		StoreMsg *server.StoreMsg
 	}]()
 	for name := range strings.SplitSeq(path, ".") {

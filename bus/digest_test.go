@@ -101,6 +101,7 @@ func digestsCarryEverything(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(100*time.Millisecond + 1) // no change is sent in the same instant as a hello
 	eventually(t, "400 messages come in few digests", fewMessages)
 	send(1)
 	eventually(t, "the last heartbeat", func() bool { return heard.Load() == seq })

@@ -76,6 +76,7 @@ func (r *accounts) Fetch(name string) (string, error) {
 	if !r.first.Identity().IsAppAccount(name) {
 		return r.MemAccResolver.Fetch(name)
 	}
+	name = strings.Clone(name) // it may lie in the read buffer of a route
 	if !r.canAddAccount(name) {
 		return "", server.ErrMissingAccount
 	}
@@ -85,7 +86,7 @@ func (r *accounts) Fetch(name string) (string, error) {
 	if err != nil || r.running == nil {
 		return token, err
 	}
-	return natsd.LoadAccount(r.running, token)
+	return natsd.LoadAccount(r.running, name, token)
 }
 
 // canAddAccount reports whether the server may create one more account. The limit does not apply to
@@ -103,7 +104,7 @@ func (r *accounts) canAddAccount(name string) bool {
 			return false
 		}
 	}
-	r.asked[strings.Clone(name)] = true // the name may lie in the read buffer of a route
+	r.asked[name] = true
 	return true
 }
 

@@ -123,7 +123,7 @@ func TestNewAccountHasJetStreamAtOnce(t *testing.T) {
 		var lookups sync.WaitGroup
 		for i := range 12 {
 			lookups.Go(func() {
-				time.Sleep(rand.N(2 * time.Millisecond)) // sometimes a route names the account first
+				time.Sleep(rand.N(2 * time.Millisecond)) // meet each step of the loading
 				if account, err := servers[i%3].NATS().LookupAccount(name); err != nil {
 					t.Errorf("app %d: %v", app, err)
 				} else if !account.JetStreamEnabled() {

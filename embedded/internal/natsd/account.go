@@ -8,7 +8,6 @@ import (
 	"time"
 	_ "unsafe" // for go:linkname
 
-	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 )
 
@@ -22,20 +21,16 @@ func registerAccount(s *server.Server, a *server.Account) (earlier *server.Accou
 //go:linkname updateAccount github.com/nats-io/nats-server/v2/server.(*Server).updateAccountWithClaimJWT
 func updateAccount(s *server.Server, a *server.Account, token string) error
 
-// LoadAccount gives a running server an account that has JetStream. It returns the token that the account then has.
+// LoadAccount gives a running server an account that may keep streams on disk. It returns the token that the account then has.
 // A resolver calls it in Fetch, one call at a time, and answers with that token. The server has then nothing left to do.
-func LoadAccount(ns *server.Server, token string) (string, error) {
-	claims, err := jwt.DecodeAccountClaims(token)
-	if err != nil {
-		return "", err
-	}
-	account := registerExpired(ns, claims.Subject)
+func LoadAccount(ns *server.Server, name, token string) (string, error) {
+	account := registerExpired(ns, name)
 	if loaded := tokenOf(account); loaded != "" && !account.IsExpired() {
 		return loaded, nil
 	}
-	if l := claims.Limits; !account.JetStreamEnabled() {
-		limits := server.JetStreamAccountLimits{MaxMemory: l.MemoryStorage, MaxStore: l.DiskStorage}
-		_ = account.EnableJetStream(map[string]server.JetStreamAccountLimits{"": limits}, nil) // the update tries again, and logs
+	if ns.JetStreamEnabled() && !account.JetStreamEnabled() { // a JetStream that is stopping would keep the account
+		// The update sets the limits of the token. After an error, it tries again and logs.
+		_ = account.EnableJetStream(map[string]server.JetStreamAccountLimits{"": {MaxStore: -1}}, nil)
 	}
 	defer allowUpdate(account)
 	return token, updateAccount(ns, account, token)
@@ -84,8 +79,12 @@ func allowUpdate(account *server.Account) {
 	field(reflect.ValueOf(account), "updated").Set(reflect.ValueOf(time.Now().Add(-time.Second)))
 }
 
+// tokenOf returns "" unless the last update was complete.
 func tokenOf(account *server.Account) string {
 	defer lockAccount(account).Unlock()
+	if field(reflect.ValueOf(account), "incomplete").Bool() {
+		return ""
+	}
 	return field(reflect.ValueOf(account), "claimJWT").String()
 }
 

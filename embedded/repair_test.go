@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,19 +40,32 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	c.Stop(whole)
 	healthy := embeddedtest.StartWith(t, c.Options(whole))
 	dir := c.Options(bad).DataDir
-	embeddedtest.Eventually(t, "a raft log that can't replace the messages", func() bool {
-		c.Stop(bad) // stopping usually writes a snapshot
-		c.Restart(bad)
-		c.WaitCurrent("KV_b")
-		snapshots, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/snapshots/*"))
-		return len(snapshots) > 0
-	})
+	const first = "$KV.b.first"
+	hasFirst := func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return bytes.Contains(text, []byte(first))
+	}
+	compactLog := func() { // of the stopped voter. A stop usually does that, but not always
+		embeddedtest.Eventually(t, "a raft log that can't replace the message", func() bool {
+			if blocks, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/msgs/*.blk")); !slices.ContainsFunc(blocks, hasFirst) {
+				return true
+			}
+			c.Restart(bad)
+			c.WaitCurrent("KV_b")
+			c.Stop(bad)
+			return false
+		})
+	}
+	c.Stop(bad)
+	compactLog()
+	c.Restart(bad)
+	c.WaitCurrent("KV_b")
 	putSoon(t, nc, "value")
 	c.WaitCurrent("KV_b")
 	c.Kill(bad)
 
-	const first = "$KV.b.first"
 	for _, end := range []string{"a crash", "a stop"} {
+		compactLog()
 		damage(t, dir, "KV_b", first)
 		s := embeddedtest.StartWith(t, c.Options(bad))
 		embeddedtest.WaitReady(t, s)

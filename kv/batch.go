@@ -129,6 +129,8 @@ func (s *Store) sendBatch(writes []*batched) (policy.Revision, error) {
 	ack, err := jetstreamext.PublishMsgBatch(writes[len(writes)-1].ctx, js, messages, jetstreamext.BatchFlowControl{AckFirst: false})
 	refusal, refused := errors.AsType[*jetstream.APIError](err)
 	switch {
+	case refused && errors.Is(apiErrors[refusal.ErrorCode], errBusy): // alone, only the busy key has to wait
+		return 0, nil
 	case refused && !isAny(apiErrors[refusal.ErrorCode], ErrNoAnswer, ErrNoQuorum), errors.Is(err, nats.ErrMaxPayload):
 		return 0, nil
 	case err != nil:

@@ -3,7 +3,12 @@ package kv_test
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
@@ -60,4 +65,32 @@ func TestWritesInABatchStayIndependent(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A replicated stream refuses a whole batch while it finishes the previous write of one key.
+func TestWritesOfABusyBatchContinueAlone(t *testing.T) {
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		var batches atomic.Int32
+		_, err := nc.Subscribe("$KV.regent_test.>", func(m *nats.Msg) {
+			answer := `{"stream":"KV_regent_test","seq":7}`
+			if m.Header.Get(server.JSBatchCommit) != "" {
+				batches.Add(1)
+				answer = `{"error":{"code":400,"err_code":10164,"description":"wrong last sequence"}}`
+			}
+			time.AfterFunc(time.Millisecond, func() { _ = m.Respond([]byte(answer)) }) // meanwhile, the other writes gather
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := kv.Assume(nc, kv.Options{Cluster: "test"})
+		for i, got := range writeAll(t, s, 4, func(_ int, app policy.App) policy.Write { return appWrite(app, 1, 0, string(app)) }) {
+			if got != (casResult{7, policy.OutcomeOK}) {
+				t.Errorf("app%d: %+v", i, got)
+			}
+		}
+		if n := batches.Load(); n != 1 {
+			t.Errorf("%d batches, expected one", n)
+		}
+	}, func(o *server.Options) { o.JetStream = false })
 }

@@ -49,12 +49,15 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 	c := m.client(clients["node1@lxw"])
 	c.complete(three...)
 	c.until("node3's raft logs can't replace the records", func() bool {
-		nodes["node3@lxw"].Terminate() // a clean stop usually writes raft snapshots
+		nodes["node3@lxw"].Terminate() // a clean stop usually empties the logs, but not always
+		blocks, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*/msgs/*.blk"))
+		logged := slices.ContainsFunc(blocks, func(file string) bool {
+			text, _ := os.ReadFile(file)
+			return bytes.Contains(text, []byte("$KV.regent_default.app.myapp")) // the newest of the three records
+		})
 		boot("node3@lxw")
 		c.complete(three...)
-		logs, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
-		snapshots, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
-		return len(snapshots) >= len(logs)
+		return !logged
 	})
 
 	nodes["node3@lxw"].Kill()

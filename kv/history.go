@@ -114,8 +114,12 @@ func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 			return seq, wrap(err, "append event")
 		}
 	}
-	seq, err := h.publish(ctx, msg)
-	return seq, wrap(err, "append event")
+	for pause := busyPause; ; pause = min(2*pause, retryPause) { // another reporter may be adding the same event
+		seq, err := h.publish(ctx, msg)
+		if !errors.Is(err, errBusy) || !async.Sleep(ctx, pause) {
+			return seq, wrap(err, "append event")
+		}
+	}
 }
 
 func (h *History) message(e audit.Event) (*nats.Msg, error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -328,5 +329,24 @@ func TestKnownErrorsHaveHints(t *testing.T) {
 	}
 	if h := kv.Hint(errors.New("x")); h != "" {
 		t.Errorf("hint %q for an unknown error", h)
+	}
+}
+
+// A replicated stream refuses an event while it stores the same one for another reporter.
+func TestSimultaneousReportersAllSucceed(t *testing.T) {
+	t.Parallel()
+	l := openLedger(t, open(t, connect(t, startCluster(t, 3))))
+	want := add(t, l, event(audit.NodeUp, "", "n1@h", ""))
+	for _, claim := range []policy.Nonce{"a", "b", "c"} {
+		want++
+		var reporters sync.WaitGroup
+		for range 8 {
+			reporters.Go(func() {
+				if seq, err := l.Append(t.Context(), audit.ReportLoss("work", claim)); seq != want || err != nil {
+					t.Errorf("stored at %d, expected %d: %v", seq, want, err)
+				}
+			})
+		}
+		reporters.Wait()
 	}
 }

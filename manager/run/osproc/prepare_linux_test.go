@@ -60,6 +60,10 @@ func TestStartUsesWhatWasPrepared(t *testing.T) {
 func TestPreparationWithoutAStartRunsNothing(t *testing.T) {
 	p := prepare(t)
 	p.giveUp()
+	eventually(t, "the login is removed", func() bool { // Prepare does not wait for a write that is under way
+		files, err := os.ReadDir(p.Files)
+		return err == nil && len(files) == 0
+	})
 	p.wantNothingLeft(t)
 	if e := p.run(t).Result(); !e.Normal || len(p.output.all()) != 1 {
 		t.Errorf("the next start: %+v, output %q", e, p.text())

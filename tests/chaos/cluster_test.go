@@ -171,6 +171,9 @@ func newCluster(t testing.TB, p plan) *cluster {
 		c.boot(i)
 	}
 	c.obs = newObserver(t, c.net.hosts[0], c.urls())
+	for _, m := range c.nodes[1:] {
+		rig.Await(t, "the observer knows the lease of "+m.name, func() bool { return !m.running() || c.obs.knowsLease(m.name) })
+	}
 	c.calm()
 	return c
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -111,6 +112,7 @@ func (c *client) close() {
 type observer struct {
 	*client
 	others  []*client
+	since   trace.Instant // when it began to listen
 	mu      sync.Mutex
 	bucket  int
 	seen    map[uint64]bool // revisions of this bucket
@@ -132,7 +134,11 @@ func newObserver(t testing.TB, from *host, urls []string) *observer {
 		if _, err := c.nc.QueueSubscribe("regent."+clusterName+".node.*.pulse.*", "observer", o.pulsed); err != nil {
 			t.Fatal(err)
 		}
+		if err := c.nc.FlushTimeout(rig.Patience); err != nil {
+			t.Fatal(err)
+		}
 	}
+	o.since = trace.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
 	defer cancel()
 	if err := o.fill(ctx); err != nil {
@@ -195,6 +201,14 @@ func (o *observer) lastRenewals() map[string]trace.Record {
 		}
 	}
 	return last
+}
+
+// knowsLease reports whether the observer has heard from when a node's lease counts. Nothing stores a pulse.
+// So a lease that counts from a pulse before the observer's time seems to end too early.
+func (o *observer) knowsLease(node string) bool {
+	renewal, ok := o.lastRenewals()[node]
+	h := checkers.History{Answers: o.allAnswers()}
+	return ok && h.Refreshed(renewal, trace.Now()) >= o.since
 }
 
 // instantOf converts a wall-clock time to a trace.Instant. All hosts share one

@@ -188,7 +188,7 @@ chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, 
 	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 40m -leases $(CHAOSFLAGS)
 
 chaos-short: ## the part of chaos that CI runs
-	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
+	go test ./tests/chaos -run 'TestChaos$$|TestObserver' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
 # Also needs Debian's keepalived. CHAOSFLAGS=-times=7 repeats each fault more often than three times.
 chaos-address: ## the same faults for floating_ip and for keepalived; prints a table after a quarter of an hour

@@ -130,8 +130,8 @@ func newObserver(t testing.TB, from *host, urls []string) *observer {
 		if _, err := c.nc.Subscribe("regent."+clusterName+".kv.>", o.republished); err != nil {
 			t.Fatal(err)
 		}
-		// In a queue group, only the sender's server delivers a pulse. So the routes carry nothing more.
-		if _, err := c.nc.QueueSubscribe("regent."+clusterName+".node.*.pulse.*", "observer", o.pulsed); err != nil {
+		// Each pulse arrives several times. In a queue group, the only copy could take a route that is cut.
+		if _, err := c.nc.Subscribe("regent."+clusterName+".node.*.pulse.*", o.pulsed); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.nc.FlushTimeout(rig.Patience); err != nil {
@@ -309,4 +309,19 @@ func (o *observer) status(ctx context.Context, n string) (d status.Document, err
 		return d, fmt.Errorf("status of %s: %w", n, err)
 	}
 	return d, nil
+}
+
+// A lease may count from an answer that left just before a cut. The checkers must know that answer.
+func TestObserverHearsEachAnswerBehindACut(t *testing.T) {
+	if *suite == "" {
+		t.Skip("SKIPPED: breaks a cluster, as root: make chaos-short")
+	}
+	need(t)
+	c := newCluster(t, plan{})
+	c.must(c.net.cut(c.net.everybody(), c.net.everybody()))
+	const answers = 30
+	for range answers {
+		c.must(c.obs.others[2].nc.Publish("regent."+clusterName+".node.owner.pulse.witness", []byte(`{"session": "s", "witness": "w"}`)))
+	}
+	rig.Await(t, "the observer has heard each answer", func() bool { return len(c.obs.allAnswers()["s"]) == answers })
 }

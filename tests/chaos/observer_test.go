@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
@@ -253,6 +254,16 @@ func (o *observer) fill(ctx context.Context) error {
 		if err := o.readMissed(ctx); err == nil || ctx.Err() != nil {
 			return err
 		}
+	}
+}
+
+// follow keeps reading missed revisions for a while. No server republishes a write that is applied
+// between two leaders, and a node's renewals push it out of the bucket within seconds.
+func (o *observer) follow(d time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	defer cancel()
+	for async.Sleep(ctx, time.Second) {
+		_ = o.fill(ctx) // fails only when the time is over
 	}
 }
 

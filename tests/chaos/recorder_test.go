@@ -96,8 +96,10 @@ func (r *recorder) instances(app string) (all []*trace.Instance) {
 }
 
 // alive returns the instances with a living process.
-func (r *recorder) alive(app string) []*trace.Instance {
-	return slices.DeleteFunc(r.instances(app), func(in *trace.Instance) bool { return in.End() != 0 })
+func (r *recorder) alive(app string) []*trace.Instance { return living(r.instances(app)) }
+
+func living(all []*trace.Instance) []*trace.Instance {
+	return slices.DeleteFunc(slices.Clone(all), func(in *trace.Instance) bool { return in.End() != 0 })
 }
 
 // close must be called when no app runs any more.

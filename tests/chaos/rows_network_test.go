@@ -64,7 +64,7 @@ func networkRows() []row {
 		{name: "loss", short: true, what: "every fifth packet is lost", do: func(r *run) {
 			before := len(r.rec.instances("one"))
 			r.strike(func(m *member) { r.must(r.net.lose(20)) })
-			time.Sleep(15 * time.Second)
+			r.obs.follow(15 * time.Second)
 			r.heal()
 			r.rest()
 			r.note("the app moved %d times", len(r.rec.instances("one"))-before)

@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -76,6 +77,7 @@ func newRun(t testing.TB, rw *row) *run {
 	if !rw.lossy && !rw.unprobed {
 		r.probers = newProbers(t, r.cluster, probeKey)
 	}
+	time.Sleep(rand.N(lease.Renew)) // otherwise the first fault would always come right after a renewal or a pulse
 	return r
 }
 
@@ -228,18 +230,19 @@ func (r *run) settles(allowed time.Duration, best ...int) bool {
 		allowed = rig.Patience
 	}
 	limit := r.healed.Add(allowed + 10*time.Second)
-	for since := trace.Now(); trace.Now() < limit && trace.Now().Sub(since) < quiet; time.Sleep(10 * time.Millisecond) {
+	var h checkers.History
+	for since := trace.Now(); h.Now < limit && h.Now.Sub(since) < quiet; time.Sleep(10 * time.Millisecond) {
 		if r.volumes != nil {
 			r.revive() // a killed node ends only when its disk is thawed
 		}
-		alive := r.rec.alive("one")
+		h = checkers.History{Instances: r.rec.instances("one"), Now: trace.Now()}
+		alive := living(h.Instances)
 		if len(alive) != 1 || len(names) > 0 && !slices.Contains(names, alive[0].Node) {
-			since = trace.Now()
+			since = h.Now
 		} else {
 			since = max(since, alive[0].Begin())
 		}
 	}
-	h := checkers.History{Instances: r.rec.instances("one"), Now: trace.Now()}
 	took, broken := h.Settle("one", r.healed, allowed+r.lag.since(r.healed), names...)
 	r.rests = append(r.rests, took)
 	r.faults = append(r.faults, broken...)

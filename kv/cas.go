@@ -30,6 +30,9 @@ const (
 //
 // After Unknown the caller may repeat the identical write within two minutes. If the first write
 // was applied, the caller gets its revision. Never use one ID for two different writes.
+//
+// The bucket keeps ten revisions of a key. If ten later writes pass before the outcome is known,
+// an applied write can count as Refused.
 func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
 	value, err := encode(w.Record)
 	if err != nil {

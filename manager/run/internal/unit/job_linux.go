@@ -20,6 +20,9 @@ const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode +
 func (s service) startJob() (state, error) {
 	err := s.accompanyBy(witness)
 	if err == nil {
+		err = meetCondition(s.name) // the timer may start the unit from now on. A later witness would wait for the end of that run
+	}
+	if err == nil {
 		_, err = s.StartUnitContext(s.ctx, s.name, "replace", nil)
 	}
 	st, stateErr := s.state()

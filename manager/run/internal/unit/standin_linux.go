@@ -95,7 +95,10 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return lock, cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX), meetCondition(k.Name))
+	if err := cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil || k.Scheduled { // see startJob
+		return lock, err
+	}
+	return lock, meetCondition(k.Name)
 }
 
 func start(ctx context.Context, name string, kind Kind) (st state, err error) {

@@ -323,7 +323,7 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 	q, closed, next := d.Quorum, []string{}, []string{}
 	d.Zone = time.Local
 	s.state = "\n" + statusText(d, paletteFor(s.command.OutOrStdout()))
-	done = q.OK && q.Behind == "" && d.FindNode(d.Node).State == status.NodeUp || !q.OK && slices.Contains(q.Voters, d.Node) && len(q.Down()) > 0
+	done = hasJoined(d) || !q.OK && slices.Contains(q.Voters, d.Node) && len(q.Down()) > 0
 	for _, a := range c.voterAddresses(ctx, q) {
 		a, n := s.config.Override(a), d.FindNode(a.Node)
 		if check := doctor.Ports(ctx, []config.Address{a}, q.Voters, "", true); len(check) == 0 || check[0].Result == doctor.OK {
@@ -350,4 +350,11 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 		err = printf(s.command, "%s\nNext, run:\n  %s\n", s.state, cmp.Or(strings.Join(next, "\n  "), s.line("doctor")))
 	}
 	return done, err
+}
+
+// hasJoined reports whether the cluster has accepted the node that made the document.
+// A node is up before it has compared its files with the cluster's, and exits if they differ.
+func hasJoined(d *status.Document) bool {
+	n := d.FindNode(d.Node)
+	return d.Quorum.OK && d.Quorum.Behind == "" && n.State == status.NodeUp && (n.Session != "" || n.Hidden) && len(d.Waiting) == 0
 }

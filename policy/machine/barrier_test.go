@@ -169,6 +169,10 @@ func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 		if r.exit == nil || r.exit.Code != 6 || !strings.Contains(r.exit.Reason, "n1@h") {
 			t.Errorf("exit = %+v", r.exit)
 		}
+		st := r.m.Status()
+		if d := st.Document("", status.Quorum{}, nil); d.FindNode(d.Node).State != status.NodeLeft {
+			t.Errorf("its last status has %+v", d.Nodes)
+		}
 	})
 	t.Run("calls that wait are answered before the end", func(t *testing.T) {
 		r := bareRig(t)

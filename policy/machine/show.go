@@ -96,8 +96,11 @@ func (m *Machine) selfStatus() status.Node {
 	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
 		showLease(m, &s, rec, &m.heartbeat.told)
 	}
-	if m.phase == PhaseSyncing {
+	switch {
+	case m.phase == PhaseSyncing:
 		s.State = status.NodeSyncing
+	case m.phase != PhaseUp && !m.spec.settled(): // it exits before it has joined
+		s.State = status.NodeLeft
 	}
 	return s
 }

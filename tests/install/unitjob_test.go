@@ -45,7 +45,7 @@ func TestUnitsAsJobs(t *testing.T) {
 		logs(app, "with status 3")
 		trigger(app, `trap "exit 0" TERM; sleep 777 & wait`)
 		m.awaits(t, "pgrep -ax sleep", "777")
-		m.asRoot(t, "systemctl stop "+app+" || true")
+		m.asRoot(t, "systemctl stop "+app+" || systemctl stop "+app+" || true") // the timer's start can cancel a stop
 		logs(app, "stopped through systemd")
 		equal(t, "the runs of "+app, m.asRoot(t, "wc -l </run/runs."+app), "1")
 	}

@@ -17,16 +17,20 @@ import (
 const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode + "'\n"
 
 // startJob does not wait, because the start of a oneshot unit is its whole work.
-func (s service) startJob() (state, error) {
-	err := s.accompanyBy(witness)
-	if err == nil {
-		err = meetCondition(s.name) // the timer may start the unit from now on. A later witness would wait for the end of that run
+// The witness comes first: if the timer had started the unit already, it would wait for the end of that run.
+func startJob(ctx context.Context, name string) (st state, err error) {
+	if err := withService(ctx, name, forever, func(s service) error { return s.accompanyBy(witness) }); err != nil {
+		return st, err
 	}
-	if err == nil {
-		_, err = s.StartUnitContext(s.ctx, s.name, "replace", nil)
+	if err := meetCondition(name); err != nil { // only once: withService may repeat its work, and each link allows a run
+		return st, err
 	}
-	st, stateErr := s.state()
-	return st, cmp.Or(err, stateErr)
+	err = withService(ctx, name, forever, func(s service) (err error) {
+		_, refused := s.StartUnitContext(s.ctx, name, "replace", nil)
+		st, err = s.state()
+		return cmp.Or(refused, err)
+	})
+	return st, err
 }
 
 // awaitJob returns nil if the unit has succeeded, or when ctx ends. While the unit has processes, systemd gets few questions.

@@ -102,8 +102,11 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 }
 
 func start(ctx context.Context, name string, kind Kind) (st state, err error) {
+	if kind == Job {
+		return startJob(ctx, name)
+	}
 	err = withService(ctx, name, forever, func(s service) (err error) { st, err = s.start(kind); return err })
-	if err == nil && kind != Job && !st.runsIn(samehost.Unit(name).Processes()) {
+	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
 		err = st.ending(name)
 	}
 	return st, err

@@ -160,9 +160,6 @@ func (s service) await(wanted func(state) bool) (state, error) {
 
 // start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
 func (s service) start(kind Kind) (state, error) {
-	if kind == Job {
-		return s.startJob()
-	}
 	st, err := s.state()
 	if err = cmp.Or(err, st.mismatch(s.name, kind)); err == nil && st.isOneshot() {
 		_ = s.ResetFailedUnitContext(s.ctx, s.name)

@@ -278,6 +278,7 @@ func (s *setup) startService(ctx context.Context) error {
 	if done, err := s.await(ctx, func() bool { return failed == nil && invocation() == run }); done {
 		return err
 	}
+	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run() // the node's last lines may still be on their way
 	log, _ := exec.Command("journalctl", "--output=cat", "--lines=2", "_SYSTEMD_INVOCATION_ID="+run).Output()
 	return failure(title(s.command), "the service has failed: %s", cmp.Or(string(log), said)).withHint("systemd keeps starting it. See: sudo journalctl -u regent")
 }

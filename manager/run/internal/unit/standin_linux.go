@@ -45,8 +45,9 @@ func StandIn(name string, kind Kind, env []string, stopTimeout time.Duration, ow
 	hasStarted := err == nil
 	if hasStarted {
 		noteHalfStarted(name, false)
+		seen := witnessOf(name) // whoever learns of the start may restart the unit at once
 		started(st.mainPID, "")
-		err = watch(ctx, name, kind, &st)
+		err = watch(ctx, name, kind, &st, seen)
 	}
 	_ = os.Remove(condition.of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)

@@ -15,12 +15,12 @@ import (
 )
 
 // watch returns nil when ctx ends, and an error when the unit crashes. A stop or a restart through systemd is no crash. systemd
-// gets a question only if the main process or the witness is gone, so the unit survives a hang of systemd.
-func watch(ctx context.Context, name string, kind Kind, st *state) error {
+// gets a question only if the main process or the witness is gone, so the unit survives a hang of systemd. seen is the witness of the start.
+func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileInfo) error {
 	if kind == Job {
 		return awaitJob(ctx, name, st)
 	}
-	for unit, seen := samehost.Unit(name), witnessOf(name); async.Sleep(ctx, tick); {
+	for unit := samehost.Unit(name); async.Sleep(ctx, tick); {
 		if os.SameFile(seen, witnessOf(name)) && st.runsIn(unit.Processes()) {
 			continue
 		}
@@ -57,6 +57,7 @@ func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 		case runs:
 			_ = withService(ctx, name, WorkMax, service.accompanyAgain) // after a failure, the next tick tries again
 			return nil
+		case st.active == "active" && hasMovedOn(ctx, name, *st): // a stop may have come between the state and the processes
 		case witnessOf(name) != nil, st.active == "active", st.active == "failed" && !stopped.IsZero() && st.invocation != run:
 			return st.ending(name)
 		case stopped.IsZero():
@@ -72,6 +73,12 @@ func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 			return err
 		}
 	}
+}
+
+// hasMovedOn reports whether systemd has stopped or restarted the unit since it was in a state, or is about to.
+func hasMovedOn(ctx context.Context, name string, old state) bool {
+	now, err := stateOf(ctx, name)
+	return err == nil && (now.busy || now.active != old.active || now.invocation != old.invocation)
 }
 
 // installsPackages reports whether dpkg, apt or rpm has its lock. It takes no lock itself.

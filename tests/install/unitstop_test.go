@@ -82,6 +82,22 @@ func TestKillsInStopsAreNamed(t *testing.T) {
 	m.says(t, "sudo regent reload --yes", "later on regent@alone", killed)
 }
 
+// The node looks at a stopped unit every 10 s.
+func TestNodeCancelsNoSkippedStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: make installation SLOW=1")
+	}
+	t.Parallel()
+	m := alone(t, "db: {unit: db.service}", "db.service\n[Unit]\nStartLimitIntervalSec=0\n"+sleeper+"ExecCondition=/bin/sleep 0.3")
+	m.asRoot(t, "systemctl start regent")
+	m.awaits(t, "sudo systemctl show db --property=ExecCondition", "flock")
+	for range 22 {
+		m.asRoot(t, "systemctl start db; sleep 0.15")
+		m.asRoot(t, "systemctl restart db; sleep 0.15")
+	}
+	m.fails(t, "sudo systemctl is-active db", "inactive")
+}
+
 func TestMountsOfUnitsAreNamed(t *testing.T) {
 	t.Parallel()
 	const named, enabled = "db.service mounts /srv/db (srv-db.mount),", "[Install]\nWantedBy=multi-user.target"

@@ -82,7 +82,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 	if ran {
 		k.stopEarlierCopy(ctx, before)
 	} else {
-		err = withService(ctx, k.Name, k.StopTimeout, service.stop)
+		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(AnswerMax, k.StopTimeout/2)) })
 	}
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
 		err = withService(ctx, k.Name, WorkMax, func(s service) error {

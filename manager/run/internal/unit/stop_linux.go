@@ -25,8 +25,21 @@ func (s service) stop() error {
 }
 
 // stopAndSee is like stop, and returns the state in which the unit has ended.
-func (s service) stopAndSee() (state, error) {
-	st, err := s.state()
+func (s service) stopAndSee() (state, error) { return s.stopFrom(s.state()) }
+
+// stopAfterSkip is like stop, but first gives the gate some time to skip a start. A stop would cancel that start, so
+// systemctl would fail, perhaps in the script of a package.
+func (s service) stopAfterSkip(limit time.Duration) error {
+	begin := time.Now()
+	_, err := s.stopFrom(s.await(func(st state) bool {
+		atGate := st.gated && st.busy && (st.checksConditions || st.active == "inactive")
+		return !atGate || time.Since(begin) > limit
+	}))
+	return err
+}
+
+// stopFrom takes the result of the latest read of the state.
+func (s service) stopFrom(st state, err error) (state, error) {
 	for _, socket := range st.sockets { // it would accept connections that nobody serves
 		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
 	}

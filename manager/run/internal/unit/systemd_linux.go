@@ -64,6 +64,7 @@ type state struct {
 	commands                                             [][]string // of ExecStart
 
 	transient               bool
+	checksConditions        bool   // ExecCondition runs
 	invocation              string // each start has another
 	activeFrom, activeUntil uint64 // microseconds since the boot
 	requires, before        []string
@@ -103,6 +104,7 @@ func (s service) state() (state, error) {
 	st.fragment, st.wants = text("FragmentPath"), property[[]string](all, "Wants")
 	st.parts = slices.DeleteFunc(property[[]string](all, "ConsistsOf"), func(name string) bool { return !strings.HasSuffix(name, ".service") })
 	job := property[[]any](all, "Job")
+	st.checksConditions = text("SubState") == "condition"
 	st.busy = len(job) > 0 && job[0] != uint32(0)
 	st.gated = text("Slice") == sliceOf(s.name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), gate.of(s.name))
 	st.sockets, st.stopTime = socketsOf(all), forever

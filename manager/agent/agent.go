@@ -208,6 +208,19 @@ func (a *Agent) await(ctx context.Context, id machine.CallID, answer <-chan erro
 // machine. It shows the effect of every call that has returned. Don't change the result.
 func (a *Agent) Status() *machine.Status { return a.status.Load() }
 
+// statusRequest is an input that only the loop answers. For the state machine it cancels an unknown call.
+type statusRequest struct {
+	machine.Cancel
+	answer chan error
+}
+
+// AwaitStatus waits until Status shows the effect of each earlier Post, or until ctx or the node ends.
+func (a *Agent) AwaitStatus(ctx context.Context) {
+	r := statusRequest{machine.Cancel{ID: machine.CallID(a.lastCall.Add(1))}, make(chan error, 1)}
+	a.Post(r)
+	_ = a.await(ctx, r.ID, r.answer)
+}
+
 // Statuses yields the current status and then newer ones, until ctx ends. It skips statuses if the
 // caller is slow.
 func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {

@@ -157,6 +157,8 @@ func (l *loop) step(ctx context.Context) {
 		switch in := in.(type) {
 		case reload:
 			l.files, l.Runners, l.Cleanups = in.Config, in.Runners, in.Cleanups
+		case statusRequest:
+			l.answers[in.answer] = nil
 		case machine.StartFailed:
 			delete(l.instances, in.Run)
 		case machine.Exited:

@@ -196,7 +196,10 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	keepers := slices.Collect(maps.Values(r.Runners.units))
 	restarted := r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
 	r.tell(r.describe(c, nil))
-	return plan.Changes, func() error { return cmp.Or(restarted(), awaitAdoptions(ctx, keepers)) }, nil
+	return plan.Changes, func() error {
+		defer r.Agent.AwaitStatus(ctx) // the caller looks for the remarks of the keepers
+		return cmp.Or(restarted(), awaitAdoptions(ctx, keepers))
+	}, nil
 }
 
 // record writes the changes into the node's log, and their keys into the history.

@@ -5,6 +5,8 @@ package install
 import (
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // saver is a unit that needs longer than the default stop.timeout to save its data, and then adds a line to /tmp/saved.
@@ -84,9 +86,7 @@ func TestKillsInStopsAreNamed(t *testing.T) {
 
 // The node looks at a stopped unit every 10 s.
 func TestNodeCancelsNoSkippedStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: slow: make installation SLOW=1")
-	}
+	rig.Slow(t)
 	t.Parallel()
 	m := alone(t, "db: {unit: db.service}", "db.service\n[Unit]\nStartLimitIntervalSec=0\n"+sleeper+"ExecCondition=/bin/sleep 0.3")
 	m.asRoot(t, "systemctl start regent")

@@ -122,7 +122,7 @@ func (m *Machine) decideApps() {
 func (m *Machine) decideAbout(a *app) {
 	m.agenda.waitsUntil = 0
 	a.queue = queue{}
-	compareReach(m, a)
+	m.compareReach(a)
 	m.forgetCrashes(a)
 	m.reportEarlierCleanupFailure(a)
 	m.followOrder(a)

@@ -328,7 +328,7 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 		return !m.neverRecorded(a) && a.missing != 0 && m.outlived(a.missing, a.rev) && !m.inUse(a)
 	}
 	owned := func(b *app) bool { return b.run != nil || b.rec != nil && m.live(b.rec.Owner) }
-	if copyOn := m.memberOf[m.localCopy(a)]; copyOn.isUp() || earlierCopy(m, a) != "" { // the app has just become distributed
+	if copyOn := m.memberOf[m.localCopy(a)]; copyOn.isUp() || m.earlierCopy(a) != "" { // the app has just become distributed
 		return false
 	}
 	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)

@@ -33,7 +33,7 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 // the app on this node, or 0 if the limit is exceeded.
 func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	limit := a.Restart
-	if a.crashes.GivesUp(m.now, limit, e.cause.Kind, func() bool { return a.onCrashLoop() == policy.CrashNextNode && hasNextNode(m, a) }) {
+	if a.crashes.GivesUp(m.now, limit, e.cause.Kind, func() bool { return a.onCrashLoop() == policy.CrashNextNode && m.hasNextNode(a) }) {
 		limit.Max = 0
 	}
 	switch at, ok := a.crashes.Count(m.now, limit, m.jitter(a)); {
@@ -52,7 +52,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 }
 
 // hasNextNode reports whether another node would start the app at once if this node released it.
-func hasNextNode(m *Machine, a *app) bool {
+func (m *Machine) hasNextNode(a *app) bool {
 	head := m.head(a)
 	takes := func(n node.Name) bool {
 		return n != m.cfg.Self && m.isAble(head, n, status.StandingFailed) && (!m.failedOn(head, n) || m.retryIsDue(head, n))

@@ -81,7 +81,7 @@ func (m *Machine) hasOtherNode(a *app, n node.Name) bool {
 	if a.Spec == nil {
 		return slices.ContainsFunc(m.startedOn(a), canRun)
 	}
-	return !heldByRemark(m, a) && slices.ContainsFunc(a.Spec.Groups, func(group []node.Name) bool { return slices.ContainsFunc(group, canRun) })
+	return !m.heldByRemark(a) && slices.ContainsFunc(a.Spec.Groups, func(group []node.Name) bool { return slices.ContainsFunc(group, canRun) })
 }
 
 // isTiedToItsNode reports whether a pause or an infinite failover timeout keeps the app for a node that is down

@@ -53,7 +53,7 @@ func (m *Machine) keepsIneligible(a *app) bool {
 		return false
 	}
 	stuck := m.cannotRunWithout(head, self)
-	if stuck == head && a.fitness.ReachStanding() != "" && hasNextNode(m, a) { // a node where the app has failed is better than one without clients
+	if stuck == head && a.fitness.ReachStanding() != "" && m.hasNextNode(a) { // a node where the app has failed is better than one without clients
 		stuck = nil
 	}
 	return m.heldOn(head) == self || stuck != nil

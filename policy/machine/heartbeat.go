@@ -251,7 +251,7 @@ func (m *Machine) details() Heartbeat {
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
-		Remarks: m.remarks.Shown(), Rest: consentToRest(m),
+		Remarks: m.remarks.Shown(), Rest: m.consentToRest(),
 	}
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
 		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())

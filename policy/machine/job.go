@@ -72,14 +72,14 @@ func (j *jobRun) delaysMove(m *Machine) bool {
 
 // awaitsJob reports whether the stop of an app waits for a run in its group. It never waits while a member is down,
 // because nothing starts that member before the move.
-func awaitsJob(m *Machine, a *app) bool {
+func (m *Machine) awaitsJob(a *app) bool {
 	members := m.groupOrSelf(a)
-	hurries := func(b *app) bool { return !b.run.works() || urgentStopReason(m, b) != "" }
+	hurries := func(b *app) bool { return !b.run.works() || m.urgentStopReason(b) != "" }
 	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(members, func(b *app) bool { return b.run.job.delaysMove(m) })
 }
 
 // refuseSchedule refuses a specification that turns an app in use into a job or back, or that an older node can't read.
-func refuseSchedule(m *Machine, s *policy.Spec) *Refusal {
+func (m *Machine) refuseSchedule(s *policy.Spec) *Refusal {
 	if a := m.appOf[s.App]; a != nil && a.Spec != nil && a.schedule().IsSet() != s.Schedule.IsSet() && m.inUse(a) {
 		return m.refuseInUse(a, "can't get or lose a schedule")
 	}

@@ -199,7 +199,7 @@ func (m *Machine) mayRunLocally(a *app) bool {
 		m.bucket.watched = true
 		return true
 	}
-	return !m.spec.inForce() || m.localCopy(a) != "" || heldByRemark(m, a)
+	return !m.spec.inForce() || m.localCopy(a) != "" || m.heldByRemark(a)
 }
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.
@@ -210,7 +210,7 @@ func (m *Machine) localCopy(a *app) node.Name {
 			return mb.name
 		}
 	}
-	return earlierCopy(m, a)
+	return m.earlierCopy(a)
 }
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its

@@ -32,8 +32,8 @@ func (in ReachProbed) apply(m *Machine) {
 // followStartMax is how long the other nodes get to say that they have followed a start.
 const followStartMax = 2 * time.Second
 
-// mayClaim reports whether an app without an owner should wait for node n.
-func mayClaim(m *Machine, head *app, n node.Name) bool {
+// waitsFor reports whether an app without an owner should wait for node n.
+func (m *Machine) waitsFor(head *app, n node.Name) bool {
 	ignore := []status.Standing{status.StandingFailed, status.StandingUnchecked}
 	if o := m.runOrder(head); !head.started || o.Is(policy.OrderStart) && !m.passed(m.orderRecord(o.Key()).since.Add(followStartMax)) {
 		ignore = append(ignore, status.StandingUnstarted)
@@ -42,7 +42,7 @@ func mayClaim(m *Machine, head *app, n node.Name) bool {
 }
 
 // reachOfGroup returns what this node and the others find for all addresses of the app's group.
-func reachOfGroup(m *Machine, a *app) (own policy.Reach, peers []fitness.Peer) {
+func (m *Machine) reachOfGroup(a *app) (own policy.Reach, peers []fitness.Peer) {
 	group := m.groupOrSelf(a)
 	head, owner := group[0], m.liveOwner(group[0])
 	for _, b := range group {
@@ -50,7 +50,7 @@ func reachOfGroup(m *Machine, a *app) (own policy.Reach, peers []fitness.Peer) {
 	}
 	for mb := range m.reporters(a) {
 		// Without a link, the app can't start here even as a last resort.
-		counts := owner != "" || own.Down > 0 || mayClaim(m, head, mb.name)
+		counts := owner != "" || own.Down > 0 || m.waitsFor(head, mb.name)
 		p := fitness.Peer{Listed: counts && head.listed(mb.name), Owner: owner == mb.name}
 		for _, b := range group {
 			p.Reach = fitness.Sum(p.Reach, b.reportBy(mb.name).Reach)
@@ -61,7 +61,7 @@ func reachOfGroup(m *Machine, a *app) (own policy.Reach, peers []fitness.Peer) {
 }
 
 // compareReach covers the whole group, because its head decides for all members.
-func compareReach(m *Machine, member *app) {
+func (m *Machine) compareReach(member *app) {
 	if member.Spec == nil || !member.HasAddresses && m.group(member) == nil {
 		return
 	}
@@ -73,7 +73,7 @@ func compareReach(m *Machine, member *app) {
 		var own policy.Reach
 		var peers []fitness.Peer
 		if a.fitness.DependsOnPeers() {
-			own, peers = reachOfGroup(m, a)
+			own, peers = m.reachOfGroup(a)
 		}
 		if a.fitness.Compare(m.now, own, peers, head.claim != nil) {
 			m.touch(a)

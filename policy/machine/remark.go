@@ -21,7 +21,7 @@ func (in Remarked) apply(m *Machine) {
 
 // earlierCopy returns a node that still stops a unit of the app's group, which ran before it became an app. Like a local copy,
 // that unit has no lease, and no other copy may start beside it. It outlives its node, too. So do stray containers.
-func earlierCopy(m *Machine, a *app) node.Name {
+func (m *Machine) earlierCopy(a *app) node.Name {
 	stops := func(r status.Remark) bool {
 		return (isAdopting(r) || r.Kind == status.RemarkStray) && isAboutGroup(r, a)
 	}
@@ -37,14 +37,14 @@ func earlierCopy(m *Machine, a *app) node.Name {
 }
 
 // heldByRemark reports whether an earlier copy or a foreign mount forbids a claim.
-func heldByRemark(m *Machine, a *app) bool {
-	on, _ := foreignMount(m, a)
-	return on != "" || earlierCopy(m, a) != ""
+func (m *Machine) heldByRemark(a *app) bool {
+	on, _ := m.foreignMount(a)
+	return on != "" || m.earlierCopy(a) != ""
 }
 
 // foreignMount returns a node on which somebody else has mounted a disk of the app's group, and its remark. The node
 // must be up: a mount ends with its machine, and a lost machine must not block the failover.
-func foreignMount(m *Machine, a *app) (_ node.Name, text string) {
+func (m *Machine) foreignMount(a *app) (_ node.Name, text string) {
 	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && isAboutGroup(r, a) }
 	if i := slices.IndexFunc(m.remarks, isForeign); i >= 0 {
 		return m.cfg.Self, m.remarks[i].Text

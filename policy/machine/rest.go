@@ -5,16 +5,16 @@ import "github.com/regent/regent/policy/internal/lease"
 // Is all well enough for pulses to replace renewals? Package lease has the rule; this file tells it what the node sees.
 
 // consentToRest withholds the consent while this node needs to see renewals, or needs the panel to become calm.
-func consentToRest(m *Machine) lease.Consent {
+func (m *Machine) consentToRest() lease.Consent {
 	unclear := func(mb *member) bool { return !mb.readable() || !mb.isUp() && mb.liveSession() != nil }
 	return m.lease.Consent(m.now, m.mayWrite() && m.bucket.lost == "" && !m.anyMember(unclear))
 }
 
-func surroundings(m *Machine) lease.Surroundings {
+func (m *Machine) surroundings() lease.Surroundings {
 	quick := !m.throttle.slow && m.throttle.took <= m.cfg.Lease.Request/2 // only renewals bring that average down
 	s := lease.Surroundings{
 		Hindrances: m.hindrances(), Panel: m.surveyPanel(), Mirror: m.bucket.seq, Newest: m.bucket.highest,
-		Idle:   m.phase == PhaseUp && len(m.requests) == 0 && quick && consentToRest(m) == lease.MayRest,
+		Idle:   m.phase == PhaseUp && len(m.requests) == 0 && quick && m.consentToRest() == lease.MayRest,
 		AllNew: !m.anyMember(func(mb *member) bool { return mb.heartbeat.Rest == "" }), // a hidden node expires sessions too
 	}
 	for _, mb := range m.members {

@@ -11,7 +11,7 @@ func TestAHiddenNodeCanBeAnOlderOne(t *testing.T) {
 	for _, consent := range []lease.Consent{"", lease.MustRenew} {
 		r := newRig(t)
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "a", N: 1, Phase: PhaseUp, Full: true, Hidden: true, Rest: consent}})
-		if got := surroundings(r.m).AllNew; got != (consent != "") {
+		if got := r.m.surroundings().AllNew; got != (consent != "") {
 			t.Errorf("with the consent %q, AllNew is %v", consent, got)
 		}
 	}

@@ -169,7 +169,7 @@ func (m *Machine) supervise(a *app) {
 		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.rec == nil || m.ownsByClaim(a):
 		why := cmp.Or(m.groupStopReason(a), m.stopReason(a))
-		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !awaitsJob(m, a) {
+		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !m.awaitsJob(a) {
 			m.stop(a, why)
 		}
 		m.prepareRestart(a)
@@ -182,7 +182,7 @@ func (m *Machine) supervise(a *app) {
 
 // stopReason returns why this node should not run the app; empty: it should.
 func (m *Machine) stopReason(a *app) string {
-	switch rec, why := a.rec, urgentStopReason(m, a); {
+	switch rec, why := a.rec, m.urgentStopReason(a); {
 	case why != "":
 		return why
 	case m.isDrainedFor(a, m.cfg.Self):
@@ -194,7 +194,7 @@ func (m *Machine) stopReason(a *app) string {
 }
 
 // urgentStopReason returns only the reasons that don't let the run of a job finish.
-func urgentStopReason(m *Machine, a *app) string {
+func (m *Machine) urgentStopReason(a *app) string {
 	rec := a.rec
 	switch {
 	case m.phase != PhaseUp:

@@ -94,7 +94,7 @@ func (m *Machine) selfStatus() status.Node {
 		Remarks: m.remarks.Shown(),
 	}
 	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
-		showLease(m, &s, rec, &m.heartbeat.told)
+		m.showLease(&s, rec, &m.heartbeat.told)
 	}
 	switch {
 	case m.phase == PhaseSyncing:
@@ -106,7 +106,7 @@ func (m *Machine) selfStatus() status.Node {
 }
 
 // showLease takes the time from the record, by which the other nodes go. The heartbeat only explains it.
-func showLease(m *Machine, s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
+func (m *Machine) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
 	s.LeaseMS, s.ShortLeaseMS, s.LeaseReason = rec.Lease().Milliseconds(), time.Duration(b.Short).Milliseconds(), b.WhyLong
 	if rec.Pair == 0 {
 		return
@@ -141,7 +141,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	}
 	if rec != nil && mb.isUp() && rec.Process == mb.process {
 		s.PID = rec.PID
-		showLease(m, &s, rec, &mb.heartbeat)
+		m.showLease(&s, rec, &mb.heartbeat)
 	}
 	switch {
 	case mb.process == "" && rec == nil:

@@ -81,7 +81,7 @@ func (m *Machine) appStatus(a *app) status.App {
 	s.WaitingFor = a.firstStart.node
 	if s.State != status.AppRunning && m.localCopy(a) != "" {
 		s.Error = status.WaitsForLocalCopy(m.localCopy(a))
-	} else if on, text := foreignMount(m, a); on != "" && s.State != status.AppRunning {
+	} else if on, text := m.foreignMount(a); on != "" && s.State != status.AppRunning {
 		s.Error = status.WaitsForUnmount(on, text)
 	}
 	switch s.State {

@@ -89,7 +89,7 @@ func (c *statusCache) update(m *Machine) {
 	next.apps = make([]status.App, 0, len(m.apps))
 	sameLoad := maps.Equal(c.load, next.load)
 	for i, a := range m.apps {
-		timed := a.onAgenda || a.Spec != nil && a.rec != nil && !a.isStopped() && m.liveOwner(a) == "" || m.localCopy(a) != "" || heldByRemark(m, a)
+		timed := a.onAgenda || a.Spec != nil && a.rec != nil && !a.isStopped() && m.liveOwner(a) == "" || m.localCopy(a) != "" || m.heldByRemark(a)
 		next.timed = next.timed || timed
 		if c.from == nil || c.from[i] != a || timed || len(a.After) > 0 || m.group(a) != nil || dependsOnOtherApps(c.described[i]) {
 			next.described[i] = m.describe(a, next.load)

@@ -37,7 +37,7 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 		return status.CauseStore
 	case a.newer || m.spec.newer && !m.spec.settled():
 		return status.CauseNewer
-	case owner == "" && (m.localCopy(a) != "" || heldByRemark(m, a) && a.rec != nil && !a.isStopped()):
+	case owner == "" && (m.localCopy(a) != "" || m.heldByRemark(a) && a.rec != nil && !a.isStopped()):
 		return status.CauseProof
 	case rec == nil && m.mayRunUnseen(a):
 		return status.CauseDamaged

@@ -23,10 +23,10 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 // can't change between local and distributed, and a load command can't change its specification.
 func (m *Machine) refuseChange(c *call) *Refusal {
 	if c.Spec != nil {
-		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec), refuseSchedule(m, c.Spec))
+		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec), m.refuseSchedule(c.Spec))
 	}
 	for _, s := range c.Apply.Specs {
-		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s), refuseSchedule(m, &s)); refusal != nil {
+		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s), m.refuseSchedule(&s)); refusal != nil {
 			return refusal
 		}
 	}

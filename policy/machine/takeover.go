@@ -141,7 +141,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 	switch {
 	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a):
 		return hasNoRight
-	case !command && !slices.Contains(m.failbackNodes(a), m.cfg.Self), heldByRemark(m, a):
+	case !command && !slices.Contains(m.failbackNodes(a), m.cfg.Self), m.heldByRemark(a):
 		return hasNoRight
 	case !command && m.failbackIsHeld(a):
 		return isHeldBack

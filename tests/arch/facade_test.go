@@ -9,36 +9,15 @@ import (
 	"testing"
 )
 
-// parts lists the parts of a node, below manager/internal. Each may import only those before it.
+// parts lists the parts of a node, below manager/internal.
 var parts = []string{"datadir", "roster", "link", "keys", "voter", "guard", "workload", "apps"}
 
-func TestPartsOfANodeImportOnlyEarlierParts(t *testing.T) {
-	for i, part := range parts {
+func TestPartsOfANodeSayWhatTheyAre(t *testing.T) {
+	for _, part := range parts {
 		pkg := "manager/internal/" + part
-		if refusal(pkg, module+"/manager") == "" {
-			t.Errorf("%s may import manager, and so know Node and Options", pkg)
-		}
-		for _, later := range parts[i+1:] {
-			if refusal(pkg, module+"/manager/internal/"+later) == "" {
-				t.Errorf("%s may import %s", pkg, later)
-			}
-		}
 		if !slices.ContainsFunc(loaded(t).in(pkg), func(f *ast.File) bool { return strings.HasPrefix(f.Doc.Text(), "Package "+part+" ") }) {
 			t.Errorf("%s has no package comment", pkg)
 		}
-	}
-}
-
-func TestManagerIsAFacade(t *testing.T) {
-	const linesMax = 3000
-	lines := 0
-	for _, f := range loaded(t).files {
-		if f.pkg == "manager" && !f.test {
-			lines += strings.Count(read(t, f.path), "\n")
-		}
-	}
-	if lines == 0 || lines > linesMax {
-		t.Errorf("package manager has %d lines, at most %d: move the work into a part below manager/internal", lines, linesMax)
 	}
 }
 

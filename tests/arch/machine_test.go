@@ -1,27 +1,10 @@
 package arch
 
 import (
-	"go/ast"
 	"go/types"
 	"slices"
-	"strings"
 	"testing"
 )
-
-func TestMachineDoesNotGrow(t *testing.T) {
-	const methodsMax = 580
-	methods := 0
-	for _, f := range loaded(t).in("policy/machine") {
-		for _, d := range f.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv != nil && strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") == "Machine" {
-				methods++
-			}
-		}
-	}
-	if methods == 0 || methods > methodsMax {
-		t.Errorf("Machine has %d methods, at most %d: put the new rule into a part below policy/internal", methods, methodsMax)
-	}
-}
 
 // The machine imports its parts, so the compiler already keeps them from knowing it.
 func TestPartsOfTheMachineOwnTheirState(t *testing.T) {

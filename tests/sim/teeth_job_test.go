@@ -23,6 +23,6 @@ var jobTeeth = []tooth{
 	jobTooth("8: a move does not wait for the run", "timer.go", "Idle: !t.running", "Idle: true"),
 	jobTooth("8: a move drops a recorded time", "timer.go", "if !r.Run.Triggered {", "if false {"),
 	{name: "schedule 8: the node stops a held job at once", by: "TestMoveWaitsForTheRunOfAJob", pkg: "tests/machinetest", edits: []edit{
-		{inMachine + "run.go", " && !awaitsJob(m, a)", ""},
+		{inMachine + "run.go", " && !m.awaitsJob(a)", ""},
 	}},
 }

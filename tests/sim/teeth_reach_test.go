@@ -18,7 +18,7 @@ var reachTeeth = []tooth{
 		{inMachine + "reach.go", "fitness.Sum(p.Reach, b.reportBy(mb.name).Reach)", "a.reportBy(mb.name).Reach; _ = b"},
 	}},
 	{name: "reach: an app waits for a node that can't take it", pkg: "tests/machinetest", by: "TestSilentNodeWaitsForNoIneligibleOne", edits: []edit{
-		{inMachine + "reach.go", "|| mayClaim(m, head, mb.name)", "|| true"},
+		{inMachine + "reach.go", "|| m.waitsFor(head, mb.name)", "|| true"},
 	}},
 	{name: "reach: restarts go on though they cure no health check", pkg: "tests/machinetest", by: "TestUncuredHealthCheckMovesTheApp", edits: []edit{
 		{fileCrashCount, "s.unhealthy++", ""},

@@ -121,7 +121,7 @@ func TestFrozenJSON(t *testing.T) {
 	r := loaded(t)
 	var product []file
 	for _, f := range r.files {
-		if !f.test && folderOf(f.pkg) != nil && f.pkg != "manager/run/internal/compose" { // that JSON is Docker's
+		if !f.test && folderOf(f.pkg) != nil && f.pkg != "manager/internal/compose" { // that JSON is Docker's
 			product = append(product, f)
 		}
 	}

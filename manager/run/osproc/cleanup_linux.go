@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/manager/internal/leaseclock"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"

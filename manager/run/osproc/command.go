@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/manager/internal/compose"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/compose"
-	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/policy"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/regent/regent/manager/run/internal/unit"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )

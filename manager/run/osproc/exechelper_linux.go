@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/manager/run/internal/unit"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 )
 

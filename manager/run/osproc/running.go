@@ -1,6 +1,6 @@
 package osproc
 
-import "github.com/regent/regent/manager/run/internal/unit"
+import "github.com/regent/regent/manager/internal/unit"
 
 // UnitMayRun reports whether a systemd unit runs, or systemd does not tell.
 func UnitMayRun(name string) bool { return unit.MayRun(name) }

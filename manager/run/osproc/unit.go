@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
 )

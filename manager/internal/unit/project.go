@@ -11,7 +11,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/regent/regent/manager/run/internal/compose"
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/run/samehost"
 )
 

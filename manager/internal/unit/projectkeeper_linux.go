@@ -15,7 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/manager/run/internal/compose"
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/policy/status"
 )
 

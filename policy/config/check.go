@@ -73,6 +73,7 @@ func (d *decoder) finishApps(c *Config) {
 	}
 	d.checkUnitsAndAddresses(c)
 	d.checkMounts(c)
+	d.checkData(c)
 	d.checkUnits(c)
 	d.finishCompose(c)
 	d.checkJobs(c)

@@ -150,6 +150,9 @@ type App struct {
 	Compose     string   // the file of a Docker Compose project, which a node holds like a unit
 	FloatingIPs []FloatingIP
 	Mounts      []Mount
+	Data        []Storage     // sorted; without the Mounts
+	MaxLag      time.Duration // 0 without Data
+	Disposable  []Storage     // sorted; only for a Compose project
 	Env         map[string]string
 	Dir         string
 	User, Group string
@@ -207,6 +210,9 @@ func (a *App) keys() []key {
 		{"compose", composeFile(&a.Compose), "The file of a [Docker Compose project](compose.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](services.md). An app can consist of addresses alone, without `command` or `unit`."},
 		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md). An app can consist of disks alone."},
+		{"data", storages(&a.Data), "The directories of the app's data, or the volumes of a Compose project. A node whose data is [missing, foreign or old](data.md) does not start the app."},
+		{"max_lag", maxLag(a), "A copy of `data` is old if it is more than this time behind the owner. The default is `15m`, and the minimum is `5s`."},
+		{"disposable", storages(&a.Disposable), "The volumes and bind mounts of a Compose project whose content may be lost in a move."},
 		{"env", variables(&a.Env), "Environment variables."},
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory. By default it is that of the node."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},

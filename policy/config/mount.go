@@ -19,6 +19,8 @@ type Mount struct {
 	Type    string // empty: ext4 or XFS
 	Options string
 	Timeout time.Duration // the part of the lease for the unmount
+
+	Disposable bool // the disk gets no stamp
 }
 
 // CanShutDown reports whether the kernel can stop the file system at once, so that the lease needs no time for the unmount.
@@ -39,6 +41,7 @@ func (m *Mount) keys() []key {
 		{"type", text(&m.Type, "a file system"), "The file system. You need this key only if it is neither `ext4` nor `xfs`."},
 		{"options", text(&m.Options, "mount options"), "Options as for `mount -o`, such as `\"noatime,nodev\"`."},
 		{"timeout", duration(&m.Timeout, time.Millisecond), "The part of the `lease` that is reserved for the unmount. By default ext4 and XFS get none, and other types get `3s`."},
+		{"disposable", boolean(&m.Disposable).printIfUnset(func() bool { return !m.Disposable }, ""), "With `true`, the app starts on whichever disk it finds, as with backup disks that you swap. The disk gets no [stamp](data.md)."},
 	}
 }
 

@@ -8,11 +8,11 @@ import (
 
 func TestFormsOfMountAndTheirLeases(t *testing.T) {
 	for text, want := range map[string]string{
-		"apps: {a: {mount: {device: /dev/sdb, path: /srv/a/}}}":                                       "[{/dev/sdb /srv/a   0s}] 3s",
-		"apps: {a: {mount: {device: UUID=1, path: /a, type: xfs, options: 'ro,nodev'}}}":              "[{UUID=1 /a xfs ro,nodev 0s}] 3s",
-		"apps: {a: {mount: {device: LABEL=x, path: /a, type: btrfs}, cleanup: [x]}}":                  "[{LABEL=x /a btrfs  3s}] 7s",
-		"apps: {a: {mount: [{device: /b, path: /a/b, timeout: 1s}, {device: /c, path: /a}]}}":         "[{/c /a   0s} {/b /a/b   1s}] 4s",
-		`[{regent, [{apps, [{a, [{mount, [{device, "/dev/sdb"}, {path, "/a"}, {type, ext4}]}]}]}]}].`: "[{/dev/sdb /a ext4  0s}] 3s",
+		"apps: {a: {mount: {device: /dev/sdb, path: /srv/a/}}}":                                       "[{/dev/sdb /srv/a   0s false}] 3s",
+		"apps: {a: {mount: {device: UUID=1, path: /a, type: xfs, options: 'ro,nodev'}}}":              "[{UUID=1 /a xfs ro,nodev 0s false}] 3s",
+		"apps: {a: {mount: {device: LABEL=x, path: /a, type: btrfs}, cleanup: [x]}}":                  "[{LABEL=x /a btrfs  3s false}] 7s",
+		"apps: {a: {mount: [{device: /b, path: /a/b, timeout: 1s}, {device: /c, path: /a}]}}":         "[{/c /a   0s false} {/b /a/b   1s false}] 4s",
+		`[{regent, [{apps, [{a, [{mount, [{device, "/dev/sdb"}, {path, "/a"}, {type, ext4}]}]}]}]}].`: "[{/dev/sdb /a ext4  0s false}] 3s",
 	} {
 		c := yamlConfig(t, text)
 		lease, err := c.Timing(false)

@@ -142,6 +142,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
 		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
+		"data": "/srv/new", "max_lag": "1h", "disposable": "cache",
 	}
 	check := func(prefix, name, format string) {
 		t.Run(prefix+name, func(t *testing.T) {
@@ -151,6 +152,9 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 			stored := files{"old.yaml": lists + apps, "new.yaml": fmt.Sprintf(format, name, values[name])}
 			if name == "unit" || name == "compose" { // such an app has no command
 				stored["old.yaml"] = lists + "apps: {web: {" + name + ": " + strings.Replace(values[name], "new", "old", 1) + "}}"
+			}
+			if name == "max_lag" || name == "disposable" { // they need other keys
+				stored["old.yaml"] = lists + "apps: {web: {compose: /srv/old.yaml, data: db}}"
 			}
 			old := mustLoad(t, stored, "old.yaml")
 			node := Running{Config: old, Specs: old.Specs, Runs: []policy.App{"web"}, Check: func(App) error { return nil }}

@@ -1,0 +1,101 @@
+package config
+
+// This file reads the keys that say where an app keeps its data.
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// Storage is the absolute path of a directory, or the name of a volume of a Compose project.
+type Storage string
+
+// IsVolume reports whether s is the name of a volume.
+func (s Storage) IsVolume() bool { return !path.IsAbs(string(s)) }
+
+const (
+	defaultMaxLag = 15 * time.Minute
+	maxLagMin     = 5 * time.Second
+
+	// One record of the store names all directories of an app.
+	storagesMax   = 64
+	storageLenMax = 1024 // bytes
+)
+
+var volumeName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// storages returns the field for one Storage or a list. It sorts them.
+func storages(dst *[]Storage) field {
+	return bind(dst, "path or volume, or a list", quoteListIfSet, func(d *decoder, v tree.Value, what string) []Storage {
+		items := []tree.Value{v}
+		if v.IsList() {
+			items = d.list(v, what)
+		}
+		if len(items) > storagesMax {
+			d.errorf(v.At, "%s has %d entries, but at most %d are allowed", what, len(items), storagesMax).Hint = "name a directory that contains several of them"
+			return nil
+		}
+		return union(convert(items, func(item tree.Value) Storage { return d.storage(item, what) }))
+	})
+}
+
+func (d *decoder) storage(v tree.Value, what string) Storage {
+	const expected = "an absolute path such as /srv/wiki, or the name of a Compose volume"
+	switch name := d.text(v, expected); {
+	case len(name) > storageLenMax:
+		d.errorf(v.At, "%s: an entry has %d bytes, but at most %d are allowed", what, len(name), storageLenMax).Hint = "use a shorter path"
+	case name == "" || volumeName.MatchString(name):
+		return Storage(name)
+	case !path.IsAbs(name) || strings.ContainsFunc(name, unicode.IsControl):
+		d.expected(v, expected)
+	default:
+		return Storage(path.Clean(name))
+	}
+	return ""
+}
+
+func maxLag(a *App) field {
+	return duration(&a.MaxLag, maxLagMin).printIfUnset(func() bool { return a.MaxLag == 0 || a.MaxLag == defaultMaxLag }, "")
+}
+
+// checkData refuses the entries of "data" and "disposable" that could have no effect, or that contradict another key.
+func (d *decoder) checkData(c *Config) {
+	for i, a := range c.Apps {
+		at := d.entryAt[entryID{"apps", string(a.Name)}]
+		if len(a.Disposable) > 0 && a.Compose == "" {
+			d.errorf(at, "%s has the key disposable, but it is no Compose project", a.Name).Hint = "remove the key. For a disk, write disposable: true inside mount"
+		}
+		switch _, distributed := c.Spec(a.Name); {
+		case len(a.Data) == 0 && a.MaxLag != 0:
+			d.errorf(at, "%s has max_lag, but no data", a.Name).Hint = "name its directories in data, or remove max_lag. A mount may not lag at all"
+		case len(a.Data) == 0:
+			continue
+		case !distributed && len(c.Specs) > 0:
+			d.warnf(at, "%s can't start: an app with data must be in distributed", a.Name)
+		}
+		if a.MaxLag == 0 {
+			c.Apps[i].MaxLag = defaultMaxLag
+		}
+		for _, s := range a.Data {
+			mounts := func(other App) bool {
+				return slices.ContainsFunc(other.Mounts, func(m Mount) bool { return m.Contains(string(s)) })
+			}
+			switch mounter := slices.IndexFunc(c.Apps, mounts); {
+			case s.IsVolume() && a.Compose == "":
+				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = "begin it with /. Only a Compose project can name a volume"
+			case systemPath.MatchString(string(s)):
+				d.errorf(at, "the data %q of %s belongs to the system", s, a.Name).Hint = "name a directory of the app, such as /srv/wiki"
+			case slices.Contains(a.Disposable, s):
+				d.errorf(at, "%s has %q in both data and disposable", a.Name, s).Hint = "remove one of them"
+			case mounter >= 0:
+				d.errorf(at, "the data %q of %s is on a mount of %s", s, a.Name, c.Apps[mounter].Name).Hint = "remove it from data. A mount counts as data already"
+			}
+		}
+	}
+}

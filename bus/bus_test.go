@@ -14,7 +14,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -59,7 +61,7 @@ func next(t *testing.T, heard <-chan machine.Heartbeat) machine.Heartbeat {
 
 func TestHeartbeatsReachOtherNodes(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	heard := listen(t, b)
@@ -74,7 +76,7 @@ func TestHeartbeatsReachOtherNodes(t *testing.T) {
 // A node must hear another process with the same node name, to notice that the name is used twice.
 func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-1")
 	twin := New(dial(t, s), testCluster, "a@h", "agent-2")
 	heard := listen(t, a)
@@ -91,7 +93,7 @@ func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 
 func TestHeartbeatsStayInTheirCluster(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	other := New(dial(t, s), "default2", "a@h", "agent-o")
 	heard := listen(t, a)
@@ -109,7 +111,7 @@ func TestHeartbeatsStayInTheirCluster(t *testing.T) {
 
 func TestHostileHeartbeatsAreCountedAndDropped(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t, func(o *server.Options) { o.MaxPayload = 4 << 20 })
+	s := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.MaxPayload = 4 << 20 })
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	heard := listen(t, a)
 	evil := dial(t, s).NATS()
@@ -140,7 +142,7 @@ func TestHostileHeartbeatsAreCountedAndDropped(t *testing.T) {
 
 func TestSlowReceiverLosesOnlyHeartbeats(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	held, entered := make(chan struct{}), make(chan struct{}, 1)
@@ -174,15 +176,15 @@ func TestSlowReceiverLosesOnlyHeartbeats(t *testing.T) {
 	for range queueMax + more {
 		publish(t, b, heartbeat)
 	}
-	eventually(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := ping(t.Context(), b, "a@h"); return alive })
-	eventually(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
+	wait.For(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := ping(t.Context(), b, "a@h"); return alive })
+	wait.For(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
 	release()
-	eventually(t, "the rest is delivered", func() bool { return heard.Load() >= queueMax })
+	wait.For(t, "the rest is delivered", func() bool { return heard.Load() >= queueMax })
 }
 
 func TestStopWaitsForTheCallback(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	var running atomic.Bool
 	entered := make(chan struct{}, 10)
@@ -210,10 +212,10 @@ func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
 		return
 	}
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	ctx := t.Context()
-	eventually(t, "an unknown node is absent", func() bool { alive, nobody := ping(ctx, a, "b@h"); return !alive && nobody })
+	wait.For(t, "an unknown node is absent", func() bool { alive, nobody := ping(ctx, a, "b@h"); return !alive && nobody })
 	conn := dial(t, s)
 	b := New(conn, testCluster, "b@h", "agent-b")
 	stop, err := b.AnswerPings()
@@ -221,14 +223,14 @@ func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
-	eventually(t, "b answers", func() bool { alive, nobody := ping(ctx, a, "b@h"); return alive && !nobody })
+	wait.For(t, "b answers", func() bool { alive, nobody := ping(ctx, a, "b@h"); return alive && !nobody })
 	msg, err := a.conn.NATS().Request(testCluster.Ping("b@h"), nil, 20*time.Second)
 	if err != nil || string(msg.Data) != `{"v":1,"node":"b@h","agent":"agent-b"}` {
 		t.Errorf("pong %q, %v", msg.Data, err)
 	}
 
 	conn.Close()
-	eventually(t, "b's end is seen", func() bool { _, nobody := ping(ctx, a, "b@h"); return nobody })
+	wait.For(t, "b's end is seen", func() bool { _, nobody := ping(ctx, a, "b@h"); return nobody })
 
 	// If the node is subscribed but does not answer, Ping can't tell whether the node is up.
 	silent, err := a.conn.NATS().Subscribe(testCluster.Ping("c@h"), func(*nats.Msg) {})
@@ -245,7 +247,7 @@ func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
 
 func TestInvalidHeartbeatOrClosedConnectionFails(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	if err := a.PublishHeartbeat(machine.Heartbeat{Node: "a@h"}); err == nil {
 		t.Error("published a heartbeat without an agent")

@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/internal/testkit/natstest"
 )
 
 // elsewhere is a connection with fake addresses, so that it can seem to lead to another machine.
@@ -31,7 +34,7 @@ func (e elsewhere) Dial(network, addr string) (net.Conn, error) {
 // Only a connection to another machine needs a warning about missing TLS.
 func TestMissingTLSIsReportedOnlyForRemoteServers(t *testing.T) {
 	ours := newAuthority(t)
-	plain, secure := startServer(t), startServer(t, withTLS(ours.config(t)))
+	plain, secure := natstest.Start(t, &server.Options{}), natstest.Start(t, &server.Options{}, withTLS(ours.config(t)))
 	for _, c := range []struct {
 		url, from, to, want string
 		opts                []nats.Option

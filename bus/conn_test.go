@@ -17,8 +17,10 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 func withUser(user, password string) func(*server.Options) {
@@ -65,8 +67,8 @@ func (d *eventLog) events(o *client) {
 func TestDialErrorNamesTheCause(t *testing.T) {
 	checkLeaks(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
-	locked := startServer(t, withUser("u", "p"))
-	secure := startServer(t, withTLS(ours.config(t)))
+	locked := natstest.Start(t, &server.Options{}, withUser("u", "p"))
+	secure := natstest.Start(t, &server.Options{}, withTLS(ours.config(t)))
 	nobody := fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0])
 	stranger := theirs.files(t)
 	stranger.CA = ours.files(t).CA // the client trusts the server, but the server does not trust the client
@@ -128,7 +130,7 @@ func TestCancelledDialLeavesASilentServer(t *testing.T) {
 		_, err = Dial(ctx, cred.Access{Server: silent.Addr().String()}, Options{})
 		ended.Store(true)
 	}()
-	if eventually(t, "the end of Dial", ended.Load); !errors.Is(err, context.Canceled) {
+	if wait.For(t, "the end of Dial", ended.Load); !errors.Is(err, context.Canceled) {
 		t.Errorf("Dial returns %v", err)
 	}
 }
@@ -136,7 +138,7 @@ func TestCancelledDialLeavesASilentServer(t *testing.T) {
 func TestDialWithMutualTLS(t *testing.T) {
 	checkLeaks(t)
 	ours := newAuthority(t)
-	s := startServer(t, withTLS(ours.config(t)))
+	s := natstest.Start(t, &server.Options{}, withTLS(ours.config(t)))
 	c := dial(t, s, func(o *client) { o.Access = ours.files(t).At(o.Server) })
 	if !c.NATS().TLSRequired() {
 		t.Error("not over TLS")
@@ -157,19 +159,19 @@ func TestDialWaitsForAServer(t *testing.T) {
 		c, err = Dial(ctx, o.Access, o.Options)
 		dialled <- err
 	}()
-	eventually(t, "a failed attempt", func() bool { return d.has("no NATS server reachable: nats://127.0.0.1") })
-	startServer(t, func(o *server.Options) { o.Port, o.ServerName = free, "late" })
+	wait.For(t, "a failed attempt", func() bool { return d.has("no NATS server reachable: nats://127.0.0.1") })
+	natstest.Start(t, &server.Options{}, func(o *server.Options) { o.Port, o.ServerName = free, "late" })
 	if err := <-dialled; err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	eventually(t, "connected", func() bool { return d.has("server=late\n") })
+	wait.For(t, "connected", func() bool { return d.has("server=late\n") })
 }
 
 // A node gives up only after all reachable servers have refused it for RefusedFor.
 func TestDialGivesUpAfterLastingRefusal(t *testing.T) {
 	checkLeaks(t)
-	locked := startServer(t, withUser("u", "p"))
+	locked := natstest.Start(t, &server.Options{}, withUser("u", "p"))
 	start := time.Now()
 	_, err := Dial(t.Context(), cred.Access{Server: locked.ClientURL()}, Options{RefusedFor: 300 * time.Millisecond})
 	if took := time.Since(start); !errors.Is(err, ErrRefused) || took < 300*time.Millisecond {
@@ -177,7 +179,7 @@ func TestDialGivesUpAfterLastingRefusal(t *testing.T) {
 	}
 
 	var d eventLog
-	open := startServer(t)
+	open := natstest.Start(t, &server.Options{})
 	c := dial(t, locked, d.events, func(o *client) { o.Server += "," + open.ClientURL() })
 	if got := c.NATS().ConnectedServerId(); got != open.ID() {
 		t.Errorf("connected to %s", got)
@@ -199,7 +201,7 @@ func TestDialEndsWithItsContext(t *testing.T) {
 
 func TestConnectionStaysAfterDialContextEnds(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	c, err := Dial(ctx, cred.Access{Server: s.ClientURL()}, Options{})
 	if err != nil {
@@ -207,40 +209,40 @@ func TestConnectionStaysAfterDialContextEnds(t *testing.T) {
 	}
 	t.Cleanup(c.Close)
 	cancel()
-	stopServer(s)
-	startServer(t, onPort(s))
-	eventually(t, "reconnected", c.NATS().IsConnected)
+	natstest.Stop(s)
+	natstest.Start(t, &server.Options{}, onPort(s))
+	wait.For(t, "reconnected", c.NATS().IsConnected)
 }
 
 func TestReconnectsAfterLosingTheServer(t *testing.T) {
 	checkLeaks(t)
 	var d eventLog
-	a := startServer(t, func(o *server.Options) { o.ServerName = "a" })
-	b := startServer(t, func(o *server.Options) { o.ServerName = "b" })
+	a := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.ServerName = "a" })
+	b := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.ServerName = "b" })
 	c := dial(t, a, d.events, func(o *client) { o.Server += "," + b.ClientURL() })
-	eventually(t, "first connection", func() bool { return d.has("server=a\n") })
-	stopServer(a)
-	eventually(t, "the loss and the other server", func() bool { return d.has("disconnected") && d.has("server=b\n") })
-	stopServer(b)
-	eventually(t, "no connection", func() bool { return !c.NATS().IsConnected() })
+	wait.For(t, "first connection", func() bool { return d.has("server=a\n") })
+	natstest.Stop(a)
+	wait.For(t, "the loss and the other server", func() bool { return d.has("disconnected") && d.has("server=b\n") })
+	natstest.Stop(b)
+	wait.For(t, "no connection", func() bool { return !c.NATS().IsConnected() })
 
 	// Publish must fail while disconnected. A buffered message would arrive late.
 	if err := c.NATS().Publish("x", nil); err == nil {
 		t.Error("published without a connection")
 	}
-	startServer(t, onPort(b), func(o *server.Options) { o.ServerName = "again" })
-	eventually(t, "the server is back", func() bool { return d.has("server=again\n") })
+	natstest.Start(t, &server.Options{}, onPort(b), func(o *server.Options) { o.ServerName = "again" })
+	wait.For(t, "the server is back", func() bool { return d.has("server=again\n") })
 }
 
 func TestRefusedReconnectIsReportedAndRetried(t *testing.T) {
 	checkLeaks(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	t.Run("credentials", func(t *testing.T) {
-		s := startServer(t, withUser("u", "p"))
+		s := natstest.Start(t, &server.Options{}, withUser("u", "p"))
 		testRefusalHeals(t, s, login("u", "p"), withUser("u", "other"), withUser("u", "p"))
 	})
 	t.Run("TLS", func(t *testing.T) {
-		s := startServer(t, withTLS(ours.config(t)))
+		s := natstest.Start(t, &server.Options{}, withTLS(ours.config(t)))
 		testRefusalHeals(t, s, func(o *client) { o.Access = ours.files(t).At(o.Server) }, withTLS(theirs.config(t)), withTLS(ours.config(t)))
 	})
 }
@@ -248,17 +250,17 @@ func TestRefusedReconnectIsReportedAndRetried(t *testing.T) {
 func testRefusalHeals(t *testing.T, s *server.Server, us func(*client), refusing, accepting func(*server.Options)) {
 	var d eventLog
 	c := dial(t, s, us, d.events)
-	stopServer(s)
-	other := startServer(t, onPort(s), refusing)
-	eventually(t, "told of the refusal", func() bool { return d.has("refused true") })
-	stopServer(other)
-	startServer(t, onPort(s), accepting)
-	eventually(t, "connected again", c.NATS().IsConnected)
+	natstest.Stop(s)
+	other := natstest.Start(t, &server.Options{}, onPort(s), refusing)
+	wait.For(t, "told of the refusal", func() bool { return d.has("refused true") })
+	natstest.Stop(other)
+	natstest.Start(t, &server.Options{}, onPort(s), accepting)
+	wait.For(t, "connected again", c.NATS().IsConnected)
 }
 
 func TestDialReachesInProcessServer(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t, func(o *server.Options) { o.DontListen = true })
+	s := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.DontListen = true })
 	c := dial(t, s, func(o *client) { o.Server, o.InProcess = "", s })
 	if got := c.NATS().ConnectedServerId(); got != s.ID() {
 		t.Errorf("connected to %q", got)
@@ -274,7 +276,7 @@ func TestDialFailsWithMissingCAFile(t *testing.T) {
 
 func TestAlternateConnectionUsesAnotherServer(t *testing.T) {
 	checkLeaks(t)
-	a, b := startServer(t), startServer(t)
+	a, b := natstest.Start(t, &server.Options{}), natstest.Start(t, &server.Options{})
 	c := dial(t, a, func(o *client) {
 		o.Access = o.At(a.ClientURL(), fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0]), b.ClientURL())
 	})
@@ -284,32 +286,32 @@ func TestAlternateConnectionUsesAnotherServer(t *testing.T) {
 			return nc != nil && nc.ConnectedServerId() == s.ID()
 		}
 	}
-	eventually(t, "an alternate connection", alternate(b))
+	wait.For(t, "an alternate connection", alternate(b))
 	if _, err := c.Alternate().Request("nobody", nil, 20*time.Second); !errors.Is(err, nats.ErrNoResponders) {
 		t.Errorf("a request through it: %v", err)
 	}
 
 	// The main connection moves to the alternate's server, so the alternate connection is useless now.
-	stopServer(a)
-	eventually(t, "primary on b", func() bool { return c.NATS().ConnectedServerId() == b.ID() })
-	eventually(t, "no alternate on the primary's server", func() bool { return c.Alternate() == nil })
-	again := startServer(t, onPort(a))
-	eventually(t, "alternate on a", alternate(again))
-	stopServer(again)
-	eventually(t, "no alternate", func() bool { return c.Alternate() == nil })
+	natstest.Stop(a)
+	wait.For(t, "primary on b", func() bool { return c.NATS().ConnectedServerId() == b.ID() })
+	wait.For(t, "no alternate on the primary's server", func() bool { return c.Alternate() == nil })
+	again := natstest.Start(t, &server.Options{}, onPort(a))
+	wait.For(t, "alternate on a", alternate(again))
+	natstest.Stop(again)
+	wait.For(t, "no alternate", func() bool { return c.Alternate() == nil })
 }
 
 func TestFailedAlternateIsReplacedAndMainConnectionCanFollow(t *testing.T) {
 	checkLeaks(t)
-	first := startServer(t)
+	first := natstest.Start(t, &server.Options{})
 	urls := []string{first.ClientURL()}
 	for range 4 {
-		urls = append(urls, startServer(t).ClientURL())
+		urls = append(urls, natstest.Start(t, &server.Options{}).ClientURL())
 	}
 	c := dial(t, first, func(o *client) { o.Access = o.At(urls...) })
-	eventually(t, "an alternate connection", func() bool { return c.Alternate() != nil })
+	wait.For(t, "an alternate connection", func() bool { return c.Alternate() != nil })
 	failed := c.Alternate()
-	eventually(t, "another alternate connection", func() bool {
+	wait.For(t, "another alternate connection", func() bool {
 		c.AlternateFailed(failed)
 		return c.Alternate() != failed
 	})

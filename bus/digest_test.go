@@ -15,7 +15,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -56,7 +58,7 @@ func TestDigestsCarryEverythingInFewMessages(t *testing.T) {
 
 func digestsCarryEverything(t *testing.T) {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // the readers must end before the virtual time does
-	s := startServer(t, func(o *server.Options) { o.ServerName, o.DontListen = "voter@h", true })
+	s := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.ServerName, o.DontListen = "voter@h", true })
 	near, far := func(c *client) { c.Server, c.InProcess = "", s }, func(c *client) { c.Server, c.InProcess = "", distant{s} }
 	voter, conn, sender := New(dial(t, s, near), "c", "voter@h", "p0"), dial(t, s, far), New(dial(t, s, near), "c", "other@h", "p1")
 	conn.access.Embedded = true
@@ -96,18 +98,18 @@ func digestsCarryEverything(t *testing.T) {
 		return conn.NATS().Stats().InMsgs-before < 40
 	}
 
-	eventually(t, "the client subscribes by itself", direct)
+	wait.For(t, "the client subscribes by itself", direct)
 	stopRelay, err := voter.Relay(50 * time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(100*time.Millisecond + 1) // no change is sent in the same instant as a hello
-	eventually(t, "400 messages come in few digests", fewMessages)
+	wait.For(t, "400 messages come in few digests", fewMessages)
 	send(1)
-	eventually(t, "the last heartbeat", func() bool { return heard.Load() == seq })
+	wait.For(t, "the last heartbeat", func() bool { return heard.Load() == seq })
 	stopRelay()
 	_ = voter.conn.NATS().Flush()
-	eventually(t, "the client subscribes by itself again", direct)
+	wait.For(t, "the client subscribes by itself again", direct)
 	send(100)
 }
 
@@ -116,7 +118,7 @@ func TestClientHearsOthersWithoutARelay(t *testing.T) {
 	if ownprocess.Done(t) {
 		return
 	}
-	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
+	s := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.ServerName = "voter@h" })
 	conn, sender, watcher := dial(t, s), New(dial(t, s), "c", "other@h", "p1"), dial(t, s).NATS()
 	if _, err := watcher.SubscribeSync("regent.>"); err != nil || watcher.Flush() != nil {
 		t.Fatal("can't subscribe")
@@ -140,7 +142,7 @@ func TestClientWaitsForASlowHello(t *testing.T) {
 	if ownprocess.Done(t) {
 		return
 	}
-	s := startServer(t, func(o *server.Options) { o.ServerName = "voter@h" })
+	s := natstest.Start(t, &server.Options{}, func(o *server.Options) { o.ServerName = "voter@h" })
 	conn, voter := dial(t, s), dial(t, s).NATS()
 	hellos, err := voter.SubscribeSync(Cluster("c").hello("voter@h"))
 	if err != nil || voter.Flush() != nil {
@@ -153,7 +155,7 @@ func TestClientWaitsForASlowHello(t *testing.T) {
 	}
 	defer stop()
 	direct := func() bool { return s.GlobalAccount().Interest("regent.c.kv.x") > 0 }
-	eventually(t, "the client subscribes by itself", direct)
+	wait.For(t, "the client subscribes by itself", direct)
 	if n, _, _ := hellos.Pending(); n > 1 {
 		t.Fatalf("the client has sent %d hellos", n)
 	}
@@ -161,5 +163,5 @@ func TestClientWaitsForASlowHello(t *testing.T) {
 	if err != nil || hello.Respond(fmt.Appendf(nil, `{"v":%d}`, wireVersion)) != nil {
 		t.Fatal("can't answer the hello")
 	}
-	eventually(t, "the client relies on the digests", func() bool { return !direct() })
+	wait.For(t, "the client relies on the digests", func() bool { return !direct() })
 }

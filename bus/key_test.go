@@ -11,6 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // newKey returns a new cookie and its public key.
@@ -59,8 +61,8 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 	checkLeaks(t)
 	first, firstKey := newKey(t)
 	second, secondKey := newKey(t)
-	s := startServer(t, withKeys(firstKey, secondKey))
-	other := startServer(t, withKeys(firstKey, secondKey))
+	s := natstest.Start(t, &server.Options{}, withKeys(firstKey, secondKey))
+	other := natstest.Start(t, &server.Options{}, withKeys(firstKey, secondKey))
 	r := cred.NewCurrentAuthority(first)
 	c := dial(t, s, func(o *client) { o.Access = byKey(r, o.Server, other.ClientURL()) })
 	if err := c.NATS().SetServerPool([]string{s.ClientURL()}); err != nil { // only the alternate connection uses the other server
@@ -69,9 +71,9 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 	is := func(s *server.Server, want string) func() bool {
 		return func() bool { all := users(t, s); return len(all) == 1 && all[0] == want }
 	}
-	eventually(t, "the first key is shown", is(s, firstKey))
-	eventually(t, "there is an alternate", func() bool { return c.Alternate() != nil })
-	eventually(t, "it shows the first key", is(other, firstKey))
+	wait.For(t, "the first key is shown", is(s, firstKey))
+	wait.For(t, "there is an alternate", func() bool { return c.Alternate() != nil })
+	wait.For(t, "it shows the first key", is(other, firstKey))
 
 	ctx, stop := context.WithCancel(t.Context())
 	var busy sync.WaitGroup
@@ -99,20 +101,20 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 	for range 5 {
 		r.Set(second)
 		redial()
-		eventually(t, "the second key is shown", is(s, secondKey))
+		wait.For(t, "the second key is shown", is(s, secondKey))
 		r.Set(first)
 		redial()
-		eventually(t, "the first key is shown again", is(s, firstKey))
+		wait.For(t, "the first key is shown again", is(s, firstKey))
 	}
 	r.Set(second)
-	eventually(t, "there is an alternate", func() bool { return c.Alternate() != nil })
-	eventually(t, "it shows the second key", is(other, secondKey))
+	wait.For(t, "there is an alternate", func() bool { return c.Alternate() != nil })
+	wait.For(t, "it shows the second key", is(other, secondKey))
 	stop()
 	busy.Wait()
 
-	stopServer(s)
-	again := startServer(t, onPort(s), withKeys(secondKey))
-	eventually(t, "back by itself, with the second key", is(again, secondKey))
+	natstest.Stop(s)
+	again := natstest.Start(t, &server.Options{}, onPort(s), withKeys(secondKey))
+	wait.For(t, "back by itself, with the second key", is(again, secondKey))
 }
 
 // A server refuses the login and advertises other servers. With the Once option, Dial does not try
@@ -124,13 +126,13 @@ func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	first, firstKey := newKey(t)
 	_, another := newKey(t)
 	inCluster := func(o *server.Options) { o.Cluster = server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: -1} }
-	a := startServer(t, inCluster, withKeys(firstKey))
-	b := startServer(t, inCluster, withKeys(another), func(o *server.Options) {
+	a := natstest.Start(t, &server.Options{}, inCluster, withKeys(firstKey))
+	b := natstest.Start(t, &server.Options{}, inCluster, withKeys(another), func(o *server.Options) {
 		o.Routes = server.RoutesFromStr("nats://" + a.ClusterAddr().String())
 	})
-	eventually(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
+	wait.For(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
 	r := cred.NewCurrentAuthority(first)
-	eventually(t, "the other server is told of", func() bool { // plain nats.go does try the advertised server
+	wait.For(t, "the other server is told of", func() bool { // plain nats.go does try the advertised server
 		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(byKey(r).CookieKey()))
 		if err == nil {
 			defer nc.Close()
@@ -161,14 +163,14 @@ func TestDialOnceFailsWithoutRetry(t *testing.T) {
 		}
 		return err
 	}
-	s := startServer(t, withKeys(public))
+	s := natstest.Start(t, &server.Options{}, withKeys(public))
 	if err := ask(s); err != nil {
 		t.Error(err)
 	}
-	if err := ask(startServer(t, withKeys(another))); !Refuses(err) {
+	if err := ask(natstest.Start(t, &server.Options{}, withKeys(another))); !Refuses(err) {
 		t.Errorf("a server that does not know the key: %v", err)
 	}
-	stopServer(s)
+	natstest.Stop(s)
 	if err := ask(s); err == nil || Refuses(err) {
 		t.Errorf("a server that is gone: %v", err)
 	}
@@ -178,10 +180,10 @@ func TestDialOnceFailsWithoutRetry(t *testing.T) {
 func TestKeyIsSentOnceTheServerRequiresIt(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
-	open := startServer(t)
+	open := natstest.Start(t, &server.Options{})
 	r := cred.NewCurrentAuthority(kp)
 	dial(t, open, func(o *client) { o.Access, o.Keyless = byKey(r, o.Server), true })
-	stopServer(open)
-	closed := startServer(t, withKeys(public), onPort(open))
-	eventually(t, "the key is shown", func() bool { all := users(t, closed); return len(all) == 1 && all[0] == public })
+	natstest.Stop(open)
+	closed := natstest.Start(t, &server.Options{}, withKeys(public), onPort(open))
+	wait.For(t, "the key is shown", func() bool { all := users(t, closed); return len(all) == 1 && all[0] == public })
 }

@@ -9,7 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 func startMessenger(t *testing.T, nc *nats.Conn) (m *Messenger, stop func()) {
@@ -25,7 +29,7 @@ func startMessenger(t *testing.T, nc *nats.Conn) (m *Messenger, stop func()) {
 
 func TestMessengerDeliversFramesInOrder(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	a, stopSender := startMessenger(t, dial(t, s).NATS())
 	b := NewMessenger(dial(t, s).NATS(), "default", "b@h")
 	got := make(chan []byte, 1000)
@@ -62,24 +66,24 @@ func TestMessengerDeliversFramesInOrder(t *testing.T) {
 
 func TestNodeIsAbsentUntilItAnswersPings(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	conn := dial(t, s)
 	m, _ := startMessenger(t, conn.NATS())
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	eventually(t, "an unknown node is reported as absent", func() bool { return m.Absent(ctx, "b@h") })
+	wait.For(t, "an unknown node is reported as absent", func() bool { return m.Absent(ctx, "b@h") })
 	stop, err := New(dial(t, s), "default", "b@h", "agent").AnswerPings()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stop()
-	eventually(t, "the node is there", func() bool { return !m.Absent(ctx, "b@h") })
-	eventually(t, "the node names its process", func() bool { a, _ := m.Ping(ctx, "b@h"); return a == "agent" })
+	wait.For(t, "the node is there", func() bool { return !m.Absent(ctx, "b@h") })
+	wait.For(t, "the node names its process", func() bool { a, _ := m.Ping(ctx, "b@h"); return a == "agent" })
 	if none, _ := m.Ping(ctx, "c@h"); none != "" {
 		t.Errorf("an unknown node has the process %q", none)
 	}
 	conn.Close()
-	eventually(t, "Send fails without a connection", func() bool { return m.Send("b@h", nil) != nil })
+	wait.For(t, "Send fails without a connection", func() bool { return m.Send("b@h", nil) != nil })
 }
 
 // stallingSocket writes nothing while the test holds the lock.
@@ -97,7 +101,7 @@ func (s stallingSocket) Write(b []byte) (int, error) {
 func TestStalledSocketNeitherBlocksSendersNorFillsMemory(t *testing.T) {
 	checkLeaks(t)
 	var stall sync.Mutex
-	nc, err := nats.Connect(startServer(t).ClientURL(), nats.Timeout(time.Minute), nats.SetCustomDialer(dialFunc(func(network, addr string) (net.Conn, error) {
+	nc, err := nats.Connect(natstest.Start(t, &server.Options{}).ClientURL(), nats.Timeout(time.Minute), nats.SetCustomDialer(dialFunc(func(network, addr string) (net.Conn, error) {
 		socket, err := net.Dial(network, addr)
 		return stallingSocket{socket, &stall}, err
 	})))
@@ -119,16 +123,16 @@ func TestStalledSocketNeitherBlocksSendersNorFillsMemory(t *testing.T) {
 	if !errors.Is(err, errStalled) {
 		t.Errorf("got %v, want %v", err, errStalled)
 	}
-	eventually(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
+	wait.For(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
 }
 
 func TestSendWorksAgainAfterAReconnect(t *testing.T) {
 	checkLeaks(t)
-	s := startServer(t)
+	s := natstest.Start(t, &server.Options{})
 	samePort := onPort(s)
 	m, _ := startMessenger(t, dial(t, s).NATS())
 	s.Shutdown()
-	eventually(t, "Send fails", func() bool { return m.Send("b@h", nil) != nil })
-	startServer(t, samePort)
-	eventually(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
+	wait.For(t, "Send fails", func() bool { return m.Send("b@h", nil) != nil })
+	natstest.Start(t, &server.Options{}, samePort)
+	wait.For(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
 }

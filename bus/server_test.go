@@ -21,39 +21,12 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/port"
 )
 
 // checkLeaks must be called first, so that its cleanup runs last.
 func checkLeaks(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() { goleak.VerifyNone(t) })
-}
-
-// startServer runs a real server on a free port of loopback until the test
-// ends.
-func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
-	t.Helper()
-	// Reserve the port, because some tests stop the server and start another server on the same port.
-	o := &server.Options{Host: "127.0.0.1", Port: port.Free(t, 1)[0], NoLog: true, NoSigs: true, AuthTimeout: 60}
-	for _, f := range change {
-		f(o)
-	}
-	s, err := server.NewServer(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { stopServer(s) })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("server not ready")
-	}
-	return s
-}
-
-func stopServer(s *server.Server) {
-	s.Shutdown()
-	s.WaitForShutdown()
 }
 
 // onPort makes a new server listen on the port of s.
@@ -67,17 +40,6 @@ func onPort(s *server.Server) func(*server.Options) {
 		panic(err)
 	}
 	return func(o *server.Options) { o.Port = number }
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-		time.Sleep(2 * time.Millisecond) // polling interval
-	}
 }
 
 // client bundles the arguments of Dial.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 func testAuthority(t *testing.T) *cred.Authority {
@@ -60,12 +60,10 @@ func TestAppAccountDoesNotStayExpired(t *testing.T) {
 		t.Fatal(err)
 	}
 	(*atomic.Bool)(reflect.ValueOf(account).Elem().FieldByName("expired").Addr().UnsafePointer()).Store(true)
-	for end := time.Now().Add(30 * time.Second); account.IsExpired(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the account stays expired; its last lookup has returned:", err)
-		}
-		_, err = s.nats.LookupAccount(account.Name)
-	}
+	wait.Seeing(t, "the account is no longer expired", func() (string, bool) {
+		_, err := s.nats.LookupAccount(account.Name)
+		return fmt.Sprint("its last lookup has returned ", err), !account.IsExpired()
+	})
 }
 
 // Anybody with a client certificate can make the server look up accounts. Such lookups must neither

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // Each command is a client, and a monitor runs thousands of commands a day.
@@ -19,7 +20,7 @@ func TestServerForgetsClosedClients(t *testing.T) {
 	}
 	query, _ := json.Marshal(server.ConnzOptions{State: server.ConnClosed})
 	var said struct{ Data server.Connz }
-	embeddedtest.Eventually(t, "the server has noticed a closed client", func() bool {
+	wait.For(t, "the server has noticed a closed client", func() bool {
 		answer, err := nc.Request("$SYS.REQ.SERVER.PING.CONNZ", query, time.Minute)
 		return err == nil && json.Unmarshal(answer.Data, &said) == nil && said.Data.Total > 0
 	})

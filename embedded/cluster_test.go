@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // beatsAStockElection checks that a majority of nine outages is shorter than an election with nats-server's own timers
@@ -99,7 +100,7 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 	servers := startVoters(t, options)
 
 	others := []string{"n2@test", "n3@test"}
-	embeddedtest.Eventually(t, "both peers are reported", func() bool { return slices.Equal(seen.sorted(), others) })
+	wait.For(t, "both peers are reported", func() bool { return slices.Equal(seen.sorted(), others) })
 	if s := servers[0]; !slices.Equal(s.Peers(), others) || len(s.Missing()) != 0 {
 		t.Errorf("peers %v, missing %v", s.Peers(), s.Missing())
 	}
@@ -107,7 +108,7 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 	put(t, kv, "value")
 
 	embeddedtest.Stop(t, servers[2])
-	embeddedtest.Eventually(t, "the stopped peer is gone", func() bool { return slices.Equal(seen.sorted(), others[:1]) })
+	wait.For(t, "the stopped peer is gone", func() bool { return slices.Equal(seen.sorted(), others[:1]) })
 	if missing := servers[0].Missing(); !slices.Equal(missing, others[1:]) {
 		t.Errorf("missing %v", missing)
 	}
@@ -137,7 +138,7 @@ func TestNewAccountHasJetStreamAtOnce(t *testing.T) {
 
 func TestOnlyTheLeaderKnowsWhoCanTakeACopy(t *testing.T) {
 	servers := startVoters(t, allOptions(t, embeddedtest.Voters(t, 3)))
-	embeddedtest.Eventually(t, "the leader has all reports, and the others have none", func() bool {
+	wait.For(t, "the leader has all reports, and the others have none", func() bool {
 		var joining []int
 		for _, s := range servers {
 			joining = append(joining, len(s.Joining()))
@@ -215,7 +216,7 @@ func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 	for _, other := range []string{"later", "last"} { // the first snapshot may have begun before the bucket was made
 		before := snapshots()
 		namedBucket(t, nc, other, 3)
-		embeddedtest.Eventually(t, "there is a new snapshot", func() bool {
+		wait.For(t, "there is a new snapshot", func() bool {
 			return slices.ContainsFunc(snapshots(), func(name string) bool { return !slices.Contains(before, name) })
 		})
 	}
@@ -234,7 +235,7 @@ func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 
 func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 	t.Helper()
-	embeddedtest.Eventually(t, "the bucket has "+want, func() bool {
+	wait.For(t, "the bucket has "+want, func() bool {
 		e, err := kv.Get(t.Context(), "key")
 		return err == nil && string(e.Value()) == want
 	})
@@ -287,18 +288,18 @@ func TestDeathOfAPeerIsReported(t *testing.T) {
 	c.Restart(1)
 	c.Restart(2)
 	embeddedtest.WaitReady(t, s)
-	embeddedtest.Eventually(t, "both are up", func() bool { return len(seen.sorted()) == 2 })
+	wait.For(t, "both are up", func() bool { return len(seen.sorted()) == 2 })
 
 	began := time.Now()
 	c.Kill(1)
-	embeddedtest.Eventually(t, "the killed one is gone", func() bool { return slices.Equal(seen.sorted(), []string{c.Name(2)}) })
+	wait.For(t, "the killed one is gone", func() bool { return slices.Equal(seen.sorted(), []string{c.Name(2)}) })
 	t.Logf("killed: reported after %v", time.Since(began))
 	began = time.Now()
 	c.Pause(2)
-	embeddedtest.Eventually(t, "the paused one is gone", func() bool { return len(seen.sorted()) == 0 })
+	wait.For(t, "the paused one is gone", func() bool { return len(seen.sorted()) == 0 })
 	t.Logf("paused: reported after %v", time.Since(began))
 	c.Resume(2)
-	embeddedtest.Eventually(t, "the resumed one is back", func() bool { return slices.Equal(seen.sorted(), []string{c.Name(2)}) })
+	wait.For(t, "the resumed one is back", func() bool { return slices.Equal(seen.sorted(), []string{c.Name(2)}) })
 }
 
 func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
@@ -317,7 +318,7 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 		servers = append(servers, embeddedtest.StartWith(t, o))
 	}
 	for i, s := range servers {
-		embeddedtest.Eventually(t, s.ClientURL()+" logs the refusal with the address", func() bool {
+		wait.For(t, s.ClientURL()+" logs the refusal with the address", func() bool {
 			text := log[i].String()
 			stranger := "from=server peer=n3@test addr=" + voters[2].ClusterAddr
 			if i == 2 {
@@ -326,7 +327,7 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 			return strings.Contains(text, "other cookie or other cluster") && strings.Contains(text, stranger)
 		})
 	}
-	embeddedtest.Eventually(t, "the other two are connected", func() bool { return len(servers[0].Peers()) == 1 })
+	wait.For(t, "the other two are connected", func() bool { return len(servers[0].Peers()) == 1 })
 	for _, want := range []struct {
 		from, to int
 		err      error

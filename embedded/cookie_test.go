@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // TestRunningServerCanChangeItsCookie changes the cookie of a running server. The streams survive. Clients whose cookie
@@ -57,7 +58,7 @@ func TestRunningServerCanChangeItsCookie(t *testing.T) {
 		t.Fatal(err)
 	}
 	turn(other)
-	embeddedtest.Eventually(t, "those of the old cookie are disconnected", func() bool {
+	wait.For(t, "those of the old cookie are disconnected", func() bool {
 		return !before.IsConnected() && !system.IsConnected()
 	})
 	if _, err := dial(old, cred.Cluster); err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
@@ -26,13 +27,13 @@ func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
 		}
 		return true
 	}
-	embeddedtest.Eventually(t, "complete without a stream", complete)
+	wait.For(t, "complete without a stream", complete)
 	nc := embeddedtest.Connect(t, servers[1].Authority(), servers[1].ClientURL())
 	kv := bucket(t, nc, 3)
 	for range 100 {
 		put(t, kv, "value")
 	}
-	embeddedtest.Eventually(t, "three complete copies", complete)
+	wait.For(t, "three complete copies", complete)
 
 	snapshots := func() []string {
 		servers[0].Incomplete()
@@ -40,7 +41,7 @@ func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
 		return files
 	}
 	var first []string
-	embeddedtest.Eventually(t, "a complete copy gets a snapshot", func() bool { first = snapshots(); return len(first) > 0 })
+	wait.For(t, "a complete copy gets a snapshot", func() bool { first = snapshots(); return len(first) > 0 })
 	for range 5 {
 		if put(t, kv, "value"); !slices.Equal(snapshots(), first) {
 			t.Fatal("each question makes another snapshot")
@@ -60,7 +61,7 @@ func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
 		t.Error("a voter that has no leader to fetch from says that it has everything")
 	}
 	servers = []*embedded.Server{alone, embeddedtest.StartWith(t, options[1]), embeddedtest.StartWith(t, options[2])}
-	embeddedtest.Eventually(t, "three complete copies again", complete)
+	wait.For(t, "three complete copies again", complete)
 
 	single := embeddedtest.StartWith(t, embeddedtest.Options(t, "alone@test"))
 	embeddedtest.WaitReady(t, single)

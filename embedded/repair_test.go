@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // The test corrupts the oldest message on one voter's disk. After fetching the stream again, the voter
@@ -30,7 +31,7 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	kv := bucket(t, nc, 3)
 	putSoon(t, nc, "value") // wait until writes work, so that no retry writes the key "first" twice
 	for _, key := range []string{"first", "key", "last"} {
-		embeddedtest.Eventually(t, "the new bucket takes "+key, func() bool {
+		wait.For(t, "the new bucket takes "+key, func() bool {
 			_, err := kv.PutString(t.Context(), key, "value")
 			return err == nil
 		})
@@ -46,7 +47,7 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 		return bytes.Contains(text, []byte(first))
 	}
 	compactLog := func() { // of the stopped voter. A stop usually does that, but not always
-		embeddedtest.Eventually(t, "a raft log that can't replace the message", func() bool {
+		wait.For(t, "a raft log that can't replace the message", func() bool {
 			if blocks, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/msgs/*.blk")); !slices.ContainsFunc(blocks, hasFirst) {
 				return true
 			}
@@ -69,14 +70,14 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 		damage(t, dir, "KV_b", first)
 		s := embeddedtest.StartWith(t, c.Options(bad))
 		embeddedtest.WaitReady(t, s)
-		embeddedtest.Eventually(t, "the damage is found after "+end, func() bool {
+		wait.For(t, "the damage is found after "+end, func() bool {
 			last, newest, err := s.ReadCopy("KV_b")
 			return s.StreamLeader("KV_b") != "" && (err != nil || last > 0 && newest[first] == 0)
 		})
 		if err := s.Refetch(t.Context(), "KV_b", func() bool { return true }); err != nil {
 			t.Fatal(err)
 		}
-		embeddedtest.Eventually(t, "the copies are the same after "+end, func() bool {
+		wait.For(t, "the copies are the same after "+end, func() bool {
 			return s.WhyIncomplete() == "" && reflect.DeepEqual(copyOf(t, s), copyOf(t, healthy))
 		})
 		embeddedtest.Stop(t, s)
@@ -98,7 +99,7 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 	bucket(t, nc, 3)
 	complete := func(when string) {
 		putSoon(t, nc, when)
-		embeddedtest.Eventually(t, "the copies are the same "+when, func() bool {
+		wait.For(t, "the copies are the same "+when, func() bool {
 			return s.Ready() && s.WhyIncomplete() == "" && s.StreamLeader("KV_b") != "" && reflect.DeepEqual(copyOf(t, s), copyOf(t, healthy))
 		})
 	}
@@ -123,7 +124,7 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 		{"*/msgs/*", flip},
 	} {
 		var files []string
-		embeddedtest.Eventually(t, "the voter has stopped with "+tc.files, func() bool {
+		wait.For(t, "the voter has stopped with "+tc.files, func() bool {
 			embeddedtest.Stop(t, s) // stopping usually writes snapshots
 			files, _ = filepath.Glob(filepath.Join(o.DataDir, "jetstream/*/_js_", tc.files))
 			found := strings.Contains(strings.Join(files, " "), "_meta_")
@@ -145,7 +146,7 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 		}
 		complete("after damage to " + tc.files)
 		if tc.files == "_meta_/snapshots/*" {
-			embeddedtest.Eventually(t, "the voter knows the size of the group again", func() bool {
+			wait.For(t, "the voter knows the size of the group again", func() bool {
 				peers, _ := os.ReadFile(filepath.Join(files[0], "../../peers.idx"))
 				return bytes.HasPrefix(peers, []byte{3, 0})
 			})
@@ -175,7 +176,7 @@ func TestNoLeaderWithoutMetaLog(t *testing.T) {
 		servers[i] = embeddedtest.StartWith(t, o)
 	}
 	votes := map[string]bool{}
-	embeddedtest.Eventually(t, "several elections have failed", func() bool {
+	wait.For(t, "several elections have failed", func() bool {
 		if leader := servers[2].Leader(); leader != "" {
 			t.Fatalf("%s leads", leader)
 		}
@@ -235,18 +236,18 @@ func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
 	defer func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) }()
 	o.DataDir = filepath.Join(disk, "data")
 	s := embeddedtest.StartWith(t, o)
-	embeddedtest.Eventually(t, "the copy is complete", func() bool { return s.Ready() && s.WhyIncomplete() == "" })
+	wait.For(t, "the copy is complete", func() bool { return s.Ready() && s.WhyIncomplete() == "" })
 	filler := filepath.Join(disk, "filler")
 	if err := os.WriteFile(filler, make([]byte, 64<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
-	embeddedtest.Eventually(t, "JetStream is off", func() bool {
+	wait.For(t, "JetStream is off", func() bool {
 		putSoon(t, nc, strings.Repeat("x", 10_000))
 		return !s.Ready() && s.RestartJetStream() != nil
 	})
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	embeddedtest.Eventually(t, "the copy is complete again", func() bool { return s.RestartJetStream() == nil && s.Ready() && s.WhyIncomplete() == "" })
+	wait.For(t, "the copy is complete again", func() bool { return s.RestartJetStream() == nil && s.Ready() && s.WhyIncomplete() == "" })
 	embeddedtest.Stop(t, s)
 }

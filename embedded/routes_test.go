@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // private returns an unexported field of the struct that p points to.
@@ -33,7 +34,7 @@ func locked(p reflect.Value, do func()) {
 func registerClosedRoute(t *testing.T, s *embedded.Server) {
 	ns := private(reflect.ValueOf(s), "nats")
 	var routes, id, route reflect.Value
-	embeddedtest.Eventually(t, "a route is open", func() (open bool) {
+	wait.For(t, "a route is open", func() (open bool) {
 		locked(ns, func() {
 			routes = private(ns, "accRoutes").MapIndex(reflect.ValueOf(s.Authority().Identity().Cluster))
 			for id, route = range routes.Seq2() {
@@ -47,7 +48,7 @@ func registerClosedRoute(t *testing.T, s *embedded.Server) {
 		})
 		return open
 	})
-	embeddedtest.Eventually(t, "the route has ended", func() (ended bool) {
+	wait.For(t, "the route has ended", func() (ended bool) {
 		locked(ns, func() {
 			locked(route, func() {
 				if ended = routes.Len() == 0 && private(route, "rref").Uint() == 1; ended {
@@ -71,7 +72,7 @@ func TestClosedRouteDoesNotSeparateVotersForEver(t *testing.T) {
 		t.Fatal(err)
 	}
 	nc := c.Conn(0)
-	embeddedtest.Eventually(t, "an answer from "+b.ClientURL(), func() bool {
+	wait.For(t, "an answer from "+b.ClientURL(), func() bool {
 		_, err := nc.Request("echo", nil, time.Second)
 		return err == nil
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // bucket creates a bucket named "b" with the given number of replicas. JetStream must be ready.
@@ -35,7 +36,7 @@ func namedBucket(t *testing.T, nc *nats.Conn, name string, replicas int) jetstre
 		t.Fatal(err)
 	}
 	var kv jetstream.KeyValue
-	embeddedtest.Eventually(t, "the bucket is there", func() bool {
+	wait.For(t, "the bucket is there", func() bool {
 		kv, err = js.CreateOrUpdateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: name, Replicas: replicas})
 		return err == nil
 	})
@@ -50,7 +51,7 @@ func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	embeddedtest.Eventually(t, "a write is acknowledged", func() bool {
+	wait.For(t, "a write is acknowledged", func() bool {
 		// A write without a leader gets no answer, so the first attempts are short. A slow disk needs longer ones.
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond+time.Since(began)/4)
 		defer cancel()
@@ -64,7 +65,7 @@ func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 // election.
 func put(t *testing.T, kv jetstream.KeyValue, value string) {
 	t.Helper()
-	embeddedtest.Eventually(t, "a write is acknowledged", func() bool {
+	wait.For(t, "a write is acknowledged", func() bool {
 		_, err := kv.PutString(t.Context(), "key", value)
 		return err == nil
 	})
@@ -74,7 +75,7 @@ func get(t *testing.T, kv jetstream.KeyValue) string {
 	t.Helper()
 	var e jetstream.KeyValueEntry
 	var err error
-	embeddedtest.Eventually(t, "a read is answered", func() bool {
+	wait.For(t, "a read is answered", func() bool {
 		e, err = kv.Get(t.Context(), "key")
 		return !errors.Is(err, context.DeadlineExceeded)
 	})
@@ -218,7 +219,7 @@ func TestClientsWithoutTheCookieAreRefused(t *testing.T) {
 			t.Logf("%s: %v", tc.name, err)
 		}
 	}
-	embeddedtest.Eventually(t, "the refusal is logged with the address", func() bool {
+	wait.For(t, "the refusal is logged with the address", func() bool {
 		return strings.Contains(log.String(), `from=client peer="" addr=127.0.0.1:`)
 	})
 	embeddedtest.Connect(t, ours, s.ClientURL())

@@ -17,6 +17,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/internal/testkit/virtual"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -201,11 +202,11 @@ func replaceByHand(t *testing.T, srv *server.Server, js jetstream.JetStream, sto
 	if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the removal of the old files", func() bool {
+	wait.For(t, "the removal of the old files", func() bool {
 		left, err := filepath.Glob(filepath.Join(srv.JetStreamConfig().StoreDir, "*", "streams", ".KV_*"))
 		return err == nil && len(left) == 0
 	})
-	await(t, "the new bucket", func() bool {
+	wait.For(t, "the new bucket", func() bool {
 		var err error
 		bucket, err = js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", Storage: storage})
 		return err == nil
@@ -418,7 +419,7 @@ func TestReplicasFollowTheNumberOfServers(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers))
-	await(t, "a quorum of three", func() bool {
+	wait.For(t, "a quorum of three", func() bool {
 		q, err := s.Quorum(t.Context())
 		return err == nil && q.OK && q.Servers == 3 && q.Leader != "" && len(q.Peers) == 2 && q.Led > 0
 	})
@@ -431,7 +432,7 @@ func TestTwoServersKeepOneReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	var q kv.Quorum
-	await(t, "an answer about the quorum", func() bool { q, err = s.Quorum(t.Context()); return !errors.Is(err, kv.ErrNoAnswer) })
+	wait.For(t, "an answer about the quorum", func() bool { q, err = s.Quorum(t.Context()); return !errors.Is(err, kv.ErrNoAnswer) })
 	if err != nil || !q.OK || q.Servers != 1 {
 		t.Errorf("%+v, %v", q, err)
 	}

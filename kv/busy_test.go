@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/kvtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -49,7 +50,7 @@ func silentLeader(t *testing.T, check time.Duration) (_ *kvtest.Observer, writeA
 	silent.Store(true)
 	var seen int64
 	return w, func() {
-		await(t, "an attempt", func() bool { return unanswered.Load() > seen })
+		wait.For(t, "an attempt", func() bool { return unanswered.Load() > seen })
 		seen++
 		put(t, writer, appWrite(policy.App(fmt.Sprint("app", seen)), 1, 0, fmt.Sprint(seen)))
 	}

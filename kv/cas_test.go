@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -46,7 +47,7 @@ func TestUnansweredWriteHasUnknownOutcome(t *testing.T) {
 		t.Errorf("read without a bucket: %v", err)
 	}
 	srv.Shutdown()
-	await(t, "the disconnect", func() bool { return !nc.IsConnected() })
+	wait.For(t, "the disconnect", func() bool { return !nc.IsConnected() })
 	if _, outcome, err := s.CAS(t.Context(), appWrite("app", 1, 0, "1")); outcome != policy.OutcomeUnknown || !errors.Is(err, kv.ErrDisconnected) {
 		t.Errorf("disconnected: %v, %v", outcome, err)
 	}
@@ -90,7 +91,7 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 	servers := startCluster(t, 3)
 	first, second := connect(t, servers), connect(t, servers[1:])
 	open(t, first)
-	await(t, "a route from the second server to the new bucket", func() bool {
+	wait.For(t, "a route from the second server to the new bucket", func() bool {
 		_, err := kv.Assume(second, kv.Options{Cluster: "test"}).Probe(t.Context())
 		return err == nil
 	})
@@ -107,7 +108,7 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 			w.Alt = true
 			rev, outcome, err := s.CAS(t.Context(), w)
 			if ways[1] == nil { // a write through one server leaves it to the caller to repeat a slow attempt
-				await(t, "the outcome of the write", func() bool {
+				wait.For(t, "the outcome of the write", func() bool {
 					if outcome == policy.OutcomeUnknown {
 						rev, outcome, err = s.CAS(t.Context(), w)
 					}
@@ -116,7 +117,7 @@ func TestWriteGoesThroughTwoServers(t *testing.T) {
 			}
 			reader := kv.Assume(first, kv.Options{Cluster: "test"})
 			stored, unread := reader.Read(t.Context(), policy.AppKey(app))
-			await(t, "an answer to the read", func() bool {
+			wait.For(t, "an answer to the read", func() bool {
 				if unread != nil {
 					stored, unread = reader.Read(t.Context(), policy.AppKey(app))
 				}
@@ -195,7 +196,7 @@ func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 				t.Fatal(outcome, err)
 			}
 			var c policy.Record
-			await(t, "an answer to the read", func() bool { c, err = s.Read(t.Context(), w.Record.Key); return !errors.Is(err, kv.ErrNoAnswer) })
+			wait.For(t, "an answer to the read", func() bool { c, err = s.Read(t.Context(), w.Record.Key); return !errors.Is(err, kv.ErrNoAnswer) })
 			if err != nil || c.Rev != rev || c.App == nil {
 				t.Errorf("acknowledged at %d, read at %d, %v", rev, c.Rev, err)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -25,7 +26,7 @@ func TestForgettingASingletonLeavesItsRecordAlone(t *testing.T) {
 	}
 	shown := func(forgotten bool) {
 		t.Helper()
-		await(t, "a reader and a node agree", func() bool {
+		wait.For(t, "a reader and a node agree", func() bool {
 			read, _ := s.ReadSingletons(t.Context())
 			all := append(read, s.WatchedSingletons()...)
 			return len(all) == 2 && all[0].Overdue() && all[0].Forgotten == forgotten && all[1].Forgotten == forgotten

@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -38,7 +39,7 @@ func add(t *testing.T, l *kv.History, e audit.Event) uint64 {
 	t.Helper()
 	var seq uint64
 	var err error
-	await(t, "a route to the new stream", func() bool {
+	wait.For(t, "a route to the new stream", func() bool {
 		seq, err = l.Append(t.Context(), e)
 		return !errors.Is(err, nats.ErrNoResponders)
 	})
@@ -72,7 +73,7 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 				t.Errorf("repeated at %d, the first is at %d", again, seq)
 			}
 			want.Schema, want.Seq, want.Time = 1, seq, want.Time.UTC()
-			await(t, "the event", func() bool { return reflect.DeepEqual(read(t, l, kv.EventFilter{}), []audit.Event{want}) })
+			wait.For(t, "the event", func() bool { return reflect.DeepEqual(read(t, l, kv.EventFilter{}), []audit.Event{want}) })
 		})
 	}
 }
@@ -282,7 +283,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	var seq uint64
 	exit := event(audit.AppExited, "a", "n1@h", "")
 	exit.Process, exit.N = "life", 1
-	await(t, "an append after the loss of a server", func() bool {
+	wait.For(t, "an append after the loss of a server", func() bool {
 		var err error
 		seq, err = l.Append(t.Context(), exit)
 		return err == nil

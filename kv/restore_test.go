@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -117,14 +118,14 @@ func TestGrowAddsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // a second call must be harmless
-		await(t, "grown", func() bool { return three.Resize(t.Context(), []string{"a", "b", "c"}) == nil })
+		wait.For(t, "grown", func() bool { return three.Resize(t.Context(), []string{"a", "b", "c"}) == nil })
 	}
 	js, err := jetstream.New(nc)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"KV_" + three.Bucket(), three.Bucket() + "_events"} {
-		await(t, name+" is at three servers", func() bool {
+		wait.For(t, name+" is at three servers", func() bool {
 			stream, err := js.Stream(t.Context(), name)
 			if err != nil {
 				return false

@@ -1,7 +1,6 @@
 package kv_test
 
 import (
-	"flag"
 	"fmt"
 	"net/url"
 	"slices"
@@ -14,7 +13,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 )
 
@@ -30,40 +31,12 @@ func attemptAt(nc *nats.Conn) time.Duration {
 	return patience / 3
 }
 
-func TestMain(m *testing.M) {
-	flag.Parse()
-	_ = flag.Set("test.parallel", "6") // the tests mostly wait
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // startServer runs one server with JetStream until the end of the test.
 func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	t.Helper()
-	opts := &server.Options{
-		ServerName: "alone", Host: "127.0.0.1", Port: -1,
-		JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true, AuthTimeout: patience.Seconds(),
-	}
-	for _, c := range change {
-		c(opts)
-	}
-	return run(t, opts)
-}
-
-func run(t *testing.T, opts *server.Options) *server.Server {
-	t.Helper()
-	s, err := server.NewServer(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() {
-		s.Shutdown()
-		s.WaitForShutdown()
-	})
-	if !s.ReadyForConnections(patience) {
-		t.Fatal("server is not ready for connections")
-	}
-	return s
+	return natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}, change...)
 }
 
 // startCluster runs n servers as one cluster until the end of the test. It waits until a leader knows
@@ -71,7 +44,7 @@ func run(t *testing.T, opts *server.Options) *server.Server {
 func startCluster(t *testing.T, n int) []*server.Server {
 	t.Helper()
 	servers := startPartOfCluster(t, n, n)
-	await(t, "a leader that knows all servers", func() bool {
+	wait.For(t, "a leader that knows all servers", func() bool {
 		return slices.ContainsFunc(servers, func(s *server.Server) bool { return len(s.JetStreamClusterPeers()) == n })
 	})
 	return servers
@@ -130,24 +103,13 @@ func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	return s
 }
 
-// await polls until cond returns true.
-func await(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !cond(); {
-		if time.Now().After(end) {
-			t.Fatalf("%s does not come", what)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
-}
-
 // awaitThreeCopies waits until three servers have the stream. If a server stops earlier, the other
 // two may never elect a leader.
 func awaitThreeCopies(t *testing.T, nc *nats.Conn, name string) {
 	t.Helper()
 	js := jetStream(t, nc)
 	lacksCopy := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Active == 0 || p.Lag > 0 }
-	await(t, "the third copy of "+name, func() bool {
+	wait.For(t, "the third copy of "+name, func() bool {
 		stream, err := js.Stream(t.Context(), name)
 		if err != nil {
 			return false

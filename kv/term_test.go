@@ -7,6 +7,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -43,7 +44,7 @@ func TestTermCountsFromItsFirstReader(t *testing.T) {
 	old.Shutdown()
 	old.WaitForShutdown()
 	restarted := startServer(t, samePlace)
-	await(t, "the new connection", func() bool { return nc.ConnectedServerId() == restarted.ID() })
+	wait.For(t, "the new connection", func() bool { return nc.ConnectedServerId() == restarted.ID() })
 	first := look()
 	if first.Term == before.Term || !first.Restarted || first.TermAge != 0 {
 		t.Fatalf("the term was %s, and the first reader sees %+v", before.Term, first)

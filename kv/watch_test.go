@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/virtual"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -23,7 +24,7 @@ import (
 func put(t *testing.T, s *kv.Store, w policy.Write) policy.Revision {
 	t.Helper()
 	var rev policy.Revision
-	await(t, "an acknowledgement of "+w.ID, func() bool {
+	wait.For(t, "an acknowledgement of "+w.ID, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		r, outcome, err := s.CAS(ctx, w)
@@ -82,7 +83,7 @@ func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
 	var rev policy.Revision
 	for i, name := range []string{"s1", "s2", "s3", "s1"} {
 		// The preferred server may lose the election. Then the test asks again.
-		await(t, "leader "+name, func() bool {
+		wait.For(t, "leader "+name, func() bool {
 			_ = s.StepDown(t.Context(), name)
 			quorum, err := s.Quorum(t.Context())
 			leader := quorum.Leader
@@ -335,14 +336,14 @@ func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	var last policy.Revision
-	await(t, "all of them to be stored", func() bool {
+	wait.For(t, "all of them to be stored", func() bool {
 		rev, err := s.Probe(t.Context()) // may time out while the server is busy
 		last = rev
 		return err == nil && rev > 9000
 	})
 	close(goOn)
 	lost := false
-	await(t, "a snapshot after the hole", func() bool {
+	wait.For(t, "a snapshot after the hole", func() bool {
 		for len(views) > 0 {
 			v := <-views
 			lost = lost || v.Lost != ""

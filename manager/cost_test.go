@@ -97,8 +97,6 @@ func (idleApp) Run(ctx context.Context) error        { <-ctx.Done(); return nil 
 
 // prepare makes three nodes.
 func (c *costCluster) prepare() {
-	began := time.Now()
-	boottime = func() time.Duration { return time.Hour + time.Since(began) }
 	cookie, err := cred.NewCookie(testcookie.Of("costs"), false)
 	if err != nil {
 		c.t.Fatal(err)

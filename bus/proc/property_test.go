@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -184,9 +185,7 @@ func (x trial) run(t *testing.T) []string {
 		f.cut(n, nodes[(i+1)%3], false)
 	}
 	time.Sleep(30 * time.Second)
-	for deadline := time.Now().Add(time.Minute); c.calling() > 0 && time.Now().Before(deadline); {
-		time.Sleep(time.Second)
-	}
+	wait.Within(time.Minute, func() bool { return c.calling() == 0 })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.calls > 0 {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -35,16 +36,7 @@ type handler func(context.Context, Call) (any, error)
 func startServer(t *testing.T) *server.Server {
 	t.Helper()
 	t.Cleanup(func() { goleak.VerifyNone(t) })
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("server not ready")
-	}
-	return s
+	return natstest.Start(t, &server.Options{})
 }
 
 func dial(t *testing.T, s *server.Server) *bus.Conn {

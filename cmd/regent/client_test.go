@@ -29,6 +29,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
@@ -60,15 +61,7 @@ func startClusterWithLimit(t *testing.T, payloadMax int32, nodes ...node.Name) *
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
 	t.Setenv("REGENT_COOKIE_FILE", "")
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true, MaxPayload: payloadMax})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("server not ready")
-	}
+	s := natstest.Start(t, &server.Options{MaxPayload: payloadMax})
 	c := &cluster{url: s.ClientURL(), quorum: true}
 	for _, n := range nodes {
 		c.serve(t, n)
@@ -589,15 +582,7 @@ func TestBadCredentialsGiveErrorAndExitCode(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true, Authorization: "token"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("server not ready")
-	}
+	s := natstest.Start(t, &server.Options{Authorization: "token"})
 	c := &cluster{url: s.ClientURL()}
 	if code, _, errOut := c.regent(t, "status"); code != 4 || !strings.HasPrefix(errOut, "regent: connect: refused by the NATS server: ") {
 		t.Errorf("exit %d, %q", code, errOut)

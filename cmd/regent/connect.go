@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
+	"github.com/regent/regent/internal/virtualtime"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -147,6 +148,7 @@ func (c *client) refused(err error, since time.Time) {
 // dial connects to the cluster. The NATS user matters only if the cookie is the login.
 func (t *target) dial(ctx context.Context, user cred.User) (*client, error) {
 	refusal := t.readLogin() // first, because the login may name the cluster
+	t.login.InProcess = virtualtime.LinkOf(ctx)
 	if _, err := bus.ParseCluster(t.cluster); err != nil {
 		return nil, usage("--cluster", "%w", err)
 	}

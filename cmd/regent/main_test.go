@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"os"
 	"os/exec"
 	"strconv"
@@ -13,16 +12,7 @@ import (
 
 // TestMain lets the scripts run this program as "regent".
 func TestMain(m *testing.M) {
-	testscript.Main(waitingTests{m}, map[string]func(){"regent": main})
-}
-
-// waitingTests runs more tests in parallel than there are cores, because they mostly wait.
-type waitingTests struct{ *testing.M }
-
-func (m waitingTests) Run() int {
-	flag.Parse()
-	_ = flag.Set("test.parallel", "8")
-	return m.M.Run()
+	testscript.Main(m, map[string]func(){"regent": main})
 }
 
 // TestScripts tests the commands that need no cluster, isolated from the user's home and environment.

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/manager/singleton"
 )
 
@@ -65,12 +66,9 @@ func exampleNATS() (url string, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, JetStream: true, StoreDir: dir, NoSigs: true})
+	s, err := natstest.Serve(&server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: dir})
 	if err != nil {
 		log.Fatal(err)
 	}
-	if s.Start(); !s.ReadyForConnections(time.Minute) {
-		log.Fatal("the NATS server does not start")
-	}
-	return s.ClientURL(), func() { s.Shutdown(); s.WaitForShutdown(); _ = os.RemoveAll(dir) }
+	return s.ClientURL(), func() { natstest.Stop(s); _ = os.RemoveAll(dir) }
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -19,6 +18,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager/singleton"
 )
@@ -34,8 +34,6 @@ func TestMain(m *testing.M) {
 	if url := os.Getenv("SINGLETON_TEST_URL"); url != "" {
 		log.Fatal(runChild(url, os.Args[1] == "hangs"))
 	}
-	flag.Parse()
-	_ = flag.Set("test.parallel", "10") // the tests mostly wait
 	m.Run()
 }
 
@@ -54,32 +52,6 @@ func runChild(url string, hangs bool) error {
 		}
 		return ctx.Err()
 	})
-}
-
-func startNATS(t *testing.T, o server.Options) *server.Server {
-	o.Host, o.NoSigs = "127.0.0.1", true
-	s, err := server.NewServer(&o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Shutdown)
-	if s.Start(); !s.ReadyForConnections(patience) {
-		t.Fatal("NATS does not start")
-	}
-	return s
-}
-
-func withJetStream(t *testing.T) server.Options {
-	return server.Options{Port: port.Free(t, 1)[0], JetStream: true, StoreDir: t.TempDir()}
-}
-
-func connect(t *testing.T, s *server.Server) *nats.Conn {
-	nc, err := nats.Connect(s.ClientURL(), nats.Timeout(patience))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(nc.Close)
-	return nc
 }
 
 func limited(t *testing.T) context.Context {
@@ -138,17 +110,17 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := withJetStream(t)
-			s := startNATS(t, o)
+			o := &server.Options{JetStream: true}
+			s := natstest.Start(t, o)
 			owner := startChild(t, s, "hangs", c.cloneFlags)
 			if c.frozen {
 				_ = owner.Process.Signal(syscall.SIGSTOP)
 			} else {
 				s.Shutdown()
 				o.Port = port.Free(t, 1)[0]
-				s = startNATS(t, o)
+				s = natstest.Start(t, o)
 			}
-			err := options.Run(limited(t), connect(t, s), "solo", func(_ context.Context, epoch uint64) error {
+			err := options.Run(limited(t), natstest.Connect(t, s.ClientURL()), "solo", func(_ context.Context, epoch uint64) error {
 				if !owner.ended() || epoch != 2 {
 					return fmt.Errorf("epoch %d starts, and the old process has ended: %v", epoch, owner.ended())
 				}
@@ -169,19 +141,19 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 
 func TestStandsByAgainAfterALoss(t *testing.T) {
 	t.Parallel()
-	o := withJetStream(t)
-	s := startNATS(t, o)
+	o := &server.Options{JetStream: true}
+	s := natstest.Start(t, o)
 	owner := startChild(t, s, "returns", 0)
 	s.Shutdown()
 	owner.prints(singleton.ErrLost.Error())
 	time.Sleep(lease / 2) // the old deadline must pass without a kill
-	startNATS(t, o)
+	natstest.Start(t, o)
 	owner.prints("epoch 2")
 }
 
 func TestRunReturns(t *testing.T) {
 	t.Parallel()
-	nc := connect(t, startNATS(t, withJetStream(t)))
+	nc := natstest.Connect(t, natstest.Start(t, &server.Options{JetStream: true}).ClientURL())
 	never := func(context.Context, uint64) error { return errors.New("the function of a standby was called") }
 
 	ctx, cancel := context.WithCancel(limited(t))
@@ -236,7 +208,7 @@ func TestRunLeavesASilentServer(t *testing.T) {
 			_, _ = io.Copy(io.Discard, conn)
 		}
 	}()
-	s := startNATS(t, withJetStream(t))
+	s := natstest.Start(t, &server.Options{JetStream: true})
 	nc, err := nats.Connect(silent.Addr().String()+","+s.ClientURL(), nats.DontRandomize(), nats.Timeout(patience))
 	if err != nil {
 		t.Fatal(err)

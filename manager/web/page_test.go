@@ -23,6 +23,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -49,14 +51,7 @@ func newSite(t *testing.T, doc *status.Document, e Exposure) *site {
 			t.Fatal(err)
 		}
 	}
-	natsServer, err := server.NewServer(&server.Options{DontListen: true, NoLog: true, NoSigs: true})
-	must(err)
-	natsServer.Start()
-	t.Cleanup(natsServer.Shutdown)
-	s := &site{t: t}
-	s.nc, err = nats.Connect("", nats.InProcessServer(natsServer), nats.Timeout(time.Minute))
-	must(err)
-	t.Cleanup(s.nc.Close)
+	s := &site{t: t, nc: natstest.Connect(t, "", nats.InProcessServer(natstest.Start(t, &server.Options{DontListen: true})))}
 	log := slog.New(slog.DiscardHandler)
 	svc, err := service.Start(service.Options{
 		Conn: s.nc, Cluster: "c", Node: "n1@h", Version: "1.0.0", Logger: log, CanWrite: func() bool { return true }, OnBusy: func() {},
@@ -92,13 +87,12 @@ func (s *site) ask(method, url string, pairs ...string) *httptest.ResponseRecord
 			r.Header.Set(pairs[i], pairs[i+1])
 		}
 	}
-	s.ServeHTTP(w, r)
 	// The page waits only briefly for its first status. On a slow machine, ask again, as a browser does.
-	for begun := time.Now(); method == "GET" && strings.Contains(w.Body.String(), "No picture yet") && time.Since(begun) < time.Minute; {
-		time.Sleep(50 * time.Millisecond)
+	wait.For(s.t, "the first status", func() bool {
 		w = httptest.NewRecorder()
 		s.ServeHTTP(w, r)
-	}
+		return method != "GET" || !strings.Contains(w.Body.String(), "No picture yet")
+	})
 	if strings.HasPrefix(w.Body.String(), notShown) { // the status code is sent before the template runs
 		s.t.Errorf("%s: %s", url, w.Body)
 	}

@@ -26,10 +26,11 @@ var folders = []folder{
 	{"internal/disk", "writes files so that they survive a crash", nil},
 	{"internal/listener", "frees the port of a listener at once", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
+	{"internal/virtualtime", "lets a test replace the clock of leases and the network of a command", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve"}},
-	{"manager/internal/leaseclock", "measures leases with a clock that no time service changes", nil},
+	{"manager/internal/leaseclock", "measures leases with a clock that no time service changes", []string{"internal/virtualtime"}},
 	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc", "manager/internal/leaseclock"}},
 	{"manager/internal/compose", "runs a Docker Compose project as an app", nil},
 	{"manager/internal/unit", "runs a systemd service as an app", []string{"policy/...", "manager/run/samehost", "manager/internal/compose"}},
@@ -59,7 +60,7 @@ var folders = []folder{
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},
-	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve"}},
+	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve", "internal/virtualtime"}},
 	{"packaging", "makes the packages", nil},
 }
 

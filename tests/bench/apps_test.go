@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 const appCount = 1000
@@ -86,7 +86,7 @@ func (b *lab) bootMany(k kind, count int) (c *cluster, boot time.Duration) {
 	c = b.cluster(k, text.String(), names...)
 	boot = c.stamps.allRunOn("node1@lab", count).Sub(begin)
 	for _, n := range c.nodes[1:] { // the two survivors need complete copies of the records
-		rig.Await(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
+		wait.For(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
 			time.Sleep(100 * time.Millisecond) // each status costs CPU
 			d, err := c.statusOf(n)
 			return err == nil && d.Quorum.OK && d.Quorum.Behind == "" && d.Quorum.Leader != "node1@lab"
@@ -115,7 +115,7 @@ func (c *cluster) failOverMany(count int) time.Duration {
 // allRunOn waits until the latest instance of every app has started on the node. It returns the last start.
 func (f stampFile) allRunOn(node string, count int) (last time.Time) {
 	f.t.Helper()
-	rig.Await(f.t, "all apps run on "+node, func() bool {
+	wait.For(f.t, "all apps run on "+node, func() bool {
 		time.Sleep(100 * time.Millisecond) // the nodes need the CPU
 		there := map[string]bool{}
 		for _, s := range f.all() {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -97,7 +98,7 @@ func (e *erlang) boot(n *node) {
 
 func (e *erlang) awaitReady() {
 	for _, n := range e.nodes {
-		rig.Await(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
+		wait.For(e.t, n.name, func() bool { _, err := os.Stat(e.ready(n)); return err == nil })
 	}
 	time.Sleep(settle)
 }

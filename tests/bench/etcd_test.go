@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -36,7 +37,7 @@ func (b *lab) etcd() *etcd {
 		e.start("etcd", "--name", name, "--data-dir", filepath.Join(e.dir, name), "--initial-cluster", members,
 			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer)
 	}
-	rig.Await(b.t, "a write to etcd", func() bool {
+	wait.For(b.t, "a write to etcd", func() bool {
 		resp, err := (&http.Client{Timeout: time.Second}).Post(e.urls[0]+"/v3/kv/put", "application/json", strings.NewReader(`{"key":"YQ==","value":"YQ=="}`))
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -30,7 +31,7 @@ func (b *lab) leastFailovers(count, rounds int) (plain, withLogins series) {
 	servers.Stop(dead)
 	defer servers.Stop((dead + 1) % 3)
 	defer servers.Stop((dead + 2) % 3)
-	rig.Await(b.t, "two voters take writes", func() bool { _, err := store.Probe(b.t.Context()); return err == nil })
+	wait.For(b.t, "two voters take writes", func() bool { _, err := store.Probe(b.t.Context()); return err == nil })
 
 	var running []*exec.Cmd
 	killAll := func() {

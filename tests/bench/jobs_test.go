@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // The delay and the memory must grow no faster than the number of jobs.
@@ -38,7 +38,7 @@ func (b *lab) jobsDueTogether(count int) (delayMS, memoryMB float64) {
 	}
 	c := b.cluster(scheduledApp, text.String(), appNames(count)...)
 	defer c.end()
-	rig.Await(b.t, "all jobs wait for their time", func() bool {
+	wait.For(b.t, "all jobs wait for their time", func() bool {
 		time.Sleep(100 * time.Millisecond) // each status costs CPU
 		d, err := c.statusOf(c.nodes[0])
 		return err == nil && len(d.Apps) == count && !slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.Job == nil || a.Job.Next == 0 })
@@ -46,7 +46,7 @@ func (b *lab) jobsDueTogether(count int) (delayMS, memoryMB float64) {
 	due := time.Now().Add(quietAfter).Truncate(time.Minute).Add(time.Minute)
 	time.Sleep(time.Until(due) + 5*time.Second)
 	var starts []stamp
-	rig.Await(b.t, "all jobs have run", func() bool {
+	wait.For(b.t, "all jobs have run", func() bool {
 		starts = slices.DeleteFunc(c.stamps.all(), func(s stamp) bool { return s.at.Before(due) })
 		return len(starts) >= count
 	})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -134,7 +135,7 @@ func (f stampFile) last() stamp {
 func (f stampFile) after(n int) stamp {
 	f.t.Helper()
 	time.Sleep(50 * time.Millisecond) // reading the file would take the CPU from the nodes. The file has the exact time
-	rig.Await(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
+	wait.For(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
 	return f.all()[n]
 }
 

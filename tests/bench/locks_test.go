@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -78,7 +79,7 @@ func TestRunBesideOtherLocks(t *testing.T) {
 		}
 	}
 	for _, try := range tries {
-		rig.Await(t, try.tool.name+" runs a copy", func() bool { return len(pulses(try.old)) > 0 })
+		wait.For(t, try.tool.name+" runs a copy", func() bool { return len(pulses(try.old)) > 0 })
 		try.next = start(try, try.tool.server)
 	}
 	// The tries of a row begin at different times between two renewals. No tool renews less often than three times a lease.

@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 )
 
@@ -159,13 +160,7 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 		t.Fatal(err)
 	}
 	payload := []byte(strings.Repeat("x", 100))
-	for deadline := time.Now().Add(30 * time.Second); ; { // until the other server knows the subscription
-		if _, err := a.Request("bench.echo", payload, time.Second); err == nil {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+	wait.For(t, "the other server knows the subscription", func() bool { _, err := a.Request("bench.echo", payload, time.Second); return err == nil })
 	out = append(out, round(t, "plain nats.go", "call", func() error {
 		_, err := a.Request("bench.echo", payload, 10*time.Second)
 		return err
@@ -257,11 +252,7 @@ func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	}
 	done := make(chan struct{})
 	payload := proc.Raw(strings.Repeat("x", 100))
-	for deadline := time.Now().Add(30 * time.Second); a.Connect(ctx, pid.Node) != nil; {
-		if time.Now().After(deadline) {
-			t.Fatal("not connected")
-		}
-	}
+	wait.For(t, "a connection", func() bool { return a.Connect(ctx, pid.Node) == nil })
 	_, err = a.Go(func(ctx context.Context, self *proc.Self) error {
 		defer close(done)
 		out = append(out,

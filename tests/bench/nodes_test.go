@@ -16,11 +16,11 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	protocol "github.com/regent/regent/policy/machine"
 	nodename "github.com/regent/regent/policy/node"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // Three hundred whole nodes don't fit on two cores. So the voters are real, and each client sends and
@@ -79,7 +79,7 @@ func sent(t *testing.T, nc *nats.Conn) (sum server.DataStats) {
 	}
 	for range 3 {
 		var s server.ServerStatsMsg
-		if msg, err := answers.NextMsg(rig.Patience); err != nil || json.Unmarshal(msg.Data, &s) != nil {
+		if msg, err := answers.NextMsg(wait.Patience); err != nil || json.Unmarshal(msg.Data, &s) != nil {
 			t.Fatalf("a server does not answer: %v", err)
 		}
 		sum.Msgs, sum.Bytes = sum.Msgs+s.Stats.Sent.Msgs, sum.Bytes+s.Stats.Sent.Bytes
@@ -106,7 +106,7 @@ func (c *cluster) idleClient(i int) *idleClient {
 		_, err = conn.NATS().Subscribe("regent.default.digest."+voter, func(*nats.Msg) {})
 	}
 	if err == nil {
-		_, err = conn.NATS().Request("regent.default.node."+voter+".digest", nil, rig.Patience)
+		_, err = conn.NATS().Request("regent.default.node."+voter+".digest", nil, wait.Patience)
 	}
 	if err != nil {
 		c.t.Fatal(err)

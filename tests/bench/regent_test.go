@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	nodename "github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -102,7 +103,7 @@ func (b *lab) clusterOf(count int, k kind, config string, apps ...string) *clust
 		c.boot(n)
 	}
 	if k == scheduledApp {
-		rig.Await(b.t, "a job has an owner", func() bool {
+		wait.For(b.t, "a job has an owner", func() bool {
 			log, _ := os.ReadFile(c.logOf(c.nodes[0]))
 			return strings.Contains(string(log), "msg=app_started")
 		})
@@ -160,7 +161,7 @@ func (c *cluster) login(user cred.User, first int) cred.Access {
 func (c *cluster) connect() {
 	c.t.Helper()
 	var err error
-	ctx, cancel := context.WithTimeout(c.t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), wait.Patience)
 	defer cancel()
 	if c.conn, err = bus.Dial(ctx, c.login(cred.Cluster, 0), bus.Options{Name: "bench"}); err != nil {
 		c.t.Fatal(err)
@@ -206,7 +207,7 @@ func (c *cluster) ownerIs(n *node) bool {
 // runs the app. If led is true, the owner's server must also lead the store.
 func (c *cluster) calm(led bool) (owner *node) {
 	c.t.Helper()
-	rig.Await(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
+	wait.For(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
 		owner = nil
 		var leader string
 		for i, n := range c.nodes {
@@ -267,7 +268,7 @@ func (c *cluster) takeovers(n int) (times, gaps []time.Duration) {
 		}
 		start := c.stamps.after(before).at
 		times, gaps = append(times, start.Sub(begin)), append(gaps, start.Sub(<-ended))
-		rig.Await(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
+		wait.For(c.t, "everybody knows where the app is", func() bool { return c.ownerIs(to) })
 	}
 	return times, gaps
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -105,7 +106,7 @@ func (j job) failovers(n int) (times series) {
 
 // nats starts a server with JetStream, and returns its URL.
 func (b *lab) nats() string {
-	return rig.NATS(b.t, &server.Options{JetStream: true}).ClientURL()
+	return natstest.Start(b.t, &server.Options{JetStream: true}).ClientURL()
 }
 
 // background starts a program that ends with the test. A failed test prints the program's messages.

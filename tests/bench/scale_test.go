@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -238,7 +239,7 @@ func (c *cluster) pageEffort() effort {
 	if link == nil {
 		c.t.Fatal("regent ui prints no link")
 	}
-	browser := http.Client{Timeout: rig.Patience}
+	browser := http.Client{Timeout: wait.Patience}
 	browser.Jar, _ = cookiejar.New(nil)
 	get := func(url string) {
 		resp, err := browser.Get(url)

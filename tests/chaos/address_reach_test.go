@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // In these faults the holder lives, and the nodes talk over eth0. The client comes over eth1 and a second switch, whose
@@ -149,7 +149,7 @@ func TestExampleBlockedPort(t *testing.T) {
 	l := newReachLab(t)
 	l.served("the start", isBest)
 	l.setPorts("nomaster", 0, 1)
-	rig.Await(t, "another host has the address", func() bool {
+	wait.For(t, "another host has the address", func() bool {
 		l.supervise()
 		return slices.ContainsFunc(l.net.hosts[2:], func(h *host) bool {
 			return h.run("", "sh", "-c", "ip addr | grep -F "+clientsAddress+"/") == nil

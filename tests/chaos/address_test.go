@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 var keepalived = flag.Bool("keepalived", false, "compare floating_ip with keepalived")
@@ -61,7 +61,7 @@ func addressFaults() []addressFault {
 func killAtOnce(l *addressLab, m *member) {
 	l.must(m.host.freeze(true))
 	m.host.powerOff()
-	l.must(m.wait(rig.Patience))
+	l.must(m.wait(wait.Patience))
 	l.must(m.host.freeze(false))
 }
 
@@ -97,7 +97,7 @@ func (l *addressLab) supervise() {
 func (l *addressLab) holder() (i int) {
 	l.t.Helper()
 	begun := time.Now()
-	rig.AwaitSeeing(l.t, "one host has all addresses", func() (string, bool) {
+	wait.Seeing(l.t, "one host has all addresses", func() (string, bool) {
 		l.supervise()
 		i = 0
 		for _, p := range l.pingers {
@@ -120,7 +120,7 @@ func (l *addressLab) served(what string, wanted func(host int) bool) {
 	l.t.Helper()
 	begun := time.Now()
 	for _, p := range l.pingers {
-		rig.Await(l.t, fmt.Sprint(p.ip, " answers after: ", what), func() bool {
+		wait.For(l.t, fmt.Sprint(p.ip, " answers after: ", what), func() bool {
 			l.supervise()
 			return p.serves(begun, wanted)
 		})
@@ -205,7 +205,7 @@ func TestExampleFloatingIP(t *testing.T) {
 	l.neverTwoHolders()
 	l.verify()
 	for _, h := range l.net.hosts[1:] {
-		rig.Await(t, "the address is gone from "+h.name, func() bool { return !hasAddress(h) })
+		wait.For(t, "the address is gone from "+h.name, func() bool { return !hasAddress(h) })
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
@@ -102,7 +103,7 @@ func newCandidates(t *testing.T, seed uint64) *candidates {
 	}
 	t.Cleanup(supervisors.Wait)
 	t.Cleanup(func() { _ = c.nats.Process.Kill(); _ = c.nats.Wait() })
-	rig.Await(t, "the first command", func() bool { return c.owner() != nil })
+	wait.For(t, "the first command", func() bool { return c.owner() != nil })
 	c.mark("the first command runs")
 	return c
 }
@@ -280,7 +281,7 @@ func (c *candidates) disabled(h *host) bool {
 func (c *candidates) settle() {
 	last := c.faults[len(c.faults)-1]
 	time.Sleep(last.Add(candidateLease + candidateSlack).Sub(trace.Now())) // the old command may still be killed in this time
-	rig.Await(c.t, "a command on a healthy host", func() bool { h := c.owner(); return h != nil && !c.disabled(h) })
+	wait.For(c.t, "a command on a healthy host", func() bool { h := c.owner(); return h != nil && !c.disabled(h) })
 	c.say("== all faults end")
 	c.must(c.heal())
 	for _, h := range c.hosts[1:natsHost] {
@@ -288,7 +289,7 @@ func (c *candidates) settle() {
 		c.signal(h, "everything", syscall.SIGCONT)
 	}
 	var out strings.Builder
-	verify := c.regent(c.t.Context(), "verify", "--timeout", rig.Patience.String())
+	verify := c.regent(c.t.Context(), "verify", "--timeout", wait.Patience.String())
 	verify.Stdout, verify.Stderr = &out, &out
 	c.must(c.hosts[0].start(verify))
 	if err := verify.Wait(); err != nil || !strings.Contains(out.String(), ": no violation\n") {

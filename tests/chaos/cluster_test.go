@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // cluster is a cluster with one node on each host, and everything that observes it.
@@ -172,7 +172,7 @@ func newCluster(t testing.TB, p plan) *cluster {
 	}
 	c.obs = newObserver(t, c.net.hosts[0], c.urls())
 	for _, m := range c.nodes[1:] {
-		rig.Await(t, "the observer knows the lease of "+m.name, func() bool { return !m.running() || c.obs.knowsLease(m.name) })
+		wait.For(t, "the observer knows the lease of "+m.name, func() bool { return !m.running() || c.obs.knowsLease(m.name) })
 	}
 	c.calm()
 	return c
@@ -398,7 +398,7 @@ func (c *cluster) calm() {
 			c.t.Logf("status: %v %+v", err, seen)
 		}
 	}()
-	rig.Await(c.t, "all nodes are up and each app runs once", func() bool {
+	wait.For(c.t, "all nodes are up and each app runs once", func() bool {
 		seen, err = c.status()
 		if err != nil || !seen.Quorum.OK || seen.Quorum.Leader == "" && c.servers == nil {
 			return false
@@ -447,7 +447,7 @@ func (c *cluster) index(name string) int {
 func (c *cluster) led(by int, want bool) {
 	c.t.Helper()
 	name, other := nodeName(by), nodeName(by%3+1)
-	rig.Await(c.t, "who leads the store", func() bool {
+	wait.For(c.t, "who leads the store", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		quorum, err := c.obs.store.Quorum(ctx)
@@ -471,7 +471,7 @@ func (c *cluster) meta() (i int) {
 	c.t.Helper()
 	nc := connect(c.t, c.obs.thread, cred.System, c.urls(), "meta")
 	defer nc.Close()
-	rig.Await(c.t, "who leads JetStream", func() bool {
+	wait.For(c.t, "who leads JetStream", func() bool {
 		m, err := nc.Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"leader_only": true}`), time.Second)
 		if err != nil {
 			return false

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/allwell"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // regent runs a command on the observer's host.
@@ -53,7 +53,7 @@ func (c *cluster) says(pattern string, args ...string) {
 			c.t.Logf("regent %v: %v\n%s", args, err, out[max(0, len(out)-8000):])
 		}
 	}()
-	rig.Await(c.t, fmt.Sprintf("regent %v says %q", args, pattern), func() bool {
+	wait.For(c.t, fmt.Sprintf("regent %v says %q", args, pattern), func() bool {
 		out, err = c.regent(args...)
 		return err == nil && regexp.MustCompile(pattern).Match(out)
 	})

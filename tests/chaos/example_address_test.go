@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // addressHost prepares a host for the example, in its own /srv. The page is the host's number.
@@ -46,7 +46,7 @@ func TestExampleAddress(t *testing.T) {
 	reaches := func(when string, wanted func(int) bool) (i int) {
 		t.Helper()
 		begun := time.Now()
-		rig.Await(t, "the client reaches the address "+when, func() bool {
+		wait.For(t, "the client reaches the address "+when, func() bool {
 			i = servingHost(client)
 			return i != 0 && wanted(i) && hasAddress(c.net.hosts[i]) && hasMount(c.net.hosts[i])
 		})
@@ -80,7 +80,7 @@ func TestExampleAddress(t *testing.T) {
 
 	c.says("", "stop", "web", "--all")
 	for _, h := range c.net.hosts[1:] {
-		rig.Await(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
+		wait.For(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
 	}
 	c.verify()
 }

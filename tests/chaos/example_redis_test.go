@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // TestExampleRedis follows examples/redis/README.md. A client increments a counter all the time. If
@@ -46,7 +46,7 @@ func TestExampleRedis(t *testing.T) {
 		for range 2 {
 			select {
 			case i = <-confirmed:
-			case <-time.After(rig.Patience):
+			case <-time.After(wait.Patience):
 				t.Fatal("redis confirms no write")
 			}
 		}
@@ -55,12 +55,12 @@ func TestExampleRedis(t *testing.T) {
 	signalRedis := func(i int, sig syscall.Signal) { send(sig, c.net.hosts[i].named("redis-server")...) }
 
 	old := owner()
-	c.killAndReturn(old, func() { rig.Await(t, "redis fails over", func() bool { return owner() != old }) })
+	c.killAndReturn(old, func() { wait.For(t, "redis fails over", func() bool { return owner() != old }) })
 
 	c.takeOver("redis", old)
-	rig.Await(t, "redis is taken over", func() bool { return owner() == old })
+	wait.For(t, "redis is taken over", func() bool { return owner() == old })
 
-	rig.Await(t, "a crash loop moves redis", func() bool {
+	wait.For(t, "a crash loop moves redis", func() bool {
 		signalRedis(old, syscall.SIGKILL)
 		return owner() != old
 	})

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // needForExample fails if the machine lacks something. A skip would hide that in CI.
@@ -54,7 +54,7 @@ func (c *cluster) dialerOn(i int) dialer {
 func (c *cluster) killAndReturn(i int, failedOver func()) {
 	c.t.Helper()
 	send(syscall.SIGKILL, c.nodes[i].pid())
-	c.must(c.nodes[i].wait(rig.Patience))
+	c.must(c.nodes[i].wait(wait.Patience))
 	failedOver()
 	c.boot(i)
 	c.calm()

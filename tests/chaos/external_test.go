@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -90,7 +91,7 @@ func (c *cluster) leadingServer() *server {
 	js, err := jetstream.New(c.obs.nc)
 	c.must(err)
 	var group *jetstream.ClusterInfo
-	rig.Await(c.t, "all servers have the current records", func() bool {
+	wait.For(c.t, "all servers have the current records", func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 		defer cancel()
 		stream, err := js.Stream(ctx, "KV_regent_"+clusterName)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // apply replaces the whole nft table at once, so a partition is never half applied.
@@ -115,13 +117,13 @@ func (h *host) freeze(on bool) error {
 	if !on {
 		return nil
 	}
-	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	if !wait.Within(5*time.Second, func() bool {
 		text, err := os.ReadFile(filepath.Join(h.cgroup, "cgroup.events"))
-		if err == nil && strings.Contains(string(text), "frozen 1") {
-			return nil
-		}
+		return err == nil && strings.Contains(string(text), "frozen 1")
+	}) {
+		return fmt.Errorf("%s does not freeze", h.name)
 	}
-	return fmt.Errorf("%s does not freeze", h.name)
+	return nil
 }
 
 // pids returns the processes in the host's cgroup and its child cgroups, except

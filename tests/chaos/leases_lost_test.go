@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
@@ -82,7 +83,7 @@ func (r *run) loseMachine(s setup, m *member, led bool) (l loss) {
 	for _, i := range hosts {
 		r.net.hosts[i].powerOff()
 	}
-	rig.Await(r.t, "the store takes a write", func() bool {
+	wait.For(r.t, "the store takes a write", func() bool {
 		r.revive()
 		ctx, cancel := context.WithTimeout(r.t.Context(), lease.Request/2)
 		defer cancel()
@@ -90,7 +91,7 @@ func (r *run) loseMachine(s setup, m *member, led bool) (l loss) {
 		return err == nil
 	})
 	l.election = trace.Now().Sub(r.hitAt)
-	rig.Await(r.t, "another node runs the app", func() bool {
+	wait.For(r.t, "another node runs the app", func() bool {
 		r.revive() // if a survivor has ended, the trial must go on and count its app
 		return slices.ContainsFunc(r.rec.alive(r.old.App), func(in *trace.Instance) bool { return in.Node != m.name })
 	})

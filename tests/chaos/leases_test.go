@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
@@ -114,7 +115,7 @@ func sideBySide(t *testing.T, setups []setup, volumes [][]int, measure func(*run
 // atHome waits until each app of ownersPlan runs on its best node, and the cluster is calm.
 func (r *run) atHome() {
 	r.t.Helper()
-	rig.Await(r.t, "each app runs on its best node", func() bool {
+	wait.For(r.t, "each app runs on its best node", func() bool {
 		r.revive()
 		return !slices.ContainsFunc(r.apps, func(app string) bool {
 			alive := r.rec.alive(app)

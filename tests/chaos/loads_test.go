@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // stall freezes some volumes while f runs.
@@ -135,7 +135,7 @@ func (c *cluster) starve(m *member) {
 	leak.Stderr = os.Stderr
 	c.must(m.host.start(leak))
 	// A machine can thrash for a long time before the OOM killer acts.
-	defer time.AfterFunc(rig.Patience, func() { _ = leak.Process.Kill() }).Stop()
+	defer time.AfterFunc(wait.Patience, func() { _ = leak.Process.Kill() }).Stop()
 	_ = leak.Wait()
 	if status, _ := leak.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGKILL {
 		c.must(fmt.Errorf("the memory of %s did not run out: %v", m.name, leak.ProcessState))

@@ -23,13 +23,13 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 const clusterName = "default"
@@ -68,9 +68,9 @@ func newClient(t testing.TB, from *host, urls []string, name string) *client {
 		t.Fatal(err)
 	}
 	c := &client{thread: th, nc: connect(t, th, cred.Cluster, urls, name)}
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
-	rig.Await(t, name+" finds the store", func() bool { // the nodes may not have created the bucket yet
+	wait.For(t, name+" finds the store", func() bool { // the nodes may not have created the bucket yet
 		c.store, err = kv.Bind(ctx, c.nc, kv.Options{Cluster: clusterName, Node: name, Attempt: time.Second})
 		return err == nil
 	})
@@ -94,7 +94,7 @@ func connect(t testing.TB, from *thread, user cred.User, urls []string, name str
 	opts = append(opts, nats.SetCustomDialer(dialer{from}), nats.DontRandomize(), nats.Name(name), nats.IgnoreDiscoveredServers(),
 		nats.Timeout(2*time.Second), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.ReconnectJitter(0, 0),
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
-	rig.Await(t, name+" connects", func() bool {
+	wait.For(t, name+" connects", func() bool {
 		nc, err = nats.Connect(strings.Join(urls, ","), opts...)
 		return err == nil
 	})
@@ -135,12 +135,12 @@ func newObserver(t testing.TB, from *host, urls []string) *observer {
 		if _, err := c.nc.Subscribe("regent."+clusterName+".node.*.pulse.*", o.pulsed); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.nc.FlushTimeout(rig.Patience); err != nil {
+		if err := c.nc.FlushTimeout(wait.Patience); err != nil {
 			t.Fatal(err)
 		}
 	}
 	o.since = trace.Now()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := o.fill(ctx); err != nil {
 		t.Fatal(err)
@@ -334,5 +334,5 @@ func TestObserverHearsEachAnswerBehindACut(t *testing.T) {
 	for range answers {
 		c.must(c.obs.others[2].nc.Publish("regent."+clusterName+".node.owner.pulse.witness", []byte(`{"session": "s", "witness": "w"}`)))
 	}
-	rig.Await(t, "the observer has heard each answer", func() bool { return len(c.obs.allAnswers()["s"]) == answers })
+	wait.For(t, "the observer has heard each answer", func() bool { return len(c.obs.allAnswers()["s"]) == answers })
 }

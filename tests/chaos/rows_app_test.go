@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // appRows returns the faults of a second app, "bad". The app "one" and the nodes must not suffer.
@@ -56,7 +56,7 @@ apps:
 // must run again without help.
 func (r *run) unharmed(fault func()) {
 	r.t.Helper()
-	rig.Await(r.t, "the app runs on node1", func() bool {
+	wait.For(r.t, "the app runs on node1", func() bool {
 		alive := r.rec.alive("one")
 		return len(alive) == 1 && alive[0].Node == nodeName(1)
 	})
@@ -74,7 +74,7 @@ func (r *run) unharmed(fault func()) {
 // goesRound calls f until "bad" has run on all nodes, and a second round has begun.
 func (r *run) goesRound(f func()) {
 	r.t.Helper()
-	rig.Await(r.t, "the bad app begins its second round", func() bool {
+	wait.For(r.t, "the bad app begins its second round", func() bool {
 		tried, last := map[string]bool{}, ""
 		for _, in := range r.rec.instances("bad") {
 			if in.Begin() < r.hitAt {
@@ -104,7 +104,7 @@ func (r *run) hangChecks() {
 	}
 	r.says("app_exited.*health check", "events")
 	r.must(os.Remove(hang))
-	rig.Await(r.t, "no check is left", func() bool { return hanging() == 0 })
+	wait.For(r.t, "no check is left", func() bool { return hanging() == 0 })
 }
 
 // logDisk gives a node a small file system for the logs of its apps.
@@ -119,7 +119,7 @@ func (m *member) logs() string { return filepath.Join(m.data, "logs") }
 func (r *run) fillLogDisks() {
 	keepsPrinting := func() {
 		for range 50 { // more than all buffers can hold
-			rig.Await(r.t, "the app prints", func() bool { return os.Remove(filepath.Join(r.dir, "printed")) == nil })
+			wait.For(r.t, "the app prints", func() bool { return os.Remove(filepath.Join(r.dir, "printed")) == nil })
 		}
 	}
 	for _, m := range r.nodes[1:] {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // arbiterLease is the lease of the recipe for two machines.
@@ -38,13 +38,13 @@ func slowArbiter() plan {
 func (r *run) losesEachMainHost() {
 	const watch = 20 * time.Second // two leases
 	leads := func(i int) {
-		rig.Await(r.t, nodeName(i)+" leads the store", func() bool {
+		wait.For(r.t, nodeName(i)+" leads the store", func() bool {
 			d, err := r.status()
 			return err == nil && d.Quorum.Leader == nodeName(i)
 		})
 	}
 	back := func(i int) {
-		r.must(r.nodes[i].wait(rig.Patience))
+		r.must(r.nodes[i].wait(wait.Patience))
 		r.must(r.net.heal())
 		r.net.wires[3].delay.Store(int64(50 * time.Millisecond))
 		r.boot(i)
@@ -83,7 +83,7 @@ func (r *run) losesEachMainHost() {
 func (r *run) namesLease() {
 	m := r.nodes[1]
 	needs := regexp.MustCompile(`lease: voter node3@h3 needs a lease of (9|1\d)s: .*`)
-	rig.AwaitSeeing(r.t, "doctor names the lease", func() (string, bool) {
+	wait.Seeing(r.t, "doctor names the lease", func() (string, bool) {
 		var out strings.Builder
 		cmd := exec.Command(m.program, "doctor", "--cookie-file", filepath.Join(r.dir, "cookie"))
 		cmd.Env, cmd.Stdout, cmd.Stderr = m.env, &out, &out
@@ -100,7 +100,7 @@ func (r *run) arbiterLeads() {
 	disk := &r.nodes[3].host.diskDelay
 	defer disk.Store(disk.Swap(0))
 	var asked time.Time
-	rig.Await(r.t, "the arbiter leads the store", func() bool {
+	wait.For(r.t, "the arbiter leads the store", func() bool {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 		defer cancel()
 		q, err := r.obs.store.Quorum(ctx)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 const (
@@ -73,13 +73,13 @@ func askedLease(p plan) plan {
 		before(c, m)
 		if m.host.i == 1 {
 			c.boot(1)
-			rig.Await(c.t, "node1 asks for a lease", func() bool {
+			wait.For(c.t, "node1 asks for a lease", func() bool {
 				hint = leaseHint.FindStringSubmatch(tail(m.log, 40))
 				return hint != nil
 			})
 			c.t.Log(m.name, "says:", hint[0])
 			send(syscall.SIGTERM, m.pid())
-			if err := m.wait(rig.Patience); err != nil {
+			if err := m.wait(wait.Patience); err != nil {
 				c.t.Fatal(err)
 			}
 		}
@@ -105,7 +105,7 @@ func (r *run) holds(fsync time.Duration) {
 	}
 	r.note("a write took %v", took.Round(time.Millisecond))
 	home := func() {
-		rig.Await(r.t, "the app runs on node1", func() bool {
+		wait.For(r.t, "the app runs on node1", func() bool {
 			alive := r.rec.alive("one")
 			return len(alive) == 1 && alive[0].Node == nodeName(1)
 		})
@@ -119,7 +119,7 @@ func (r *run) holds(fsync time.Duration) {
 		r.stays(quiet) // moving the store's leader also caused an election
 		r.strike(func(m *member) { send(syscall.SIGKILL, m.pid()) })
 		r.moves()
-		r.must(r.nodes[1].wait(rig.Patience))
+		r.must(r.nodes[1].wait(wait.Patience))
 		r.boot(1)
 		r.heal()
 		home()

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // repeats is how often each loss of a host is measured.
@@ -85,7 +85,7 @@ func (r *run) joined(*member) { r.heal() }
 func (r *run) thawed(m *member) {
 	r.t.Helper()
 	r.must(m.host.freeze(false))
-	r.must(m.wait(rig.Patience))
+	r.must(m.wait(wait.Patience))
 	r.boot(m.host.i)
 	r.heal()
 }
@@ -99,7 +99,7 @@ func (r *run) powerOff(m *member) {
 
 func (r *run) powered(m *member) {
 	r.t.Helper()
-	r.must(m.wait(rig.Patience))
+	r.must(m.wait(wait.Patience))
 	r.must(r.net.heal())
 	r.boot(m.host.i)
 	r.heal()

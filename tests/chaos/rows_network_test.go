@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // networkRows returns the faults that cut links between hosts, drop frames or delay frames.
@@ -87,9 +87,9 @@ func networkRows() []row {
 			r.stays(lease.TTL)
 			r.doom(r.nodes[4])
 			send(syscall.SIGTERM, r.nodes[4].pid())
-			r.must(r.nodes[4].wait(rig.Patience))
+			r.must(r.nodes[4].wait(wait.Patience))
 			r.boot(4) // it tries the same voter first
-			rig.Await(r.t, "the app runs again", func() bool { return len(r.rec.alive("one")) == 1 })
+			wait.For(r.t, "the app runs again", func() bool { return len(r.rec.alive("one")) == 1 })
 			r.heal()
 			r.rest(4)
 		}},

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 var rankedPlan = plan{yaml: simply(ranked)}
@@ -44,14 +44,14 @@ func processRows() []row {
 			before := r.nodes[1].warden()
 			r.strike(func(m *member) { send(syscall.SIGKILL, before) })
 			r.stays(2 * lease.TTL)
-			rig.Await(r.t, "another warden", func() bool { w := r.nodes[1].warden(); return w != 0 && w != before })
+			wait.For(r.t, "another warden", func() bool { w := r.nodes[1].warden(); return w != 0 && w != before })
 			r.heal()
 			r.rest(1)
 		}},
 		{name: "kill-app", what: "kill -9: app", plan: rankedPlan, do: func(r *run) {
 			r.doom(r.nodes...)
 			r.strike(func(*member) { send(syscall.SIGKILL, leaderOf(r.old)) })
-			rig.Await(r.t, "the app is restarted in place", func() bool {
+			wait.For(r.t, "the app is restarted in place", func() bool {
 				alive := r.rec.alive("one")
 				return len(alive) == 1 && alive[0].Instance != r.old.Instance && alive[0].Node == r.old.Node
 			})
@@ -72,7 +72,7 @@ func processRows() []row {
 			})
 			r.moves()
 			send(syscall.SIGCONT, warden)
-			rig.Await(r.t, "nothing of the old instance is left", func() bool { return r.current(r.old).End() != 0 })
+			wait.For(r.t, "nothing of the old instance is left", func() bool { return r.current(r.old).End() != 0 })
 			r.returns()
 		}},
 		{name: "stop-all", what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {
@@ -131,7 +131,7 @@ func (r *run) stops(which func(*member) []int) {
 func (r *run) returns() {
 	r.t.Helper()
 	m := r.nodes[r.victim]
-	r.must(m.wait(rig.Patience))
+	r.must(m.wait(wait.Patience))
 	r.boot(r.victim)
 	r.heal()
 	r.rest(1)

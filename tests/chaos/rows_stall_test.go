@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // stallMax is the longest stall of the store that apps survive with default settings.
@@ -174,7 +174,7 @@ func (r *run) recovers() {
 	r.settles(r.lease.FailoverMax())
 	for i, m := range r.nodes[1:] {
 		if m.away {
-			r.must(m.wait(rig.Patience))
+			r.must(m.wait(wait.Patience))
 			r.boot(i + 1)
 		}
 	}
@@ -186,7 +186,7 @@ func (r *run) recovers() {
 func (r *run) storeIsBack() {
 	r.t.Helper()
 	begun := trace.Now()
-	rig.Await(r.t, "the store takes a write", func() bool {
+	wait.For(r.t, "the store takes a write", func() bool {
 		r.revive() // a killed node ends only when its disk is thawed
 		return slices.ContainsFunc(r.obs.others, func(c *client) bool {
 			ctx, cancel := context.WithTimeout(r.t.Context(), lease.Request)
@@ -202,7 +202,7 @@ func (r *run) storeIsBack() {
 // renewed waits until each node has renewed its lease since the store is back.
 func (r *run) renewed() {
 	r.t.Helper()
-	rig.Await(r.t, "each node renews its lease", func() bool {
+	wait.For(r.t, "each node renews its lease", func() bool {
 		r.revive()
 		return r.eachRenewal(func(rec trace.Record) bool { return rec.At > r.healed })
 	})
@@ -212,7 +212,7 @@ func (r *run) renewed() {
 // witnessed waits until each of three nodes has the others as its witnesses, and its short lease if there is one.
 func (c *cluster) witnessed() {
 	c.t.Helper()
-	rig.Await(c.t, "each node has its witnesses", func() bool {
+	wait.For(c.t, "each node has its witnesses", func() bool {
 		return c.eachRenewal(func(rec trace.Record) bool {
 			return len(rec.Node.OtherWitnesses()) >= 2 && (c.short == 0 || rec.Node.Pair != "")
 		})
@@ -229,7 +229,7 @@ func (r *run) endOfRest() {
 	r.t.Helper()
 	r.witnessed()
 	owner, _ := r.owner("one")
-	rig.Within(checkers.RestMax+time.Second, func() bool { // on a busy machine, no rest may last that long
+	wait.Within(checkers.RestMax+time.Second, func() bool { // on a busy machine, no rest may last that long
 		return trace.Now().Sub(r.obs.lastRenewals()[nodeName(owner)].At) > checkers.RestMax-lease.Renew
 	})
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // storeRows returns the faults of the servers, of their data, and of the store itself.
@@ -26,7 +26,7 @@ func storeRows() []row {
 		{name: "kill-leader", short: true, what: "kill -9: a node that leads the store and runs nothing", do: func(r *run) {
 			r.leaderFails(syscall.SIGKILL)
 			r.stays(2 * lease.TTL)
-			r.must(r.nodes[r.victim].wait(rig.Patience))
+			r.must(r.nodes[r.victim].wait(wait.Patience))
 			r.boot(r.victim)
 			r.heal()
 			r.rest()
@@ -91,7 +91,7 @@ func storeRows() []row {
 				}
 			})
 			for _, m := range r.nodes[1:] {
-				r.must(m.wait(rig.Patience))
+				r.must(m.wait(wait.Patience))
 			}
 			r.nodes[1].away = true
 			r.boot(2)
@@ -144,7 +144,7 @@ func storeRows() []row {
 			r.moves()
 			r.returns()
 			m.host.powerOff()
-			r.must(m.wait(rig.Patience))
+			r.must(m.wait(wait.Patience))
 			r.must(os.RemoveAll(m.data))
 			r.must(os.Rename(copied, m.data))
 			r.boot(3)
@@ -155,7 +155,7 @@ func storeRows() []row {
 		}},
 		{name: "bucket", what: "the bucket is deleted", lossy: true, plan: rankedPlan, do: func(r *run) {
 			r.strike(func(*member) { r.must(r.deleteBucket()) })
-			rig.Await(r.t, "a new bucket with the app's record", func() bool {
+			wait.For(r.t, "a new bucket with the app's record", func() bool {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				defer cancel()
 				value, _, err := r.obs.store.ReadKey(ctx, "app.one")
@@ -216,7 +216,7 @@ func (r *run) writesToThePast(leader int) {
 	r.strikeAt(leader, func(m *member) { r.must(r.net.isolate(m.host.i)) })
 	const key = "past"
 	var rev policy.Revision
-	rig.Await(r.t, "the others write without the leader", func() bool {
+	wait.For(r.t, "the others write without the leader", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
 		_, last, err := present.store.ReadKey(ctx, key)
@@ -242,7 +242,7 @@ func (r *run) end(i int) {
 	m := r.nodes[i]
 	r.doom(m)
 	send(syscall.SIGTERM, m.pid())
-	r.must(m.wait(rig.Patience))
+	r.must(m.wait(wait.Patience))
 	if code := m.cmd.ProcessState.ExitCode(); code != 0 {
 		r.fail("exit", "%s ended with %d:\n%s", m.name, code, tail(m.log, 5))
 	}
@@ -299,7 +299,7 @@ func (r *run) impostor(m *member) (code int, said string) {
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
 	r.must(at.start(cmd))
-	giveUp := time.AfterFunc(rig.Patience, func() { _ = cmd.Process.Kill() })
+	giveUp := time.AfterFunc(wait.Patience, func() { _ = cmd.Process.Kill() })
 	defer giveUp.Stop()
 	_ = cmd.Wait()
 	return cmd.ProcessState.ExitCode(), out.String()

@@ -13,10 +13,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/allwell"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // talkRows returns the faults that hit a node while other nodes call functions and spawn processes
@@ -85,7 +85,7 @@ func (r *run) talk(i int) *conversation {
 			c.loop(ctx, s, func(self *proc.Self, _ int) error { return c.spawn(ctx, self) })
 		}
 	}
-	rig.Await(r.t, "everybody talks", func() bool {
+	wait.For(r.t, "everybody talks", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.calls > 100 && c.spawned > 100
@@ -176,7 +176,7 @@ func (c *conversation) note(took time.Duration, err error) {
 func (c *conversation) end() {
 	c.r.t.Helper()
 	healed := trace.Now()
-	rig.Await(c.r.t, "the node answers again", func() bool {
+	wait.For(c.r.t, "the node answers again", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.back > healed

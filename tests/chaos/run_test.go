@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // lease is the lease of nodes with embedded servers. The method bound returns how long the
@@ -100,7 +100,7 @@ func (r *run) strikeAt(i int, fault func(m *member)) {
 func (r *run) moves() *trace.Instance {
 	r.t.Helper()
 	var begun *trace.Instance
-	rig.Await(r.t, "the app begins elsewhere", func() bool {
+	wait.For(r.t, "the app begins elsewhere", func() bool {
 		for _, in := range r.rec.instances(r.old.App) {
 			if in.Begin() > r.hitAt && in.Instance != r.old.Instance && in.Node != r.old.Node {
 				begun = in
@@ -227,7 +227,7 @@ func (r *run) settles(allowed time.Duration, best ...int) bool {
 		names = append(names, nodeName(i))
 	}
 	if *suite == "short" { // CI's machine may be slow, so there the app must only settle at all
-		allowed = rig.Patience
+		allowed = wait.Patience
 	}
 	limit := r.healed.Add(allowed + 10*time.Second)
 	var h checkers.History

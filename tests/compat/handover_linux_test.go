@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
@@ -51,7 +52,7 @@ func (r *relay) moves(state, want []byte, move func() error) {
 	r.mu.Unlock()
 	rig.Check(r.t, move())
 	var s manager.Start
-	rig.Await(r.t, "the next instance", func() bool {
+	wait.For(r.t, "the next instance", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		s = r.last

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -71,7 +72,7 @@ func (e *example) regent(args ...string) {
 func (e *example) prints(node, pattern string) (groups []string) {
 	e.T.Helper()
 	line := regexp.MustCompile("(?m)^counter on " + node + ": " + pattern + "$")
-	rig.Await(e.T, line.String(), func() bool {
+	wait.For(e.T, line.String(), func() bool {
 		for _, match := range line.FindAllStringSubmatch(e.nodes[node].Stdout(), -1) {
 			groups = match
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -56,7 +57,7 @@ func TestOldNodeRunsItsApp(t *testing.T) {
 	p := h.Begin("erl", "-noshell", "-sname", "node1@lxw", "-config", "node.yaml", "--new-cluster",
 		"-eval", "application:load(a, {a, 500, [node1@lxw]}), application:start(a).")
 	p.Says("lease 1h0m0s is too long: the node uses 10m0s")
-	rig.Await(t, "the app's environment", func() bool { _, err := os.Stat(h.File("env")); return err == nil })
+	wait.For(t, "the app's environment", func() bool { _, err := os.Stat(h.File("env")); return err == nil })
 	env := "\n" + h.Read("env")
 	for _, name := range lines(t, "variables.txt") {
 		if !strings.Contains(env, "\n"+name+"=") {

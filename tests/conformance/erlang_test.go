@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/scenario"
 )
 
@@ -36,16 +38,14 @@ func newErlang(dir string, port int) (*erlang, error) {
 	if err := e.epmd.Start(); err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(epmdPatience); ; time.Sleep(10 * time.Millisecond) {
+	if !wait.Within(epmdPatience, func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			return e, conn.Close()
-		}
-		if time.Now().After(deadline) {
-			e.end()
-			return nil, fmt.Errorf("epmd does not listen: %w", err)
-		}
+		return err == nil && conn.Close() == nil
+	}) {
+		e.end()
+		return nil, errors.New("epmd does not listen")
 	}
+	return e, nil
 }
 
 const epmdPatience = 20 * time.Second

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/internal/scenario"
 )
@@ -322,7 +323,7 @@ func (c *cluster) Events() []scenario.Event {
 func (c *cluster) Calm() time.Duration { return 400 * time.Millisecond }
 
 // Patience implements scenario.World.
-func (c *cluster) Patience() time.Duration { return rig.Patience }
+func (c *cluster) Patience() time.Duration { return wait.Patience }
 
 // Close implements scenario.World.
 func (c *cluster) Close() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/internal/scenario"
@@ -29,7 +30,7 @@ type regent struct {
 }
 
 func newRegent(t *testing.T) *regent {
-	return &regent{dir: t.TempDir(), program: rig.Build(t, "./tests/conformance/gonode"), nats: rig.NATS(t, &server.Options{ServerName: "conformance", JetStream: true})}
+	return &regent{dir: t.TempDir(), program: rig.Build(t, "./tests/conformance/gonode"), nats: natstest.Start(t, &server.Options{ServerName: "conformance", JetStream: true})}
 }
 
 // Name implements scenario.Engine.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -31,7 +32,7 @@ func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 		t.Helper()
 		line := regexp.MustCompile("(?m)^counter on " + fmt.Sprintf(format, args...) + "$")
 		var found []string
-		rig.Await(t, line.String(), func() bool {
+		wait.For(t, line.String(), func() bool {
 			found = line.FindStringSubmatch(nodes[1].Stdout() + nodes[2].Stdout() + nodes[3].Stdout())
 			return found != nil
 		})

@@ -18,6 +18,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -119,7 +121,7 @@ func (r *ledger) output() (text string) {
 // says waits until the app prints a line with the given epoch and text.
 func (r *ledger) says(epoch, more string) {
 	r.T.Helper()
-	rig.Await(r.T, "epoch "+epoch+" says "+more, func() bool { return strings.Contains(r.output(), "epoch "+epoch+": "+more) })
+	wait.For(r.T, "epoch "+epoch+" says "+more, func() bool { return strings.Contains(r.output(), "epoch "+epoch+": "+more) })
 }
 
 // message is an entry of the ledger, or the mark with which an instance fences off older ones.
@@ -134,12 +136,12 @@ func (r *ledger) history() (all []message) {
 	r.T.Helper()
 	url := "tls://" + r.clients["node2@lxw"]
 	r.Must("cookie", "creds", "--app", "ledger", "--dir", "creds", "--server", url)
-	js, err := jetstream.New(rig.Connect(r.T, url, nats.UserCredentials(r.File("creds/creds")), nats.RootCAs(r.File("creds/ca")),
+	js, err := jetstream.New(natstest.Connect(r.T, url, nats.UserCredentials(r.File("creds/creds")), nats.RootCAs(r.File("creds/ca")),
 		nats.ClientCert(r.File("creds/cert"), r.File("creds/key"))))
 	rig.Check(r.T, err)
 	var stream jetstream.Stream
 	retry := func(call func(context.Context) error) { // the store may be electing a leader
-		rig.AwaitSeeing(r.T, "the ledger can be read", func() (string, bool) {
+		wait.Seeing(r.T, "the ledger can be read", func() (string, bool) {
 			ctx, cancel := context.WithTimeout(r.T.Context(), 2*time.Second)
 			defer cancel()
 			err := call(ctx)
@@ -208,7 +210,7 @@ func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 		text, _ := os.ReadFile(r.File(fmt.Sprintf("writer-%d", epoch)))
 		return string(text)
 	}
-	rig.Await(t, "the first instance writes", func() bool { return strings.Contains(log(1), ": entry 5\n") })
+	wait.For(t, "the first instance writes", func() bool { return strings.Contains(log(1), ": entry 5\n") })
 	r.Ready(r.clients, "ledger")
 	tree := r.freeze(3) // node, shell, writer
 	var writer samehost.Process
@@ -221,7 +223,7 @@ func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 		t.Fatalf("the writer is not among %v", tree)
 	}
 	epoch := 1
-	rig.Await(t, "another instance writes", func() bool {
+	wait.For(t, "another instance writes", func() bool {
 		for epoch = 2; epoch < 10; epoch++ {
 			if strings.Count(log(epoch), ": entry ") >= 5 {
 				return true
@@ -236,12 +238,12 @@ func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 	if err := syscall.Kill(writer.PID, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	rig.Await(t, "the old writer has ended", func() bool { return gone(writer) })
+	wait.For(t, "the old writer has ended", func() bool { return gone(writer) })
 	if after := strings.TrimPrefix(log(1), before); !strings.Contains(after, "refused: a newer instance has raised the fence") {
 		t.Errorf("the old writer ran on and said:\n%s", after)
 	}
 	written := strings.Count(log(epoch), ": entry ")
-	rig.Await(t, "the new one goes on", func() bool { return strings.Count(log(epoch), ": entry ") > written+3 })
+	wait.For(t, "the new one goes on", func() bool { return strings.Count(log(epoch), ": entry ") > written+3 })
 	h := r.history()
 	if last := h[len(h)-1]; last.Epoch != uint64(epoch) || h[0].Epoch != 1 {
 		t.Errorf("the history goes from %+v to %+v", h[0], last)
@@ -261,7 +263,7 @@ func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 	r.Ready(r.clients, "ledger")
 	tree := r.freeze(3) // node, warden, app
 	r.says("2", "entry ")
-	rig.Await(t, "everything of the paused node is gone", func() bool {
+	wait.For(t, "everything of the paused node is gone", func() bool {
 		for _, p := range tree {
 			if !gone(p) {
 				return false

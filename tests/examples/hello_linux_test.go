@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -37,7 +38,7 @@ func TestHello(t *testing.T) {
 
 	line := regexp.MustCompile(`(?m)^regent status .*`).FindString(page)
 	line = strings.NewReplacer("127.0.0.1:4222", clients["node1@here"], "127.0.0.1:4223", clients["node2@here"], "127.0.0.1:4224", clients["node3@here"]).Replace(line)
-	rig.AwaitSeeing(t, line, func() (string, bool) {
+	wait.Seeing(t, line, func() (string, bool) {
 		r := rig.Run(t, h.Command(h.Program, strings.Fields(line)[1:]...))
 		return r.Out + r.ErrOut, regexp.MustCompile(`hello +running +node2@here`).MatchString(r.Out)
 	})

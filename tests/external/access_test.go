@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/tests/internal/rig"
@@ -38,7 +39,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	w := newWorld(t, "", three...)
 	login := []string{"--server", rig.URLs(servers), "--creds", w.Write("node.creds", string(newCreds(t, op.account, least(w.cluster))))}
 	full := w.Write("full.creds", string(op.creds))
-	r := newRunWith(t, w, rig.Connect(t, rig.URLs(servers), nats.UserCredentials(full)), login, login)
+	r := newRunWith(t, w, natstest.Connect(t, rig.URLs(servers), nats.UserCredentials(full)), login, login)
 	r.begin(3, []string{"s1", "s2", "s3"})
 	r.killAndReturn(2)
 	w.waitEvents("failover", append([]string{"--app", app}, login...)...)
@@ -155,7 +156,7 @@ tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }
 		s.URL(""), files.ca, files.cert, files.key))
 	n := w.node("node1", "--context", "prod")
 	tls := []string{"--tlsca", files.ca, "--tlscert", files.cert, "--tlskey", files.key}
-	nc := rig.Connect(t, s.URL("alice:s3cr3t-word"), nats.RootCAs(files.ca), nats.ClientCert(files.cert, files.key))
+	nc := natstest.Connect(t, s.URL("alice:s3cr3t-word"), nats.RootCAs(files.ca), nats.ClientCert(files.cert, files.key))
 	w.waitUp(nc, "node1")
 	if subs := subscriptions(t, s); !strings.Contains(subs, `"_INBOX_prod.`) {
 		t.Errorf("the inbox prefix of the context is not used: %s", subs)
@@ -202,7 +203,7 @@ func TestNodeLogsInWithNKeyFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.waitUp(rig.Connect(t, s.URL(""), option), "node1")
+	w.waitUp(natstest.Connect(t, s.URL(""), option), "node1")
 	w.startAppAndStopNode(n, "--server", s.URL(""), "--nkey", file)
 }
 
@@ -221,7 +222,7 @@ func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 	w := newWorld(t, "", "node1", "node2")
 	atHub := w.node("node1", "--server", hub.URL(""))
 	atLeaf := w.node("node2", "--server", leaf.URL(""), "--js-domain", "hub")
-	nc := rig.Connect(t, hub.URL(""))
+	nc := natstest.Connect(t, hub.URL(""))
 	w.waitUp(nc, "node1")
 	w.waitUp(nc, "node2")
 	if js := jetStreamAt(t, leaf); strings.Contains(js, "KV_regent_default") {
@@ -250,6 +251,6 @@ func TestLeafWithoutJetStreamForwardsToHub(t *testing.T) {
 	rig.AwaitHealthy(leaf)
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", leaf.URL(""), "--js-domain", "hub")
-	w.waitUp(rig.Connect(t, hub.URL("")), "node1")
+	w.waitUp(natstest.Connect(t, hub.URL("")), "node1")
 	w.startAppAndStopNode(n, "--server", leaf.URL(""), "--js-domain", "hub")
 }

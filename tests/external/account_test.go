@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -40,7 +41,7 @@ func TestClusterFitsIntoASmallAccount(t *testing.T) {
 			t.Parallel()
 			w, url := newWorld(t, "", "node1"), rig.StartServer(t, conf).URL("")
 			w.runsAll("--server", url)
-			rig.AwaitSeeing(t, "doctor accepts the limits", func() (string, bool) {
+			wait.Seeing(t, "doctor accepts the limits", func() (string, bool) {
 				out, _, _ := w.run("doctor", "--server", url)
 				return out, strings.Contains(out, "ok       limits") && strings.Contains(out, "sync_interval: always")
 			})
@@ -117,7 +118,7 @@ func TestEditBetweenTwoRestartsStopsNothing(t *testing.T) {
 	r := newRun(t, s.URL(""))
 	r.begin(1, []string{s.Name})
 	candidate := r.w.Begin("run", "solo", "--lease", "10s", "--server", s.URL(""), "--", "sleep", "1000")
-	rig.Await(t, "the command runs", func() bool { return strings.Contains(candidate.Stderr(), "runs here now") })
+	wait.For(t, "the command runs", func() bool { return strings.Contains(candidate.Stderr(), "runs here now") })
 	before, sessions := r.w.starts(), r.sessions()
 	s.Restart()
 	r.unmoved("a restart", before, sessions)

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -120,7 +121,7 @@ func TestAlertRules(t *testing.T) {
 				t.Log(problem)
 			}
 		}()
-		rig.Await(t, fmt.Sprintf("exactly %v fires", want), func() bool {
+		wait.For(t, fmt.Sprintf("exactly %v fires", want), func() bool {
 			last = s.scrape()
 			for series, value := range last {
 				if forged && strings.HasPrefix(series, "regent_double_owner_total{") {
@@ -257,7 +258,7 @@ func TestAlertRules(t *testing.T) {
 // setEpochBack writes an app's record by hand, as nobody should.
 func (s *shop) setEpochBack(app string) {
 	js, ctx := streams(s.T, s.holder(rig.HostCookie, "node3")), s.T.Context()
-	rig.Await(s.T, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
+	wait.For(s.T, "the record is overwritten", func() bool { // after a move, the store may be changing its leader
 		bucket, err := js.KeyValue(ctx, "regent_default")
 		if err != nil {
 			return false

@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -115,7 +116,7 @@ func TestAPI(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1", "node2")
 	for _, name := range w.names {
 		w.node(name, "--server", s.URL(""))

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -32,7 +32,7 @@ const failureShots = "../../bin/screenshots"
 func newBrowser(t *testing.T) *browser {
 	t.Helper()
 	var console strings.Builder
-	driver := exec.Command(rig.Tool(t, "browser"), "-patience", rig.Patience.String())
+	driver := exec.Command(rig.Tool(t, "browser"), "-patience", wait.Patience.String())
 	driver.Stderr = &console
 	in, errIn := driver.StdinPipe()
 	out, errOut := driver.StdoutPipe()
@@ -96,14 +96,11 @@ func (b *browser) text(selector string) string {
 func (b *browser) sees(selector, pattern string) {
 	b.t.Helper()
 	var seen []string
-	for deadline := time.Now().Add(rig.Patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	wait.Seeing(b.t, fmt.Sprintf("%s shows %q", selector, pattern), func() (string, bool) {
 		text := b.text(selector)
-		if regexp.MustCompile(pattern).MatchString(text) {
-			return
-		}
 		seen = slices.Compact(append(seen, text))
-	}
-	b.t.Fatalf("%s does not show %q. It has shown:\n%s", selector, pattern, strings.Join(seen, "\n"))
+		return strings.Join(seen, "\n"), regexp.MustCompile(pattern).MatchString(text)
+	})
 }
 
 // click clicks the link or button with this text inside an element, and waits for the next page.
@@ -124,7 +121,7 @@ func (b *browser) leaves(step ...string) {
 	b.t.Helper()
 	eval[bool](b, `window.old = true`)
 	b.do(step...)
-	rig.Await(b.t, "the next page loads", func() bool {
+	wait.For(b.t, "the next page loads", func() bool {
 		loaded, _ := try[bool](b, "eval", `!window.old && document.readyState === "complete"`)
 		return loaded
 	})

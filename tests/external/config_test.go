@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -45,7 +46,7 @@ func TestConfigApply(t *testing.T) {
 	r.w.Write("cluster.yaml", other)
 	r.nodes["node1"].Terminate()
 	r.nodes["node1"] = r.w.node("node1", append(r.node, "--start", app)...)
-	rig.Await(t, "node1 has it started and is not permitted", func() bool {
+	wait.For(t, "node1 has it started and is not permitted", func() bool {
 		doc, err := r.w.ask(r.nc, "node3")
 		return err == nil && slices.Contains(doc.Apps[0].StartedOn, "node1@lxw") && !doc.Apps[0].Permitted["node1@lxw"]
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -74,7 +75,7 @@ func TestDeployOperator(t *testing.T) {
 // runsAt waits until the app runs on a node and all nodes are known.
 func (w *world) runsAt(name string, login ...string) {
 	w.T.Helper()
-	rig.Await(w.T, "the app runs at "+name, func() bool {
+	wait.For(w.T, "the app runs at "+name, func() bool {
 		out, _, code := w.run(append([]string{"status"}, login...)...)
 		if code != 0 || !strings.Contains(out, "myapp  running  "+name) || strings.Count(out, "  up  ") != len(w.names) {
 			return false
@@ -222,7 +223,7 @@ func (m *computer) environ() []string {
 // and its node has a complete copy of the records.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
-	rig.Await(t, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
+	wait.For(t, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
 		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, rig.Regent(t), "status")
 		cmd.Env, cmd.Dir = m.environ(), m.w.Dir
 		out, err := cmd.Output()

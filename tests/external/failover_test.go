@@ -12,7 +12,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -63,7 +65,7 @@ func TestServerRestartsMoveNoApp(t *testing.T) {
 func (r *threeNodes) unmoved(what string, starts []instance, sessions []string) {
 	r.t.Helper()
 	for i, old := range r.records() {
-		rig.Await(r.t, old.Name+" renews its lease after "+what, func() bool { return r.records()[i].revision > old.revision })
+		wait.For(r.t, old.Name+" renews its lease after "+what, func() bool { return r.records()[i].revision > old.revision })
 	}
 	r.w.waitUp(r.nc, "node1")
 	if now := r.w.starts(); !slices.Equal(now, starts) || !now[0].alive() {
@@ -86,7 +88,7 @@ type threeNodes struct {
 
 func newRun(t *testing.T, url string) *threeNodes {
 	t.Helper()
-	return newRunWith(t, newWorld(t, "", three...), rig.Connect(t, url), []string{"--server", url}, []string{"--server", url})
+	return newRunWith(t, newWorld(t, "", three...), natstest.Connect(t, url), []string{"--server", url}, []string{"--server", url})
 }
 
 // newRunWith starts three nodes. It takes separate flags for the nodes and for
@@ -150,7 +152,7 @@ type record struct {
 func (r *threeNodes) records() []record {
 	r.t.Helper()
 	js, all := streams(r.t, r.nc), make([]record, len(three))
-	rig.Await(r.t, "the records of the nodes can be read", func() bool {
+	wait.For(r.t, "the records of the nodes can be read", func() bool {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Second)
 		defer cancel()
 		kv, err := js.KeyValue(ctx, "regent_"+r.w.cluster)
@@ -207,7 +209,7 @@ func (r *threeNodes) end() {
 		r.t.Errorf("%v runs after it was stopped", last)
 	}
 	// Each node learns from heartbeats where the app is started.
-	rig.Await(r.t, "all nodes know that the app is stopped everywhere", func() bool {
+	wait.For(r.t, "all nodes know that the app is stopped everywhere", func() bool {
 		return !slices.ContainsFunc(three, func(name string) bool {
 			doc, err := r.w.ask(r.nc, name)
 			return err != nil || doc.Apps[0].State != status.AppStopped || len(doc.Apps[0].StartedOn) != 0
@@ -218,7 +220,7 @@ func (r *threeNodes) end() {
 			r.t.Errorf("%s ended with %d after SIGTERM", name, code)
 		}
 	}
-	rig.Await(r.t, "the nodes have closed their sessions", func() bool { // a replica may lag
+	wait.For(r.t, "the nodes have closed their sessions", func() bool { // a replica may lag
 		return !slices.ContainsFunc(r.records(), func(rec record) bool { return rec.State != "closed" })
 	})
 }
@@ -228,7 +230,7 @@ func (r *threeNodes) end() {
 func TestTwoCookiesCannotShareAClusterName(t *testing.T) {
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
 		w.Write("cookie", testcookie.Of("another"))
@@ -249,7 +251,7 @@ func TestTwoCookiesCannotShareAClusterName(t *testing.T) {
 func TestOneOfTwoNodesWithTheSameNameExits(t *testing.T) {
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1")
 	first := w.node("node1", "--server", s.URL(""))
 	w.waitUp(nc, "node1")
@@ -267,10 +269,10 @@ func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	w := [2]*world{newWorld(t, "", "node1"), newWorld(t, "", "node1")}
 	n := [2]*rig.Process{w[0].node("node1", "--server", s.URL("")), w[1].node("node1", "--server", s.URL(""))}
-	rig.Await(t, "one of two ends", func() bool { return n[0].Ended() || n[1].Ended() })
+	wait.For(t, "one of two ends", func() bool { return n[0].Ended() || n[1].Ended() })
 	loser := 0
 	if n[1].Ended() {
 		loser = 1

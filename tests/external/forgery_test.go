@@ -11,6 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -40,7 +42,7 @@ func TestLoginCanNotForgeItsName(t *testing.T) {
 	}
 	ask := func(block, subject string) string {
 		value := strings.Repeat("x", len(block)-len("NATS/1.0\r\nX: \r\n\r\n")) // the block must have the announced length
-		nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
+		nc := natstest.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		time.Sleep(150 * time.Millisecond) // a node accepts ten commands a second from each login
 		defer nc.Close()                   // the account has a low connection limit
@@ -63,7 +65,7 @@ func TestLoginCanNotForgeItsName(t *testing.T) {
 	if answered < 3 {
 		t.Errorf("only %d of these requests arrive", answered)
 	}
-	rig.Await(t, "the command is in the history", func() bool { return strings.Contains(w.must("events"), "permit true, by alice (operator)") })
+	wait.For(t, "the command is in the history", func() bool { return strings.Contains(w.must("events"), "permit true, by alice (operator)") })
 	for line := range strings.Lines(w.must("events")) {
 		if strings.Contains(line, "permit") && (!strings.Contains(line, "by alice (operator)") || strings.Contains(line, "10.9.9.9")) {
 			t.Errorf("alice gave the command, and the history says %s", line)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -21,7 +22,7 @@ func TestServerWithoutLoginCausesWarning(t *testing.T) {
 	s := rig.StartServer(t, rig.JetStream)
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", s.URL(""))
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	w.waitUp(nc, "node1")
 	if !strings.Contains(n.Stderr(), "no credentials are sent") {
 		t.Errorf("no warning about a server without credentials:\n%s", n.Stderr())
@@ -67,7 +68,7 @@ func loginInURL(t *testing.T, s *rig.Server, right, wrong, secret string) {
 	refused := newWorld(t, "", "node1")
 	bad, none := refused.node("node1", "--server", s.URL(wrong)), newWorld(t, "", "node1").node("node1", "--server", s.URL(""))
 	n := w.node("node1", "--server", s.URL(right))
-	w.waitUp(rig.Connect(t, s.URL(right)), "node1")
+	w.waitUp(natstest.Connect(t, s.URL(right)), "node1")
 	if strings.Contains(n.Stderr(), "no credentials are sent") {
 		t.Error("a warning about missing credentials in spite of those in the URL")
 	}
@@ -119,7 +120,7 @@ func TestOperatorModeNeedsTheRightCredsFile(t *testing.T) {
 	poor := newWorld(t, "", "node1")
 	without := poor.node("node1", "--server", s.URL(""), "--creds", poor.Write("poor.creds", string(op.poor)))
 
-	w.waitUp(rig.Connect(t, s.URL(""), nats.UserCredentials(right)), "node1")
+	w.waitUp(natstest.Connect(t, s.URL(""), nats.UserCredentials(right)), "node1")
 	w.startAppAndStopNode(n, "--server", s.URL(""), "--creds", right)
 	refused.Exits(4)
 	if _, errOut, code := w.run("status", "--server", s.URL(""), "--creds", wrong); code != 4 {
@@ -201,6 +202,6 @@ func TestNodeWaitsForUnreachableServer(t *testing.T) {
 	}
 	s.Boot()
 	rig.AwaitHealthy(s)
-	w.waitUp(rig.Connect(t, s.URL("")), "node1")
+	w.waitUp(natstest.Connect(t, s.URL("")), "node1")
 	w.startAppAndStopNode(n, "--server", s.URL(""))
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -35,7 +37,7 @@ func newCLI(w *world, url string) *cli {
 func (c *cli) output(args ...string) string {
 	c.T.Helper()
 	var r rig.Result
-	rig.Within(rig.Patience, func() bool {
+	wait.Within(wait.Patience, func() bool {
 		r = rig.Run(c.T, c.Command(c.nats, append([]string{"--context", c.context}, args...)...))
 		return r.Code == 0 || !natscli.CameTooEarly(r.ErrOut)
 	})
@@ -48,7 +50,7 @@ func (c *cli) output(args ...string) string {
 // shows repeats a command until its output matches all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.T.Helper()
-	rig.AwaitSeeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
+	wait.Seeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
 		out := c.output(args...)
 		return out, !slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(out) })
 	})
@@ -71,7 +73,7 @@ func TestNATSCLI(t *testing.T) {
 	s := rig.StartServer(t, rig.JetStream)
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", s.URL(""))
-	w.waitUp(rig.Connect(t, s.URL("")), "node1")
+	w.waitUp(natstest.Connect(t, s.URL("")), "node1")
 	w.must("start", app, "--on", "node1@lxw", "--server", s.URL(""))
 	w.context("regent", `{"description":"","url":"`+s.URL("")+`"}`)
 	c := &cli{world: w, nats: natscli.Path(t), url: s.URL(""), context: "regent"}
@@ -91,7 +93,7 @@ func (c *cli) everything() {
 	c.shows([]string{"kv", "history", "regent_default", "app.myapp"}, `app\.myapp .* PUT .* \{"owner":"node1`)
 	c.shows([]string{"stream", "ls"}, `regent_default_events .* regent cluster default: history of transitions`)
 	c.shows([]string{"stream", "info", "KV_regent_default"}, `regent\.default\.kv\.>`)
-	rig.Await(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+	wait.For(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
 		out := c.output("sub", "--stream", "regent_default_events", "--last-per-subject", "--wait", "2s", "regent.default.event.*.myapp")
 		return strings.Contains(out, `"type":"app_started","app":"myapp"`)
 	})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -112,7 +113,7 @@ func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	w.T.Helper()
 	var doc status.Document
-	rig.Await(w.T, name+" sees all nodes up", func() bool {
+	wait.For(w.T, name+" sees all nodes up", func() bool {
 		var err error
 		doc, err = w.ask(nc, name)
 		up := 0
@@ -187,7 +188,7 @@ func (i instance) alive() bool {
 // type.
 func (w *world) waitStart(n int, nodes []string, kind string) instance {
 	w.T.Helper()
-	rig.Await(w.T, fmt.Sprintf("start %d of the app, as %s on one of %v", n, kind, nodes), func() bool { return len(w.starts()) >= n })
+	wait.For(w.T, fmt.Sprintf("start %d of the app, as %s on one of %v", n, kind, nodes), func() bool { return len(w.starts()) >= n })
 	all := w.starts()
 	last := all[len(all)-1]
 	if len(all) != n || !slices.Contains(nodes, strings.TrimSuffix(last.node, "@lxw")) || last.kind != kind {
@@ -203,7 +204,7 @@ func (w *world) waitStart(n int, nodes []string, kind string) instance {
 // write their events in the background, so an event can be missing right after it has happened.
 func (w *world) waitEvents(pattern string, flags ...string) (out string) {
 	w.T.Helper()
-	rig.Await(w.T, "the history has "+pattern, func() bool {
+	wait.For(w.T, "the history has "+pattern, func() bool {
 		out = w.must(append([]string{"events"}, flags...)...)
 		return regexp.MustCompile(pattern).MatchString(out)
 	})

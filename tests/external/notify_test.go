@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/notice"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -53,7 +54,7 @@ func (p *pager) set(mode string) {
 
 func (p *pager) awaitRefusals(t *testing.T, n int) {
 	t.Helper()
-	rig.Await(t, "a sender tries", func() bool {
+	wait.For(t, "a sender tries", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.refused >= n
@@ -72,7 +73,7 @@ func (p *pager) gets(t *testing.T, want ...string) {
 			t.Fatalf("the receiver has got %q, want %q", got, want)
 		}
 	}()
-	rig.Await(t, "the notices arrive", func() bool {
+	wait.For(t, "the notices arrive", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, n := range p.received {
@@ -92,7 +93,7 @@ func TestNotify(t *testing.T) {
 	var senders []*rig.Process
 	send := func(args ...string) *rig.Process {
 		sender := s.Begin(append([]string{"notify"}, args...)...)
-		rig.Await(t, "the sender is ready", func() bool { return strings.Contains(sender.Stderr(), "ready") })
+		wait.For(t, "the sender is ready", func() bool { return strings.Contains(sender.Stderr(), "ready") })
 		senders = append(senders, sender)
 		return sender
 	}
@@ -141,7 +142,7 @@ func TestNotify(t *testing.T) {
 	s.nodes["node2"].Kill()
 	p.gets(t, "quorum_lost*", "quorum_lost*")
 	for _, want := range []string{": takeover of web from node3@lxw to node2@lxw\n", `"type":"quorum_lost"`} {
-		rig.Await(t, "the command gets "+want, func() bool {
+		wait.For(t, "the command gets "+want, func() bool {
 			text, _ := os.ReadFile(s.File("notices"))
 			return strings.Contains(string(text), want)
 		})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -114,7 +115,7 @@ func (o *onCall) sees(line string, words ...string) {
 	o.T.Helper()
 	var last string
 	changed := time.Now()
-	for deadline := changed.Add(rig.Patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := changed.Add(wait.Patience); ; time.Sleep(100 * time.Millisecond) {
 		entry, ok := o.try(line, words)
 		if entry != last {
 			last, changed = entry, time.Now()

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // A person uses the page in a real browser. With -rewrite, the tests also make the pictures of the documentation.
@@ -39,7 +39,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.do("type", "sched")
 	s.nodes["node1"].Kill()
 	b.sees("#a-web b", "^node2@lxw$")
-	rig.AwaitSeeing(t, "web has printed its first line on node2", func() (string, bool) { // the return of node1 stops it
+	wait.Seeing(t, "web has printed its first line on node2", func() (string, bool) { // the return of node1 stops it
 		out, errOut, _ := s.run("logs", "web")
 		return out + errOut, strings.Contains(out, "listening, with epoch 2")
 	})
@@ -191,7 +191,7 @@ func TestPageIsLightWithManyApps(t *testing.T) {
 	for range 5 {
 		b.open(siteOf(link) + "/do") // a small page; leaving a large one takes time too
 		b.open(siteOf(link))
-		rig.Await(t, "the page is painted", func() bool {
+		wait.For(t, "the page is painted", func() bool {
 			at, err := try[int](b, "eval", `Math.round(performance.getEntriesByName("first-contentful-paint")[0].startTime)`)
 			if err == nil {
 				paints = append(paints, at)

@@ -15,7 +15,9 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -41,7 +43,7 @@ func ends(t *testing.T, url string, code int, what ...string) {
 func TestForeignBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	js, err := jetstream.New(rig.Connect(t, s.URL("")))
+	js, err := jetstream.New(natstest.Connect(t, s.URL("")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +72,7 @@ func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	js, err := jetstream.New(rig.Connect(t, s.URL("")))
+	js, err := jetstream.New(natstest.Connect(t, s.URL("")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +93,7 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	s := rig.StartServer(t, rig.JetStream)
-	nc := rig.Connect(t, s.URL(""))
+	nc := natstest.Connect(t, s.URL(""))
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", s.URL(""))
 	w.waitUp(nc, "node1")
@@ -121,7 +123,7 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	servers := rig.StartServers(t, "")
-	nc := rig.Connect(t, rig.URLs(servers))
+	nc := natstest.Connect(t, rig.URLs(servers))
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", rig.URLs(servers))
 	w.waitUp(nc, "node1")
@@ -141,7 +143,7 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), changed); err != nil {
 		t.Fatal(err)
 	}
-	rig.Await(t, "the bucket has one replica", func() bool { // the node checks this only at its start
+	wait.For(t, "the bucket has one replica", func() bool { // the node checks this only at its start
 		info, err := stream.Info(t.Context())
 		return err == nil && info.Config.Replicas == 1 && info.Cluster != nil && info.Cluster.Leader != "" && len(info.Cluster.Replicas) == 0
 	})
@@ -151,7 +153,7 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 		t.Errorf("no warning about one replica:\n%s", said)
 	}
 	// The servers need a moment to agree on the change.
-	rig.Await(t, "doctor sees one replica", func() bool {
+	wait.For(t, "doctor sees one replica", func() bool {
 		out, _, code := w.run("doctor", "--server", rig.URLs(servers))
 		return code == 0 && strings.Contains(out, "has too few replicas (1,")
 	})

@@ -14,6 +14,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/internal/roletable"
@@ -93,13 +95,13 @@ func TestRolesAreEnforced(t *testing.T) {
 	for _, r := range access.Roles {
 		letIn(s, w.makeLogin(s, string(r), string(r)))
 	}
-	node := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("nodes/nkey")))
+	node := natstest.Connect(t, s.URL(""), nkeyIn(t, w.File("nodes/nkey")))
 	heard, err := node.SubscribeSync(">")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range access.Roles {
-		nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File(string(r)+"/nkey")), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+		nc := natstest.Connect(t, s.URL(""), nkeyIn(t, w.File(string(r)+"/nkey")), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		key := nc.Opts.Nkey
 		api := "regent.default.api.node1=40lxw."
 		for _, v := range service.Verbs() {
@@ -188,7 +190,7 @@ func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
 				t.Errorf("revoke says\n%s", out)
 			}
 			for who, why := range map[string]string{"alice": "this login was revoked", "bob": "this login has expired"} {
-				rig.Await(t, who+" is refused", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
+				wait.For(t, who+" is refused", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
 				for _, command := range [][]string{{"status"}, {"start", app, "--on", "node1@lxw"}} {
 					if _, errOut, code := w.run(append(command, "--creds", who)...); code != 4 || !strings.Contains(errOut, why) || !strings.Contains(errOut, "hint: ") {
 						t.Errorf("%s as %s: exit %d\n%s", command[0], who, code, errOut)
@@ -286,9 +288,9 @@ func TestEachCommandIsRecorded(t *testing.T) {
 	s := rig.StartServer(t, rig.JetStream+w.must("cookie", "creds", "--stanza"))
 	w.node("node1", "--server", s.URL(""))
 	w.node("node2", "--server", s.URL(""))
-	w.waitUp(rig.Connect(t, s.URL(""), nkeyIn(t, w.creds(s))), "node1")
+	w.waitUp(natstest.Connect(t, s.URL(""), nkeyIn(t, w.creds(s))), "node1")
 	key := letIn(s, w.makeLogin(s, "admin", "alice"))
-	nc := rig.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")))
+	nc := natstest.Connect(t, s.URL(""), nkeyIn(t, w.File("alice/nkey")))
 	ask := func(verb, body string) {
 		t.Helper()
 		if m, err := nc.Request("regent.default.api.node1=40lxw."+verb+"."+key, []byte(body), 10*time.Second); err != nil || string(m.Data) != `{"schema":1}` {

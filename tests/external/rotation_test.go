@@ -21,7 +21,9 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -75,7 +77,7 @@ func TestCookieRotation(t *testing.T) {
 	v.healthy("node1", 3, four...)
 	sessions := v.sessions("node1")
 	v.nodes["node4"].Kill()
-	rig.Await(t, "node4 is down", func() bool {
+	wait.For(t, "node4 is down", func() bool {
 		return strings.Contains(v.must("status", "--json", "--server", v.tls("node1")), `{"name":"node4@lxw","state":"down"`)
 	})
 	v.Write("apart.next", newCookie)
@@ -97,12 +99,12 @@ func TestCookieRotation(t *testing.T) {
 	if !maps.Equal(now, sessions) {
 		t.Errorf("sessions %v, before the rotation %v", now, sessions)
 	}
-	rig.Await(t, "the app connects again with its old login", func() bool {
+	wait.For(t, "the app connects again with its old login", func() bool {
 		return theApp.Stats().Reconnects > 0 && theApp.Publish("regent.default.app.myapp.said", nil) == nil && theApp.FlushTimeout(time.Second) == nil
 	})
-	rig.Await(t, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
+	wait.For(t, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
 	js := streams(t, v.holder(newCookie, "node1"))
-	rig.Await(t, "JetStream answers after the rotation", func() bool {
+	wait.For(t, "JetStream answers after the rotation", func() bool {
 		_, err := js.Stream(t.Context(), leaves.Name)
 		if err == nil {
 			t.Fatal("the holder of the old cookie has left a stream that writes records")
@@ -165,7 +167,7 @@ func (v *voters) asApp(at string) *nats.Conn {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		given[strings.TrimPrefix(name, "REGENT_NATS_")] = value
 	}
-	return rig.Connect(v.T, v.tls(at), nats.UserCredentials(given["CREDS"]), nats.RootCAs(given["CA"]),
+	return natstest.Connect(v.T, v.tls(at), nats.UserCredentials(given["CREDS"]), nats.RootCAs(given["CA"]),
 		nats.ClientCert(given["CERT"], given["KEY"]), nats.CustomInboxPrefix(given["INBOX"]))
 }
 
@@ -194,7 +196,7 @@ func (v *voters) holder(cookie, at string) *nats.Conn {
 	if err != nil {
 		v.T.Fatal(err)
 	}
-	return rig.Connect(v.T, v.tls(at), opts...)
+	return natstest.Connect(v.T, v.tls(at), opts...)
 }
 
 // conns returns the connections of nodes and wardens to these servers, with their number, name and
@@ -296,7 +298,7 @@ func TestCookieRotationOutside(t *testing.T) {
 			t.Errorf("connections\n%s\nbefore\n%s", strings.Join(now, "\n"), strings.Join(before, "\n"))
 		}
 	}
-	rig.Await(t, "all show the old key", shown(userKey(first)))
+	wait.For(t, "all show the old key", shown(userKey(first)))
 	for i, s := range servers {
 		refused(servers[i:]...)
 		s.Reload("users: [\n", "users: [\n"+userLine(second))
@@ -307,7 +309,7 @@ func TestCookieRotationOutside(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\n") || !strings.Contains(out, "Remove its keys from the configuration of each NATS server, then reload them: "+userKey(first)+" ") {
 		t.Fatalf("it ended with %d:\n%s%s", code, out, errOut)
 	}
-	rig.Await(t, "all show the new key", shown(userKey(second)))
+	wait.For(t, "all show the new key", shown(userKey(second)))
 	w.stays(sessions, starts, login...)
 	w.Write("old", oldCookie)
 	late := w.node("node3", append(login, "--cookie-file", w.File("old"))...)
@@ -341,7 +343,7 @@ func TestCookieRotationOutside(t *testing.T) {
 	// has recorded that its node is dead.
 	nodes["node1"].Kill()
 	w.waitStart(2, []string{"node2", "node3"}, "failover")
-	rig.Await(t, "the warden of node1 has written its proof", func() bool {
+	wait.For(t, "the warden of node1 has written its proof", func() bool {
 		out, _, code := w.run(append([]string{"events", "--node", "node1@lxw"}, login...)...)
 		return code == 0 && strings.Contains(out, "certified")
 	})
@@ -399,7 +401,7 @@ func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	s := rig.StartServer(t, rig.JetStream+strings.Replace(first, "users: [\n", "users: [\n"+userLine(second), 1))
 	up := func() {
 		t.Helper()
-		rig.Await(t, "node1 is up", func() bool {
+		wait.For(t, "node1 is up", func() bool {
 			out, _, code := w.run("status", "--server", s.URL(""))
 			return code == 0 && strings.Contains(out, "node1@lxw  up") && strings.Contains(out, "quorum ok")
 		})
@@ -456,7 +458,7 @@ func besideCredentials(w *world, s *rig.Server, login ...string) {
 	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
 	w.waitStart(1, []string{"node1"}, "normal")
-	rig.Await(t, "all connections are there", func() bool { return len(conns(t, s)) == 6 })
+	wait.For(t, "all connections are there", func() bool { return len(conns(t, s)) == 6 })
 	starts, sessions, before := w.starts(), w.waitSessions(w.names, login...), conns(t, s)
 
 	w.Write("cookie.next", newCookie)
@@ -590,7 +592,7 @@ func TestNodeWithCopiedDataDirectoryIsRefused(t *testing.T) {
 	v.healthy("node1", 1, "node1")
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	first := v.waitStart(1, []string{"node1"}, "normal")
-	rig.Await(t, "the data directory is copied", func() bool { // cp fails if the node renames a file meanwhile
+	wait.For(t, "the data directory is copied", func() bool { // cp fails if the node renames a file meanwhile
 		v.Remove(v.File("copy"))
 		return exec.Command("cp", "-a", v.data("node1"), v.File("copy")).Run() == nil
 	})

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -101,7 +102,7 @@ func (s *shop) awaitAllWell() {
 func (w *world) ui(flags ...string) (p *rig.Process, link string) {
 	w.T.Helper()
 	p = w.Begin(append([]string{"ui", "--http", port.Addrs(w.T, 1)[0]}, flags...)...)
-	rig.Await(w.T, "regent ui prints a link", func() bool {
+	wait.For(w.T, "regent ui prints a link", func() bool {
 		var whole bool
 		link, _, whole = strings.Cut(p.Stdout(), "\n")
 		return whole
@@ -153,7 +154,7 @@ func (v *visitor) gets(path string, code int, pattern string) (body string) {
 			v.t.Logf("%s: %d\n%s", path, got, body)
 		}
 	}()
-	rig.Await(v.t, path+" shows "+pattern, func() bool {
+	wait.For(v.t, path+" shows "+pattern, func() bool {
 		got, body = v.send(path, "")
 		return got == code && regexp.MustCompile(pattern).MatchString(body)
 	})

@@ -23,6 +23,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -92,10 +94,10 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	n := w.node("node1", login...)
 	session := func(f tlsFiles, again bool) string {
 		t.Helper()
-		nc := rig.Connect(t, s.URL(""), nats.RootCAs(f.ca), nats.ClientCert(f.cert, f.key))
+		nc := natstest.Connect(t, s.URL(""), nats.RootCAs(f.ca), nats.ClientCert(f.cert, f.key))
 		defer nc.Close()
 		if again {
-			rig.Await(t, "the node is back", func() bool { return strings.Contains(subscriptions(t, s), ".api.node1=40lxw.status") })
+			wait.For(t, "the node is back", func() bool { return strings.Contains(subscriptions(t, s), ".api.node1=40lxw.status") })
 		}
 		doc := w.waitUp(nc, "node1")
 		return string(doc.Nodes[0].Session)
@@ -136,7 +138,7 @@ func TestCookieLoginTrustsSystemCAs(t *testing.T) {
 	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
 	s := rig.StartServer(t, rig.JetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))
 	w.node("node1", "--tlsca", f.ca, "--server", s.URL(""))
-	w.waitUp(rig.Connect(t, s.URL(""), nats.RootCAs(f.ca)), "node1")
+	w.waitUp(natstest.Connect(t, s.URL(""), nats.RootCAs(f.ca)), "node1")
 	if _, errOut, code := w.run("status", "--server", s.URL("")); code != 4 || !strings.Contains(errOut, "--tlsca FILE") {
 		t.Errorf("with an unknown CA it ended with %d:\n%s", code, errOut)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -33,7 +34,7 @@ func TestTopInTmux(t *testing.T) {
 				t.Fatalf("the screen lacks something, or has colours:\n%s", screen)
 			}
 		}()
-		rig.Await(t, "the screen shows "+pattern, func() bool {
+		wait.For(t, "the screen shows "+pattern, func() bool {
 			screen = tmux("capture-pane", "-p", "-e")
 			return regexp.MustCompile("(?s)" + pattern).MatchString(screen)
 		})

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -96,7 +97,7 @@ func (tr *transcript) look(line string) {
 	recorded := tr.read(tr.file())
 	const next = `(\n\w*\$ |$)` // a prompt, or the end of the transcript
 	var entry string
-	shown := rig.Within(map[bool]time.Duration{false: rig.Patience, true: 10 * time.Second}[*rewrite], func() bool {
+	shown := wait.Within(map[bool]time.Duration{false: wait.Patience, true: 10 * time.Second}[*rewrite], func() bool {
 		out, err := tr.command(line).CombinedOutput()
 		entry = tr.entry(line, out)
 		return err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(recorded))

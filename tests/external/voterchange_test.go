@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
@@ -65,7 +66,7 @@ func write(t *testing.T, nc *nats.Conn, stream, prefix string) *writer {
 func (w *writer) longestPause(t *testing.T) (pause time.Duration) {
 	t.Helper()
 	now := time.Now()
-	rig.Await(t, "a write to "+w.stream, func() bool {
+	wait.For(t, "a write to "+w.stream, func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.last.After(now) {
@@ -83,7 +84,7 @@ func (w *writer) check(t *testing.T) {
 	var stream jetstream.Stream
 	for n, seq := range w.seqs {
 		var msg *jetstream.RawStreamMsg
-		rig.Await(t, fmt.Sprintf("acknowledged write %d to %s is there", n, w.stream), func() bool {
+		wait.For(t, fmt.Sprintf("acknowledged write %d to %s is there", n, w.stream), func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if stream == nil {
@@ -107,7 +108,7 @@ func (v *voters) writeRecords(at string) *writer {
 // writeAsApp makes a stream in the app's account, and writes to it.
 func (v *voters) writeAsApp(at, name string, replicas int) *writer {
 	nc := v.reconnecting(v.asApp(at))
-	rig.Await(v.T, "the app has the stream "+name, func() bool {
+	wait.For(v.T, "the app has the stream "+name, func() bool {
 		ctx, cancel := context.WithTimeout(v.T.Context(), time.Second)
 		defer cancel()
 		_, err := streams(v.T, nc).CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, Replicas: replicas})
@@ -149,7 +150,7 @@ func (v *voters) report() (report policyvoters.Report, names string) {
 
 func (v *voters) awaitVoters(want string) {
 	v.T.Helper()
-	rig.AwaitSeeing(v.T, "the voters are "+want, func() (string, bool) {
+	wait.Seeing(v.T, "the voters are "+want, func() (string, bool) {
 		report, names := v.report()
 		return fmt.Sprintf("%+v", report), names == want && len(report.Want) == 0 && !slices.ContainsFunc(report.Voters, func(v policyvoters.Voter) bool { return !v.Complete })
 	})
@@ -200,7 +201,7 @@ func TestVotersChangeWhileEverythingRuns(t *testing.T) {
 		change("three to one", "node2")
 		change("another single voter", "node1")
 		change("one to three again", "node1 node2 node3")
-		rig.Await(t, "the stream triple has three copies again", func() bool {
+		wait.For(t, "the stream triple has three copies again", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			s, err := writers[2].js.Stream(ctx, "triple")
@@ -244,7 +245,7 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 	v.awaitVoters("node1 node2 node3")
 	single := v.writeAsApp("node1", "single", 1)
 	var i int
-	rig.Await(t, "a voter has the only copy of the stream", func() bool {
+	wait.For(t, "a voter has the only copy of the stream", func() bool {
 		report, _ := v.report()
 		i = slices.IndexFunc(report.Voters, func(v policyvoters.Voter) bool { return len(v.OnlyCopy) > 0 })
 		return i >= 0
@@ -260,7 +261,7 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 
 	v.nodes[holder].Kill()
 	const why = "only copy of stream single of app myapp"
-	rig.Await(t, "a voter says why it replaces nobody", func() bool { return strings.Contains(v.nodes[other].Stderr()+v.nodes["node4"].Stderr(), why) })
+	wait.For(t, "a voter says why it replaces nobody", func() bool { return strings.Contains(v.nodes[other].Stderr()+v.nodes["node4"].Stderr(), why) })
 	v.refuses(0, why, "voters")
 	change := append([]string{"voters"}, atLxw(other+" node4 node5")...)
 	v.refuses(1, "stream single of app myapp", change...)
@@ -289,7 +290,7 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 
 	v.nodes["node1"].Kill()
 	v.nodes["node2"].Kill()
-	rig.Await(t, "recover asks", func() bool {
+	wait.For(t, "recover asks", func() bool {
 		out, _, code := v.runWith("no\n", "recover")
 		return code == 1 && strings.Contains(out, "You promise that these voters are switched off: node1@lxw, node2@lxw")
 	})
@@ -371,7 +372,7 @@ func TestClientNodeBecomesASpareWithoutARestart(t *testing.T) {
 
 	v.nodes["node2"].Kill()
 	v.nodes["node4"].Kill()
-	rig.Await(t, "the status counts three servers without a quorum", func() bool {
+	wait.For(t, "the status counts three servers without a quorum", func() bool {
 		out, _, _ := v.run("status", "--server", v.tls("node1"))
 		return strings.Contains(out, "NO QUORUM (3 servers")
 	})
@@ -419,7 +420,7 @@ func TestLostVoterIsReplacedWhileAnAppKeepsCreatingStreams(t *testing.T) {
 	})
 	v.nodes["node2"].Kill()
 	v.beginChange("node1 node3 node4")
-	rig.Await(t, "node4 has taken the seat of node2", func() bool { _, names := v.report(); return names == "node1 node3 node4" })
+	wait.For(t, "node4 has taken the seat of node2", func() bool { _, names := v.report(); return names == "node1 node3 node4" })
 	stop() // the change counts as finished only at a moment when all copies are complete
 	v.awaitVoters("node1 node3 node4")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -33,7 +34,7 @@ import (
 func (v *voters) changeTo(names string) []byte {
 	v.T.Helper()
 	var r policyvoters.Roster
-	rig.Await(v.T, "node1 has stored the voters", func() bool {
+	wait.For(v.T, "node1 has stored the voters", func() bool {
 		data, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
 		return json.Unmarshal(data, &r) == nil
 	})
@@ -53,7 +54,7 @@ func (v *voters) changeTo(names string) []byte {
 func (v *voters) beginChange(names string) {
 	v.T.Helper()
 	js, roster := streams(v.T, v.holder(rig.HostCookie, "node1")), v.changeTo(names)
-	rig.Await(v.T, "the change is stored", func() bool {
+	wait.For(v.T, "the change is stored", func() bool {
 		_, err := js.Publish(v.T.Context(), "$KV.regent_default.voters", roster)
 		return err == nil
 	})
@@ -84,7 +85,7 @@ func votersToLose(t *testing.T, flags ...string) *voters {
 // recoverSays waits until "regent recover" lists these risks. It doesn't confirm.
 func (v *voters) recoverSays(texts ...string) {
 	v.T.Helper()
-	rig.Await(v.T, fmt.Sprint("recover says: ", texts), func() bool {
+	wait.For(v.T, fmt.Sprint("recover says: ", texts), func() bool {
 		out, _, _ := v.runWith("no\n", "recover")
 		return saysAll(out, texts)
 	})
@@ -137,10 +138,10 @@ func TestVoterThatFoundsASecondClusterGivesWay(t *testing.T) {
 	}
 	refused := func(name, text string) {
 		t.Helper()
-		rig.Await(t, name+" ends and says: "+text, func() bool { return v.nodes[name].Ended() && strings.Contains(v.nodes[name].Stderr(), text) })
+		wait.For(t, name+" ends and says: "+text, func() bool { return v.nodes[name].Ended() && strings.Contains(v.nodes[name].Stderr(), text) })
 	}
 	v.boot([]string{"node1"})
-	rig.Await(t, "node1 has founded a cluster", func() bool {
+	wait.For(t, "node1 has founded a cluster", func() bool {
 		_, err := os.Stat(filepath.Join(v.data("node1"), "voters.json"))
 		return err == nil
 	})
@@ -187,7 +188,7 @@ func TestRecoverDuringAChange(t *testing.T) {
 	v.awaitVoters("node1 node2 node3")
 	before := v.epoch(v.tls("node1"))
 	v.beginChange("node4 node5 node9")
-	rig.Await(t, "two new voters have joined", func() bool {
+	wait.For(t, "two new voters have joined", func() bool {
 		report, _ := v.report()
 		return report.Step == "waiting for node9@lxw to join"
 	})
@@ -195,7 +196,7 @@ func TestRecoverDuringAChange(t *testing.T) {
 	v.nodes["node2"].Kill()
 	// While JetStream has no leader, a recovery would give up the new voters too. That may begin after the right plan
 	// was shown, because JetStream names its dead leader for a while. So one command shows the plan and confirms it.
-	rig.Await(t, "the cluster recovers with the new voters", func() bool {
+	wait.For(t, "the cluster recovers with the new voters", func() bool {
 		return v.recoverIf("continue with node3@lxw, node4@lxw, node5@lxw", "switched off: node1@lxw, node2@lxw")
 	})
 	v.restarted(v.tls("node3"), before+uint64(policy.EpochGap))
@@ -215,7 +216,7 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 		v.Write("state/regent/"+name+"@lxw/voters.json", string(roster))
 	}
 	v.boot(three[1:])
-	rig.Await(t, "recover refuses", func() bool {
+	wait.For(t, "recover refuses", func() bool {
 		out, errOut, _ := v.runWith("no\n", "recover", "--server", v.tls("node2"))
 		if strings.Contains(out, "will continue") {
 			t.Fatalf("recover offers to continue without any records:\n%s", out)
@@ -256,7 +257,7 @@ func TestRecoverOnARestartedVoterThatMissedAStart(t *testing.T) {
 		out, _, _ := v.run("status", "--check")
 		return strings.Contains(out, name+"@lxw is down, and a recovery has given it up. Empty its data directory")
 	}
-	rig.Await(t, "the status warns of the old data", func() bool { return warns("node1") && warns("node2") })
+	wait.For(t, "the status warns of the old data", func() bool { return warns("node1") && warns("node2") })
 	v.boot([]string{"node1"})
 	v.waitStatus("node1 has set its data aside", func(d status.Document) bool { return slices.Equal(d.Quorum.GivenUp, []node.Name{"node2@lxw"}) })
 }
@@ -298,11 +299,11 @@ func TestStatusKnowsAnEmptyVoterAsSoonAsItRuns(t *testing.T) {
 		v.Remove(v.data(name))
 	}
 	v.boot(three[:1])
-	rig.Await(t, "node3 misses node2", says("node3", "node1@lxw runs without its data. node2@lxw is down"))
+	wait.For(t, "node3 misses node2", says("node3", "node1@lxw runs without its data. node2@lxw is down"))
 	v.boot(three[1:2])
 	const both = "node1@lxw and node2@lxw run without their data"
-	rig.Await(t, "node2 runs", says("node2", both))
-	rig.Await(t, "node3 knows that too", func() bool {
+	wait.For(t, "node2 runs", says("node2", both))
+	wait.For(t, "node3 knows that too", func() bool {
 		const askMax = 500 * time.Millisecond // node3 waits so long for node2, which may be late on a busy machine
 		begin := time.Now()
 		out, _, _ := v.run("status", "--server", v.tls("node3"))
@@ -327,7 +328,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 		w.longestPause(t)
 		w.stop()
 	}
-	rig.Await(t, "node3 has all messages", func() bool {
+	wait.For(t, "node3 has all messages", func() bool {
 		blocks, _ := filepath.Glob(filepath.Join(v.data("node3"), "nats/jetstream/*/streams/s?/msgs/1.blk"))
 		return len(blocks) == len(writers) && !slices.ContainsFunc(blocks, func(block string) bool {
 			info, err := os.Stat(block) // the file exists before the first message is written
@@ -336,7 +337,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	})
 	v.nodes["node3"].Kill()
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
-	rig.Await(t, "the app on node2 has written its line", func() bool {
+	wait.For(t, "the app on node2 has written its line", func() bool {
 		return slices.ContainsFunc(v.starts(), func(i instance) bool { return i.node == "node2@lxw" })
 	})
 	for _, name := range three[:2] {
@@ -348,7 +349,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	before := len(v.starts())
 	v.boot(three, "--start", app)
 	for _, name := range three {
-		rig.Await(t, name+" names the lost disks", func() bool {
+		wait.For(t, name+" names the lost disks", func() bool {
 			out, _, _ := v.run("status", "--server", v.tls(name))
 			return strings.Contains(out, "node1@lxw and node2@lxw run without their data. node3@lxw runs") && !regexp.MustCompile(`(?m)^node\d@lxw +down`).MatchString(out)
 		})
@@ -364,7 +365,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	}
 	v.recoverSays("never start with their old data again: node1@lxw, node2@lxw")
 	v.must("recover", "--yes", "--server", v.tls("node2"))
-	rig.Await(t, "the app starts again", func() bool { return len(v.starts()) > before })
+	wait.For(t, "the app starts again", func() bool { return len(v.starts()) > before })
 	if epoch := v.starts()[before].epoch; epoch <= uint64(policy.EpochGap) {
 		t.Errorf("the app starts with the epoch %d", epoch)
 	}
@@ -372,7 +373,7 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 	v.must("voters", "node1@lxw", "node2@lxw", "node3@lxw")
 	js := streams(t, v.asApp("node3"))
 	for _, w := range writers {
-		rig.Await(t, w.stream+" has messages", func() bool {
+		wait.For(t, w.stream+" has messages", func() bool {
 			s, err := js.Stream(t.Context(), w.stream)
 			return err == nil && s.CachedInfo().State.Msgs > 0
 		})
@@ -410,7 +411,7 @@ func TestSpareBehindAFirewallIsNotPromised(t *testing.T) {
 	v.healthy("node1", 3, four...)
 	v.awaitVoters("node1 node2 node3")
 	v.nodes["node3"].Kill()
-	rig.Await(t, "voters says why node3 stays", func() bool {
+	wait.For(t, "voters says why node3 stays", func() bool {
 		out, _, _ := v.run("voters", "--server", v.tls("node1"))
 		return strings.Contains(out, "node3@lxw is not replaced automatically: node4@lxw can't become a voter")
 	})
@@ -429,7 +430,7 @@ func TestLastCopyIsOnTheWantedVoter(t *testing.T) {
 	js := streams(t, v.holder(rig.HostCookie, "node1"))
 	v.beginChange("node4")
 	for _, name := range []string{"KV_regent_default", "regent_default_events"} {
-		rig.Await(t, name+" has one copy", func() bool {
+		wait.For(t, name+" has one copy", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			s, err := js.Stream(ctx, name)
@@ -454,7 +455,7 @@ func TestChangeIsUndoneAfterTheFirstNewVoterHasDied(t *testing.T) {
 	v.restarted(v.tls("node1"), 0)
 	first := v.starts()
 	v.beginChange("node1 node2 node9")
-	rig.Await(t, "node2 has joined", func() bool {
+	wait.For(t, "node2 has joined", func() bool {
 		report, _ := v.report()
 		return report.Step == "waiting for node9@lxw to join"
 	})
@@ -481,7 +482,7 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 		w := v.writeAsApp("node3", fmt.Sprint("s", i), 3)
 		w.stop()
 		for range 8 {
-			rig.Await(t, "a write", func() bool {
+			wait.For(t, "a write", func() bool {
 				_, err := js.Publish(t.Context(), w.stream+".large", make([]byte, size/8))
 				return err == nil
 			})
@@ -498,7 +499,7 @@ func TestNewDiskCountsOnlyWithAllItsCopies(t *testing.T) {
 	v.nodes["node1"].Kill()
 	v.Remove(v.data("node1"))
 	v.boot(three[:1], "--start", app)
-	rig.Await(t, "the roster has the new disk", func() bool { return disk() != old })
+	wait.For(t, "the roster has the new disk", func() bool { return disk() != old })
 	v.nodes["node1"].Kill()
 	blocks, _ := filepath.Glob(filepath.Join(v.data("node1"), "nats/jetstream/*/streams/s?/msgs/*.blk"))
 	var copied int64
@@ -546,7 +547,7 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 	v.restarted(v.tls("node1"), 0)
 	var info *jetstream.StreamInfo
 	js := streams(t, v.reconnecting(v.asApp("node1")))
-	rig.Await(t, "the app has a stream", func() bool {
+	wait.For(t, "the app has a stream", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		s, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "pair", Replicas: 2})
@@ -563,7 +564,7 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.boot([]string{wiped})
-	rig.Await(t, "the new disk has the records", func() bool {
+	wait.For(t, "the new disk has the records", func() bool {
 		report, _ := v.report()
 		return report.Quorum && slices.ContainsFunc(report.Voters, func(o policyvoters.Voter) bool { return o.Node.Base() == wiped && o.Up && !o.Empty })
 	})
@@ -588,7 +589,7 @@ func TestVoterThatWasDismissedWhileDownFindsTheCluster(t *testing.T) {
 	delete(v.addresses, "node4")
 	v.configure(three...)
 	v.boot([]string{"node1"})
-	rig.Await(t, "node1 has learned the new voter", func() bool {
+	wait.For(t, "node1 has learned the new voter", func() bool {
 		roster, _ := os.ReadFile(filepath.Join(v.data("node1"), "voters.json"))
 		return strings.Contains(string(roster), "node4")
 	})

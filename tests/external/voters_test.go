@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -121,7 +122,7 @@ func (w *world) epoch(url string) uint64 {
 // restarted waits until the app runs with a higher epoch than before.
 func (w *world) restarted(url string, before uint64) {
 	w.T.Helper()
-	rig.Await(w.T, fmt.Sprintf("the app runs with an epoch above %d", before), func() bool {
+	wait.For(w.T, fmt.Sprintf("the app runs with an epoch above %d", before), func() bool {
 		all := w.starts()
 		return len(all) > 0 && w.epoch(url) > before && all[len(all)-1].epoch == w.epoch(url)
 	})
@@ -202,7 +203,7 @@ func TestReplacingAVoterStopsNoApp(t *testing.T) {
 // waitForCopies waits until all servers have complete copies of the records.
 func (v *voters) waitForCopies(asked string, servers int) {
 	v.T.Helper()
-	rig.Await(v.T, "all servers have everything", func() bool {
+	wait.For(v.T, "all servers have everything", func() bool {
 		out, _, code := v.run("doctor", "--server", v.tls(asked))
 		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has the right settings and %d replicas", servers)) &&
 			strings.Contains(out, "copies: every voter has a complete copy")

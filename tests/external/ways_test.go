@@ -12,7 +12,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -62,7 +64,7 @@ func (way way) setUp(t *testing.T) (w *world, flags []string) {
 		"OPERATOR", op.conf, cookieKey, stanza).Replace
 	o, err := server.ProcessConfigFile(w.Write("nats.conf", expand("listen: ADDR\n"+rig.JetStream+way.conf)))
 	rig.Check(t, err)
-	rig.NATS(t, o)
+	natstest.Start(t, o)
 	if way.context != "" {
 		w.context("c", expand(way.context))
 		w.Write("c.json", expand(way.context))
@@ -96,7 +98,7 @@ func TestNodeRunAndCommandsConnectAlike(t *testing.T) {
 			t.Parallel()
 			w, flags := way.setUp(t)
 			n := w.node("node1", flags...)
-			rig.AwaitSeeing(t, "status shows the node", func() (string, bool) {
+			wait.Seeing(t, "status shows the node", func() (string, bool) {
 				out, errOut, code := w.run(append([]string{"status"}, flags...)...)
 				if n.Ended() || code == 2 || code == 4 {
 					t.Fatalf("status: exit %d\n%s\nnode:\n%s", code, errOut, n.Stderr())

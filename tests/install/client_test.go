@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/allwell"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -83,7 +84,7 @@ func (c *client) ask() {
 func (c *client) gap(t *testing.T) (longest time.Duration) {
 	t.Helper()
 	begin := time.Now()
-	rig.Await(t, "the client gets an answer", func() bool {
+	wait.For(t, "the client gets an answer", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		longest, c.longest = max(longest, c.longest), 0

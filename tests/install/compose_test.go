@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // worker is the program of the services. It notes its starts and its stop signal in /srv/web/notes/NAME, and counts
@@ -160,6 +160,6 @@ func TestCompose(t *testing.T) {
 		t.Errorf("the node is blamed for the time that compose takes:\n%s", events)
 	}
 	c.b.run(t, "sudo regent stop web")
-	rig.Await(t, "no container runs", func() bool { return len(copies("worker", c.all)) == 0 })
+	wait.For(t, "no container runs", func() bool { return len(copies("worker", c.all)) == 0 })
 	equal(t, "the file", c.a.run(t, "cat /srv/web/compose.yaml"), twoServices)
 }

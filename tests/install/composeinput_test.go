@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -97,7 +98,7 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 
 	t.Log("a container without an init dies with regent")
 	m.asRoot(t, noRestart+killRegent)
-	rig.Await(t, "no container runs", func() bool { return !m.has("worker") })
+	wait.For(t, "no container runs", func() bool { return !m.has("worker") })
 	restartsAfter(restart, "")
 
 	t.Log("compose up by hand while the app does not run here")

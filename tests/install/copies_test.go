@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // has reports whether a program has a living process on the machine. A stopped or frozen process counts.
@@ -93,7 +93,7 @@ EOF
 	for _, m := range c.all {
 		m.awaits(t, property("StatusText"), "runs no app")
 	}
-	rig.Await(t, "at most one of the copies from before regent is left", func() bool { return len(copies(program, c.all)) < 2 })
+	wait.For(t, "at most one of the copies from before regent is left", func() bool { return len(copies(program, c.all)) < 2 })
 	forbidTwoCopies(t, program, c.all)
 	c.b.run(t, "sudo regent start web")
 	c.settle(t)
@@ -103,7 +103,7 @@ EOF
 // runsOn waits until one of these machines has the only copy.
 func (c *cluster) runsOn(t *testing.T, machines ...*machine) {
 	t.Helper()
-	rig.Await(t, c.program+" runs on "+machines[0].name, func() bool {
+	wait.For(t, c.program+" runs on "+machines[0].name, func() bool {
 		found := copies(c.program, c.all)
 		return len(found) == 1 && slices.Contains(machines, found[0])
 	})

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -181,7 +182,7 @@ func (d *database) settle(t *testing.T) {
 	d.hub.awaits(t, "n=$(grep -c . /tmp/acknowledged); sleep 0.2; test $(grep -c . /tmp/acknowledged) -gt $n", "")
 	d.hub.awaits(t, "grep . /tmp/acknowledged | sort >/tmp/wanted; "+psql+" -c 'select id from rows' >/tmp/found", "")
 	equal(t, "lost rows", d.hub.run(t, "sort /tmp/found | comm -23 /tmp/wanted - | wc -l"), "0")
-	rig.Await(t, "only the owner has the mount", func() bool {
+	wait.For(t, "only the owner has the mount", func() bool {
 		d.standbys = slices.DeleteFunc(slices.Clone(d.all), func(m *machine) bool { return d.loops[m].mount(d.fileSystem) != 0 })
 		found := copies(d.program, d.all)
 		d.owner = cmp.Or(found...)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -90,7 +91,7 @@ func TestDisksOfCommands(t *testing.T) {
 	t.Log("the holder is killed")
 	before := outer.mount("ext4")
 	m.asRoot(t, "kill -9 "+theHolder)
-	rig.Await(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
+	wait.For(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
 	runs()
 
 	t.Log("somebody unmounts a disk")
@@ -110,7 +111,7 @@ func TestDisksOfCommands(t *testing.T) {
 	const killAll = "echo 1 >/sys/fs/cgroup/system.slice/regent.service/cgroup.kill; while systemctl -q is-active regent; do sleep 0.1; done\n"
 	before = outer.mount("ext4")
 	m.asRoot(t, killAll+"echo stale >'/srv/a b/in/late'; systemctl start regent")
-	rig.Await(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
+	wait.For(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
 	runs()
 	equal(t, "the unsaved file", m.run(t, "cat '/srv/a b/in/late' 2>/dev/null || true"), "")
 

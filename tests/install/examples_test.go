@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -41,7 +42,7 @@ func worksOn(t *testing.T, all []*machine, unit string, epoch int) *machine {
 	t.Helper()
 	var found []*machine
 	text := fmt.Sprintf("epoch %d: working", epoch)
-	rig.AwaitSeeing(t, unit+" prints "+text, func() (logs string, _ bool) {
+	wait.Seeing(t, unit+" prints "+text, func() (logs string, _ bool) {
 		for _, m := range all {
 			log := m.run(t, "sudo journalctl -u "+unit)
 			if logs += log + "\n"; strings.Contains(log, text) {

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -88,7 +89,7 @@ func (m *machine) start(t *testing.T, cmd *exec.Cmd) {
 	m.systemd.Store(cmd)
 	m.pid = m.process()
 	// Until systemd runs, a command would still see the files of the real machine.
-	rig.AwaitSeeing(t, "systemd runs on "+m.name, func() (string, bool) {
+	wait.Seeing(t, "systemd runs on "+m.name, func() (string, bool) {
 		_, err := os.Stat(filepath.Join(m.cgroup, "system.slice"))
 		return fmt.Sprint(err), err == nil
 	})
@@ -174,7 +175,7 @@ func (m *machine) try(script string, input ...string) (string, error) {
 }
 
 func (m *machine) tryAs(user, script string, input ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), rig.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", m.pid,
 		"setpriv", "--reuid="+user, "--regid="+user, "--init-groups", "--reset-env", "sh", "-ec", "cd /home/tester\n"+script)
@@ -218,7 +219,7 @@ func (m *machine) fails(t *testing.T, script, text string) {
 // awaits repeats a script until it succeeds and prints a text.
 func (m *machine) awaits(t *testing.T, script, text string) {
 	t.Helper()
-	rig.AwaitSeeing(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
+	wait.Seeing(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
 		out, err := m.try(script)
 		return out, err == nil && strings.Contains(out, text)
 	})

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // alone starts a node that is a cluster of its own. Each text is a file in /etc/systemd/system, and begins with its name.
@@ -83,7 +83,7 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 	m.awaits(t, "! sudo regent doctor", "on machine alone: Run: systemctl unmask masked.service")
 	m.awaits(t, "! sudo regent doctor", "on machine alone: Run: systemctl cat overridden.service")
 	m.awaits(t, "! sudo regent doctor", "Leave this unit to systemd")
-	rig.Await(t, "no refused unit runs", func() bool { return !m.has("sleep") })
+	wait.For(t, "no refused unit runs", func() bool { return !m.has("sleep") })
 
 	t.Log("a unit that is installed later finds its gate, whatever else it takes for a success")
 	m.run(t, "sudo regent stop missing; sudo tee /etc/systemd/system/missing.service", sleeper)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 const oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
@@ -61,5 +61,5 @@ func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	m.asRoot(t, noRestart+"touch /run/slow; regent start work >/dev/null 2>&1 &")
 	m.awaits(t, "ls -d /run/work", "work")
 	m.asRoot(t, "kill -9 "+theNode)
-	rig.Await(t, "the work is undone", func() bool { _, err := m.try("test ! -e /run/work"); return err == nil })
+	wait.For(t, "the work is undone", func() bool { _, err := m.try("test ! -e /run/work"); return err == nil })
 }

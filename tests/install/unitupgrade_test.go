@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -87,7 +88,7 @@ func TestShutdownKeepsTheOrderOfAGroup(t *testing.T) {
 			rig.Check(t, err)
 			defer func() { _ = stops.Close() }()
 			_, _ = m.try("sudo systemctl exit")
-			rig.AwaitSeeing(t, "web stops before db, and the node ends", func() (string, bool) {
+			wait.Seeing(t, "web stops before db, and the node ends", func() (string, bool) {
 				text := make([]byte, 100)
 				n, _ := stops.ReadAt(text, 0)
 				return string(text[:n]), string(text[:n]) == "web\ndb\n" && !m.has("regent")

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -21,7 +22,7 @@ import (
 func ask(method, url string) (code int, body string) {
 	request, _ := http.NewRequest(method, url, nil) // the tests pass valid URLs
 	request.Close = true
-	reply, err := (&http.Client{Timeout: rig.Patience}).Do(request)
+	reply, err := (&http.Client{Timeout: wait.Patience}).Do(request)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -63,12 +64,12 @@ apps:
 	}
 	exists := func(file string) {
 		t.Helper()
-		rig.Await(t, "the app has written "+file, func() bool { _, err := os.Stat(g.File(file)); return err == nil })
+		wait.For(t, "the app has written "+file, func() bool { _, err := os.Stat(g.File(file)); return err == nil })
 	}
 
 	exists("began")
 	for _, address := range addresses[:3] {
-		rig.Await(t, "the node answers", func() bool { code, _ := ask(http.MethodGet, "http://"+address+"/healthz"); return code == 200 })
+		wait.For(t, "the node answers", func() bool { code, _ := ask(http.MethodGet, "http://"+address+"/healthz"); return code == 200 })
 	}
 	for i := range three {
 		answers(i, "/active/myapp", 503)
@@ -103,7 +104,7 @@ apps:
 	reaches := func(node string) {
 		t.Helper()
 		inRow := 0 // with several servers up, HAProxy would use them in turn
-		rig.AwaitSeeing(t, "clients reach only "+node, func() (string, bool) {
+		wait.Seeing(t, "clients reach only "+node, func() (string, bool) {
 			_, text := ask(http.MethodGet, "http://"+addresses[3])
 			if inRow++; text != node {
 				inRow = 0

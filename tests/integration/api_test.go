@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 const apiYAML = `distributed:
@@ -36,7 +36,7 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	for _, name := range []string{"node1", "node2", "node3"} {
 		c.Boot(name, with(name))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	n1, n2 := c.Nodes["node1"].Node, c.Nodes["node2"].Node
 	c.Ready()

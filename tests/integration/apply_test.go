@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -40,7 +41,7 @@ func TestApply(t *testing.T) {
 			got, _ := os.ReadFile(m.File("starts"))
 			return slices.Equal(slices.Sorted(strings.Lines(string(got))), slices.Sorted(strings.Lines(starts)))
 		})
-		rig.Await(t, "nothing to apply", func() bool { return strings.Contains(m.Run("apply").Out, "nothing to apply") })
+		wait.For(t, "nothing to apply", func() bool { return strings.Contains(m.Run("apply").Out, "nothing to apply") })
 	}
 	started("node1@lxw first")
 	says(2, "apply c.yaml", "takes no file")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/internal/rig"
@@ -39,7 +40,7 @@ func TestFirstBootWaitsForAllVoters(t *testing.T) {
 			t.Errorf("%s has a quorum: %+v", n, doc.Quorum)
 		}
 	}
-	rig.AwaitSeeing(t, "a start fails for lack of a quorum", func() (string, bool) { // on a busy machine, the timeout may come before the status
+	wait.Seeing(t, "a start fails for lack of a quorum", func() (string, bool) { // on a busy machine, the timeout may come before the status
 		r := m.Run("start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
 		if r.Code == 0 {
 			t.Fatalf("a start has succeeded without a quorum: %+v", r)

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -77,7 +78,7 @@ func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	pause(t, n2.PID)
 	m.Run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
 	signal(t, syscall.SIGCONT, n2.PID)
-	rig.Await(t, "n2 takes commands again", func() bool { return m.Run("permit", "myapp", "false", "--on", "n2@lxw").Code == 0 })
+	wait.For(t, "n2 takes commands again", func() bool { return m.Run("permit", "myapp", "false", "--on", "n2@lxw").Code == 0 })
 	if n2.Says("permit false"); strings.Contains(n2.Stderr(), "takeover") {
 		t.Error("n2 has got the command")
 	}

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An app starts slowly, becomes unhealthy and is restarted. Then its node is killed during a check.
@@ -34,7 +34,7 @@ apps:
     health: {exec: [sh, check.sh], interval: 100ms, timeout: 10m, retries: 2}`, "node1@lxw")["node1@lxw"]
 	node := m.beginNode1("--start", "myapp")
 	notify := func(instance int, message string) {
-		rig.Await(t, "the app runs", func() bool { return strings.Count(m.Read("sockets"), "\n") > instance })
+		wait.For(t, "the app runs", func() bool { return strings.Count(m.Read("sockets"), "\n") > instance })
 		conn, err := net.Dial("unixgram", strings.Split(m.Read("sockets"), "\n")[instance])
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ apps:
 	notify(0, "STATUS=loading")
 	shows("starting", "loading")
 	for _, command := range [][]string{{"status"}, {"why", "myapp"}} {
-		rig.Await(t, command[0]+" shows both texts", func() bool {
+		wait.For(t, command[0]+" shows both texts", func() bool {
 			out := m.Run(command...).Out
 			return strings.Contains(out, "the app says: loading") && strings.Contains(out, "has not sent READY=1")
 		})
@@ -67,9 +67,9 @@ apps:
 	m.Write("check.sh", "sleep 1000 & echo $! >>checks; wait")
 	notify(1, "READY=1")
 	var pid int
-	rig.Await(t, "a check hangs", func() bool { _, err := fmt.Sscan(m.Read("checks"), &pid); return err == nil })
+	wait.For(t, "a check hangs", func() bool { _, err := fmt.Sscan(m.Read("checks"), &pid); return err == nil })
 	node.Kill()
-	rig.Await(t, "the check ends with the node", func() bool { return !alive(pid) })
+	wait.For(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
 
 func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
@@ -79,7 +79,7 @@ func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
 apps:
   myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
 	m.beginNode1()
-	rig.Await(t, "the status has the last lines", func() bool {
+	wait.For(t, "the status has the last lines", func() bool {
 		m.Run("start", "myapp") // on a busy machine, the timeout may come before the first line
 		return strings.Contains(m.Run("status").Out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
 	})
@@ -104,7 +104,7 @@ apps:
 			}
 		}
 	}()
-	rig.Await(t, "a start fails only after a second", func() bool {
+	wait.For(t, "a start fails only after a second", func() bool {
 		m.Run("start", "myapp") // on a busy machine, the timeout may come before the message
 		return regexp.MustCompile(`not complete after [\d.]+s `).MatchString(m.Run("status").Out)
 	})

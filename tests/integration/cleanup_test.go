@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -52,7 +53,7 @@ func (c *cleaned) did(lines ...string) {
 	c.T.Helper()
 	c.seen += strings.Join(lines, "\n") + "\n"
 	var got string
-	if rig.Within(rig.Patience, func() bool { got = c.Read("did"); return len(got) >= len(c.seen) }); !strings.HasPrefix(got, c.seen) {
+	if wait.Within(wait.Patience, func() bool { got = c.Read("did"); return len(got) >= len(c.seen) }); !strings.HasPrefix(got, c.seen) {
 		c.T.Fatalf("got\n%swant\n%s", got, c.seen)
 	}
 }
@@ -94,7 +95,7 @@ func TestCleanupRunsHoweverTheAppEnds(t *testing.T) {
 	c.did(start)
 	c.crash()
 	c.did(clean, start)
-	rig.Await(t, "the app's log has the output", func() bool { return strings.Contains(c.prints("logs", "myapp"), "all is tidy") })
+	wait.For(t, "the app's log has the output", func() bool { return strings.Contains(c.prints("logs", "myapp"), "all is tidy") })
 
 	c.killWith("regent-warden") // only regent-exec survives
 	c.did(clean)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -60,7 +61,7 @@ func TestConfigApply(t *testing.T) {
 	if r := m.Run(append([]string{"why", "myapp"}, at...)...); !strings.Contains(r.Out, "the list was changed while myapp ran") {
 		t.Errorf("why says\n%s%s", r.Out, r.ErrOut)
 	}
-	rig.Await(t, "the history has the change", func() bool {
+	wait.For(t, "the history has the change", func() bool {
 		out := m.Run(append([]string{"events", "--json"}, at...)...).Out
 		return strings.Contains(out, `"type":"config"`) && strings.Contains(out, "timeout from 2s to 500ms")
 	})

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -24,7 +25,7 @@ func TestFirstProcessReapsOrphans(t *testing.T) {
 	container := rig.Start(t, m.Command("unshare", append(append(unshare, m.Program), args...)...))
 	m.awaitStart(2)
 	node := samehost.Children(container.PID)[0]
-	rig.Await(t, "no zombie is left", func() bool {
+	wait.For(t, "no zombie is left", func() bool {
 		for _, pid := range samehost.Children(node) {
 			if !alive(pid) {
 				return false
@@ -74,7 +75,7 @@ func TestVolumeWithFSGroup(t *testing.T) {
 			for start := 1; start <= 2; start++ {
 				m.shell(c.mount)
 				node := m.Begin(args...)
-				rig.Await(t, "the app starts", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") == start })
+				wait.For(t, "the app starts", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") == start })
 				if node.Ended() || node.Terminate() != 0 {
 					t.Fatalf("start %d has failed", start)
 				}

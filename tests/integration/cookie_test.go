@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -41,7 +42,7 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 		o.Apps = map[string]func() manager.Application{"myapp": func() manager.Application { return app }}
 	})
 	<-n.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := n.StartApp(ctx, "myapp", ""); err != nil {
 		t.Fatal(err)
@@ -62,7 +63,7 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}
-	rig.AwaitSeeing(t, "the app has connected again", func() (string, bool) {
+	wait.Seeing(t, "the app has connected again", func() (string, bool) {
 		ok := nc.Stats().Reconnects > 0 && nc.Publish("regent.default.app.myapp.x", nil) == nil && nc.FlushTimeout(time.Second) == nil
 		return fmt.Sprint(nc.Status(), nc.LastError()), ok
 	})

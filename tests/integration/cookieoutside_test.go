@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
@@ -58,7 +59,7 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 	oldKey, newKey := keyOf(t, c.Cookie), keyOf(t, second)
 	const always = 1 << 30
 	logins := &loginLimiter{left: map[string]int{oldKey: always}}
-	s := rig.NATS(t, &server.Options{JetStream: true, CustomClientAuthentication: logins, AlwaysEnableNonce: true})
+	s := natstest.Start(t, &server.Options{JetStream: true, CustomClientAuthentication: logins, AlwaysEnableNonce: true})
 	n := c.Boot("node1", func(o *manager.Options) {
 		o.NATS.Server, o.NewCluster = s.ClientURL(), true
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -48,7 +49,7 @@ apps:
 		`ended by itself or could not start, .*\n.*it went to the background`: {"why", "daemon"},
 		`app_exited.*` + crash:                                                {"events"},
 	} {
-		rig.Await(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.Run(command...).Out) })
+		wait.For(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.Run(command...).Out) })
 	}
 	reply, err := http.Get("http://" + web + "/metrics")
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -48,7 +49,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 	m.Until("the app runs", clients["node1@lxw"], unmoved)
 	c := m.client(clients["node1@lxw"])
 	c.complete(three...)
-	c.until("node3's raft logs can't replace the records", func() bool {
+	wait.For(t, "node3's raft logs can't replace the records", func() bool {
 		nodes["node3@lxw"].Terminate() // a clean stop usually empties the logs, but not always
 		blocks, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*/msgs/*.blk"))
 		logged := slices.ContainsFunc(blocks, func(file string) bool {
@@ -68,7 +69,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 	}
 	nodes["node2@lxw"].Terminate()
 	boot("node3@lxw")
-	c.until("node3 says what it waits for", func() bool {
+	wait.For(t, "node3 says what it waits for", func() bool {
 		why := c.behind("node3@lxw")
 		return strings.Contains(why, "damaged, it has lost app.myapp, config, identity") && strings.Contains(why, "node2@lxw")
 	})
@@ -76,8 +77,8 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 		t.Errorf("node2 is down, and node3 has removed its copy: %v", err)
 	}
 	store := c.store()
-	c.until("the leader offers its place to node3", func() bool { return store.StepDown(t.Context(), "node3@lxw") == nil })
-	c.until("there is a leader again", func() bool {
+	wait.For(t, "the leader offers its place to node3", func() bool { return store.StepDown(t.Context(), "node3@lxw") == nil })
+	wait.For(t, "there is a leader again", func() bool {
 		quorum, err := store.Quorum(t.Context())
 		leader := quorum.Leader
 		if leader == "node3@lxw" {
@@ -124,7 +125,7 @@ func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	m.Until("a quorum", clients["node1@lxw"], func(d status.Document) bool { return d.Quorum.OK })
 	c := m.client(clients["node1@lxw"])
 	var snapshots []string
-	c.until("node3 has stopped with snapshots", func() bool {
+	wait.For(t, "node3 has stopped with snapshots", func() bool {
 		c.complete(three...)
 		nodes["node3@lxw"].Terminate()
 		logs, _ := filepath.Glob(m.File("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
@@ -145,7 +146,7 @@ func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	}
 	nodes["node2@lxw"].Terminate()
 	boot("node3@lxw")
-	c.until("node3 waits for node2", func() bool {
+	wait.For(t, "node3 waits for node2", func() bool {
 		_, awaited, _ := strings.Cut(c.behind("node3@lxw"), "a raft snapshot can't be read")
 		return strings.Contains(awaited, "node2@lxw")
 	})
@@ -173,11 +174,6 @@ func (m *host) client(addr string) *records {
 	return &records{m.T, nc, service.Client{Conn: nc, Cluster: bus.Cluster("default")}}
 }
 
-func (r *records) until(what string, ok func() bool) {
-	r.t.Helper()
-	rig.Await(r.t, what, ok)
-}
-
 // behind returns a node's report of what its copy of the records lacks.
 func (r *records) behind(n string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
@@ -193,7 +189,7 @@ func (r *records) complete(nodes ...string) {
 	r.t.Helper()
 	for _, n := range nodes {
 		why := ""
-		r.until(n+" has a complete copy", func() bool {
+		wait.For(r.t, n+" has a complete copy", func() bool {
 			if now := r.behind(n); now != why {
 				why = now
 				r.t.Log(n, "says of its copy:", why)
@@ -226,7 +222,7 @@ func (r *records) lead(n string) (found map[string][]string) {
 	}
 	// Retry, because a node that runs an app gives up leading the store, perhaps
 	// in the middle of the read.
-	r.until(n+" leads while its copy is read", func() bool {
+	wait.For(r.t, n+" leads while its copy is read", func() bool {
 		if !leads() {
 			return false
 		}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -148,7 +149,7 @@ func TestVotersRestartInEveryStateOfDNS(t *testing.T) {
 			h.Write("c.yaml", dnsConfig)
 			nodes := []*rig.Process{bootOn(h, "a", "--new-cluster"), bootOn(h, "b", "--new-cluster"), bootOn(h, "c", "--new-cluster")}
 			awaitVoters(h, "10.77.0.1:4222", 3)
-			rig.Await(t, "all copies are complete", func() bool { return strings.Count(h.Run("voters").Out, " complete") == 3 })
+			wait.For(t, "all copies are complete", func() bool { return strings.Count(h.Run("voters").Out, " complete") == 3 })
 			n.dns.Store(&state)
 			for _, p := range nodes {
 				p.Terminate()

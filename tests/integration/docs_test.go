@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/natscli"
@@ -103,7 +104,7 @@ func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllSt
 // except for volatile parts. Any node may answer, and each has its own view.
 func (d *documented) looksLike(args []string, want string) {
 	d.T.Helper()
-	rig.Await(d.T, "the output is as the page shows:\n"+want, func() bool {
+	wait.For(d.T, "the output is as the page shows:\n"+want, func() bool {
 		r := d.host.Run(args...)
 		d.T.Logf("regent %v: exit code %d\n%s%s", args, r.Code, r.Out, r.ErrOut)
 		return r.Code == 0 && masked(r.Out) == masked(want)
@@ -205,7 +206,7 @@ func (d *documented) rotates(args []string) {
 func (d *documented) interrupted(args []string) {
 	d.T.Helper()
 	p := d.Begin(args...)
-	rig.Await(d.T, p.String()+" prints something", func() bool { return p.Stdout() != "" || p.Ended() })
+	wait.For(d.T, p.String()+" prints something", func() bool { return p.Stdout() != "" || p.Ended() })
 	_ = p.Cmd.Process.Signal(syscall.SIGINT)
 	if code := p.Wait(); code != 0 || p.Stdout() == "" {
 		d.T.Errorf("regent %v: exit code %d after it was interrupted, and printed %q\n%s", args, code, p.Stdout(), p.Stderr())

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -19,7 +20,7 @@ import (
 func (m *host) doctorSays(code int, texts []string, args ...string) string {
 	m.T.Helper()
 	var r rig.Result
-	rig.AwaitSeeing(m.T, fmt.Sprintf("doctor %v ends with %d and says %q", args, code, texts), func() (string, bool) {
+	wait.Seeing(m.T, fmt.Sprintf("doctor %v ends with %d and says %q", args, code, texts), func() (string, bool) {
 		r = m.Run(append([]string{"doctor"}, args...)...)
 		return fmt.Sprint(r), r.Code == code && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(r.Out+r.ErrOut, text) })
 	})
@@ -123,8 +124,8 @@ func TestDoctorFindsAFastClock(t *testing.T) {
 	}
 	text := m.Read(source)
 	for right, wrong := range map[string]string{
-		"return machine.Instant(boottime())": "return machine.Instant(boottime() / 50 * 51)",
-		"return time.Now().UnixMilli()":      "return time.Now().Add(time.Hour).UnixMilli()",
+		"return machine.Instant(samehost.Boottime())": "return machine.Instant(samehost.Boottime() / 50 * 51)",
+		"return time.Now().UnixMilli()":               "return time.Now().Add(time.Hour).UnixMilli()",
 	} {
 		if strings.Count(text, right) != 1 {
 			t.Fatalf("%s must have %q once", source, right)

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 const onTwoNodes = "lease: 70s\nservers: [node2@lxw]\nsync: {mandatory: [node1@lxw, node2@lxw], timeout: 60s}\n" +
@@ -46,9 +46,9 @@ func TestEligibleMovesTheAppOnlyToANodeThatPasses(t *testing.T) {
 	c.Write("hung", "")
 	c.Write("hang", "")
 	var pid int
-	rig.Await(t, "a check hangs", func() bool { _, err := fmt.Sscan(c.Read("hung"), &pid); return err == nil })
+	wait.For(t, "a check hangs", func() bool { _, err := fmt.Sscan(c.Read("hung"), &pid); return err == nil })
 	c.nodes["node2@lxw"].Terminate()
-	rig.Await(t, "the check ends with the node", func() bool { return !alive(pid) })
+	wait.For(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
 
 func TestPlannedMoveRepeatsTheCleanup(t *testing.T) {
@@ -57,7 +57,7 @@ func TestPlannedMoveRepeatsTheCleanup(t *testing.T) {
 	c.did("start myapp node1")
 	c.Write("fail", "yes")
 	takeover := c.Begin("takeover", "myapp", "--to", "node2@lxw", "--timeout", "1h")
-	rig.Await(t, "the cleanup fails twice", func() bool { return strings.Count(c.nodes["node1@lxw"].Stdout(), "is busy") > 1 })
+	wait.For(t, "the cleanup fails twice", func() bool { return strings.Count(c.nodes["node1@lxw"].Stdout(), "is busy") > 1 })
 	c.Write("fail", "")
 	c.did("clean myapp node1", "start myapp node2")
 	takeover.Exits(0)

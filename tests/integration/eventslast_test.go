@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
@@ -29,7 +30,7 @@ func (g *audited) showsLast(n int, flags ...string) bool {
 // followsLast returns a follower that has shown the last event.
 func (g *audited) followsLast(server string) *rig.Process {
 	p := g.Begin("events", "--last", "1", "--follow", "--json", server)
-	g.eventually("the follower shows an event", func() bool { return p.Stdout() != "" })
+	wait.For(g.T, "the follower shows an event", func() bool { return p.Stdout() != "" })
 	return p
 }
 
@@ -43,7 +44,7 @@ func TestLastEventsAreTheEndOfTheHistory(t *testing.T) {
 	m.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", "data", "--new-cluster", "--start", "myapp")
 	m.Until("the app runs", voter, runsWhere("node1@lxw", ""))
 	events := []string{"events", "--server=tls://" + voter}
-	rig.Await(t, "the start is in the history", func() bool { return strings.Contains(m.Run(events...).Out, "app_started") })
+	wait.For(t, "the start is in the history", func() bool { return strings.Contains(m.Run(events...).Out, "app_started") })
 	store, err := kv.Bind(t.Context(), m.Connect(voter), kv.Options{Cluster: "default"})
 	rig.Check(t, err)
 	add := func(count int, e audit.Event) {
@@ -73,8 +74,8 @@ func TestLastEventsAreTheEndOfTheHistory(t *testing.T) {
 	}
 
 	follower := m.Begin(append(events, "--last", "10", "--follow")...)
-	rig.Await(t, "the follower shows the past", func() bool { return strings.Contains(follower.Stdout(), "newest") })
+	wait.For(t, "the follower shows the past", func() bool { return strings.Contains(follower.Stdout(), "newest") })
 	add(20, audit.Event{Time: time.Now(), Type: audit.AppExited, App: "new", Node: "node1@lxw"})
 	want := lastLines(m.Must(events...), 30)
-	rig.AwaitSeeing(t, "the follower adds all new events", func() (string, bool) { return follower.Stdout(), follower.Stdout() == want })
+	wait.Seeing(t, "the follower adds all new events", func() (string, bool) { return follower.Stdout(), follower.Stdout() == want })
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -53,7 +54,7 @@ func appOfOne(lease, keys string) string {
 // awaitStart waits for the nth start of the app of oneApp, and returns its PID.
 func (m *host) awaitStart(n int) (pid int) {
 	m.T.Helper()
-	rig.Await(m.T, fmt.Sprint("start ", n, " of the app"), func() bool { return strings.Count(m.Read("pids"), "\n") >= n })
+	wait.For(m.T, fmt.Sprint("start ", n, " of the app"), func() bool { return strings.Count(m.Read("pids"), "\n") >= n })
 	_, _ = fmt.Sscan(strings.Fields(m.Read("pids"))[n-1], &pid)
 	return pid
 }
@@ -86,18 +87,18 @@ func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 			cmd.Stdout, cmd.Stderr = log, log
 			node := rig.Start(t, cmd)
 			app := m.awaitStart(1)
-			rig.Await(t, "the app runs", func() bool { return strings.Contains(m.Read("disk/log"), "app_started") })
+			wait.For(t, "the app runs", func() bool { return strings.Contains(m.Read("disk/log"), "app_started") })
 
 			thaw := freeze()
 			signalOthers(syscall.SIGSTOP)
-			rig.Await(t, "the node kills the app", func() bool { return !alive(app) })
+			wait.For(t, "the node kills the app", func() bool { return !alive(app) })
 			time.Sleep(c.wait)
 			if _, err := os.Stat(m.File("cleaned")); name == "cleanup" && err != nil {
 				t.Errorf("the cleanup has not run: %v", err)
 			}
 			thaw()
 			signalOthers(syscall.SIGCONT)
-			rig.Await(t, "the app runs again", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") >= 2 })
+			wait.For(t, "the app runs again", func() bool { return node.Ended() || strings.Count(m.Read("pids"), "\n") >= 2 })
 			if node.Ended() || node.Terminate() != 0 {
 				t.Errorf("the node has not survived:\n%s", m.Read("disk/log"))
 			}

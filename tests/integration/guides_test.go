@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
@@ -77,7 +78,7 @@ func (r reader) follow(page string) {
 	for _, step := range example.Steps {
 		try := func() (string, bool) {
 			var result rig.Result
-			rig.Await(r.T, "the store has a leader for "+step.Line, func() bool {
+			wait.For(r.T, "the store has a leader for "+step.Line, func() bool {
 				result = rig.Run(r.T, r.Command("/bin/sh", "-c", "exec 2>&1; "+r.local.Replace(step.Line)))
 				return !refusedInElection.MatchString(result.Out)
 			})
@@ -85,7 +86,7 @@ func (r reader) follow(page string) {
 		}
 		shown := page + ".md shows\n$ " + step.Line + "\n" + step.Output
 		if onlyLooks.MatchString(step.Line) {
-			rig.AwaitSeeing(r.T, shown, try)
+			wait.Seeing(r.T, shown, try)
 		} else if out, ok := try(); !ok {
 			r.T.Fatalf("%s\nbut the command prints\n%s", shown, out)
 		}

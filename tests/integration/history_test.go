@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
@@ -33,7 +34,7 @@ func eventsOf(t *testing.T, out string, what audit.EventType, node string) (even
 // whyWithHistory repeats "regent why" while it says that it has given up on the history. It does so after a few seconds.
 func (m *host) whyWithHistory(args ...string) (r rig.Result) {
 	m.T.Helper()
-	rig.Await(m.T, "the history answers in time", func() bool {
+	wait.For(m.T, "the history answers in time", func() bool {
 		r = m.Run(append([]string{"why"}, args...)...)
 		return !strings.Contains(r.ErrOut, "the history has not answered in time")
 	})
@@ -61,7 +62,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	tails := []*rig.Process{g.followsLast(server)}
 
 	g.nodes[first].Kill()
-	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").Out, "failover") })
+	wait.For(g.T, "the failover is in the history", func() bool { return strings.Contains(g.does("events").Out, "failover") })
 	g.nodes[second].Kill()
 	g.awaitNoQuorum(g.clients[last])
 	g.Run("net", "allow", "nobody@lxw", "--on", last, server) // only the journal has this command
@@ -74,7 +75,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 		if !strings.Contains(r.ErrOut, "Events of node1@lxw, node3@lxw may be missing") {
 			t.Errorf("events %v warns: %s", login, r.ErrOut)
 		}
-		g.eventually("--last shows the end without a quorum", func() bool { return g.showsLast(3, login...) })
+		wait.For(g.T, "--last shows the end without a quorum", func() bool { return g.showsLast(3, login...) })
 	}
 	tails = append(tails, g.followsLast(server))
 	if r := g.does("verify"); !strings.Contains(r.Out, "INCOMPLETE") || !strings.Contains(r.ErrOut, "may be missing") {
@@ -85,7 +86,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	}
 	g.Fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)
 	follower.Says("may be missing")
-	g.eventually("the follower shows the journal", func() bool { return strings.Contains(follower.Stdout(), "allow nobody@lxw") })
+	wait.For(g.T, "the follower shows the journal", func() bool { return strings.Contains(follower.Stdout(), "allow nobody@lxw") })
 
 	g.nodes[last].Terminate()
 	for _, n := range three {
@@ -93,7 +94,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	}
 	g.Ready(g.clients, "myapp")
 	var out string
-	g.eventually("the history has the ends of all nodes", func() bool {
+	wait.For(g.T, "the history has the ends of all nodes", func() bool {
 		out = g.does("events", "--json").Out
 		return len(eventsOf(t, out, audit.NodeLeft, last)) > 0 && len(eventsOf(t, out, audit.NodeDown, second)) > 0
 	})
@@ -103,7 +104,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 			t.Errorf("%s has these node_down events, want %d with a proof: %+v", n, want, downs)
 		}
 	}
-	g.eventually("the follower shows the second death", func() bool {
+	wait.For(g.T, "the follower shows the second death", func() bool {
 		return strings.Contains(follower.Stdout(), `"type":"node_down","app":"","node":"node3@lxw"`)
 	})
 	if shown := follower.Stdout(); strings.Count(shown, "allow nobody@lxw") != 1 {
@@ -111,14 +112,14 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	}
 	oldest, _, _ := strings.Cut(out, "\n")
 	for i, tail := range tails {
-		g.eventually("--last --follow shows the second death", func() bool {
+		wait.For(g.T, "--last --follow shows the second death", func() bool {
 			return strings.Contains(tail.Stdout(), `"type":"node_down","app":"","node":"node3@lxw"`)
 		})
 		if strings.Contains(tail.Stdout(), oldest) {
 			t.Errorf("follower %d with --last has gone back to the oldest event:\n%s", i, tail.Stdout())
 		}
 	}
-	g.eventually("--last works for a viewer", func() bool { return g.showsLast(3, "--creds", "vera") })
+	wait.For(g.T, "--last works for a viewer", func() bool { return g.showsLast(3, "--creds", "vera") })
 	if v, r := g.verify(); !v.OK {
 		t.Errorf("verify: %s", r.Out)
 	}
@@ -134,7 +135,7 @@ func (m *host) awaitNoQuorum(client string) {
 	m.T.Helper()
 	m.Until("the quorum is lost", client, func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
 	nc := m.client(client).nc
-	rig.Await(m.T, "the history has no leader", func() bool { // "regent events" also says so if the old leader only answers late
+	wait.For(m.T, "the history has no leader", func() bool { // "regent events" also says so if the old leader only answers late
 		info, err := nc.Request("$JS.API.STREAM.INFO."+kv.HistoryStream("default"), nil, 2*time.Second)
 		return err != nil || !strings.Contains(string(info.Data), `"leader":`)
 	})

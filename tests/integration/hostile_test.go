@@ -107,18 +107,12 @@ type state struct {
 
 func (m *mallory) state() state {
 	m.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		doc, err := m.c.Nodes["node1"].Status(m.t.Context())
-		if err == nil && len(doc.Apps) == 1 && doc.Apps[0].State == status.AppRunning {
-			a := doc.Apps[0]
-			m.c.j.mu.Lock()
-			defer m.c.j.mu.Unlock()
-			return state{string(a.Node), uint64(a.Epoch), len(m.c.j.entries)}
-		}
-		if time.Now().After(deadline) {
-			m.t.Fatalf("the app does not run: %+v, %v", doc.Apps, err)
-		}
-	}
+	a := m.c.Until("the app runs", "node1", func(doc status.Document) bool {
+		return len(doc.Apps) == 1 && doc.Apps[0].State == status.AppRunning
+	}).Apps[0]
+	m.c.j.mu.Lock()
+	defer m.c.j.mu.Unlock()
+	return state{string(a.Node), uint64(a.Epoch), len(m.c.j.entries)}
 }
 
 // settle waits until every node has sent several new heartbeats, and so has had

@@ -14,6 +14,7 @@ import (
 
 	"github.com/creack/pty"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -62,7 +63,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	}
 	third := c.startAsTold(paste.Stdout())
 
-	rig.AwaitSeeing(t, "init names the next command", func() (string, bool) {
+	wait.Seeing(t, "init names the next command", func() (string, bool) {
 		out := a.Run(initA...).Out
 		return out, strings.Contains(out, "quorum ok") && strings.Contains(out, "regent start myapp")
 	})
@@ -76,7 +77,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 
 	third.Signal(syscall.SIGSTOP) // its ports still answer
 	defer third.Kill()
-	rig.AwaitSeeing(t, "join does not wait for a frozen voter", func() (string, bool) {
+	wait.Seeing(t, "join does not wait for a frozen voter", func() (string, bool) {
 		r := b.join(token, "--node", "node2@lxw")
 		endsWith(t, r, "as seen by node2@lxw", "regent ")
 		return r.Out, strings.Contains(r.Out, "2 of 3 voters are up")
@@ -104,7 +105,7 @@ distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw]}]`+sleeper, "node1@lxw"
 		m.startAsTold(run().Out)
 		env, r := m.Env, rig.Result{}
 		m.Env = append(slices.Clone(env), "NATS_URL=no url")
-		rig.Await(t, "the node runs", func() bool { r = run(); return !strings.Contains(r.Out, "The node does not run") })
+		wait.For(t, "the node runs", func() bool { r = run(); return !strings.Contains(r.Out, "The node does not run") })
 		endsWith(t, r, state, next)
 		m.Env = env
 	}

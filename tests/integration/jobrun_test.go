@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -26,7 +27,7 @@ const rarelyDue = "schedule: '0 0 29 2 *', "
 // applyWithLeader repeats "regent apply" while it refuses to begin because the store elects a leader.
 func (m *host) applyWithLeader(code int) (r rig.Result) {
 	m.T.Helper()
-	rig.Await(m.T, "the store has a leader", func() bool {
+	wait.For(m.T, "the store has a leader", func() bool {
 		r = m.Run("apply", "--yes")
 		return !refusedInElection.MatchString(r.ErrOut)
 	})
@@ -47,8 +48,8 @@ func TestRunsOfAJob(t *testing.T) {
 		t.Helper()
 		m.Write("due", "")
 		m.Write("script", "echo $REGENT_DUE >due; "+script)
-		rig.Await(t, "the trigger is accepted", func() bool { return m.Run("trigger", "myapp").Code == 0 })
-		rig.Await(t, "the run has begun", func() bool { return strings.HasSuffix(m.Read("due"), "Z\n") })
+		wait.For(t, "the trigger is accepted", func() bool { return m.Run("trigger", "myapp").Code == 0 })
+		wait.For(t, "the run has begun", func() bool { return strings.HasSuffix(m.Read("due"), "Z\n") })
 	}
 
 	trigger("sleep 1000 &")
@@ -67,7 +68,7 @@ func TestRunsOfAJob(t *testing.T) {
 	m.Write("due", "")
 	m.Write("c.yaml", strings.Replace(asJob, rarelyDue, "", 1))
 	m.applyWithLeader(0)
-	rig.Await(t, "the app runs", func() bool { return m.Read("due") != "" })
+	wait.For(t, "the app runs", func() bool { return m.Read("due") != "" })
 	m.Write("c.yaml", asJob)
 	if m.applyWithLeader(0); m.Read("due") != "ordinary\n" {
 		t.Errorf("the starts are %q", m.Read("due"))
@@ -89,7 +90,7 @@ func hasResults(app policy.App, n int) func(status.Document) bool {
 // runJob triggers the nth run of a job, and returns its result.
 func (m *host) runJob(client string, app policy.App, n int) job.Result {
 	m.T.Helper()
-	rig.Await(m.T, "the trigger is accepted", func() bool { return m.Run("trigger", string(app)).Code == 0 })
+	wait.For(m.T, "the trigger is accepted", func() bool { return m.Run("trigger", string(app)).Code == 0 })
 	d := m.Until("the run has ended", client, hasResults(app, n))
 	return d.FindApp(app).Job.Results[n-1]
 }
@@ -120,8 +121,8 @@ func TestJobsGetUserAndLimitsAndKeepNoProcess(t *testing.T) {
 			t.Error(r)
 		}
 	}
-	rig.Await(t, "the log has both runs", func() bool { return strings.Count(m.Run("logs", "web").Out, "Z nobody 77") == 2 })
-	rig.AwaitSeeing(t, "only the warden and the node's two helpers are left", func() (string, bool) {
+	wait.For(t, "the log has both runs", func() bool { return strings.Count(m.Run("logs", "web").Out, "Z nobody 77") == 2 })
+	wait.Seeing(t, "only the warden and the node's two helpers are left", func() (string, bool) {
 		left := descendants(p.PID)
 		return fmt.Sprintf("%q", left), len(left) == 3
 	})

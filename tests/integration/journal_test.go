@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
@@ -164,5 +165,5 @@ func configuredCluster(t *testing.T, yaml string) *cluster {
 
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.T.Helper()
-	rig.AwaitSeeing(c.T, what, func() (string, bool) { return fmt.Sprint("running: ", c.j.running()), ok() })
+	wait.Seeing(c.T, what, func() (string, bool) { return fmt.Sprint("running: ", c.j.running()), ok() })
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -20,7 +21,7 @@ func TestWardenAndCgroupsEndWithTheirTest(t *testing.T) {
 	var cgroup string
 	t.Cleanup(func() { // runs after the cleanups of the host
 		for _, pid := range wardens {
-			rig.Await(t, "the warden is gone", func() bool {
+			wait.For(t, "the warden is gone", func() bool {
 				p, err := samehost.Find(pid)
 				return err != nil || p.Gone()
 			})

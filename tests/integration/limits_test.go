@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -45,7 +46,7 @@ func needControllers(t *testing.T) {
 func printed(t *testing.T, p *rig.Process, pattern string) string {
 	t.Helper()
 	var found []string
-	rig.Await(t, "the node prints "+pattern, func() bool {
+	wait.For(t, "the node prints "+pattern, func() bool {
 		found = regexp.MustCompile(pattern).FindStringSubmatch(p.Stdout() + p.Stderr())
 		return found != nil
 	})
@@ -81,7 +82,7 @@ func TestLimitsAreInForce(t *testing.T) {
 			pid := printed(t, p, `files 77 77 pid (\d+) end`)
 			printed(t, p, `single.*(fork)`)
 			dirs := []string{cgroupOf(m, pid, "cpu"), cgroupOf(m, pid, "memory"), cgroupOf(m, pid, "pids")}
-			rig.Await(t, "the kernel slows the app down", func() bool {
+			wait.For(t, "the kernel slows the app down", func() bool {
 				return regexp.MustCompile(`nr_throttled [1-9]`).MatchString(m.Read(dirs[0] + "/cpu.stat"))
 			})
 			if node := cgroupOf(m, strconv.Itoa(p.PID), "memory"); !strings.HasPrefix(dirs[1], strings.TrimSuffix(node, "regent-node")) {
@@ -119,7 +120,7 @@ func TestLimitsOutOfMemory(t *testing.T) {
 	}
 	m.awaitEvent(client, "app_exited", sentence)
 	for _, command := range []string{"status", "status --json", "why web"} {
-		rig.Await(t, command+" names the limit", func() bool { return strings.Contains(m.Run(strings.Fields(command)...).Out, sentence) })
+		wait.For(t, command+" names the limit", func() bool { return strings.Contains(m.Run(strings.Fields(command)...).Out, sentence) })
 	}
 }
 

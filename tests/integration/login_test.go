@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/natscli"
@@ -63,7 +64,7 @@ func (i *insider) violations() string {
 func (i *insider) refused(verb, subject string) {
 	i.t.Helper()
 	want := fmt.Sprintf("Permissions Violation for %s to %q", verb, subject)
-	rig.AwaitSeeing(i.t, want, func() (string, bool) {
+	wait.Seeing(i.t, want, func() (string, bool) {
 		return i.violations(), strings.Contains(strings.ToLower(i.violations()), strings.ToLower(want))
 	})
 }
@@ -88,7 +89,7 @@ func (i *insider) mayNot() {
 // with access to the app's account.
 func (i *insider) may(person *nats.Conn) {
 	i.t.Helper()
-	ctx, cancel := context.WithTimeout(i.t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(i.t.Context(), wait.Patience)
 	defer cancel()
 	before := i.violations()
 	must := func(what string, err error) {
@@ -205,7 +206,7 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	node := h.Begin("node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data", "--start", "myapp")
 	h.Until("myapp runs", at, runsWhere("node1@lxw", "normal"))
 	var env map[string]string
-	rig.Await(t, "the app's process has its environment", func() bool {
+	wait.For(t, "the app's process has its environment", func() bool {
 		env = appEnvironment(t, "REGENT_NATS_CREDS="+h.File("data"))
 		return env != nil
 	})
@@ -239,7 +240,7 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	if r := h.Run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.Code != 0 {
 		t.Errorf("stop: %d\n%s", r.Code, r.ErrOut)
 	}
-	rig.Await(t, "the login is deleted", func() bool { // the stop does not wait for the disk
+	wait.For(t, "the login is deleted", func() bool { // the stop does not wait for the disk
 		_, err := os.Stat(dir)
 		return errors.Is(err, os.ErrNotExist)
 	})

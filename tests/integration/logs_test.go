@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -25,7 +26,7 @@ apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infini
 	m.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	shows := func(want string, text func() string) {
 		t.Helper()
-		rig.Await(t, "the lines are from "+want, func() bool {
+		wait.For(t, "the lines are from "+want, func() bool {
 			got := strings.Join(regexp.MustCompile(`hello n\d`).FindAllString(text(), -1), " ")
 			return strings.ReplaceAll(got, "hello ", "") == want
 		})
@@ -36,7 +37,7 @@ apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infini
 	follower := m.Begin("logs", "web", "-f", "--tail", "1")
 	shows("n1", follower.Stdout)
 	n2 := m.Begin("node", "--sname", "n2@lxw", "--config", "cluster.yaml", "--start", "web", "--log-format", "json")
-	rig.Await(t, "n2 takes over", func() bool { return m.Run("takeover", "web", "--to", "n2@lxw").Code == 0 })
+	wait.For(t, "n2 takes over", func() bool { return m.Run("takeover", "web", "--to", "n2@lxw").Code == 0 })
 	shows("n1 n2", follower.Stdout)
 	m.prints("takeover", "web", "--to", "n1@lxw")
 	shows("n1 n2 n1", follower.Stdout)
@@ -84,7 +85,7 @@ apps:
 	n1 := rig.Start(t, m.Command("sh", "-c", `exec "$0" node --sname n1@lxw --config cluster.yaml --start floods --start binary --start closes 1<>unread`, m.Program))
 	m.Until("closes runs", url, rig.RunsOn("closes", "n1@lxw"))
 	for app, want := range map[string]string{"floods": "done", "binary": "red\uFFFD[2J\uFFFD\uFFFD", "closes": "bye"} {
-		rig.Await(t, app+" has printed "+want, func() bool { return strings.HasSuffix(m.Run("logs", app, "--tail", "1").Out, "stdout  "+want+"\n") })
+		wait.For(t, app+" has printed "+want, func() bool { return strings.HasSuffix(m.Run("logs", app, "--tail", "1").Out, "stdout  "+want+"\n") })
 	}
 	n1.Says("dropped lines", "app=floods", "from=node_log")
 	if lines := strings.Count(m.prints("logs", "floods"), "stdout"); lines > 20 {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -30,7 +31,7 @@ func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 	h := rig.NewHost(t)
 	nodes, clients := bootThree(h, `[sh, -c, "trap 'kill $!; wait; exit 0' TERM; (: >trapped-$REGENT_NODE; exec sleep 1000) & wait"]`)
 	on := func(name string) int {
-		rig.Await(t, "web has its trap and its child on "+name, func() bool { _, err := os.Stat(h.File("trapped-" + name)); return err == nil })
+		wait.For(t, "web has its trap and its child on "+name, func() bool { _, err := os.Stat(h.File("trapped-" + name)); return err == nil })
 		return h.Until("web runs on "+name, clients["node3@lxw"], func(d status.Document) bool {
 			return string(d.Apps[0].Node) == name && d.Apps[0].State == status.AppRunning && d.Apps[0].PID != 0
 		}).Apps[0].PID
@@ -41,7 +42,7 @@ func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 
 	rig.Check(t, syscall.Kill(on("node2@lxw"), syscall.SIGTERM)) // this time the node stays
 	h.Until("web has ended", clients["node3@lxw"], func(d status.Document) bool { return d.Apps[0].Ended })
-	rig.AwaitSeeing(t, "the check names the end", func() (string, bool) { // another node may answer, and learn of it later
+	wait.Seeing(t, "the check names the end", func() (string, bool) { // another node may answer, and learn of it later
 		out := h.Run("status", "--check").Out
 		return out, strings.Contains(out, "web has ended by itself")
 	})
@@ -67,7 +68,7 @@ func TestTwinOnTheSameMachineExitsEvenIfAllPortsDiffer(t *testing.T) {
 	h.Configure("c.yaml", "servers: [node1@lxw]", "node1@lxw")
 	h.Configure("other.yaml", "servers: [node1@lxw, node2@lxw, node3@lxw]", threeVoters...)
 	h.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--new-cluster")
-	rig.Await(t, "the node answers", func() bool { return h.Run("nodes").Code == 0 })
+	wait.For(t, "the node answers", func() bool { return h.Run("nodes").Code == 0 })
 	h.Fails(7, []string{"runs on this machine already"}, "node", "--sname", "node1@lxw", "--config", "other.yaml", "--data", "other")
 }
 
@@ -76,11 +77,11 @@ func TestCommandsFindTheirNodeInAnyEnvironment(t *testing.T) {
 	h := newNetwork(t).machine("") // a command without any settings asks all nodes of its user
 	h.Configure("c.yaml", "servers: [node1@lxw]", "node1@lxw")
 	h.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--new-cluster")
-	rig.Await(t, "the node answers", func() bool { return h.Run("nodes").Code == 0 })
+	wait.For(t, "the node answers", func() bool { return h.Run("nodes").Code == 0 })
 
 	h.Remove("run")
 	h.Must("nodes")
-	rig.Await(t, "the file is back", func() bool { files, _ := os.ReadDir(h.File("run/regent")); return len(files) == 1 })
+	wait.For(t, "the file is back", func() bool { files, _ := os.ReadDir(h.File("run/regent")); return len(files) == 1 })
 
 	other, path := t.TempDir(), "PATH="+os.Getenv("PATH")
 	for name, env := range map[string][]string{

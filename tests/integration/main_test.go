@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -31,7 +32,7 @@ func newHost(t *testing.T) *host {
 // in the background.
 func (m *host) awaitEvent(client, kind, text string) {
 	m.T.Helper()
-	rig.Await(m.T, "the history has "+kind+" with "+text, func() bool {
+	wait.For(m.T, "the history has "+kind+" with "+text, func() bool {
 		lines := strings.Split(m.Run("events", "--json", "--server", "tls://"+client).Out, "\n")
 		return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, kind) && strings.Contains(line, text) })
 	})

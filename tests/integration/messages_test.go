@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/internal/rig"
@@ -77,7 +78,7 @@ func inProcess(t *testing.T, s *proc.System, f func(ctx context.Context, self *p
 // awaitMessage returns the first message of type M for which want() returns
 // true.
 func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want func(M) bool) (M, error) {
-	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	m, err := self.ReceiveIf(ctx, func(m proc.Message) bool { typed, ok := m.(M); return ok && want(typed) })
 	if err != nil {
@@ -208,7 +209,7 @@ func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 // registerName registers a name. It retries until the bucket exists and the
 // previous holder has released the name.
 func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error) {
-	rig.Within(rig.Patience, func() bool {
+	wait.Within(wait.Patience, func() bool {
 		epoch, err = self.RegisterGlobal(ctx, "boss")
 		return err == nil
 	})
@@ -221,7 +222,7 @@ func TestProcessesWithoutAQuorum(t *testing.T) {
 	c := newCluster(t)
 	n := c.Boot("node1", withFunctions)
 	<-n.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if got, err := proc.Apply[node.Name](ctx, n.Processes(), "node1@lxw", proc.FunctionNode, nil); err != nil || got != "node1@lxw" {
 		t.Errorf("%v, %v", got, err)
@@ -247,7 +248,7 @@ func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	}
 	c, a := boot("node1", "the first cluster")
 	other, b := boot("node2", "the cookie of the second cluster, long too")
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if _, err := proc.Apply[node.Name](ctx, a.Processes(), "node2@lxw", proc.FunctionNode, nil); !errors.Is(err, proc.ErrNoConnection) {
 		t.Errorf("with another cookie: %v", err)
@@ -314,7 +315,7 @@ cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
 	<-a.Connected()
 	b := there.Boot("node2", withFunctions)
 	<-b.Connected()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	here.eventually("the nodes talk", func() bool {
 		got, err := proc.Apply[node.Name](ctx, a.Processes(), "node2@lxw", proc.FunctionNode, nil)
@@ -345,7 +346,7 @@ distributed:
 	session := sessionOf(before, "node1@lxw")
 	conn := newMallory(t, c).nc
 	from := c.Nodes["node2"].Processes()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := from.Connect(ctx, "node1@lxw"); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
@@ -196,7 +197,7 @@ func (m *mixed) deafApp(t *testing.T) {
 		if d := time.Since(begin); !strings.Contains(reason, `"deaf"`) || d < 300*time.Millisecond {
 			t.Errorf("after %v: %s", d, reason)
 		}
-	case <-time.After(rig.Patience):
+	case <-time.After(wait.Patience):
 		t.Error("the program was not ended")
 	}
 	select {

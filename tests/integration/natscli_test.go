@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
@@ -33,7 +34,7 @@ func (c *cli) run(args ...string) string {
 func (c *cli) output(path string, args ...string) string {
 	c.T.Helper()
 	var r rig.Result
-	rig.Within(rig.Patience, func() bool {
+	wait.Within(wait.Patience, func() bool {
 		r = rig.Run(c.T, c.Command(path, args...))
 		return r.Code == 0 || !natscli.CameTooEarly(r.ErrOut)
 	})
@@ -47,7 +48,7 @@ func (c *cli) output(path string, args ...string) string {
 // shows repeats a command until its output matches all patterns. The nats CLI collects answers only for a moment.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.T.Helper()
-	rig.AwaitSeeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
+	wait.Seeing(c.T, fmt.Sprintf("nats %v shows %q", args, patterns), func() (string, bool) {
 		out := c.run(args...)
 		return out, !slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(out) })
 	})
@@ -111,7 +112,7 @@ func TestNATSCLI(t *testing.T) {
 func (c *cli) messages() {
 	c.T.Helper()
 	p := rig.Start(c.T, c.Command(c.nats, "--context", c.context, "sub", "regent.default.node.*.msg", "--count", "20"))
-	rig.Await(c.T, "the nats CLI has seen enough", func() bool {
+	wait.For(c.T, "the nats CLI has seen enough", func() bool {
 		c.output(c.Program, "send", "node1@lxw/inbox", "hello there", "--server", c.url)
 		return p.Ended()
 	})
@@ -151,7 +152,7 @@ func (c *cli) events() {
 	c.T.Helper()
 	started := []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
 	var out string
-	rig.Await(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
+	wait.For(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
 		out = c.run("sub", "--stream", "regent_default_events", "--last-per-subject", "--count", "5", "regent.default.event.*.myapp", "--wait", "2s")
 		return strings.Contains(out, "app_started")
 	})
@@ -170,7 +171,7 @@ func (c *cli) events() {
 func (c *cli) requests() {
 	c.T.Helper()
 	var doc manager.ClusterStatus
-	rig.Await(c.T, "node2 shows a quorum and the owner", func() bool {
+	wait.For(c.T, "node2 shows a quorum and the owner", func() bool {
 		out := c.run("req", "regent.default.api.node2=40lxw.status", "", "--raw")
 		if err := json.Unmarshal([]byte(out), &doc); err != nil {
 			c.T.Fatalf("%s: %v", out, err)

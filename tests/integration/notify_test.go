@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -38,7 +39,7 @@ func TestAllSendersKeepRetryAfter(t *testing.T) {
 		g.Begin("notify", server, "--webhook", hook.URL, "--format", "mattermost", "--events", "drain").Says("ready")
 	}
 	g.Must("drain", "node3@lxw", server, "--reason", "<!channel>")
-	rig.Await(t, "the event comes again", func() bool { return len(posts) >= 2 })
+	wait.For(t, "the event comes again", func() bool { return len(posts) >= 2 })
 	first, second := <-posts, <-posts
 	if pause := second.at.Sub(first.at); pause < 3*time.Second {
 		t.Errorf("the second attempt came after %v", pause)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -101,7 +102,7 @@ func TestStatusAndDoctorReportAFailingWarden(t *testing.T) {
 	t.Parallel()
 	g := newGuardedWithout(t, syscall.ENOSYS, unix.SYS_TIMERFD_CREATE)
 	server := "--server=" + g.clients["node2@lxw"]
-	rig.Await(t, "the status names the warden", func() bool {
+	wait.For(t, "the status names the warden", func() bool {
 		return strings.Contains(g.Run("status", "--check", server).Out, "the warden of node1@lxw keeps failing")
 	})
 	if out := g.Run("doctor", server).Out; !strings.Contains(out, "keeps failing on node1@lxw") || strings.Contains(out, "can kill everything") {

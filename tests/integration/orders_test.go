@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -107,7 +108,7 @@ apps: {web: {command: [`+program+`]}}
 	m.Until("web runs", at, func(d manager.ClusterStatus) bool {
 		return rig.IsReady(2, "web")(d) && rig.RunsOn("web", "node1@lxw")(d)
 	})
-	rig.Await(t, "the shell has read the program", func() bool { _, err := os.Stat(program + ".read"); return err == nil })
+	wait.For(t, "the shell has read the program", func() bool { _, err := os.Stat(program + ".read"); return err == nil })
 
 	_ = os.Remove(program)
 	if r := m.Run("restart", "web", "--server", "tls://"+at); !strings.Contains(fmt.Sprint(r), "web keeps running, because it could not start again") {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -82,7 +83,7 @@ func TestNodeOutlivesItsOutput(t *testing.T) {
 			if later != nil {
 				rig.Check(t, later())
 			}
-			rig.Await(t, "the app restarts", func() bool { return m.Run("restart", "myapp").Code == 0 })
+			wait.For(t, "the app restarts", func() bool { return m.Run("restart", "myapp").Code == 0 })
 			app := m.awaitStart(3)
 			var ignored uint64
 			if _, err := fmt.Sscanf(procStatus(t, app, "SigIgn"), "%x", &ignored); err != nil || ignored&(1<<(syscall.SIGPIPE-1)) != 0 {
@@ -115,14 +116,14 @@ func TestStuckOutputHoldsUpNoCommand(t *testing.T) {
 	notify := begin("notify", "--name", "stuck", "--events", "all", "--", "sh", "-c", "echo sent; touch sent")
 	begin("run", "job", "--", "sh", "-c", "exit 9").Exits(9)
 	store := kv.Assume(m.Connect(clients["node2@lxw"]), kv.Options{Cluster: "default"})
-	rig.Await(t, "notify has made its cursor", func() bool { // it sends only later events
+	wait.For(t, "notify has made its cursor", func() bool { // it sends only later events
 		cursor, _, _ := store.ReadCursor(t.Context(), "stuck")
 		return cursor != nil
 	})
 
 	nodes["node1@lxw"].Kill()
 	m.awaitEvent(clients["node2@lxw"], "node_down", "node1@lxw")
-	rig.Await(t, "notify has sent an event", func() bool { _, err := os.Stat(m.File("sent")); return err == nil })
+	wait.For(t, "notify has sent an event", func() bool { _, err := os.Stat(m.File("sent")); return err == nil })
 	if code := notify.Terminate(); code != 0 {
 		t.Errorf("notify: exit code %d", code)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -35,7 +36,7 @@ func rights(t *testing.T) (list []uintptr) {
 // awaitProtected waits until a process has locked its program, and all its threads have a higher priority.
 func awaitProtected(t *testing.T, pid int, withOOM bool) {
 	t.Helper()
-	rig.AwaitSeeing(t, fmt.Sprint("process ", pid, " is protected"), func() (seen string, ok bool) {
+	wait.Seeing(t, fmt.Sprint("process ", pid, " is protected"), func() (seen string, ok bool) {
 		rollup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 		oom, _ := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid))
 		file, _ := strconv.Atoi(procStatus(t, pid, "RssFile"))
@@ -66,7 +67,7 @@ func TestNodeProtectsOnlyItself(t *testing.T) {
 	}
 	isOrdinary := func(name string) {
 		t.Helper()
-		rig.Await(t, name+" has run", func() bool { _, err := os.Stat(m.File(name)); return err == nil })
+		wait.For(t, name+" has run", func() bool { _, err := os.Stat(m.File(name)); return err == nil })
 		if got := m.Read(name); got != want {
 			t.Errorf("%s has\n%swant\n%s", name, got, want)
 		}
@@ -104,7 +105,7 @@ func TestProgramStaysInMemory(t *testing.T) {
 	if err != nil {
 		t.Skipf("SKIPPED: needs a memory cgroup of version 1: %v", err)
 	}
-	t.Cleanup(func() { rig.Await(t, "the cgroup is removed", func() bool { return syscall.Rmdir(cgroup) == nil }) })
+	t.Cleanup(func() { wait.For(t, "the cgroup is removed", func() bool { return syscall.Rmdir(cgroup) == nil }) })
 	onDisk, err := os.MkdirTemp(filepath.Dir(m.Program), "evict-") // the test's directory may be on a tmpfs, where nothing is evicted
 	rig.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(onDisk) })

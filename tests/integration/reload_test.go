@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/internal/rig"
@@ -87,7 +88,7 @@ func TestReload(t *testing.T) {
 
 	edit("[sh,", "[/no/such/program,")
 	says(1, "reload --all --yes", "not applied: apps.myapp.command", "/no/such/program")
-	rig.Await(t, "the check warns", func() bool { return strings.Contains(m.Run("status", "--check").Out, "an app can't start") })
+	wait.For(t, "the check warns", func() bool { return strings.Contains(m.Run("status", "--check").Out, "an app can't start") })
 	after := m.Until("myapp runs on node1", client, rig.RunsOn("myapp", "node1@lxw"))
 	if a, b := before.Apps[0], after.Apps[1]; a.Epoch != b.Epoch {
 		t.Errorf("the epoch went from %d to %d", a.Epoch, b.Epoch)
@@ -106,7 +107,7 @@ func TestReload(t *testing.T) {
 	says(1, "reload --all", "it may stop on node2@lxw, and move back", "--yes")
 
 	edit("timeout: 2s", "timeout: 3s")
-	rig.Await(t, "the check warns", func() bool {
+	wait.For(t, "the check warns", func() bool {
 		return strings.Contains(m.Run("status", "--check").Out, "a restart of the node would fail")
 	})
 	edit("timeout: 3s", "timeout: 2s")
@@ -141,7 +142,7 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 	}
 	c.Ready()
 	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: bus.Cluster(manager.DefaultCluster)}
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	var plan, done service.ReloadReply
 	if err := client.Do(ctx, n.Name(), service.Request{Verb: service.VerbReload}, &plan); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -102,7 +103,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	m.awaitEvent(at, "app_", "SECRET-printed")
 	m.Run("start", "oneliner", "--on", "node1@lxw")
 	m.Run("rpc", "node1@lxw", "echo", "SECRET-rpc")
-	rig.Await(t, "the status has secrets", func() bool {
+	wait.For(t, "the status has secrets", func() bool {
 		out := m.Run("status", "--json").Out
 		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check") && strings.Contains(out, "SECRET-eligible")
 	})
@@ -121,7 +122,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 	nodes[1].Kill()
 	nodes[2].Kill()
 	m.awaitNoQuorum(at)
-	rig.Await(t, "the report has events from the files of node1", func() bool { // the command waits only a second for them
+	wait.For(t, "the report has events from the files of node1", func() bool { // the command waits only a second for them
 		files = m.report()
 		return strings.Contains(files["events.txt"], "app_started")
 	})

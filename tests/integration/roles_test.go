@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -28,7 +29,7 @@ func TestRolesTable(t *testing.T) {
 			t.Fatal(r.ErrOut)
 		}
 	}
-	rig.AwaitSeeing(t, "the viewer is refused, and the node logs that", func() (string, bool) { // the command has only a second to tell the node
+	wait.Seeing(t, "the viewer is refused, and the node logs that", func() (string, bool) { // the command has only a second to tell the node
 		r := m.Run("stop", "web", "--creds", "viewer")
 		if r.Code == 0 {
 			t.Fatal("the viewer has stopped the app")
@@ -84,11 +85,11 @@ func TestRevokedLogin(t *testing.T) {
 		return m.Run(append(args, "--creds", who, "--server", "tls://"+urls[node])...)
 	}
 	follows := m.Begin("events", "--follow", "--creds", "alice", "--server", "tls://"+urls["n2@lxw"])
-	rig.Await(t, "alice follows the history", func() bool { return strings.Contains(follows.Stdout(), "app_started") })
+	wait.For(t, "alice follows the history", func() bool { return strings.Contains(follows.Stdout(), "app_started") })
 	if r := as("alice", "n3@lxw", "stop", "web", "--all"); r.Code != 0 {
 		t.Fatal(r.ErrOut)
 	}
-	rig.Await(t, "the history says who stopped web", func() bool {
+	wait.For(t, "the history says who stopped web", func() bool {
 		return strings.Contains(m.Run("events", "--app", "web").Out, "stop everywhere, by alice (operator) from n3@lxw")
 	})
 	if r := m.Run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.Out) {
@@ -96,18 +97,18 @@ func TestRevokedLogin(t *testing.T) {
 	}
 	runRecorded := func(args ...string) { // a command has only two seconds to add itself to the history
 		t.Helper()
-		rig.Await(t, args[0]+" is recorded in time", func() bool { return !strings.Contains(m.Run(args...).ErrOut, "may be missing in the history") })
+		wait.For(t, args[0]+" is recorded in time", func() bool { return !strings.Contains(m.Run(args...).ErrOut, "may be missing in the history") })
 	}
 	runRecorded("rpc", "n2@lxw", "echo", "secret")
 	m.Run("backup", "saved.json")
 	runRecorded("restore", "saved.json")
 	for _, command := range []string{"make a login for alice (operator)", "rpc echo", "restore"} {
-		rig.Await(t, "the history has: "+command, func() bool {
+		wait.For(t, "the history has: "+command, func() bool {
 			return strings.Contains(m.Run("events").Out, command+", by somebody with the cookie from n")
 		})
 	}
 	m.Run("cookie", "revoke", "alcie")
-	rig.Await(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.Run("events").Out, "could not revoke the logins of alcie") })
+	wait.For(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.Run("events").Out, "could not revoke the logins of alcie") })
 	if r := m.Run("cookie", "revoke", "alice"); r.Code != 0 || rig.WithoutSlowNotices(r.ErrOut) != "" {
 		t.Fatalf("%+v", r)
 	}
@@ -133,7 +134,7 @@ func TestRevokedLogin(t *testing.T) {
 	if r := as("alice", "n2@lxw", "status"); r.Code != 4 {
 		t.Errorf("without a quorum n2 lets alice in: %+v", r)
 	}
-	rig.Await(t, "bob's login has expired", func() bool { return as("bob", "n2@lxw", "status").Code == 4 })
+	wait.For(t, "bob's login has expired", func() bool { return as("bob", "n2@lxw", "status").Code == 4 })
 	if r := as("bob", "n2@lxw", "status"); !strings.Contains(r.ErrOut, "the login of bob expired at") {
 		t.Errorf("%+v", r)
 	}

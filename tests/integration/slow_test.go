@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -56,7 +57,7 @@ func TestWardenProvesDeathAfterAFalseWarning(t *testing.T) {
 	time.Sleep(time.Second) // for the warden's read
 	store := kv.Assume(g.Connect(g.clients["node2@lxw"]), kv.Options{Cluster: "default"})
 	var read policy.Revision
-	rig.Await(t, "node1 renews its lease", func() bool {
+	wait.For(t, "node1 renews its lease", func() bool {
 		r, _ := store.Read(t.Context(), policy.NodeKey("node1@lxw"))
 		read = cmp.Or(read, r.Rev)
 		return r.Rev > read
@@ -79,7 +80,7 @@ func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
 	warden, own := g.warden("node1@lxw"), g.clients["node1@lxw"]
 	awaitWarden := func(what string, atOwn bool) {
 		t.Helper()
-		rig.Await(t, what, func() bool {
+		wait.For(t, what, func() bool {
 			port := peerPort(warden)
 			return port != 0 && strings.HasSuffix(own, fmt.Sprint(":", port)) == atOwn
 		})

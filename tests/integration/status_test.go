@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -31,7 +32,7 @@ apps:
 	}
 	says := func(code int, pattern, command string) {
 		t.Helper()
-		rig.Await(t, command+" says "+pattern, func() bool {
+		wait.For(t, command+" says "+pattern, func() bool {
 			r := m.Run(append(strings.Fields(command), "--server", "tls://"+clients["node3@lxw"])...)
 			return r.Code == code && regexp.MustCompile(pattern).MatchString(r.Out+r.ErrOut)
 		})
@@ -78,7 +79,7 @@ func TestStatusKeepsTheQuorumWhileTheStoreChangesItsLeader(t *testing.T) {
 			t.Fatalf("change %d: %s", i, doc.Quorum.Problem())
 		}
 		change.Wait()
-		c.until("the store has a leader", func() bool {
+		wait.For(t, "the store has a leader", func() bool {
 			doc, err := c.svc.Status(t.Context(), "node1@lxw")
 			return err == nil && doc.Quorum.OK
 		})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -57,7 +58,7 @@ func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 		}
 		nodes["node3@lxw"] = boot("node3@lxw")
 		how := "rejoined"
-		if !rig.Within(15*time.Second, func() bool {
+		if !wait.Within(15*time.Second, func() bool {
 			doc, err := m.Status("--server", "tls://"+clients["node3@lxw"])
 			return err == nil && rejoined(doc)
 		}) {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -36,7 +37,7 @@ watchdog: dog
 distributed: [{app: myapp, nodes: [node1@lxw]}]
 apps: {myapp: %s, side: %[1]s}`, app), "node1@lxw")["node1@lxw"]
 	w.node = w.beginNode1("--start", "myapp", "--start", "side")
-	rig.Await(t, "both apps run, and the watchdog is fed", func() bool { return w.Read("myapp") != "" && w.Read("side") != "" && w.Read("dog") != "" })
+	wait.For(t, "both apps run, and the watchdog is fed", func() bool { return w.Read("myapp") != "" && w.Read("side") != "" && w.Read("dog") != "" })
 	return w
 }
 
@@ -54,12 +55,12 @@ func (w *watchedNode) freeze(app string) (pid string, thaw func()) {
 		number, _ := strconv.Atoi(pid)
 		_ = syscall.Kill(number, syscall.SIGKILL) // in case the test has failed early
 		w.Write(dir+"/freezer.state", "THAWED")
-		rig.Await(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
+		wait.For(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
 	})
 	t.Cleanup(thaw)
 	w.Write(dir+"/cgroup.procs", pid)
 	w.Write(dir+"/freezer.state", "FROZEN")
-	rig.Await(t, "the app is frozen", func() bool { return w.Read(dir+"/freezer.state") == "FROZEN\n" })
+	wait.For(t, "the app is frozen", func() bool { return w.Read(dir+"/freezer.state") == "FROZEN\n" })
 	return pid, thaw
 }
 
@@ -81,7 +82,7 @@ func TestStuckProcessBlocksItsApp(t *testing.T) {
 	w.awaitEvent(w.addr, "app_stopping", sentence)
 	w.node.Says("survives SIGKILL", "pid="+pid)
 	fed := w.Read("dog")
-	rig.Await(t, "the watchdog is still fed", func() bool { return strings.HasPrefix(w.Read("dog"), fed+".") })
+	wait.For(t, "the watchdog is still fed", func() bool { return strings.HasPrefix(w.Read("dog"), fed+".") })
 	thaw()
 	if code := stop.Wait(); code != 0 {
 		t.Errorf("stop: %+v", stop.Result())
@@ -99,16 +100,16 @@ func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
 	w.freeze("side") // a stuck local app must not reset the machine
 	_, thaw := w.freeze("myapp")
 	_ = w.node.Cmd.Process.Kill()
-	rig.Await(t, "the node is dead", func() bool { return !alive(w.node.PID) })
+	wait.For(t, "the node is dead", func() bool { return !alive(w.node.PID) })
 	w.Fails(2, []string{"survives SIGKILL", "Reboot"}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
 	if strings.Contains(w.Read("dog"), "V") {
 		t.Fatal("the watchdog was turned off")
 	}
 	thaw()
-	rig.Await(t, "the watchdog is turned off", w.turnedOff)
+	wait.For(t, "the watchdog is turned off", w.turnedOff)
 	before := w.Read("dog")
 	w.beginNode1()
-	rig.Await(t, "the node boots beside the stuck local app", func() bool { return strings.Contains(strings.TrimPrefix(w.Read("dog"), before), ".") })
+	wait.For(t, "the node boots beside the stuck local app", func() bool { return strings.Contains(strings.TrimPrefix(w.Read("dog"), before), ".") })
 }
 
 func TestUnusableWatchdogIsRefused(t *testing.T) {

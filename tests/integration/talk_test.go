@@ -14,6 +14,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -31,7 +32,7 @@ apps: {myapp: {command: [sleep, "1000"]}}
 	m.Begin("node", "--sname", "node2@lxw", "--config", "two.yaml", "--config", "exec.yaml")
 	m.Until("both nodes are ready", clients["node1@lxw"], rig.IsReady(2))
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
-		rig.Await(t, n+" answers", func() bool { return m.Run("ping", n).Code == 0 })
+		wait.For(t, n+" answers", func() bool { return m.Run("ping", n).Code == 0 })
 	}
 	return m
 }
@@ -172,7 +173,7 @@ func TestRemsh(t *testing.T) {
 	t.Cleanup(func() { _, _ = tty.Close(), inner.Close() })
 	count := func(text string, n int) {
 		t.Helper()
-		rig.Await(t, fmt.Sprintf("%q is %d times on the screen", text, n), func() bool { return strings.Count(screen.Stdout(), text) >= n })
+		wait.For(t, fmt.Sprintf("%q is %d times on the screen", text, n), func() bool { return strings.Count(screen.Stdout(), text) >= n })
 	}
 	typed := func(keys string) {
 		t.Helper()

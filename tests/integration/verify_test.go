@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
@@ -69,7 +70,7 @@ func (g *audited) runsOn(node, asked string, epoch uint64) uint64 {
 // pid waits until the app has begun with this epoch, and returns its latest process ID.
 func (g *audited) pid(epoch uint64) (pid int) {
 	g.T.Helper()
-	g.eventually("the app has written its process ID", func() bool {
+	wait.For(g.T, "the app has written its process ID", func() bool {
 		for line := range strings.Lines(g.Read("pids")) {
 			if text, ok := strings.CutPrefix(line, fmt.Sprintf("%d ", epoch)); ok {
 				pid, _ = strconv.Atoi(strings.TrimSpace(text))
@@ -105,11 +106,6 @@ func (g *audited) shown(node, path string) (int, string) {
 		g.T.Fatal(err)
 	}
 	return resp.StatusCode, string(text)
-}
-
-func (g *audited) eventually(what string, ok func() bool) {
-	g.T.Helper()
-	rig.Await(g.T, what, ok)
 }
 
 // verdict is the output of "regent verify --json".
@@ -171,7 +167,7 @@ func (g *audited) moveApp() {
 	if err := syscall.Kill(old, syscall.SIGKILL); err != nil {
 		g.T.Fatal(err)
 	}
-	g.eventually("a restart in place", func() bool { return g.pid(epoch) != old })
+	wait.For(g.T, "a restart in place", func() bool { return g.pid(epoch) != old })
 	g.does("stop", "myapp", "--all")
 	g.does("start", "myapp", "--all")
 	g.runsOn("node1@lxw", "node2@lxw", epoch)
@@ -183,7 +179,7 @@ func (g *audited) findsNoViolation() {
 	processes := len(three) + 1 // node1@lxw ran twice
 	var v verdict
 	var r rig.Result
-	rig.AwaitSeeing(g.T, "the history has all of it", func() (string, bool) {
+	wait.Seeing(g.T, "the history has all of it", func() (string, bool) {
 		v, r = g.verify()
 		return r.Out, v.Instances >= 6 && v.Running == 1 && v.Lives >= processes && len(v.NotJudged) == 0
 	})
@@ -201,13 +197,13 @@ func (g *audited) findsNoViolation() {
 		g.T.Errorf("of the last millisecond: %+v", v)
 	}
 	for _, n := range three {
-		g.eventually(n+" is ready", func() bool { code, _ := g.shown(n, "/readyz"); return code == 200 })
+		wait.For(g.T, n+" is ready", func() bool { code, _ := g.shown(n, "/readyz"); return code == 200 })
 		if code, text := g.shown(n, "/healthz"); code != 200 || text != "ok\n" {
 			g.T.Errorf("%s: healthz %d %s", n, code, text)
 		}
 	}
 	var missing string
-	g.eventually("node2@lxw has all metrics", func() bool {
+	wait.For(g.T, "node2@lxw has all metrics", func() bool {
 		line := g.missingMetric(wardens)
 		if line != "" && line != missing {
 			missing = line
@@ -238,7 +234,7 @@ func (g *audited) missingMetric(wardens int) (missing string) {
 // another node recorded the death first.
 func (g *audited) wardens() (n int) {
 	g.T.Helper()
-	g.eventually("a certificate in the history", func() bool {
+	wait.For(g.T, "a certificate in the history", func() bool {
 		out := g.does("events", "--node", "node1@lxw").Out
 		n = strings.Count(out, "its warden killed")
 		return strings.Contains(out, "certified")
@@ -327,7 +323,7 @@ func (g *audited) findsViolations() {
 	g.T.Helper()
 	for _, n := range three {
 		g.nodes[n].Says("level=ERROR", "double_owner", "app=myapp")
-		g.eventually(n+" counts the alarm", func() bool {
+		wait.For(g.T, n+" counts the alarm", func() bool {
 			_, text := g.shown(n, "/metrics")
 			return strings.Contains(text, `regent_double_owner_total{app="myapp"} 1`)
 		})
@@ -336,7 +332,7 @@ func (g *audited) findsViolations() {
 	var v verdict
 	var r rig.Result
 	by := map[string]bool{}
-	g.eventually("the alarms of all nodes are in the history", func() bool {
+	wait.For(g.T, "the alarms of all nodes are in the history", func() bool {
 		v, r = g.verify()
 		for _, f := range v.Findings {
 			if f.Kind == "alarm" {

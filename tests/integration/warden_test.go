@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -62,7 +63,7 @@ func (g *guarded) boot(name string, more ...string) {
 // runsOn waits until all processes of the app run on a node, and returns them.
 func (g *guarded) runsOn(node string) (pids []int) {
 	g.T.Helper()
-	rig.AwaitSeeing(g.T, "the app runs on "+node, func() (string, bool) { pids = g.pids(node); return g.Read("pids"), len(pids) == len(roles) })
+	wait.Seeing(g.T, "the app runs on "+node, func() (string, bool) { pids = g.pids(node); return g.Read("pids"), len(pids) == len(roles) })
 	return pids
 }
 
@@ -93,7 +94,7 @@ func (g *guarded) sweep() {
 	for _, n := range three {
 		for _, pid := range g.pids(n) {
 			if g.cgroups() {
-				rig.Await(g.T, fmt.Sprintf("the warden of %s has killed process %d", n, pid), func() bool { return !alive(pid) })
+				wait.For(g.T, fmt.Sprintf("the warden of %s has killed process %d", n, pid), func() bool { return !alive(pid) })
 			}
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
@@ -129,7 +130,7 @@ func (g *guarded) killable(app []int) []int {
 // warden returns the warden of a node, which is its child process.
 func (g *guarded) warden(node string) (pid int) {
 	g.T.Helper()
-	rig.Await(g.T, node+" has a warden", func() bool { pid = wardenOf(g.nodes[node].PID); return pid != 0 })
+	wait.For(g.T, node+" has a warden", func() bool { pid = wardenOf(g.nodes[node].PID); return pid != 0 })
 	return pid
 }
 
@@ -203,7 +204,7 @@ func (w *watched) left() (pids []int) {
 // all waits until all watched processes are gone.
 func (w *watched) all(t *testing.T) {
 	t.Helper()
-	rig.AwaitSeeing(t, "the processes are gone", func() (string, bool) { return fmt.Sprint(w.left(), " of ", w.pids), len(w.left()) == 0 })
+	wait.Seeing(t, "the processes are gone", func() (string, bool) { return fmt.Sprint(w.left(), " of ", w.pids), len(w.left()) == 0 })
 }
 
 // gone checks that all watched processes are gone already.
@@ -220,7 +221,7 @@ func (w *watched) gone(t *testing.T) {
 func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	g.T.Helper()
 	begin := time.Now()
-	for deadline := begin.Add(rig.Patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	for deadline := begin.Add(wait.Patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		for _, n := range three[1:] {
 			if len(g.pids(n)) == 0 {
 				continue
@@ -276,7 +277,7 @@ func pause(t *testing.T, pids ...int) {
 	t.Helper()
 	signal(t, syscall.SIGSTOP, pids...)
 	for _, pid := range pids {
-		rig.Await(t, fmt.Sprintf("process %d has stopped", pid), func() bool {
+		wait.For(t, fmt.Sprintf("process %d has stopped", pid), func() bool {
 			threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 			return !slices.ContainsFunc(threads, func(file string) bool {
 				stat, _ := os.ReadFile(file)
@@ -308,7 +309,7 @@ func TestWardenKillsAppOfKilledNode(t *testing.T) {
 // another node does.
 func (g *guarded) certified(node, client string) {
 	g.T.Helper()
-	rig.AwaitSeeing(g.T, "the history has a certificate", func() (string, bool) {
+	wait.Seeing(g.T, "the history has a certificate", func() (string, bool) {
 		r := g.Run("events", "--server", "tls://"+client, "--node", node)
 		return r.Out + r.ErrOut, strings.Contains(r.Out, "certified")
 	})
@@ -348,7 +349,7 @@ func TestKilledWardenIsReplaced(t *testing.T) {
 		if sig == syscall.SIGSTOP { // the node notices only when it sends the warden something
 			gone.all(t)
 		}
-		rig.Await(t, fmt.Sprint("another warden after ", sig), func() bool {
+		wait.For(t, fmt.Sprint("another warden after ", sig), func() bool {
 			second := wardenOf(g.nodes["node1@lxw"].PID)
 			return second != 0 && second != first
 		})
@@ -367,7 +368,7 @@ func TestKilledWardenIsReplaced(t *testing.T) {
 func (g *guarded) armed(node string) {
 	g.T.Helper()
 	p := g.nodes[node]
-	rig.Await(g.T, "the new warden is ready", func() bool { return strings.Contains(p.Stderr(), fmt.Sprintf("pid=%d", wardenOf(p.PID))) })
+	wait.For(g.T, "the new warden is ready", func() bool { return strings.Contains(p.Stderr(), fmt.Sprintf("pid=%d", wardenOf(p.PID))) })
 }
 
 // TestAppDiesIfNodeAndWardenBothFail: node and warden are both killed or both stopped. The whole
@@ -470,7 +471,7 @@ func newSingleNode(t *testing.T) *guarded {
 // waiting returns the PIDs of the node's idle helpers.
 func (g *guarded) waiting(node int) (pids []int) {
 	g.T.Helper()
-	rig.Await(g.T, "two helpers wait", func() bool { pids = childrenOf(node, "regent-exec"); return len(pids) == 2 })
+	wait.For(g.T, "two helpers wait", func() bool { pids = childrenOf(node, "regent-exec"); return len(pids) == 2 })
 	return pids
 }
 

@@ -11,13 +11,14 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
 // checkSays repeats "regent status --check" until it has this exit code and this output.
 func (w *world) checkSays(names string, code int, pattern string) {
 	w.Helper()
-	rig.AwaitSeeing(w.T, "the check says "+pattern, func() (string, bool) {
+	wait.Seeing(w.T, "the check says "+pattern, func() (string, bool) {
 		r := rig.Run(w.T, w.shell("regent status --check "+names))
 		return r.Out + r.ErrOut, r.Code == code && regexp.MustCompile(pattern).MatchString(r.Out)
 	})
@@ -53,7 +54,7 @@ func (w *world) checkAlerts(admin string) {
 	sends := func(pattern string) {
 		w.Helper()
 		want += pattern + ".*\n"
-		rig.AwaitSeeing(w.T, "the alerts match "+want, func() (string, bool) {
+		wait.Seeing(w.T, "the alerts match "+want, func() (string, bool) {
 			text := w.read("alerts")
 			return text, regexp.MustCompile(want + "$").MatchString(strings.Join(regexp.MustCompile(`.*pid\d.*\n`).FindAllString(text, -1), ""))
 		})

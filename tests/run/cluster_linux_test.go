@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/listener"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -154,7 +155,7 @@ func TestPeerWaitsForItsOwnVoter(t *testing.T) {
 		silent = append(silent, l)
 	}
 	slow := w.start(line)
-	rig.Check(t, silent[0].(*net.TCPListener).SetDeadline(time.Now().Add(rig.Patience)))
+	rig.Check(t, silent[0].(*net.TCPListener).SetDeadline(time.Now().Add(wait.Patience)))
 	attempt, err := silent[0].Accept()
 	rig.Check(t, err)
 	slow.Signal(syscall.SIGSTOP)

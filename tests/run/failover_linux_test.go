@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -61,7 +62,7 @@ func TestFailover(t *testing.T) {
 			// The death of the warden wakes the candidate. On a busy machine, the candidate may then free the record itself:
 			// before the second kill, or after the kernel has killed a warden that was late.
 			if c.proof != "" {
-				rig.AwaitSeeing(t, "the events name the proof", func() (string, bool) {
+				wait.Seeing(t, "the events name the proof", func() (string, bool) {
 					events := rig.Run(t, w.shell("regent events --node "+first.node)).Out
 					wasQuicker := c.proof == byLease && strings.Contains(owner.Stderr(), "was killed, because")
 					return events, wasQuicker || regexp.MustCompile("node_down .*"+c.proof).MatchString(events)

@@ -19,6 +19,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -34,8 +36,6 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	check(flag.Set("test.parallel", "10")) // the tests mostly wait
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		if signal.Ignored(s) { // children would inherit that
 			signal.Notify(make(chan os.Signal, 1), s)
@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "regent-run-")
 	check(err)
 	defer func() { _ = os.RemoveAll(dir) }()
-	shared, err := rig.ServeNATS(&server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: dir})
+	shared, err := natstest.Serve(&server.Options{Port: server.RANDOM_PORT, JetStream: true, StoreDir: dir})
 	check(err)
 	defer shared.Shutdown()
 	sharedURL = shared.ClientURL()
@@ -129,7 +129,7 @@ func (w *world) living() (pids []int) {
 
 // ownNATS gives the world a new server. It also returns the options for a restart.
 func (w *world) ownNATS(o server.Options) (*server.Server, server.Options) {
-	s := rig.NATS(w.T, &o)
+	s := natstest.Start(w.T, &o)
 	w.Env = append(w.Env, "NATS_URL="+s.ClientURL())
 	return s, o
 }
@@ -146,7 +146,7 @@ func (w *world) read(name string) string {
 	return string(text)
 }
 
-func (w *world) await(what string, ok func() bool) { w.Helper(); rig.Await(w.T, what, ok) }
+func (w *world) await(what string, ok func() bool) { w.Helper(); wait.For(w.T, what, ok) }
 
 func (w *world) awaitText(text func() string, pattern string) {
 	w.Helper()
@@ -158,7 +158,7 @@ func (w *world) awaitText(text func() string, pattern string) {
 func (w *world) shows(line, pattern string) {
 	w.Helper()
 	re := regexp.MustCompile(pattern)
-	rig.AwaitSeeing(w.T, line+" shows "+pattern, func() (string, bool) {
+	wait.Seeing(w.T, line+" shows "+pattern, func() (string, bool) {
 		r := rig.Run(w.T, w.shell(line))
 		return r.Out + r.ErrOut, r.Code == 0 && re.MatchString(r.Out)
 	})
@@ -232,7 +232,7 @@ func (w *world) starts() (all []instance) {
 // started waits for the nth start of app, and returns it. There must be no later start, and epochs must rise.
 func (w *world) started(n int) instance {
 	w.Helper()
-	rig.AwaitSeeing(w.T, fmt.Sprint("start number ", n), func() (string, bool) { return w.lastWords(), len(w.starts()) >= n })
+	wait.Seeing(w.T, fmt.Sprint("start number ", n), func() (string, bool) { return w.lastWords(), len(w.starts()) >= n })
 	all := w.starts()
 	if len(all) > n || n > 1 && all[n-1].epoch <= all[n-2].epoch {
 		w.Fatalf("want %d starts with rising epochs: %v", n, all)

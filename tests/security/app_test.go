@@ -15,8 +15,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // attacker is a malicious app with an ordinary app login.
@@ -60,17 +60,14 @@ type object = map[string]any
 
 // until repeats a request until there is an answer. Right after a stream or consumer was made, the
 // app's server may not know yet where to send requests for it.
-func (a attacker) until(what string, try func(within time.Duration) (*nats.Msg, error)) *nats.Msg {
+func (a attacker) until(what string, try func(within time.Duration) (*nats.Msg, error)) (m *nats.Msg) {
 	a.t.Helper()
-	for deadline := time.Now().Add(rig.Patience); ; time.Sleep(100 * time.Millisecond) {
-		m, err := try(time.Second)
-		if err == nil {
-			return m
-		}
-		if time.Now().After(deadline) {
-			a.t.Fatalf("%s: %v", what, err)
-		}
-	}
+	wait.Seeing(a.t, what, func() (string, bool) {
+		var err error
+		m, err = try(time.Second)
+		return fmt.Sprint(err), err == nil
+	})
+	return m
 }
 
 // stream makes a stream on all servers, with two messages.
@@ -88,7 +85,7 @@ func (a attacker) stream(name string, more object) {
 
 func (a attacker) consumer(stream string, config object) {
 	a.t.Helper()
-	config["name"], config["deliver_policy"], config["inactive_threshold"] = "c", "all", rig.Patience
+	config["name"], config["deliver_policy"], config["inactive_threshold"] = "c", "all", wait.Patience
 	a.ask("CONSUMER.CREATE."+stream+".c", object{"stream_name": stream, "config": config})
 }
 
@@ -183,7 +180,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 	for i, e := range others {
 		if i%2 == 0 {
 			e.wait(t, "regent.default.said.last")
-		} else if err := e.nc.FlushTimeout(rig.Patience); err != nil {
+		} else if err := e.nc.FlushTimeout(wait.Patience); err != nil {
 			t.Fatal(err)
 		}
 		for _, attack := range attacks {
@@ -238,7 +235,7 @@ func forgeTokens(t *testing.T, c *cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect(c.nodes[0].URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(rig.Patience),
+		nc, err := nats.Connect(c.nodes[0].URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(wait.Patience),
 			nats.UserJWT(func() (string, error) { return token, nil }, user.Sign))
 		if err == nil {
 			nc.Close()

@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // startVoter starts one server of a three-server cluster. It also returns the
@@ -102,7 +102,7 @@ func joins(t *testing.T, addr string, config *tls.Config) bool {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(rig.Patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(wait.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	line, _ := bufio.NewReader(tls.Client(conn, config)).ReadString('\n')

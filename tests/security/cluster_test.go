@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -52,7 +53,7 @@ func startCluster(t *testing.T) *cluster {
 			}
 		}
 	})
-	rig.Await(t, "the cluster has settled", func() bool { return c.settled(t.Context()) })
+	wait.For(t, "the cluster has settled", func() bool { return c.settled(t.Context()) })
 	for len(started) > 0 { // another node may have run the app before the first node was up
 		c.app = <-started
 	}
@@ -78,7 +79,7 @@ func (c *cluster) settled(ctx context.Context) bool {
 // connect connects to a server. The end of the test closes the connection.
 func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
-	nc, err := nats.Connect(url, append(opts, nats.IgnoreDiscoveredServers(), nats.Timeout(rig.Patience))...)
+	nc, err := nats.Connect(url, append(opts, nats.IgnoreDiscoveredServers(), nats.Timeout(wait.Patience))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func listen(t *testing.T, nc *nats.Conn) *recorder {
 		fmt.Fprintf(&e.b, "%s %s\n", m.Subject, m.Data)
 	})
 	if err == nil {
-		err = nc.FlushTimeout(rig.Patience)
+		err = nc.FlushTimeout(wait.Patience)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -170,5 +171,5 @@ func (e *recorder) subject(word string) string {
 // wait fails the test if no message with the word arrives.
 func (e *recorder) wait(t *testing.T, word string) {
 	t.Helper()
-	rig.Await(t, "a message with "+word, func() bool { return e.heard(word) })
+	wait.For(t, "a message with "+word, func() bool { return e.heard(word) })
 }

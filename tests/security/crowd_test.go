@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -40,7 +41,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	}
 	ask := service.Client{Conn: n.conn, Cluster: "default"}
 	var doc status.Document
-	rig.Await(t, "the node knows of all", func() bool {
+	wait.For(t, "the node knows of all", func() bool {
 		doc = status.Document{}
 		return ask.Call(t.Context(), nodeName, service.Request{Verb: service.VerbStatus}, &doc) == nil && len(doc.Nodes)+doc.MoreNodes == made+1
 	})
@@ -64,7 +65,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	n.records()
 	ask := service.Client{Conn: n.conn, Cluster: "default"}
 	call := func(request service.Request) string {
-		ctx, cancel := context.WithTimeout(t.Context(), rig.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 		defer cancel()
 		if err := ask.Call(ctx, nodeName, request, nil); err != nil {
 			return err.Error()
@@ -110,7 +111,7 @@ func TestPoisonedRecordsStopNoApp(t *testing.T) {
 	bucket, err := js.KeyValue(t.Context(), "regent_default")
 	rig.Check(t, err)
 	value := func(key string) (text string) {
-		rig.Await(t, "the key "+key+" can be read", func() bool {
+		wait.For(t, "the key "+key+" can be read", func() bool {
 			e, err := bucket.Get(t.Context(), key)
 			if err == nil {
 				text = string(e.Value())
@@ -119,20 +120,20 @@ func TestPoisonedRecordsStopNoApp(t *testing.T) {
 		})
 		return text
 	}
-	rig.Await(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
+	wait.For(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
 	const largest = "18446744073709551615"
 	for key, poison := range map[string]string{
 		"identity":  `{"v":1,"id":"` + largest + `"}`,
 		"app.myapp": regexp.MustCompile(`"high":\d+`).ReplaceAllString(value("app.myapp"), `"high":`+largest),
 	} {
 		var written uint64
-		rig.Await(t, key+" is poisoned", func() bool { written, err = bucket.PutString(t.Context(), key, poison); return err == nil })
-		rig.Await(t, key+" is repaired", func() bool {
+		wait.For(t, key+" is poisoned", func() bool { written, err = bucket.PutString(t.Context(), key, poison); return err == nil })
+		wait.For(t, key+" is repaired", func() bool {
 			e, err := bucket.Get(t.Context(), key)
 			return err == nil && e.Revision() > written && !strings.Contains(string(e.Value()), largest)
 		})
 	}
-	rig.Await(t, "the status shows the same instance", func() bool { // the node may see the repair later than this test
+	wait.For(t, "the status shows the same instance", func() bool { // the node may see the repair later than this test
 		doc, err := c.nodes[0].Status(t.Context())
 		return err == nil && doc.Apps[0].Node != "" && doc.Apps[0].Epoch == c.app.Epoch
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -75,7 +76,7 @@ func (c rawClient) answers() string {
 // expectRefusal waits until the server closes the connection.
 func (c rawClient) expectRefusal() {
 	c.t.Helper()
-	rig.Check(c.t, c.conn.SetReadDeadline(time.Now().Add(rig.Patience)))
+	rig.Check(c.t, c.conn.SetReadDeadline(time.Now().Add(wait.Patience)))
 	if said, _ := io.ReadAll(c.in); !strings.Contains(string(said), "-ERR 'regent: ") || strings.Contains(string(said), "MSG ") {
 		c.t.Errorf("the server has not refused the message: %s", said)
 	}
@@ -109,7 +110,7 @@ func TestAppCanNotSplitASubject(t *testing.T) {
 			app.expectRefusal()
 		}
 	}
-	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, rig.Patience)
+	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, wait.Patience)
 	if err != nil || !strings.Contains(string(answer.Data), "KV_regent_default") {
 		t.Errorf("the records are gone: %v, %v", answer, err)
 	}
@@ -121,7 +122,7 @@ func TestClientPortNeedsTLS(t *testing.T) {
 	c := startCluster(t)
 	conn, connect, _ := greet(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "web", App: "web"})
 	_, err := io.WriteString(conn, connect+"PING\r\n")
-	rig.Check(t, err, conn.SetDeadline(time.Now().Add(rig.Patience)))
+	rig.Check(t, err, conn.SetDeadline(time.Now().Add(wait.Patience)))
 	if said, _ := io.ReadAll(conn); strings.Contains(string(said), "PONG") {
 		t.Errorf("the server answers in plain text: %s", said)
 	}
@@ -147,7 +148,7 @@ func TestViewerDoesNotFillTheLog(t *testing.T) {
 	for range 2000 {
 		viewer.send("$SRV.INFO.regent", "", honestHeaders) // without a subject for the reply
 	}
-	rig.Await(t, "an answer to the honest request", func() bool {
+	wait.For(t, "an answer to the honest request", func() bool {
 		viewer.send("$SRV.INFO.regent", "_INBOX.raw", honestHeaders)
 		return strings.Contains(viewer.answers(), "endpoints")
 	})

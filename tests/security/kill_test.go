@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -81,14 +82,14 @@ func TestRecordKillsNobody(t *testing.T) {
 	genuine := filepath.Join(t.TempDir(), "groups", "run")
 	rig.Check(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(nodeProcess, warden, left), 0o600))
 	forge(t, store, "dead@lxw", nodeProcess, genuine)
-	rig.Await(t, "the death of dead@lxw is certified", func() bool {
+	wait.For(t, "the death of dead@lxw is certified", func() bool {
 		c, err := store.Read(t.Context(), policy.NodeKey("dead@lxw"))
 		return err == nil && c.Node != nil && c.Node.State == policy.SessionDead
 	})
 	if alive(left.PID) {
 		t.Error("the app of a dead node is alive")
 	}
-	rig.Await(t, "its warden is killed", func() bool { return !alive(warden.PID) })
+	wait.For(t, "its warden is killed", func() bool { return !alive(warden.PID) })
 	if !alive(byOther.PID) {
 		t.Error("a process was killed because a file of another user names it")
 	}

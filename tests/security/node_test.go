@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
@@ -118,14 +119,14 @@ func (n *target) records() *kv.Store {
 	rig.Check(n.t, err)
 	login := a.Access(cred.Cluster)
 	var store *kv.Store
-	rig.Await(n.t, "connected to the records", func() bool {
+	wait.For(n.t, "connected to the records", func() bool {
 		ctx, cancel := context.WithTimeout(n.t.Context(), time.Second)
 		defer cancel()
 		conn, err := bus.Dial(ctx, login.At(n.url), bus.Options{Name: "mallory"})
 		if err != nil {
 			return false
 		}
-		if store, err = kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: "default", Node: "mallory@lxw", Attempt: rig.Patience}); err != nil {
+		if store, err = kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: "default", Node: "mallory@lxw", Attempt: wait.Patience}); err != nil {
 			conn.Close()
 			return false
 		}
@@ -133,7 +134,7 @@ func (n *target) records() *kv.Store {
 		n.conn = conn.NATS()
 		return true
 	})
-	rig.Await(n.t, "the app runs", func() bool { return webRuns(n.t, store) })
+	wait.For(n.t, "the app runs", func() bool { return webRuns(n.t, store) })
 	return store
 }
 

@@ -9,13 +9,13 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -55,16 +55,14 @@ func TestRefusalsAreCounted(t *testing.T) {
 	expect := func(t *testing.T, reason string, n int) {
 		t.Helper()
 		want[reason] += n
-		var got map[string]int
-		for deadline := time.Now().Add(rig.Patience); !maps.Equal(got, want); time.Sleep(10 * time.Millisecond) {
-			if got = c.refusals(t); time.Now().After(deadline) {
-				t.Fatalf("counted %v, want %v", got, want)
-			}
-		}
+		wait.Seeing(t, fmt.Sprint("the counts ", want), func() (string, bool) {
+			got := c.refusals(t)
+			return fmt.Sprint(got), maps.Equal(got, want)
+		})
 	}
 	refused := func(t *testing.T, opts ...nats.Option) {
 		t.Helper()
-		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(rig.Patience), nats.IgnoreDiscoveredServers())...); err == nil {
+		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(wait.Patience), nats.IgnoreDiscoveredServers())...); err == nil {
 			nc.Close()
 			t.Fatal("he was let in")
 		}
@@ -128,7 +126,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	for range times {
 		m, err := ask.Conn.RequestMsg(&nats.Msg{
 			Subject: "regent.default.api.node1=40lxw.status." + l.Key(),
-		}, rig.Patience)
+		}, wait.Patience)
 		if err != nil || m.Header.Get("Nats-Service-Error-Code") != "403" {
 			t.Fatalf("%+v, %v", m, err)
 		}

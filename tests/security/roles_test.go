@@ -11,7 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -43,7 +43,7 @@ func (p person) may(t *testing.T, verb string) bool {
 	subject := "regent.default.api.node1=40lxw." + verb + "." + p.key
 	answer := make(chan error, 1)
 	go func() {
-		_, err := p.Request(subject, []byte(`{"nonsense":1}`), rig.Patience)
+		_, err := p.Request(subject, []byte(`{"nonsense":1}`), wait.Patience)
 		answer <- err
 	}()
 	for {
@@ -85,7 +85,7 @@ func TestRolesAreEnforced(t *testing.T) {
 			if !strings.Contains(why, other.key) {
 				t.Errorf("%s asks in the name of another: %s", r, why)
 			}
-		case <-time.After(rig.Patience):
+		case <-time.After(wait.Patience):
 			t.Errorf("%s can ask in the name of another", r)
 		}
 		for _, secret := range []string{"regent.default.hb.>", "regent.default.kv.>", "$KV.regent_default.>", "regent.default.node.>", ">"} {
@@ -113,7 +113,7 @@ func TestRolesAreEnforced(t *testing.T) {
 			}
 		}
 		// Servers and nodes handle requests in order, so this one comes after the attacks.
-		if _, err := p.Request("regent.default.api.node1=40lxw.status."+p.key, nil, rig.Patience); err != nil {
+		if _, err := p.Request("regent.default.api.node1=40lxw.status."+p.key, nil, wait.Patience); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -135,7 +135,7 @@ func TestRolesAreEnforced(t *testing.T) {
 // permit sends a harmless command to n1, and returns the code of the error.
 func (p person) permit(t *testing.T, header nats.Header) string {
 	t.Helper()
-	m, err := p.RequestMsg(&nats.Msg{Subject: "regent.default.api.node1=40lxw.permit." + p.key, Header: header, Data: []byte(`{"app":"myapp","permitted":true}`)}, rig.Patience)
+	m, err := p.RequestMsg(&nats.Msg{Subject: "regent.default.api.node1=40lxw.permit." + p.key, Header: header, Data: []byte(`{"app":"myapp","permitted":true}`)}, wait.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,8 +146,8 @@ func TestHeadersCanNotHideWhoSentACommand(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	p := startCluster(t).asPerson(t, access.Operator)
-	embeddedtest.Eventually(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
-	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
+	wait.For(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
+	wait.For(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
 }
 
 // All users of the cookie share one login. That login must have no limits, or

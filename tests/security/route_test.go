@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -52,7 +53,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
 		} {
-			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), rig.Patience)
+			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), wait.Patience)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +74,7 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
 	for _, name := range []string{"Nats-Expected-Last-Msg-Id", "Nats-Expected-Stream"} {
-		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, rig.Patience)
+		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, wait.Patience)
 		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
 			t.Errorf("%s is not refused: %v, %v", name, answer, err)
 		}
@@ -89,7 +90,7 @@ func TestAppCanNotForgeADeliveryCount(t *testing.T) {
 	a.stream("s", nil)
 	a.consumer("s", object{"ack_policy": "explicit", "backoff": []time.Duration{time.Second}})
 	for _, subject := range []string{"s.c.9223372036854775808.1.1.1.0", "s.c.x.1.1.1.0", "s.c.0.1.1.1.0", "_.a.s.c.9223372036854775808.1.1.1.0"} {
-		answer, err := a.nc.Request("$JS.ACK."+subject, []byte(`-NAK {"delay":1}`), rig.Patience)
+		answer, err := a.nc.Request("$JS.ACK."+subject, []byte(`-NAK {"delay":1}`), wait.Patience)
 		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
 			t.Errorf("%s is not refused: %v, %v", subject, answer, err)
 		}
@@ -116,28 +117,28 @@ func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 	viewer := c.asPerson(t, access.Viewer)
 	_, err := viewer.QueueSubscribeSync("regent.default.event.>", "group")
 	rig.Check(t, err)
-	rig.Await(t, "a viewer's queue group is refused", func() bool { return len(viewer.refused) > 0 })
+	wait.For(t, "a viewer's queue group is refused", func() bool { return len(viewer.refused) > 0 })
 
 	node, listener, sender := c.asNode(t, here), c.asOther(t, there), c.asOther(t, here)
 	ping := func() error {
 		_, err := node.Request(subjects.Ping("node2@lxw"), nil, 5*time.Second)
 		return err
 	}
-	rig.Await(t, "n2 answers", func() bool { return ping() == nil })
+	wait.For(t, "n2 answers", func() bool { return ping() == nil })
 	for i := range 300 {
 		_, err := listener.QueueSubscribeSync("x", fmt.Sprint(strings.Repeat("q", 250), i))
 		rig.Check(t, err, listener.Flush())
 	}
 	heard, err := listener.SubscribeSync("y")
 	rig.Check(t, err)
-	rig.Await(t, "the subscriptions reach the other server", func() bool {
+	wait.For(t, "the subscriptions reach the other server", func() bool {
 		rig.Check(t, sender.Publish("y", nil))
 		_, err := heard.NextMsg(100 * time.Millisecond)
 		return err == nil
 	})
 	for range 50 {
 		rig.Check(t, sender.Publish("x", nil), sender.Publish("y", nil), ping())
-		_, err := heard.NextMsg(rig.Patience)
+		_, err := heard.NextMsg(wait.Patience)
 		rig.Check(t, err)
 	}
 }

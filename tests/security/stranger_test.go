@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -34,7 +35,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := conn.SetDeadline(time.Now().Add(rig.Patience)); err != nil {
+			if err := conn.SetDeadline(time.Now().Add(wait.Patience)); err != nil {
 				t.Fatal(err)
 			}
 			_, _ = conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
@@ -45,7 +46,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 			t.Fatal("a stranger's handshake succeeded")
 		}
 	}
-	embeddedtest.Eventually(t, "the log says that somebody was there", func() bool { return strings.Contains(c.Log(0), "TLS handshake failed") })
+	wait.For(t, "the log says that somebody was there", func() bool { return strings.Contains(c.Log(0), "TLS handshake failed") })
 	if n := strings.Count(c.Log(0), "127.0.0.1"); n > times/10 {
 		t.Errorf("%d lines after %d connections:\n%s", n, 3*times, c.Log(0))
 	}
@@ -64,7 +65,7 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	}
 	// The servers must connect to each other before the attacker floods the
 	// cluster port.
-	embeddedtest.Eventually(t, "a stream on all servers", func() bool {
+	wait.For(t, "a stream on all servers", func() bool {
 		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "before", Replicas: 3})
 		return err == nil
 	})
@@ -74,10 +75,10 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	}
 	for _, from := range []string{"client", "server"} {
 		refusal := regexp.MustCompile("maximum connections exceeded.* from=" + from)
-		embeddedtest.Eventually(t, "the port for a "+from+" is full", func() bool { return refusal.MatchString(c.Log(0)) })
+		wait.For(t, "the port for a "+from+" is full", func() bool { return refusal.MatchString(c.Log(0)) })
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		rig.Await(t, "JetStream answers", func() bool {
+		wait.For(t, "JetStream answers", func() bool {
 			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3})
 			return !unanswered(err)
 		})

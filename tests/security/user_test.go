@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -21,7 +22,7 @@ import (
 func (n *target) find(pattern string) []string {
 	n.t.Helper()
 	var found []string
-	rig.Await(n.t, "the node says "+pattern, func() bool {
+	wait.For(n.t, "the node says "+pattern, func() bool {
 		found = regexp.MustCompile(pattern).FindStringSubmatch(n.said())
 		return found != nil
 	})
@@ -73,7 +74,7 @@ func TestAppOfAnotherUser(t *testing.T) {
 			_ = syscall.Kill(-app, syscall.SIGKILL)
 		}
 	}()
-	rig.Await(t, "the app has died with node and warden", func() bool { return !alive(app) && !alive(child) })
+	wait.For(t, "the app has died with node and warden", func() bool { return !alive(app) && !alive(child) })
 }
 
 func TestUnknownUser(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/voters"
@@ -33,13 +33,13 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	rig.Slow(t)
 	const consumers, each, requests = 64, 30_000, 64
 	c := startCluster(t)
-	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(rig.Patience/9))
+	js, err := jetstream.New(c.asApp(t), jetstream.WithDefaultTimeout(wait.Patience/9))
 	if err != nil {
 		t.Fatal(err)
 	}
 	attacker{t: t, nc: js.Conn()}.ask("STREAM.CREATE.large", jetstream.StreamConfig{Name: "large", MaxBytes: 1000})
 	for i := 0; i < consumers && err == nil; i++ {
-		rig.Await(t, "JetStream answers", func() bool {
+		wait.For(t, "JetStream answers", func() bool {
 			_, err = js.CreateConsumer(t.Context(), "large", jetstream.ConsumerConfig{Durable: fmt.Sprint("c", i), Metadata: map[string]string{"a": strings.Repeat("x", each)}})
 			return !unanswered(err)
 		})
@@ -48,7 +48,7 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*wait.Patience)
 	defer cancel()
 	var asking sync.WaitGroup
 	var reports atomic.Int32
@@ -85,7 +85,7 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 		t.Fatal(err)
 	}
 	var first voters.Roster
-	embeddedtest.Eventually(t, "there is a roster", func() bool {
+	wait.For(t, "there is a roster", func() bool {
 		first, _, _ = store.ReadRoster(t.Context())
 		return first.Fixed()
 	})
@@ -102,7 +102,7 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 			return r
 		},
 	} {
-		rig.AwaitSeeing(t, "the store accepts this damage: "+name, func() (string, bool) {
+		wait.Seeing(t, "the store accepts this damage: "+name, func() (string, bool) {
 			r, rev, err := store.ReadRoster(t.Context())
 			if err != nil || !intact(r) { // an attempt without an answer may have been applied
 				return fmt.Sprint(r, err), false
@@ -110,7 +110,7 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 			outcome, err := store.WriteRoster(t.Context(), damage(r), rev)
 			return fmt.Sprint(outcome, err), outcome == policy.OutcomeOK
 		})
-		embeddedtest.Eventually(t, "the roster is repaired after this damage: "+name, func() bool {
+		wait.For(t, "the roster is repaired after this damage: "+name, func() bool {
 			r, _, _ := store.ReadRoster(t.Context())
 			return intact(r)
 		})

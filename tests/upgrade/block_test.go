@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -23,7 +24,7 @@ func TestReleaseObeysTheBlockOfAFailedCleanup(t *testing.T) {
 	epoch = s.awaitRun(newer, epoch)
 
 	s.Fails(1, []string{"starts nowhere"}, "permit", "web", "false", "--on", newer, "--timeout", "1h")
-	rig.Await(t, "the older node leaves the app alone", func() bool {
+	wait.For(t, "the older node leaves the app alone", func() bool {
 		d, err := s.Status()
 		return err == nil && len(d.Apps) > 0 && d.Apps[0].Candidates[1].Standing == status.StandingNewer
 	})

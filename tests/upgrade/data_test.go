@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -239,7 +240,7 @@ func TestBucketOnExternalNATSOpensWhole(t *testing.T) {
 		s.awaitRun("node2@lxw", 0)
 		s.do("permit", "web", "false", "--on", "node2@lxw", "--persist")
 		s.awaitRun("node1@lxw", 0)
-		rig.Await(t, "node2 has written its events too", func() bool { return strings.Contains(s.do("events", "--json"), "app_stopped") })
+		wait.For(t, "node2 has written its events too", func() bool { return strings.Contains(s.do("events", "--json"), "app_stopped") })
 		history := s.history()
 		s.halt()
 
@@ -267,7 +268,7 @@ func TestBackupRestores(t *testing.T) {
 
 		s.upgrade()
 		s.Begin("node", "--sname", "node1@lxw", "--config", "cluster.yaml", "--data", s.File("node1@lxw"), "--new-cluster")
-		rig.Await(t, "the new cluster has its specification", func() bool { return s.records()["config"] != "" })
+		wait.For(t, "the new cluster has its specification", func() bool { return s.records()["config"] != "" })
 		if got := s.Run("restore", "backup.json"); got.Code != 0 || strings.Contains(got.ErrOut, "warning") || strings.Contains(got.Out, "unusable") {
 			t.Errorf("regent restore: %+v", got)
 		}

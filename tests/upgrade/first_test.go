@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -263,7 +264,7 @@ func TestLeftoversOfFirstReleaseAreKilled(t *testing.T) {
 	s.boot()
 	epoch := s.awaitRun("node1@lxw", 0)
 	var pid int
-	rig.Await(t, "the app has written the pid of its child", func() bool {
+	wait.For(t, "the app has written the pid of its child", func() bool {
 		text, _ := os.ReadFile(s.File("pid"))
 		pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
 		return pid > 0

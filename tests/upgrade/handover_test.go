@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -40,12 +41,12 @@ func (c *counter) Stop(ctx context.Context) ([]byte, error) {
 	rig.Check(t, err, os.WriteFile(file, []byte(strings.Replace(string(text), ") Stop(", ") stop(", 1)+padded), 0o600))
 	example := rig.BuildIn(t, source, "./examples/embedded")
 	old := rig.Start(t, s.Command(example, "-name", "node1@lxw", "-config", "cluster.yaml", "-data", "data", "-cookie-file", "cookie"))
-	rig.Await(t, "the example counts", func() bool { return strings.Contains(old.Stdout(), "count 1\n") })
+	wait.For(t, "the example counts", func() bool { return strings.Contains(old.Stdout(), "count 1\n") })
 	config, err := manager.LoadConfig(s.File("cluster.yaml"))
 	rig.Check(t, err)
 	s.flags = []string{"--server", "tls://" + config.Addresses["node1@lxw"].Client}
 	s.do("stop", "counter", "--on", "node1@lxw")
-	rig.Await(t, "the record has the count", func() bool { return strings.Contains(s.records()["app.counter"], `"payload"`) })
+	wait.For(t, "the record has the count", func() bool { return strings.Contains(s.records()["app.counter"], `"payload"`) })
 	s.do("backup", "backup.json")
 	old.Terminate()
 	count := regexp.MustCompile(`stopped at (\d+)`).FindStringSubmatch(old.Stdout())[1]

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -29,7 +30,7 @@ func TestReleaseNeverRunsAJobAsAnOrdinaryApp(t *testing.T) {
 		s.do("stop", "web")
 		before := s.Read("web")
 		s.Write("job.yaml", strings.Replace(s.Read("cluster.yaml"), "web: {", "web: {schedule: '0 0 29 2 *', ", 1))
-		rig.AwaitSeeing(t, "the schedule is refused", func() (string, bool) {
+		wait.Seeing(t, "the schedule is refused", func() (string, bool) {
 			out := s.Run("config", "apply", "job.yaml", "--on", newer).ErrOut
 			return out, strings.Contains(out, older+" runs an older regent")
 		})

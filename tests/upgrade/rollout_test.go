@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
@@ -96,7 +97,7 @@ func (v *voter) does(line, program string) {
 	v.T.Helper()
 	switch {
 	case line == "regent doctor":
-		rig.Await(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
+		wait.For(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
 			out := v.Run("doctor").Out
 			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
 		})
@@ -122,7 +123,7 @@ func (v *voter) sees() manager.ClusterStatus {
 // settled waits until every app runs on the first node of its list.
 func (r *rollout) settled() {
 	r.t.Helper()
-	rig.Await(r.t, "every app runs at the best node", func() bool {
+	wait.For(r.t, "every app runs at the best node", func() bool {
 		apps := r.voters[2].sees().Apps
 		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
 			return a.Name != r.newest && (a.State != manager.AppRunning || a.Node != a.Nodes[0][0])
@@ -149,7 +150,7 @@ func (r *rollout) restart(v *voter) {
 		r.t.Errorf("%s ended with %d when it was told to stop", v.name, code)
 	}
 	other := r.voters[(slices.Index(r.voters, v)+1)%len(r.voters)]
-	rig.Await(r.t, "all apps run without "+v.name, func() bool {
+	wait.For(r.t, "all apps run without "+v.name, func() bool {
 		apps := other.sees().Apps
 		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
 			return a.Name != r.newest && (a.State != manager.AppRunning || string(a.Node) == v.name)
@@ -189,7 +190,7 @@ func (r *rollout) play() {
 func (r *rollout) crash(v *voter) {
 	r.t.Helper()
 	v.node.Kill()
-	rig.Await(r.t, "the apps of "+v.name+" run elsewhere", func() bool {
+	wait.For(r.t, "the apps of "+v.name+" run elsewhere", func() bool {
 		apps := r.voters[2].sees().Apps
 		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
 			return a.State != manager.AppRunning || string(a.Node) == v.name
@@ -240,7 +241,7 @@ func (r *rollout) waitsForNewer() {
 	}
 	v.node.Says(policy.ByNewer)
 	r.roll(v, r.new)
-	rig.Await(r.t, string(r.newest)+" runs again", func() bool {
+	wait.For(r.t, string(r.newest)+" runs again", func() bool {
 		return slices.ContainsFunc(v.sees().Apps, func(a manager.AppStatus) bool { return a.Name == r.newest && string(a.Node) == v.name })
 	})
 }

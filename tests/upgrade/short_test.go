@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -17,7 +18,7 @@ func TestShortLeaseBesideARelease(t *testing.T) {
 			const older, owner = "node2@lxw", "node3@lxw"
 			s := newSite(t, rig.Release(t, r.Commit), 3, 0)
 			awaitStatus := func(want string, times int, flags ...string) {
-				rig.AwaitSeeing(t, "the status has "+want, func() (string, bool) {
+				wait.Seeing(t, "the status has "+want, func() (string, bool) {
 					r := s.Run(append([]string{"status"}, flags...)...)
 					return r.Out + r.ErrOut, strings.Count(strings.ReplaceAll(r.Out, `": `, `":`), want) == times
 				})

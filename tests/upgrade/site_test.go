@@ -16,6 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
@@ -94,7 +96,7 @@ func (s *site) halt(names ...string) {
 // do repeats a command until it succeeds, because an election can make it fail. It returns the output.
 func (s *site) do(args ...string) (out string) {
 	s.T.Helper()
-	rig.AwaitSeeing(s.T, "regent "+strings.Join(args, " "), func() (string, bool) {
+	wait.Seeing(s.T, "regent "+strings.Join(args, " "), func() (string, bool) {
 		r := s.Run(append(args, s.flags...)...)
 		out = r.Out
 		return r.Out + r.ErrOut, r.Code == 0
@@ -105,7 +107,7 @@ func (s *site) do(args ...string) (out string) {
 // awaitCopies waits until all nodes are up, and each voter has a complete copy of all streams.
 func (s *site) awaitCopies() {
 	s.T.Helper()
-	rig.AwaitSeeing(s.T, "all copies are complete", func() (string, bool) {
+	wait.Seeing(s.T, "all copies are complete", func() (string, bool) {
 		out := s.Run("doctor").Out
 		return out, strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
 	})
@@ -149,7 +151,7 @@ func (s *site) epoch() policy.Epoch {
 // awaitRun waits until web runs on a node with an epoch above the given one, and returns that epoch.
 func (s *site) awaitRun(node string, above policy.Epoch) (epoch policy.Epoch) {
 	s.T.Helper()
-	rig.AwaitSeeing(s.T, fmt.Sprintf("web runs on %s with an epoch above %d", node, above), func() (string, bool) {
+	wait.Seeing(s.T, fmt.Sprintf("web runs on %s with an epoch above %d", node, above), func() (string, bool) {
 		all := append([]run{{}}, s.runs()...)
 		epoch = all[len(all)-1].epoch
 		return fmt.Sprint(all), all[len(all)-1].node == node && epoch > above
@@ -170,7 +172,7 @@ func (s *site) continues(node string, before policy.Epoch) {
 func (s *site) history() (events []string) {
 	s.T.Helper()
 	epoch := s.epoch()
-	rig.Await(s.T, "the history has the start of web", func() (found bool) {
+	wait.For(s.T, "the history has the start of web", func() (found bool) {
 		events = nil
 		for line := range strings.Lines(s.do("events", "--json")) {
 			var e audit.Event
@@ -217,7 +219,7 @@ func (s *site) jetStream(flags ...string) jetstream.JetStream {
 	s.T.Helper()
 	dir := s.T.TempDir() + "/login/"
 	s.do(append([]string{"cookie", "creds", "--dir", dir}, flags...)...)
-	nc := rig.Connect(s.T, strings.TrimSpace(s.Read(dir+"url")), nats.UserCredentials(dir+"creds"), nats.RootCAs(dir+"ca"), nats.ClientCert(dir+"cert", dir+"key"))
+	nc := natstest.Connect(s.T, strings.TrimSpace(s.Read(dir+"url")), nats.UserCredentials(dir+"creds"), nats.RootCAs(dir+"ca"), nats.ClientCert(dir+"cert", dir+"key"))
 	js, err := jetstream.New(nc)
 	rig.Check(s.T, err)
 	return js
@@ -226,7 +228,7 @@ func (s *site) jetStream(flags ...string) jetstream.JetStream {
 // retry repeats requests to JetStream until they succeed.
 func retry(t *testing.T, what string, try func(context.Context) error) {
 	t.Helper()
-	rig.AwaitSeeing(t, what, func() (string, bool) {
+	wait.Seeing(t, what, func() (string, bool) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		err := try(ctx)

@@ -14,7 +14,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -37,9 +39,9 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	s.flags = []string{"--server", server.URL("other:x")}
 	s.boot("node2@lxw")
 	awaitWitnesses := func(want bool) {
-		js, err := jetstream.New(rig.Connect(t, server.URL("other:x")))
+		js, err := jetstream.New(natstest.Connect(t, server.URL("other:x")))
 		rig.Check(t, err)
-		rig.AwaitSeeing(t, "the owner changes its witnesses", func() (string, bool) {
+		wait.Seeing(t, "the owner changes its witnesses", func() (string, bool) {
 			bucket, err := js.KeyValue(t.Context(), "regent_default")
 			rig.Check(t, err)
 			entry, err := bucket.Get(t.Context(), policy.NodeKey(owner).String())
@@ -51,7 +53,7 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	time.Sleep(lease / 2) // the owner must have got the acknowledgement, too
 
 	server.Reload(allowed, denied)
-	rig.Await(t, "the owner's renewal is denied", func() bool { return strings.Contains(s.nodes[owner].Stderr(), "forbids") })
+	wait.For(t, "the owner's renewal is denied", func() bool { return strings.Contains(s.nodes[owner].Stderr(), "forbids") })
 	s.Program = old
 	s.boot("node1@lxw")
 	s.nodes["node1@lxw"].Says("node_up")
@@ -61,7 +63,7 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	metrics, err := io.ReadAll(answer.Body)
 	rig.Check(t, err, answer.Body.Close())
 	var doc status.Document
-	client := service.Client{Conn: rig.Connect(t, server.URL("other:x")), Cluster: "default"}
+	client := service.Client{Conn: natstest.Connect(t, server.URL("other:x")), Cluster: "default"}
 	rig.Check(t, client.Call(t.Context(), owner, service.Request{Verb: service.VerbStatus}, &doc))
 	shown := fmt.Sprint(doc.Notices(), string(metrics))
 	if !regexp.MustCompile(`(?s)Apps run on for another \d+ s.*regent_store_stall_seconds [1-9]`).MatchString(shown) {

@@ -15,6 +15,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton"
 	"github.com/regent/regent/policy"
@@ -68,20 +70,16 @@ func (s slewCase) check(t *testing.T, c contender) {
 	sh(t, `echo 'echo $$ >$ROLE; exec sleep 1000' >job
 echo '{distributed: [{app: job, nodes: [owner@vm, standby@vm]}], apps: {job: {command: [sh, job]}}}' >c.yaml
 ip addr add `+ownersAddress+"/32 dev lo")
-	store, err := server.NewServer(&server.Options{JetStream: true, StoreDir: t.TempDir(), NoSigs: true})
-	rig.Check(t, err)
-	store.Start()
-	t.Cleanup(store.Shutdown)
-	await(t, "NATS", func() bool { return store.ReadyForConnections(time.Second) })
+	natstest.Start(t, &server.Options{Host: "0.0.0.0", Port: server.DEFAULT_PORT, JetStream: true})
 	var renewed atomic.Int64
-	_, err = rig.Connect(t, nats.DefaultURL).Subscribe("regent.default.kv."+c.ownersKey, func(*nats.Msg) { renewed.Store(int64(trueTime())) })
+	_, err := natstest.Connect(t, nats.DefaultURL).Subscribe("regent.default.kv."+c.ownersKey, func(*nats.Msg) { renewed.Store(int64(trueTime())) })
 	rig.Check(t, err)
 
 	owner := c.start(t, "owner", ownersAddress)
-	await(t, "the first copy", func() bool { return runs("owner") })
+	wait.For(t, "the first copy", func() bool { return runs("owner") })
 	c.start(t, "standby", "127.0.0.1")
 	ready := trueTime() + 5*time.Second
-	await(t, "a renewal", func() bool { return time.Duration(renewed.Load()) > ready })
+	wait.For(t, "a renewal", func() bool { return time.Duration(renewed.Load()) > ready })
 	time.Sleep(100 * time.Millisecond) // for the acknowledgement
 	sh(t, "ip addr del "+ownersAddress+"/32 dev lo")
 	if s.frozen {
@@ -94,8 +92,10 @@ ip addr add `+ownersAddress+"/32 dev lo")
 	s.begin(t)
 	slewedFrom, from := time.Now(), trueTime()
 
-	ended := await(t, "the end of the first copy", func() bool { return !runs("owner") }) - last
-	began := await(t, "the second copy", func() bool { return runs("standby") }) - last
+	wait.For(t, "the end of the first copy", func() bool { return !runs("owner") })
+	ended := trueTime() - last
+	wait.For(t, "the second copy", func() bool { return runs("standby") })
+	began := trueTime() - last
 	speed := float64(time.Since(slewedFrom)) / float64(trueTime()-from)
 	t.Logf("speed %.3f: the first copy ended after %v, the second began after %v", speed, ended, began)
 	const lease = policy.ExternalTTL
@@ -119,7 +119,7 @@ func (c contender) start(t *testing.T, role, address string) (pid int) {
 // TestFunctionInGuest is the program of the contender "function". The function ignores the loss of its lease.
 func TestFunctionInGuest(t *testing.T) {
 	onlyInGuest(t)
-	t.Fatal(singleton.Run(t.Context(), rig.Connect(t, os.Getenv("SERVER")), "job", func(context.Context, uint64) error {
+	t.Fatal(singleton.Run(t.Context(), natstest.Connect(t, os.Getenv("SERVER")), "job", func(context.Context, uint64) error {
 		_ = os.WriteFile(os.Getenv("ROLE"), []byte(strconv.Itoa(os.Getpid())), 0o600)
 		select {}
 	}))
@@ -130,7 +130,7 @@ func chrony(seconds string) func(*testing.T) {
 	return func(t *testing.T) {
 		sh(t, "rm -rf /root/chrony; mkdir -m 700 /root/chrony")
 		background(t, `exec chronyd -n -u root "bindcmdaddress /root/chrony/c" "pidfile $PWD/chrony.pid" 'cmdport 0'`)
-		await(t, "chronyd", func() bool { return unix.Access("/root/chrony/c", unix.F_OK) == nil })
+		wait.For(t, "chronyd", func() bool { return unix.Access("/root/chrony/c", unix.F_OK) == nil })
 		sh(t, "chronyc -h /root/chrony/c 'doffset "+seconds+"'")
 	}
 }
@@ -167,13 +167,6 @@ func trueTime() time.Duration {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &ts)
 	return time.Duration(ts.Nano())
-}
-
-// await returns the true time at which ok holds.
-func await(t *testing.T, what string, ok func() bool) time.Duration {
-	t.Helper()
-	rig.Await(t, what, ok)
-	return trueTime()
 }
 
 func runs(role string) bool {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/examples/classic"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 var zero = time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
@@ -94,19 +95,13 @@ func TestAppLogsStartTickAndStop(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- App(ctx, log) }()
-	for deadline := time.Now().Add(time.Minute); ; {
+	wait.For(t, "a tick", func() bool {
 		h, err := readLog(log)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(h) > 0 && h[0].lastSeen.After(h[0].Time) {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("no tick")
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return len(h) > 0 && h[0].lastSeen.After(h[0].Time)
+	})
 	stop()
 	if err := <-done; err != nil {
 		t.Fatal(err)

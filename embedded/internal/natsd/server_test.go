@@ -23,17 +23,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 )
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("not within a minute: " + what)
-		}
-	}
-}
 
 // loopback resolves every name.
 type loopback struct{}
@@ -57,20 +50,19 @@ func startPair(t *testing.T) (servers []*server.Server, files []Files, clientURL
 		if err := f.SeedMeta([]string{PeerID("a"), PeerID("b")}); err != nil {
 			t.Fatal(err)
 		}
-		ns, err := server.NewServer(&server.Options{
-			ServerName: name, Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, JetStream: true, StoreDir: f.DataDir,
+		clients := listen(t)
+		ns, err := natstest.Serve(&server.Options{
+			ServerName: name, Port: server.RANDOM_PORT, JetStream: true, StoreDir: f.DataDir,
 			Cluster: server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: server.RANDOM_PORT, PoolSize: -1},
 			Routes:  slices.Repeat(routes[1-i:2-i], 3), // without SeedMeta, the group would wait for a third server
+		}, func(ns *server.Server) {
+			SetResolver(ns, loopback{})
+			SetClientListener(ns, clients)
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		clients := listen(t)
-		SetResolver(ns, loopback{})
-		SetClientListener(ns, clients)
-		ns.Start()
-		t.Cleanup(func() { ns.Shutdown(); ns.WaitForShutdown() })
-		eventually(t, name+" is up", func() bool { return ns.ReadyForConnections(time.Second) })
+		t.Cleanup(func() { natstest.Stop(ns) })
 		if theirs, err := StopAccepting(ns, ClusterPort); err != nil || theirs.Addr().String() != ns.ClusterAddr().String() {
 			t.Fatalf("%v, expected the listener at %v: %v", theirs, ns.ClusterAddr(), err)
 		}
@@ -101,7 +93,7 @@ func TestAssumptionsHoldOnRealServers(t *testing.T) {
 	}
 	defer nc.Close()
 	js, _ := jetstream.New(nc, jetstream.WithDefaultTimeout(time.Second))
-	eventually(t, "a stream with a consumer and a message", func() bool {
+	wait.For(t, "a stream with a consumer and a message", func() bool {
 		_, noStream := js.CreateOrUpdateStream(t.Context(), jetstream.StreamConfig{Name: "s", Replicas: 2})
 		if noStream != nil {
 			return false
@@ -121,7 +113,7 @@ func TestAssumptionsHoldOnRealServers(t *testing.T) {
 	})
 	t.Run("every server's copy can be read", func(t *testing.T) {
 		for i, ns := range servers {
-			eventually(t, "the message is there", func() bool {
+			wait.For(t, "the message is there", func() bool {
 				m, err := Store(ns, f.Accounts.Cluster, "s").LoadMsg(1, nil)
 				return err == nil && string(Body(m)) == "body" && files[i].HasMessages("s")
 			})
@@ -172,7 +164,7 @@ func TestAssumptionsHoldOnRealServers(t *testing.T) {
 		change := func(text string) {
 			_, _ = js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "s", Replicas: 2, Description: text}) // a paused server does not answer
 		}
-		eventually(t, "the follower has applied an entry after its last snapshot", func() bool {
+		wait.For(t, "the follower has applied an entry after its last snapshot", func() bool {
 			change(time.Now().String())
 			entries, _ := Meta(follower).Size()
 			return entries > 1 && Meta(follower).Current()
@@ -181,13 +173,13 @@ func TestAssumptionsHoldOnRealServers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer Meta(follower).ResumeApply()
-		eventually(t, "the follower is behind", func() bool { change(time.Now().String()); return !Meta(follower).Current() })
+		wait.For(t, "the follower is behind", func() bool { change(time.Now().String()); return !Meta(follower).Current() })
 		if err := CompactMeta(follower); !errors.Is(err, errMetaBusy) {
 			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("a follower makes a snapshot", func(t *testing.T) {
-		eventually(t, "the log is empty", func() bool {
+		wait.For(t, "the log is empty", func() bool {
 			entries, _ := Meta(follower).Size()
 			return CompactMeta(follower) == nil && entries == 0
 		})

@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // Cluster is a number of servers, each in its own process. Members are numbered from 0. Its methods
@@ -256,7 +257,7 @@ const requestMax = 500 * time.Millisecond
 func (c *Cluster) WaitReady() {
 	c.t.Helper()
 	js := c.jetStream()
-	Eventually(c.t, "JetStream answers", func() bool {
+	wait.For(c.t, "JetStream answers", func() bool {
 		_, err := js.AccountInfo(c.t.Context())
 		return err == nil
 	})
@@ -268,7 +269,7 @@ func (c *Cluster) StreamLeader(stream string) int {
 	c.t.Helper()
 	js := c.jetStream()
 	leader := -1
-	Eventually(c.t, stream+" has a leader", func() bool {
+	wait.For(c.t, stream+" has a leader", func() bool {
 		s, err := js.Stream(c.t.Context(), stream)
 		if err != nil {
 			return false
@@ -286,7 +287,7 @@ func (c *Cluster) MetaLeader() int {
 	nc := c.System()
 	defer nc.Close()
 	leader := -1
-	Eventually(c.t, "JetStream has a leader", func() bool {
+	wait.For(c.t, "JetStream has a leader", func() bool {
 		msg, err := nc.Request("$SYS.REQ.SERVER.PING.JSZ", nil, requestMax)
 		if err != nil {
 			return false
@@ -310,7 +311,7 @@ func (c *Cluster) MetaLeader() int {
 func (c *Cluster) WaitCurrent(stream string) {
 	c.t.Helper()
 	js := c.jetStream()
-	Eventually(c.t, "all replicas of "+stream+" are current", func() bool {
+	wait.For(c.t, "all replicas of "+stream+" are current", func() bool {
 		s, err := js.Stream(c.t.Context(), stream)
 		if err != nil || s.CachedInfo().Cluster == nil || s.CachedInfo().Cluster.Leader == "" {
 			return false

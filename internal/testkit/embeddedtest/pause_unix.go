@@ -2,13 +2,17 @@
 
 package embeddedtest
 
-import "syscall"
+import (
+	"syscall"
+
+	"github.com/regent/regent/internal/testkit/wait"
+)
 
 // Pause stops member i with SIGSTOP. It waits for that, because on a busy machine some threads work on after the signal.
 func (c *Cluster) Pause(i int) {
 	c.t.Helper()
 	c.signal(i, syscall.SIGSTOP)
-	Eventually(c.t, "the member has stopped", func() bool {
+	wait.For(c.t, "the member has stopped", func() bool {
 		var status syscall.WaitStatus
 		pid, _ := syscall.Wait4(c.PID(i), &status, syscall.WUNTRACED|syscall.WNOHANG, nil)
 		return pid > 0 && !status.Exited() && !status.Signaled()

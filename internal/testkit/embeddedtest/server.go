@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // Cookie is shared by all servers of this package. The servers do not accept
@@ -92,7 +93,7 @@ func Stop(t testing.TB, s *embedded.Server) {
 // WaitReady fails the test if JetStream is not ready in time.
 func WaitReady(t testing.TB, s *embedded.Server) {
 	t.Helper()
-	Eventually(t, "JetStream at "+s.ClientURL()+" is ready", s.Ready)
+	wait.For(t, "JetStream at "+s.ClientURL()+" is ready", s.Ready)
 }
 
 // checked has the tests for which CheckLeaks was already called.
@@ -141,20 +142,4 @@ func connect(t testing.TB, a *cred.Authority, u cred.User, url string, more ...n
 	}
 	t.Cleanup(nc.Close)
 	return nc
-}
-
-// Eventually waits until ok returns true, and fails the test if that takes too
-// long. Use it when there is no event to wait for.
-func Eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(stopMax)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("not within %v: %s", stopMax, what)
-		case <-tick.C:
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -116,36 +117,29 @@ func mustCAS(t *testing.T, s Store, w policy.Write) policy.Revision {
 }
 
 // settle repeats the same request while its outcome is unknown.
-func settle(t *testing.T, s Store, w policy.Write) (policy.Revision, policy.Outcome) {
+func settle(t *testing.T, s Store, w policy.Write) (rev policy.Revision, outcome policy.Outcome) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; {
-		rev, outcome, err := s.CAS(t.Context(), w)
+	var err error
+	if !wait.Within(patience, func() bool {
+		rev, outcome, err = s.CAS(t.Context(), w)
 		if (outcome == policy.OutcomeUnknown) != (err != nil) {
 			t.Errorf("CAS of %s: outcome %v with error %v", w.Record.Key, outcome, err)
 		}
-		if outcome != policy.OutcomeUnknown {
-			return rev, outcome
-		}
-		if time.Now().After(end) {
-			t.Errorf("CAS of %s stays unknown: %v", w.Record.Key, err)
-			return 0, policy.OutcomeUnknown
-		}
-		<-time.After(pace)
+		return outcome != policy.OutcomeUnknown
+	}) {
+		t.Errorf("CAS of %s stays unknown: %v", w.Record.Key, err)
 	}
+	return rev, outcome
 }
 
-func mustRead(t *testing.T, s Store, key policy.Key) policy.Record {
+func mustRead(t *testing.T, s Store, key policy.Key) (r policy.Record) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; {
-		c, err := s.ReadVia(t.Context(), key, false)
-		if err == nil {
-			return c
-		}
-		if time.Now().After(end) {
-			t.Fatalf("read of %s: %v", key, err)
-		}
-		<-time.After(pace)
-	}
+	wait.Seeing(t, fmt.Sprint("a read of ", key), func() (string, bool) {
+		var err error
+		r, err = s.ReadVia(t.Context(), key, false)
+		return fmt.Sprint(err), err == nil
+	})
+	return r
 }
 
 func expectCell(t *testing.T, got policy.Record, want policy.Record, rev policy.Revision) {

@@ -16,9 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
+
+const patience = 5 * time.Second // short, because some tests freeze their processes
 
 var registered sync.Map // the tests that have called RemoveAfter
 
@@ -114,18 +117,18 @@ func readRun(path string) nodeRun {
 
 // remove first lets the warden kill the apps and run their cleanups.
 func (r nodeRun) remove(t testing.TB) {
-	await(func() bool { return !r.node.alive() && (!r.warden.alive() || r.appsEnded()) })
+	wait.Within(patience, func() bool { return !r.node.alive() && (!r.warden.alive() || r.appsEnded()) })
 	if p, err := os.FindProcess(r.warden.pid); err == nil && r.warden.alive() {
 		_, _ = p.Kill(), p.Release()
 	}
-	if !await(func() bool { return !r.warden.alive() }) {
+	if !wait.Within(patience, func() bool { return !r.warden.alive() }) {
 		t.Errorf("the warden %d outlives the test", r.warden.pid)
 	}
 	_, own, _ := strings.Cut("\n"+read("/proc/self/cgroup"), "\n0::")
 	for _, mount := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
 		cgroup := samehost.Cgroup(filepath.Join(mount, strings.TrimSpace(own), "regent-"+r.id))
 		cgroup.Kill()
-		await(cgroup.Empty)
+		wait.Within(patience, cgroup.Empty)
 	}
 	samehost.RemoveCgroups(policy.Nonce(r.id))
 }
@@ -137,16 +140,6 @@ func (r nodeRun) appsEnded() bool {
 		_, _ = fmt.Sscan(leader.start, &group.StartTime)
 		return group.Survivor() != 0
 	})
-}
-
-// await has a limit, because some tests freeze their processes.
-func await(done func() bool) bool {
-	for deadline := time.Now().Add(5 * time.Second); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return done()
-		}
-	}
-	return true
 }
 
 func read(path string) string {

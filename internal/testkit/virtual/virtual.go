@@ -20,7 +20,9 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/virtualtime"
 )
 
 // RoundTrip is the time from a client to the server and back.
@@ -40,23 +42,10 @@ func Test(t *testing.T, test func(t *testing.T, s *Server), change ...func(*serv
 	ats.Register() // starts a global goroutine of the server in real time; in virtual time it would stop the clock
 	defer ats.Unregister()
 	bubble.Test(t, func(t *testing.T) {
-		o := &server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}
-		for _, f := range change {
-			f(o)
-		}
-		s, err := server.NewServer(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Start()
-		t.Cleanup(func() {
-			s.Shutdown()
-			time.Sleep(time.Minute) // the time stops with the test, so goroutines that sleep must end before
-		})
-		if !s.ReadyForConnections(time.Minute) {
-			t.Fatal("the server does not start")
-		}
-		test(t, &Server{server: s})
+		began := time.Now()
+		virtualtime.Boottime = func() time.Duration { return time.Hour + time.Since(began) }
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // the time stops with the test, so goroutines that sleep must end before
+		test(t, &Server{server: natstest.Start(t, &server.Options{DontListen: true, JetStream: true}, change...)})
 	})
 }
 
@@ -100,6 +89,13 @@ func (l *Link) Cut() {
 	for _, c := range l.conns {
 		_ = c.Close()
 	}
+}
+
+// Mend accepts connections again after Cut.
+func (l *Link) Mend() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cut = false
 }
 
 // InProcessConn implements nats.InProcessConnProvider.

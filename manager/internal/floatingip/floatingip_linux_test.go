@@ -23,6 +23,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -88,15 +89,6 @@ func linkOf(t *testing.T, h *netlink.Handle, name string) netlink.Link {
 	link, err := h.LinkByName(name)
 	must(t, err)
 	return link
-}
-
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for begun := time.Now(); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(begun) > 90*time.Second {
-			t.Fatal("timeout: ", what)
-		}
-	}
 }
 
 // answers reports whether the kernel takes a packet for the address. It refuses a connection, because nothing listens.
@@ -230,7 +222,7 @@ func TestTheMachineKeepsItsOwnAddressAndRoute(t *testing.T) {
 	i, eth0 := started(t, start(renewed, func() {}, floating("10.0.0.9/24", "eth0"), floating("10.9.0.9/24", "eth0"))), linkOf(t, &netlink.Handle{}, "eth0")
 	own, _ := netlink.ParseAddr("10.0.0.1/24")
 	must(t, netlink.AddrDel(eth0, own))
-	await(t, "the floating address is there", func() bool { return has("10.0.0.9") })
+	wait.For(t, "the floating address is there", func() bool { return has("10.0.0.9") })
 	must(t, netlink.AddrAdd(eth0, own))
 	for to, from := range map[string]string{"10.0.0.2": "10.0.0.1", "10.9.0.2": "10.9.0.9"} {
 		if routes, err := netlink.RouteGet(net.ParseIP(to)); err != nil || routes[0].Src.String() != from {
@@ -246,7 +238,7 @@ func TestTheMachineKeepsItsOwnAddressAndRoute(t *testing.T) {
 func TestAKillRemovesTheAddressesOfAnAppThatIsStuck(t *testing.T) {
 	if inOwnNetwork(t) {
 		started(t, start(renewed, func() { select {} }, both...)).Kill(nil)
-		await(t, "the addresses are gone", func() bool { return !has("10.0.0.9") && !has("fd00::9") })
+		wait.For(t, "the addresses are gone", func() bool { return !has("10.0.0.9") && !has("fd00::9") })
 	}
 }
 
@@ -264,7 +256,7 @@ func TestKernelSilencesTheAddressesAtTheDeadline(t *testing.T) {
 		for _, short := range []time.Duration{300 * time.Millisecond, time.Millisecond, -time.Second} {
 			left = time.Hour
 			must(t, a.gate.openFor(a.left))
-			await(t, text+" answers", func() bool { return answers(text) })
+			wait.For(t, text+" answers", func() bool { return answers(text) })
 			left = short
 			must(t, a.gate.openFor(a.left))
 			if time.Sleep(short + 20*time.Millisecond); answers(text) {
@@ -283,17 +275,17 @@ func TestTheEndOfTheNodeSilencesTheAddressesAtOnce(t *testing.T) {
 		a, text := &address{FloatingIP: ip, left: func() time.Duration { return time.Hour }}, ip.Address.Addr().String()
 		_, err := a.find()
 		must(t, errors.Join(err, a.renew()))
-		await(t, text+" answers", func() bool { return answers(text) })
+		wait.For(t, text+" answers", func() bool { return answers(text) })
 		must(t, a.gate.conn.CloseLasting())
 		if answers(text) || !has(text) {
 			t.Errorf("%s is not silent, or not there", text)
 		}
 	}
 	i := started(t, start(renewed, func() {}, both[0])) // the next node replaces one leftover, and the warden removes the other
-	await(t, "the new holder answers", func() bool { return answers("10.0.0.9") })
+	wait.For(t, "the new holder answers", func() bool { return answers("10.0.0.9") })
 	i.Stop()
 	<-i.Done()
-	await(t, "the leftover is gone", func() bool { RemoveLeftovers(); return len(tablesNamed("regent-fd00__9")) == 0 })
+	wait.For(t, "the leftover is gone", func() bool { RemoveLeftovers(); return len(tablesNamed("regent-fd00__9")) == 0 })
 	nothingLeft(t)
 }
 
@@ -308,7 +300,7 @@ func TestLocksComeBackAfterAFlushOnAnOldKernel(t *testing.T) {
 	admin.FlushRuleset()
 	must(t, admin.Flush())
 	for _, ip := range both {
-		await(t, "the gate is whole and open", func() bool {
+		wait.For(t, "the gate is whole and open", func() bool {
 			return len(tablesNamed(lockName(ip.Address.Addr()))) > 0 && answers(ip.Address.Addr().String())
 		})
 	}
@@ -328,7 +320,7 @@ func TestTheAppOutlastsAnInterfaceThatIsDown(t *testing.T) {
 	must(t, netlink.LinkSetDown(eth0))
 	time.Sleep(repairMax + time.Second)
 	must(t, netlink.LinkSetUp(eth0))
-	await(t, "the addresses answer", func() bool { return answers("10.0.0.9") && answers("fd00::9") })
+	wait.For(t, "the addresses answer", func() bool { return answers("10.0.0.9") && answers("fd00::9") })
 	i.Stop()
 	if r := i.Result(); !r.Normal {
 		t.Errorf("the app has ended with %+v", r)

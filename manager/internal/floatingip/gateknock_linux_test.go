@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/slew"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 )
 
@@ -72,7 +73,7 @@ func TestRenewalsLeaveTheRulesetAlone(t *testing.T) {
 	}
 	for _, g := range openGates(t, time.Hour) {
 		for _, left := range []time.Duration{70 * time.Minute, 31 * time.Minute, time.Hour, 15 * time.Minute, time.Hour} {
-			await(t, "a renewal changes no rule", func() bool { // a busy kernel may be late with a receipt
+			wait.For(t, "a renewal changes no rule", func() bool { // a busy kernel may be late with a receipt
 				before := generation(t, g)
 				must(t, g.openFor(func() time.Duration { return left }))
 				mustEndIn(t, g, left)
@@ -90,7 +91,7 @@ func TestTheKeyOfAKnockExpires(t *testing.T) {
 	for _, g := range openGates(t, left) {
 		must(t, route.AddrAdd(linkOf(t, &route.Handle{}, "eth0"), &route.Addr{IPNet: route.NewIPNet(g.ip.AsSlice()), Flags: unix.IFA_F_NODAD}))
 		time.Sleep(left)
-		await(t, "a knock opens the gate", func() bool { return g.knock(left) && answers(g.ip.String()) })
+		wait.For(t, "a knock opens the gate", func() bool { return g.knock(left) && answers(g.ip.String()) })
 		time.Sleep(left + 20*time.Millisecond)
 		if answers(g.ip.String()) || slices.ContainsFunc(g.keys, func(key *nftables.Set) bool { return actsFor(t, g, key) > 0 }) {
 			t.Errorf("%v answers after its deadline", g.ip)

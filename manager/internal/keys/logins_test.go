@@ -19,27 +19,14 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 )
-
-// startNATS runs a server with JetStream until the end of the test, and returns its URL.
-func startNATS(t *testing.T) string {
-	t.Helper()
-	s, err := server.NewServer(&server.Options{ServerName: "alone", Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(time.Minute) {
-		t.Fatal("the server is not ready")
-	}
-	return s.ClientURL()
-}
 
 var storeOptions = kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second, Attempt: 10 * time.Second, Current: func() bool { return true }}
 
@@ -90,7 +77,7 @@ func (p *Logins) refuses(key string) bool {
 // Alice's login was revoked while n2 was down. Then the bucket is lost. n2 returns first, and writes its
 // outdated list of logins.
 func TestLoginStaysRevokedIfTheBucketIsLost(t *testing.T) {
-	first, _ := openBucket(t, startNATS(t))
+	first, _ := openBucket(t, natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL())
 	dir1, dir2 := t.TempDir(), t.TempDir()
 	n1, n2 := loginListIn(t, dir1, first), loginListIn(t, dir2, first)
 	n1.addLogin(t, "alice", "A")
@@ -99,7 +86,7 @@ func TestLoginStaysRevokedIfTheBucketIsLost(t *testing.T) {
 	}
 	n1.revokeLogin(t, "alice")
 
-	second, _ := openBucket(t, startNATS(t))
+	second, _ := openBucket(t, natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL())
 	n1, n2 = loginListIn(t, dir1, second), loginListIn(t, dir2, second)
 	n3 := loginListIn(t, t.TempDir(), second) // a new machine
 	for _, p := range []*Logins{n2, n1, n3, n2} {
@@ -116,7 +103,7 @@ func TestLoginStaysRevokedIfTheBucketIsLost(t *testing.T) {
 
 // Node n2 is paused while Alice's login is revoked, so n2 misses the notification.
 func TestLoginRevokedWithoutNotice(t *testing.T) {
-	s, _ := openBucket(t, startNATS(t))
+	s, _ := openBucket(t, natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL())
 	n1, n2 := loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)
 	n2.addLogin(t, "alice", "A")
 	alice := service.Asker{Key: "A"}
@@ -134,7 +121,7 @@ func TestLoginRevokedWithoutNotice(t *testing.T) {
 // The node refuses the revoked login and logs a warning. It saves the list of logins as soon as the
 // disk has room.
 func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
-	s, _ := openBucket(t, startNATS(t))
+	s, _ := openBucket(t, natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL())
 	dir := t.TempDir()
 	p := loginListIn(t, dir, s)
 	var log bytes.Buffer
@@ -157,7 +144,7 @@ func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
 
 // Two users create logins at the same time, on different nodes.
 func TestConcurrentlyCreatedLoginsAreAllKept(t *testing.T) {
-	s, _ := openBucket(t, startNATS(t))
+	s, _ := openBucket(t, natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL())
 	nodes := []*Logins{loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)}
 	var both sync.WaitGroup
 	for i, p := range nodes {
@@ -232,7 +219,7 @@ func (c *cable) breaks() {
 
 // A node is cut off while Alice's login is revoked. The node must refuse her as soon as it reconnects.
 func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
-	url := startNATS(t)
+	url := natstest.Start(t, &server.Options{ServerName: "alone", JetStream: true}).ClientURL()
 	s, _ := openBucket(t, url)
 	one := loginListIn(t, t.TempDir(), s)
 	one.addLogin(t, "alice", "A")
@@ -250,18 +237,10 @@ func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 		two.Follow(ctx, nc, "test")
 	})
 	t.Cleanup(func() { end(); follows.Wait() })
-	until := func(what string, ok func() bool) {
-		t.Helper()
-		for began := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-			if time.Since(began) > time.Minute {
-				t.Fatalf("not within 10 s: %s", what)
-			}
-		}
-	}
-	until("the node lets alice in", func() bool { return !two.refuses("A") })
+	wait.For(t, "the node lets alice in", func() bool { return !two.refuses("A") })
 	c.breaks()
-	until("the node is cut off", func() bool { return !nc.IsConnected() })
+	wait.For(t, "the node is cut off", func() bool { return !nc.IsConnected() })
 	one.revokeLogin(t, "alice")
 	c.cut.Store(false)
-	until("the node refuses alice", func() bool { return two.refuses("A") })
+	wait.For(t, "the node refuses alice", func() bool { return two.refuses("A") })
 }

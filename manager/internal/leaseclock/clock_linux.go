@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/internal/slew"
 )
 
-// Now returns the time since boot, including suspend. It never goes back.
-func Now() time.Duration { return host.now() + setBack() }
+// sinceBoot includes suspend.
+func sinceBoot() time.Duration { return host.now() + setBack() }
 
 // Slewed returns CLOCK_BOOTTIME, which runs as fast as the time of day.
 func Slewed() time.Duration { return host.read(unix.CLOCK_BOOTTIME) }

@@ -9,7 +9,16 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/slew"
+	"github.com/regent/regent/internal/virtualtime"
 )
+
+// Now returns the time since boot. It never goes back.
+func Now() time.Duration {
+	if virtualtime.Boottime != nil {
+		return virtualtime.Boottime()
+	}
+	return sinceBoot()
+}
 
 // At calls f in a goroutine of its own when Now has reached the deadline. After stop, no new call is scheduled.
 // Like all timers of Go, this one stands still while the machine is suspended.

@@ -9,8 +9,8 @@ import (
 
 var processStart = time.Now()
 
-// Now returns the time since this process started, by Go's monotonic clock.
-func Now() time.Duration { return time.Since(processStart) }
+// sinceBoot counts from the start of this process instead, by Go's monotonic clock.
+func sinceBoot() time.Duration { return time.Since(processStart) }
 
 // Signal does not exist on this system.
 type Signal struct{}

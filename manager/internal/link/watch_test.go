@@ -13,6 +13,8 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/policy"
@@ -27,19 +29,9 @@ func watchOfThreeServers(t *testing.T, formerVoter bool, onRead func(server stri
 	var seats []voters.Seat
 	for i := range 3 {
 		name := fmt.Sprint("v", i)
-		s, err := server.NewServer(&server.Options{ServerName: name, Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Start()
-		t.Cleanup(s.Shutdown)
-		s.ReadyForConnections(time.Minute)
-		nc, err := nats.Connect(s.ClientURL(), nats.Timeout(time.Minute))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(nc.Close)
-		_, err = nc.Subscribe("$JS.API.STREAM.MSG.GET.>", func(m *nats.Msg) {
+		s := natstest.Start(t, &server.Options{ServerName: name})
+		nc := natstest.Connect(t, s.ClientURL())
+		_, err := nc.Subscribe("$JS.API.STREAM.MSG.GET.>", func(m *nats.Msg) {
 			onRead(name, func() { _ = m.Respond([]byte(`{"error":{"code":404,"err_code":10037}}`)) }) // no such record
 		})
 		if err != nil || nc.Flush() != nil {
@@ -79,11 +71,7 @@ func TestAllConnectionsLeaveACutOffServer(t *testing.T) {
 		for range 2 {
 			cutOff.Store(w.Conn.NATS().ConnectedServerName())
 			var to string
-			for end := time.Now().Add(time.Minute); to == ""; to = w.betterServer(t.Context()) {
-				if time.Now().After(end) {
-					t.Fatal("the node finds no better server")
-				}
-			}
+			wait.For(t, "the node finds a better server", func() bool { to = w.betterServer(t.Context()); return to != "" })
 			w.moveTo(t.Context(), to)
 			for i, conn := range append([]*bus.Conn{w.Conn.Conn}, w.Conn.extra...) {
 				if name := conn.NATS().ConnectedServerName(); name == cutOff.Load() || name == "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/managertest"
@@ -107,11 +108,10 @@ func (p *pair) boot(name string) *manager.Node {
 
 func (p *pair) await(what string, done func(status.App) bool) {
 	p.t.Helper()
-	for begun := time.Now(); !slices.ContainsFunc(p.worse.View().Apps, done); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begun) > time.Minute {
-			p.t.Fatalf("gave up waiting until %s: %+v", what, p.worse.View().Apps)
-		}
-	}
+	wait.Seeing(p.t, what, func() (string, bool) {
+		apps := p.worse.View().Apps
+		return fmt.Sprintf("%+v", apps), slices.ContainsFunc(apps, done)
+	})
 }
 
 func (p *pair) awaitFit(owner *manager.Node) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
@@ -38,10 +39,10 @@ func beginSplitCheck(t *testing.T) *splitCheck {
 		result <- c.probe(ctx, []string{"sh", "-c", `setsid sh -c 'echo $PPID $$ >pids; exec sleep 1000' & wait`})
 	}()
 	t.Cleanup(func() {
-		eventually(t, "the check ends", func() bool { cgroup.Kill(); return cgroup.Empty() && len(c.busy) == 0 })
+		wait.For(t, "the check ends", func() bool { cgroup.Kill(); return cgroup.Empty() && len(c.busy) == 0 })
 		cgroup.Remove()
 	})
-	eventually(t, "the check runs", func() (found bool) {
+	wait.For(t, "the check runs", func() (found bool) {
 		text, _ := os.ReadFile(r.Command.Dir + "/pids")
 		c.leader, c.stray, found = strings.Cut(string(text), " ")
 		return found
@@ -59,12 +60,12 @@ func freeze(t *testing.T, pid string) {
 	write := func(file, text string) error { return os.WriteFile(dir+"/"+file, []byte(text), 0) }
 	t.Cleanup(func() {
 		_ = write("../cgroup.procs", pid) // thaws the process
-		eventually(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
+		wait.For(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
 	})
 	if err := cmp.Or(write("cgroup.procs", pid), write("freezer.state", "FROZEN")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the process is frozen", func() bool {
+	wait.For(t, "the process is frozen", func() bool {
 		_ = write("freezer.state", "FROZEN") // the kernel may miss a busy process
 		state, _ := os.ReadFile(dir + "/freezer.state")
 		return string(state) == "FROZEN\n"
@@ -77,7 +78,7 @@ func TestCheckCanNotOutliveItsTimeout(t *testing.T) {
 	c := beginSplitCheck(t)
 	freeze(t, c.leader)
 	_ = c.timeOut()
-	eventually(t, "the stray process is killed", func() bool { return gone(atoi(t, c.stray)) })
+	wait.For(t, "the stray process is killed", func() bool { return gone(atoi(t, c.stray)) })
 }
 
 // An example is "timeout 5 ls /nfs" in a script, because timeout(1) makes its own process group.
@@ -86,7 +87,7 @@ func TestStuckStrayProcessFailsLaterChecks(t *testing.T) {
 	c := beginSplitCheck(t)
 	freeze(t, c.stray)
 	_ = c.timeOut()
-	eventually(t, "the leader is killed", func() bool { return gone(atoi(t, c.leader)) })
+	wait.For(t, "the leader is killed", func() bool { return gone(atoi(t, c.leader)) })
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if err := c.probe(ctx, []string{"true"}); err == nil || errors.Is(err, policy.ErrNotChecked) {
@@ -103,7 +104,7 @@ func TestProcessInAnotherCgroupStillCounts(t *testing.T) {
 	}
 	other, _ := samehost.CreateCgroup(policy.Nonce(rand.Text()))
 	t.Cleanup(func() {
-		eventually(t, "all end", func() bool { own.Kill(); other.Kill(); return own.Empty() && other.Empty() })
+		wait.For(t, "all end", func() bool { own.Kill(); other.Kill(); return own.Empty() && other.Empty() })
 		own.Remove()
 		other.Remove()
 	})

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -86,7 +87,7 @@ func TestNotifySocket(t *testing.T) {
 	check := policy.Check{Notify: true, Interval: 20 * time.Millisecond, Timeout: 20 * time.Millisecond, Retries: 2}
 	r.Command.Checks = policy.Checks{Health: check, StartTimeout: time.Hour}
 	i := r.run(t)
-	eventually(t, "the app prints its variables", func() bool { return strings.HasSuffix(r.text(), " 20000\n") })
+	wait.For(t, "the app prints its variables", func() bool { return strings.HasSuffix(r.text(), " 20000\n") })
 	path := strings.Fields(r.text())[0]
 	conn, err := net.Dial("unixgram", path)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
@@ -24,7 +25,7 @@ func withCgroups(t *testing.T, r *rig, id policy.Nonce) *rig {
 		t.Skipf("SKIPPED: %v", err)
 	}
 	t.Cleanup(func() {
-		eventually(t, "all processes end", func() bool { all.Kill(); return all.Empty() })
+		wait.For(t, "all processes end", func() bool { all.Kill(); return all.Empty() })
 		all.Remove()
 	})
 	helpersOnlyUntil.Store(0)
@@ -93,7 +94,7 @@ func TestRecordOfTheCgroupAloneEndsTheCommand(t *testing.T) {
 	r.run(t)
 	defer close(dead)
 	var pid []byte
-	eventually(t, "the child runs", func() bool { pid, _ = os.ReadFile(r.Command.Dir + "/pid"); return len(pid) > 0 })
+	wait.For(t, "the child runs", func() bool { pid, _ = os.ReadFile(r.Command.Dir + "/pid"); return len(pid) > 0 })
 	text, _ := os.ReadFile(file.Path())
 	_, lines, _ := strings.Cut(string(text), "\n")
 	if err := os.WriteFile(file.Path(), fmt.Appendf(nil, "regent groups 2 %d 1\n%s", os.Getpid(), lines), 0o600); err != nil { // another start time

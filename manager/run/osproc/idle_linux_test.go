@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -16,7 +17,7 @@ func TestIdleInstanceRunsItsChecks(t *testing.T) {
 	check := policy.Check{Exec: []string{"true"}, Interval: 10 * time.Millisecond, Timeout: time.Minute, Retries: 1}
 	r.Command.Checks.Ready = check
 	i := Idle{&r.Runner}.Start(run.Start{App: "address"})
-	eventually(t, "the instance is ready", func() bool { return async.Closed(i.Started()) })
+	wait.For(t, "the instance is ready", func() bool { return async.Closed(i.Started()) })
 	if i.Stop(); !i.Result().Normal || i.PID() != 0 {
 		t.Errorf("process %d, after a stop: %+v", i.PID(), i.Result())
 	}

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
@@ -209,17 +210,8 @@ func (r *rig) up(t *testing.T) *run.Instance {
 	if err := started(i); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "script up", func() bool { return strings.Contains(r.text(), "up\n") })
+	wait.For(t, "script up", func() bool { return strings.Contains(r.text(), "up\n") })
 	return i
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("not within a minute: " + what)
-		}
-	}
 }
 
 func gone(pid int) bool {

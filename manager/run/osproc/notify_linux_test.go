@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -45,7 +46,7 @@ func notified(t *testing.T, stopTimeout time.Duration) (*run.Instance, func(stri
 	r.Files, r.Command.StopTimeout = t.TempDir(), stopTimeout
 	r.Command.Checks.Ready = policy.Check{Notify: true, Interval: 10 * time.Millisecond, Timeout: time.Hour}
 	i := r.run(t)
-	eventually(t, "the app prints its socket", func() bool { return strings.HasSuffix(r.text(), "\n") })
+	wait.For(t, "the app prints its socket", func() bool { return strings.HasSuffix(r.text(), "\n") })
 	conn, err := net.Dial("unixgram", strings.TrimSpace(r.text()))
 	if err != nil {
 		t.Fatal(err)

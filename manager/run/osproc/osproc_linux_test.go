@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -186,7 +187,7 @@ func TestProcessGroupIsRecordedBeforeExec(t *testing.T) {
 	if p, err := samehost.Find(g.PGID); err != nil || p.StartTime != g.StartTime {
 		t.Errorf("the exec has changed the start time: %+v, %v; recorded %+v", p, err, g)
 	}
-	eventually(t, "executed", func() bool { _, err := os.Stat(filepath.Join(r.Command.Dir, "executed")); return err == nil })
+	wait.For(t, "executed", func() bool { _, err := os.Stat(filepath.Join(r.Command.Dir, "executed")); return err == nil })
 }
 
 func TestNoExecIfRecordingTheGroupFails(t *testing.T) {
@@ -344,7 +345,7 @@ func TestEscapedDaemonDoesNotDelayDone(t *testing.T) {
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Error(err)
 	}
-	eventually(t, "daemon gone", func() bool { return gone(pid) })
+	wait.For(t, "daemon gone", func() bool { return gone(pid) })
 }
 
 func TestRunnerCanBeReused(t *testing.T) {
@@ -363,7 +364,7 @@ func TestAppSurvivesExitOfTheStartingThread(t *testing.T) {
 	r := shell("echo up; exec sleep 1000")
 	tid := onDyingThread(t, func() { <-r.run(t).Started() })
 	thread := fmt.Sprintf("/proc/self/task/%d", tid)
-	eventually(t, "thread gone", func() bool { _, err := os.Stat(thread); return err != nil })
+	wait.For(t, "thread gone", func() bool { _, err := os.Stat(thread); return err != nil })
 	if gone(r.groups.all[0].PGID) {
 		t.Error("the app ended with the thread")
 	}
@@ -426,7 +427,7 @@ func TestCommandDiesWithItsNode(t *testing.T) {
 	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "app gone", func() bool { return gone(pid) })
+	wait.For(t, "app gone", func() bool { return gone(pid) })
 }
 
 // When the node dies, the kernel kills the command but not the command's children. The groups file
@@ -451,13 +452,13 @@ func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "app gone", func() bool { return gone(pid) })
-	eventually(t, "node gone", func() bool { return gone(rec.PID) })
+	wait.For(t, "app gone", func() bool { return gone(pid) })
+	wait.For(t, "node gone", func() bool { return gone(rec.PID) })
 	if members, err := samehost.Members(pid); len(members) != 1 || err != nil {
 		t.Errorf("want one grandchild, got %v, %v", members, err)
 	}
 	prover := samehost.Prover{Log: slog.New(slog.DiscardHandler)}
-	eventually(t, "proof", func() bool { return prover.Prove(rec) })
+	wait.For(t, "proof", func() bool { return prover.Prove(rec) })
 	if members, err := samehost.Members(pid); len(members) != 0 || err != nil {
 		t.Errorf("proof beside a living grandchild: %v, %v", members, err)
 	}
@@ -480,7 +481,7 @@ func TestCommandIsNotExecutedIfTheNodeDiesFirst(t *testing.T) {
 	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "child gone", func() bool { return gone(pid) })
+	wait.For(t, "child gone", func() bool { return gone(pid) })
 	if _, err := os.Stat(executed); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the command was executed: %v", err)
 	}
@@ -533,13 +534,11 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	waiting := func(want int) []int {
 		t.Helper()
 		var pids []int
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-			if pids = children(t); len(pids) == want && onOffer() == want {
-				return pids
-			}
-		}
-		t.Fatalf("%d children wait and %d are on offer, want %d", len(pids), onOffer(), want)
-		return nil
+		wait.Seeing(t, fmt.Sprint(want, " children wait"), func() (string, bool) {
+			pids = children(t)
+			return fmt.Sprintf("%d wait, and %d are on offer", len(pids), onOffer()), len(pids) == want && onOffer() == want
+		})
+		return pids
 	}
 	first := waiting(2)
 	r := shell("echo $$; exit 3")
@@ -593,7 +592,7 @@ func TestPoolKeepsAnIdleHelperWhileAnAppRuns(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	for range 5 {
-		eventually(t, "a child waits", func() bool { return n.waiting.Load() == 1 })
+		wait.For(t, "a child waits", func() bool { return n.waiting.Load() == 1 })
 		r := shell("exec sleep 1000")
 		r.Pool = n
 		if err := started(r.run(t)); err != nil {
@@ -603,7 +602,7 @@ func TestPoolKeepsAnIdleHelperWhileAnAppRuns(t *testing.T) {
 			t.Error("an app runs and no child waits")
 		}
 		// A new process has no command line until the kernel has finished its exec.
-		eventually(t, "the helper is in the process table", func() bool { return len(children(t)) > 0 })
+		wait.For(t, "the helper is in the process table", func() bool { return len(children(t)) > 0 })
 	}
 }
 
@@ -612,7 +611,7 @@ func TestAppStartsEvenIfThePoolCannotRefill(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	waits := func() bool { return n.waiting.Load() == 1 }
-	eventually(t, "a child is on offer", func() bool { return onOffer() == 1 })
+	wait.For(t, "a child is on offer", func() bool { return onOffer() == 1 })
 	mainCalled.Store(false) // so that every start of a process fails
 	defer mainCalled.Store(true)
 	r := shell("exec sleep 1000")
@@ -624,7 +623,7 @@ func TestAppStartsEvenIfThePoolCannotRefill(t *testing.T) {
 		t.Error("a child waits that can't have been started")
 	}
 	mainCalled.Store(true)
-	eventually(t, "a child waits again", waits)
+	wait.For(t, "a child waits again", waits)
 }
 
 // stallingCgroups blocks the replacement of the pool's last helper, until the channel "resume" is
@@ -648,7 +647,7 @@ func newStalledPool(t *testing.T) *Pool {
 	c := &stallingCgroups{resume: make(chan struct{})}
 	n := NewPool(1, "", c.create)
 	t.Cleanup(func() { close(c.resume); n.Close() })
-	eventually(t, "a child is on offer", func() bool { return onOffer() == 1 })
+	wait.For(t, "a child is on offer", func() bool { return onOffer() == 1 })
 	c.pool.Store(n)
 	return n
 }
@@ -671,7 +670,7 @@ func TestKillInterruptsTheWaitForPoolRefill(t *testing.T) {
 		r.Pool = newStalledPool(t)
 		begin := time.Now()
 		i := r.run(t)
-		eventually(t, "the start has taken the helper", func() bool { return r.Pool.waiting.Load() == 0 })
+		wait.For(t, "the start has taken the helper", func() bool { return r.Pool.waiting.Load() == 0 })
 		i.Kill(errors.New("fenced"))
 		select {
 		case <-i.Done():

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -36,7 +37,7 @@ func prepare(t *testing.T) *prepared {
 	}()
 	p.giveUp = func() { cancel(); <-done }
 	t.Cleanup(p.giveUp)
-	eventually(t, "the login is written", func() bool { return p.logins.Load() == 1 })
+	wait.For(t, "the login is written", func() bool { return p.logins.Load() == 1 })
 	p.helper = p.groups.all[0].PGID
 	return p
 }
@@ -60,7 +61,7 @@ func TestStartUsesWhatWasPrepared(t *testing.T) {
 func TestPreparationWithoutAStartRunsNothing(t *testing.T) {
 	p := prepare(t)
 	p.giveUp()
-	eventually(t, "the login is removed", func() bool { // Prepare does not wait for a write that is under way
+	wait.For(t, "the login is removed", func() bool { // Prepare does not wait for a write that is under way
 		files, err := os.ReadDir(p.Files)
 		return err == nil && len(files) == 0
 	})

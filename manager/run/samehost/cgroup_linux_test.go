@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 )
 
@@ -26,8 +27,8 @@ func TestCgroupIsKilledWithoutItsKillFile(t *testing.T) {
 	if err := app.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the app has daemons", func() bool { return len(strings.Fields(readText(instance.file("cgroup.procs")))) > 5 })
-	eventually(t, "the cgroup is empty", func() bool { node.killEach(); return node.Empty() })
+	wait.For(t, "the app has daemons", func() bool { return len(strings.Fields(readText(instance.file("cgroup.procs")))) > 5 })
+	wait.For(t, "the cgroup is empty", func() bool { node.killEach(); return node.Empty() })
 	if err := app.Wait(); !strings.Contains(fmt.Sprint(err), "killed") {
 		t.Errorf("the app has ended with %v", err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
 )
@@ -163,7 +164,7 @@ func startNode(t *testing.T, script string, env ...string) *testNode {
 	l.group = list.groups[0]
 	// Wait for the exec to finish. During an exec, the environment that identifies the process is
 	// unreadable.
-	eventually(t, "the script has executed sleep", func() bool {
+	wait.For(t, "the script has executed sleep", func() bool {
 		members, _ := Members(l.group.PGID)
 		return slices.ContainsFunc(members, func(p Process) bool {
 			return strings.HasPrefix(readText(fmt.Sprintf("/proc/%d/cmdline", p.PID)), "sleep") && hasEnv(p.PID, mark, os.Getenv(mark))
@@ -178,7 +179,7 @@ func (l *testNode) kill(t *testing.T) {
 	if err := l.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "node a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
+	wait.For(t, "node a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
 }
 
 // end kills the node and its app's process group.
@@ -186,16 +187,7 @@ func (l *testNode) end(t *testing.T) {
 	_ = l.cmd.Process.Kill()
 	_ = l.cmd.Wait()
 	_ = unix.Kill(-l.group.PGID, unix.SIGKILL)
-	eventually(t, "group gone", func() bool { return !l.group.alive() })
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("not within a minute: " + what)
-		}
-	}
+	wait.For(t, "group gone", func() bool { return !l.group.alive() })
 }
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -225,7 +217,7 @@ func TestProofOfDeathRequiresDeadNodeAndApps(t *testing.T) {
 	l.expectGroupAlive(t, true)
 	l.kill(t)
 	l.expectGroupAlive(t, true)
-	eventually(t, "proof while the node is a zombie", func() bool { return prove(l.SessionRecord) })
+	wait.For(t, "proof while the node is a zombie", func() bool { return prove(l.SessionRecord) })
 	l.expectGroupAlive(t, false)
 	_ = l.cmd.Wait()
 	expectProof(t, l.SessionRecord, true)
@@ -250,14 +242,14 @@ func TestOnlyASuspendedWardenIsKilled(t *testing.T) {
 	if err := unix.Kill(l.group.PGID, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the stopped warden is killed", func() bool { return p.Prove(l.SessionRecord) && !l.group.alive() })
+	wait.For(t, "the stopped warden is killed", func() bool { return p.Prove(l.SessionRecord) && !l.group.alive() })
 }
 
 func TestOrphansAreRecognizedByTheirSession(t *testing.T) {
 	l := startNode(t, "sleep 1000 &", "REGENT_SESSION="+session)
 	l.kill(t)
 	l.expectGroupAlive(t, true)
-	eventually(t, "proof", func() bool { return prove(l.SessionRecord) })
+	wait.For(t, "proof", func() bool { return prove(l.SessionRecord) })
 	l.expectGroupAlive(t, false)
 }
 
@@ -429,7 +421,7 @@ func TestZombieIsTreatedAsDead(t *testing.T) {
 		t.Fatal(err)
 	}
 	var p Process
-	eventually(t, "zombie", func() (ok bool) { p, _ = Find(cmd.Process.Pid); return p.Gone() })
+	wait.For(t, "zombie", func() (ok bool) { p, _ = Find(cmd.Process.Pid); return p.Gone() })
 	if err := unix.Kill(-p.PGID, 0); err != nil {
 		t.Errorf("a signal reaches a group of zombies: %v", err)
 	}
@@ -545,9 +537,9 @@ func TestNoProofWhileAProcessLivesInAnotherCgroup(t *testing.T) {
 	write := func(file, text string) error { return os.WriteFile(filepath.Join(freezer, file), []byte(text), 0) }
 	defer func() {
 		_ = write("../cgroup.procs", fmt.Sprint(leader.PID)) // thaws the process
-		eventually(t, "the freezer is removed", func() bool { return os.Remove(freezer) == nil })
+		wait.For(t, "the freezer is removed", func() bool { return os.Remove(freezer) == nil })
 	}()
-	eventually(t, "the process is frozen", func() bool {
+	wait.For(t, "the process is frozen", func() bool {
 		_, _ = write("cgroup.procs", fmt.Sprint(leader.PID)), write("freezer.state", "FROZEN")
 		return readText(filepath.Join(freezer, "freezer.state")) == "FROZEN"
 	})

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
@@ -181,14 +182,7 @@ func (a *testNode) groupGone() bool {
 // ends waits for the warden's proof of death, and checks that the process group has ended by then.
 func (a *testNode) ends() {
 	a.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if a.certified() {
-			break
-		}
-		if time.Now().After(deadline) {
-			a.t.Fatalf("no proof of death; the group is gone: %t", a.groupGone())
-		}
-	}
+	wait.Seeing(a.t, "a proof of death", func() (string, bool) { return fmt.Sprint("the group is gone: ", a.groupGone()), a.certified() })
 	if !a.groupGone() {
 		a.t.Error("certified before the group was gone")
 	}
@@ -225,11 +219,7 @@ func TestWardenEndsEvenIfItHangs(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(filepath.Join(a.dir, "proof"), 0o600), a.cmd.Process.Kill()); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); len(leftover.Wardens(a.dir)) > 0; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the warden is still alive")
-		}
-	}
+	wait.For(t, "the warden ends", func() bool { return len(leftover.Wardens(a.dir)) == 0 })
 }
 
 func TestWardenKillsANodeThatHangs(t *testing.T) {

@@ -100,7 +100,7 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 		if end, ended := c.step(inputs); ended {
 			return end
 		}
-		wake.Reset(c.machine.Wake() - boottime())
+		wake.Reset(c.machine.Wake() - samehost.Boottime())
 	}
 }
 
@@ -118,10 +118,8 @@ type campaign struct {
 	workers sync.WaitGroup
 }
 
-var boottime = samehost.Boottime // a test in virtual time replaces it
-
 func now() candidate.Time {
-	return candidate.Time{Boot: boottime() + 1, Wall: policy.TimeOf(time.Now())} // above 0 on every system
+	return candidate.Time{Boot: samehost.Boottime() + 1, Wall: policy.TimeOf(time.Now())} // above 0 on every system
 }
 
 func (c *campaign) post(in candidate.Input) { async.Send(c.ctx, c.inputs, in) }

@@ -17,8 +17,6 @@ func TestLastEventsOutlastAnElection(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		began := time.Now()
-		boottime = func() time.Duration { return time.Hour + time.Since(began) }
 		c := startCandidate(t, s, 1)
 		c.awaitStart(t)
 		time.Sleep(costLease)

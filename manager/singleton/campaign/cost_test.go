@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
 
@@ -18,8 +19,6 @@ import (
 // whether a candidate looks. So the limits have room for three more looks.
 func TestCostOfCandidates(t *testing.T) {
 	virtual.Test(t, func(t *testing.T, s *virtual.Server) {
-		began := time.Now()
-		boottime = func() time.Duration { return time.Hour + time.Since(began) }
 		store, err := kv.Open(t.Context(), s.Link().Connect(t), storeOptions)
 		if err == nil {
 			_, err = kv.OpenHistory(t.Context(), store)
@@ -95,8 +94,8 @@ func (c *costCandidate) SetDeadline(time.Duration) {}
 func (c *costCandidate) Start(_ candidate.Start, _ time.Duration, report func(candidate.Input)) {
 	c.started <- struct{}{}
 	go func() {
-		report(candidate.Started{At: boottime()})
+		report(candidate.Started{At: samehost.Boottime()})
 		<-c.ctx.Done()
-		report(candidate.Ended{Outcome: candidate.Succeeded, At: boottime()})
+		report(candidate.Ended{Outcome: candidate.Succeeded, At: samehost.Boottime()})
 	}()
 }

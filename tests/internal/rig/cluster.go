@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/managertest"
 	"github.com/regent/regent/policy"
@@ -141,9 +142,9 @@ func (c *Cluster) Ends(n *Node) manager.Exit {
 	select {
 	case e := <-n.Exit:
 		return e
-	case <-time.After(Patience):
+	case <-time.After(wait.Patience):
 		n.Stop()
-		c.T.Fatalf("%s has not ended within %v, but with %+v when it was told to", n.Name(), Patience, <-n.Exit)
+		c.T.Fatalf("%s has not ended within %v, but with %+v when it was told to", n.Name(), wait.Patience, <-n.Exit)
 		return manager.Exit{}
 	}
 }
@@ -151,7 +152,7 @@ func (c *Cluster) Ends(n *Node) manager.Exit {
 // Dial connects to node2's server with the rights of a node.
 func (c *Cluster) Dial(name string) *bus.Conn {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), Patience)
+	ctx, cancel := context.WithTimeout(c.T.Context(), wait.Patience)
 	defer cancel()
 	conn, err := bus.Dial(ctx, c.Authority().Access(cred.Cluster).At(c.Nodes["node2"].URL()), bus.Options{Name: name})
 	Check(c.T, err)
@@ -176,7 +177,7 @@ func (c *Cluster) Ready(apps ...policy.App) {
 // StartOn starts an app on some nodes at the same time, and waits until all calls have returned.
 func (c *Cluster) StartOn(app policy.App, names ...string) {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), Patience)
+	ctx, cancel := context.WithTimeout(c.T.Context(), wait.Patience)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, name := range names {

@@ -3,8 +3,9 @@
 //   - [Regent], [Build] and [Release] build programs.
 //   - [Start] starts a [Process], and a [Host] runs regent with files of its own.
 //   - A [Cluster] has three nodes inside the test's process.
-//   - [NATS] runs a NATS server inside the test's process, and a [Server] is a stock nats-server.
-//   - [Await] waits for something that must happen.
+//   - A [Server] is a stock nats-server.
+//
+// What the tests of single packages need too, such as wait and natstest, is in internal/testkit.
 //
 // A test with three real nodes looks like this:
 //

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/leftover"
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -88,7 +89,7 @@ func (h *Host) Read(name string) string {
 // Remove removes a file or a directory. The warden or the app of a killed node may still create files there.
 func (h *Host) Remove(name string) {
 	h.T.Helper()
-	Await(h.T, name+" is removed", func() bool { return os.RemoveAll(h.File(name)) == nil })
+	wait.For(h.T, name+" is removed", func() bool { return os.RemoveAll(h.File(name)) == nil })
 }
 
 // Configure writes a YAML configuration, with free ports for some nodes on the host lxw. It returns
@@ -187,7 +188,7 @@ func (h *Host) Connect(client string) (nc *nats.Conn) {
 	h.T.Helper()
 	login, err := Authority(h.T, strings.TrimSpace(h.Read("cookie"))).Access(cred.Cluster).Options("test")
 	Check(h.T, err)
-	AwaitSeeing(h.T, "a connection to "+client, func() (string, bool) {
+	wait.Seeing(h.T, "a connection to "+client, func() (string, bool) {
 		nc, err = nats.Connect("tls://"+client, login...)
 		return fmt.Sprint(err), err == nil
 	})

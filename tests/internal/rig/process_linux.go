@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // Process is a running or ended program.
@@ -147,8 +148,8 @@ func (p *Process) Wait() int {
 	p.t.Helper()
 	select {
 	case <-p.Done:
-	case <-time.After(Patience):
-		p.t.Fatalf("not within %v: the end of %s\n%s", Patience, p, tail(p.Stderr(), 20))
+	case <-time.After(wait.Patience):
+		p.t.Fatalf("not within %v: the end of %s\n%s", wait.Patience, p, tail(p.Stderr(), 20))
 	}
 	return p.Cmd.ProcessState.ExitCode()
 }
@@ -191,7 +192,7 @@ func (p *Process) Terminate() int {
 // Says waits for a line on standard error that has all the words.
 func (p *Process) Says(words ...string) {
 	p.t.Helper()
-	Await(p.t, p.String()+" says: "+strings.Join(words, " … "), func() bool {
+	wait.For(p.t, p.String()+" says: "+strings.Join(words, " … "), func() bool {
 		return slices.ContainsFunc(strings.Split(p.Stderr(), "\n"), func(line string) bool {
 			return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(line, word) })
 		})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // Server is a stock nats-server with a configuration file. Its log is its standard error.
@@ -79,7 +80,7 @@ func (s *Server) Reload(old, text string) {
 	before := reloads()
 	s.Write(strings.Replace(string(conf), old, text, 1))
 	s.Signal(syscall.SIGHUP)
-	Await(s.T, s.Name+" has read its configuration", func() bool { return reloads() > before })
+	wait.For(s.T, s.Name+" has read its configuration", func() bool { return reloads() > before })
 }
 
 // NATSServer returns the path of nats-server, in the version that regent embeds. $TEST_NATS_SERVER names another program.
@@ -109,7 +110,7 @@ func (s *Server) Restart() {
 func AwaitHealthy(servers ...*Server) {
 	for _, s := range servers {
 		s.T.Helper()
-		Await(s.T, s.Name+" is healthy", func() bool {
+		wait.For(s.T, s.Name+" is healthy", func() bool {
 			resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/healthz", s.Monitor))
 			return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 		})

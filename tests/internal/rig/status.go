@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -13,9 +14,9 @@ import (
 func AwaitStatus(t testing.TB, what string, ask func() (status.Document, error), ok func(status.Document) bool) (doc status.Document) {
 	t.Helper()
 	var err error
-	if !Within(Patience, func() bool { doc, err = ask(); return err == nil && len(doc.Apps) > 0 && ok(doc) }) {
+	if !wait.Within(wait.Patience, func() bool { doc, err = ask(); return err == nil && len(doc.Apps) > 0 && ok(doc) }) {
 		last, _ := json.Marshal(doc)
-		t.Fatalf("not within %v: %s\n%s (%v)", Patience, what, last, err)
+		t.Fatalf("not within %v: %s\n%s (%v)", wait.Patience, what, last, err)
 	}
 	return doc
 }

@@ -1,4 +1,4 @@
-package rig
+package natstest
 
 import (
 	"net"
@@ -12,9 +12,11 @@ import (
 
 func TestNATSWaitsUntilItsPortIsFree(t *testing.T) {
 	old, err := net.Listen("tcp", port.Addrs(t, 1)[0])
-	Check(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	time.AfterFunc(300*time.Millisecond, func() { _ = old.Close() })
-	s := NATS(t, &server.Options{Port: old.Addr().(*net.TCPAddr).Port})
+	s := Start(t, &server.Options{Port: old.Addr().(*net.TCPAddr).Port})
 	if s.Addr().String() != old.Addr().String() {
 		t.Errorf("the server listens on %v, want %v", s.Addr(), old.Addr())
 	}

@@ -72,6 +72,27 @@ func TestPolicyPackagesArePure(t *testing.T) {
 	}
 }
 
+// pureFiles have the decisions of packages that also do I/O. Each is checked alone, so it can't call the rest of its package.
+var pureFiles = []string{"manager/internal/unit/decide.go", "manager/internal/compose/decide.go"}
+
+func TestFilesOfDecisionsArePure(t *testing.T) {
+	fset := token.NewFileSet()
+	conf := types.Config{Importer: exportData(t, fset)}
+	for _, name := range pureFiles {
+		f, err := parser.ParseFile(fset, name, read(t, name), parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info := newInfo()
+		if _, err := conf.Check(module+"/"+path.Dir(name), fset, []*ast.File{f}, info); err != nil {
+			t.Errorf("%s must not use other files: %v", name, err)
+			continue
+		}
+		p := purity{info: info, report: func(n ast.Node, what string) { t.Errorf("%v: %s, in a pure file", fset.Position(n.Pos()), what) }}
+		p.checkFile(f)
+	}
+}
+
 // exportData imports packages from the build cache, which is much faster than from source.
 func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 	t.Helper()

@@ -1,7 +1,8 @@
 package apps
 
 import (
-	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/internal/systemd"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -17,6 +18,6 @@ func WithOneshots(c, running *config.Config) *config.Config {
 				return old.IsOneshot()
 			}
 		}
-		return osproc.UnitIsOneshot(app.Unit, running != nil)
+		return unit.IsOneshot(app.Unit, systemd.Patience(running != nil))
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -43,7 +44,7 @@ func (r *Reloader) runningUnits(files, next *config.Config) (running []config.Ru
 func (r *Reloader) unreleased(c *config.Config) []string {
 	return slices.DeleteFunc(osproc.KeptUnits(), func(unit string) bool {
 		return slices.ContainsFunc(c.Apps, func(a config.App) bool { return a.Unit == unit }) ||
-			!r.Agent.Config().TakesUnit(r.Roster.Self, unit) && osproc.UnitMayBeInUse(unit)
+			!r.Agent.Config().TakesUnit(r.Roster.Self, unit) && systemd.MayBeInUse(unit)
 	})
 }
 

@@ -1,6 +1,6 @@
-// Package compose talks to the installed compose program and to Docker's daemon. Only compose reads the user's files.
-// Package unit makes an app of a project.
 package compose
+
+// The installed program compose: only it reads the user's files, and it makes, starts and stops the containers.
 
 import (
 	"bytes"

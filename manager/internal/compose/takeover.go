@@ -70,27 +70,41 @@ func (m Model) Misnamed(c Container) bool {
 // come up without their data or their settings, or a service would be missing.
 func (m Model) conflict(all []Container) error {
 	for _, c := range all {
-		switch {
-		case c.HostConfig.CgroupParent == m.Slice, c.Labels.OneOff == "True":
-		case m.Misnamed(c) && (c.State.Running || !slices.ContainsFunc(all, m.Has)):
+		switch f := m.factsOf(c, all); f.obstacle() {
+		case noObstacle:
+		case otherName:
 			return fmt.Errorf("%s was started as the project %s, but compose names it %s, which has other volumes. Set COMPOSE_PROJECT_NAME in the app's env", m.File, c.Labels.Project, m.Name)
-		case !m.sharesName(c):
-		case !m.Has(c), c.InSliceOfApp() && c.State.Running:
+		case nameIsTaken:
 			return fmt.Errorf("the project in %s is also named %s, so both would share containers and volumes. Set COMPOSE_PROJECT_NAME in the app's env", c.Labels.Dir, m.Name)
-		case !m.Makes(c) && c.State.Running:
+		case inactiveService:
 			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
-		case m.Makes(c):
-			recreate := "save the containers' data, export the variables of the app's env, and " + m.advice("create --force-recreate")
-			if loss := cmp.Or(m.lostData(c), m.lostFile(c)); loss != "" {
-				return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
-					c.Name, loss, recreate)
-			} else if m.hasOtherFiles(c) {
-				return fmt.Errorf("the container %s was made from %s, but the app would use %s. Set COMPOSE_FILE in the app's env. If the app is right, %s",
-					c.Name, c.Labels.Files, strings.Join(m.files(), ","), recreate)
-			}
+		case wouldLose:
+			return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
+				c.Name, f.loss, m.recreateAdvice())
+		case otherFiles:
+			return fmt.Errorf("the container %s was made from %s, but the app would use %s. Set COMPOSE_FILE in the app's env. If the app is right, %s",
+				c.Name, c.Labels.Files, strings.Join(m.files(), ","), m.recreateAdvice())
 		}
 	}
 	return nil
+}
+
+func (m Model) recreateAdvice() string {
+	return "save the containers' data, export the variables of the app's env, and " + m.advice("create --force-recreate")
+}
+
+// factsOf looks only at the files that matter for the container, because a disk may hang.
+func (m Model) factsOf(c Container, all []Container) oldContainer {
+	f := oldContainer{own: c.HostConfig.CgroupParent == m.Slice, oneOff: c.Labels.OneOff == "True", running: c.State.Running, byRegent: c.InSliceOfApp()}
+	if f.own || f.oneOff {
+		return f
+	}
+	f.misnamed, f.sharesName, f.belongs, f.replaced = m.Misnamed(c), m.sharesName(c), m.Has(c), m.Makes(c)
+	f.superseded = f.misnamed && !f.running && slices.ContainsFunc(all, m.Has)
+	if f.replaced {
+		f.loss, f.hasOtherFiles = cmp.Or(m.lostData(c), m.lostFile(c)), m.hasOtherFiles(c)
+	}
+	return f
 }
 
 var anonymous = regexp.MustCompile(`^[0-9a-f]{64}$`)

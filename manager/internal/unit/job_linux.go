@@ -6,10 +6,10 @@ package unit
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -17,26 +17,29 @@ import (
 const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode + "'\n"
 
 // startJob does not wait, because the start of a oneshot unit is its whole work.
-// The witness comes first: if the timer had started the unit already, it would wait for the end of that run.
 func startJob(ctx context.Context, name string) (st state, err error) {
-	if err := withService(ctx, name, forever, func(s service) error { return s.accompanyBy(witness) }); err != nil {
-		return st, err
+	for done := (jobStart{}); err == nil; {
+		switch done.next() {
+		case startMarker:
+			done.marked, err = true, withService(ctx, name, systemd.Forever, func(s service) error { return s.startAux(stopMarker) })
+		case allowRun: // not inside withService, which may repeat its work
+			done.allowed, err = true, systemd.MeetCondition(name)
+		case startUnit:
+			err = withService(ctx, name, systemd.Forever, func(s service) (err error) {
+				_, refused := s.StartUnitContext(s.Ctx, name, "replace", nil)
+				st, err = s.state()
+				return cmp.Or(refused, err)
+			})
+			return st, err
+		}
 	}
-	if err := meetCondition(name); err != nil { // only once: withService may repeat its work, and each link allows a run
-		return st, err
-	}
-	err = withService(ctx, name, forever, func(s service) (err error) {
-		_, refused := s.StartUnitContext(s.ctx, name, "replace", nil)
-		st, err = s.state()
-		return cmp.Or(refused, err)
-	})
 	return st, err
 }
 
 // awaitJob returns nil if the unit has succeeded, or when ctx ends. While the unit has processes, systemd gets few questions.
 func awaitJob(ctx context.Context, name string, st *state) error {
 	for ticks := 0; !st.atRest(); ticks++ {
-		if !async.Sleep(ctx, tick) {
+		if !async.Sleep(ctx, systemd.Tick) {
 			return nil
 		}
 		if ticks%20 == 0 || len(samehost.Unit(name).Processes()) == 0 {
@@ -45,13 +48,6 @@ func awaitJob(ctx context.Context, name string, st *state) error {
 			}
 		}
 	}
-	switch _, usedUp := os.Lstat(condition.of(name)); {
-	case witnessOf(name) == nil:
-		return fmt.Errorf("%s was stopped through systemd", name)
-	case st.active == "failed":
-		return st.ending(name)
-	case usedUp == nil:
-		return fmt.Errorf("systemd has skipped %s, because of a condition or a dependency. Run: systemctl status %[1]s", name)
-	}
-	return nil
+	_, noLink := os.Lstat(systemd.Condition.Of(name))
+	return jobEnd{state: *st, ran: noLink != nil, marked: markerOf(name) != nil}.failure(name)
 }

@@ -13,25 +13,20 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
 )
 
 // Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
 func (k Keeper) Keep(ctx context.Context) {
-	var used *os.File
-	err := CheckMachine()
-	if err == nil {
-		used, err = inUse.lock(k.Name, unix.LOCK_SH)
-	}
-	if err != nil {
+	if err := systemd.Use(ctx, k.Name); err != nil {
 		k.Log.Error("the node can't manage the unit", "err", err)
 		return
 	}
-	context.AfterFunc(ctx, func() { _ = used.Close() })
 	var logged, mounts, timer string
 	round := func() {
-		if now, err := MountWarning(ctx, k.Name, WorkMax); err == nil {
+		if now, err := MountWarning(ctx, k.Name, systemd.WorkMax); err == nil {
 			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
 				k.Log.Warn(now)
 			}
@@ -53,9 +48,9 @@ func (k Keeper) Keep(ctx context.Context) {
 }
 
 func (k Keeper) keepOnce(ctx context.Context) error {
-	if closed, err := gate.lock(k.Name, unix.LOCK_SH); err == nil {
+	if closed, err := systemd.Gate.Lock(k.Name, unix.LOCK_SH); err == nil {
 		defer func() { _ = closed.Close() }()
-		if unused, err := variables.lock(k.Name, unix.LOCK_SH); err == nil {
+		if unused, err := systemd.Variables.Lock(k.Name, unix.LOCK_SH); err == nil {
 			_ = unused.Close()
 			return k.adopt(ctx)
 		}
@@ -63,7 +58,7 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 	k.Remark(status.RemarkStray, "")
 	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
-	_ = withService(ctx, k.Name, WorkMax, func(s service) error { _, err := s.installGate(k.Scheduled); return err })
+	_ = withService(ctx, k.Name, systemd.WorkMax, func(s service) error { _, err := s.installGate(k.Scheduled); return err })
 	return nil
 }
 
@@ -71,22 +66,22 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 func (k Keeper) adopt(ctx context.Context) (err error) {
 	var before state
 	_ = os.Remove(emptyStartOf(k.Name)) // a killed cleanup leaves it
-	refusal := withService(ctx, k.Name, WorkMax, func(s service) (err error) { before, err = s.installGate(k.Scheduled); return err })
+	refusal := withService(ctx, k.Name, systemd.WorkMax, func(s service) (err error) { before, err = s.installGate(k.Scheduled); return err })
 	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
 		return refusal
 	}
 	ran := before.runsOutsideSlice(k.Name) || before.isOneshot() && before.active == "active"
 	if ran && before.isOneshot() {
-		_ = os.WriteFile(earlierWork.of(k.Name), nil, 0o600)
+		_ = os.WriteFile(earlierWork.Of(k.Name), nil, 0o600)
 	}
 	if ran {
 		k.stopEarlierCopy(ctx, before)
 	} else {
-		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(AnswerMax, k.StopTimeout/2)) })
+		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.StopTimeout/2)) })
 	}
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, k.Name, WorkMax, func(s service) error {
-			_ = s.KillUnitWithTarget(s.ctx, k.Name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
+		err = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
+			_ = s.KillUnitWithTarget(s.Ctx, k.Name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
 			return s.stop()
 		})
 	}
@@ -106,7 +101,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 
 // runsOutsideSlice reports whether the unit was started without the drop-in, and has not stopped yet.
 func (st state) runsOutsideSlice(name string) bool {
-	return st.active != "inactive" && st.active != "failed" && st.cgroup != cgroupRoot && !strings.Contains(st.cgroup, sliceOf(name))
+	return st.active != "inactive" && st.active != "failed" && st.cgroup != systemd.CgroupRoot && !strings.Contains(st.cgroup, systemd.SliceOf(name))
 }
 
 // stopEarlierCopy stops a unit that ran before it became an app. The caller kills what is left.
@@ -121,7 +116,7 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
 	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
 	k.Remark(status.RemarkAdopting, waiting+". It ran before it became an app")
 	err := stopInOwnTime(limited, k.Name, st)
-	if errors.Is(err, errSilent) && limited.Err() != nil {
+	if errors.Is(err, systemd.ErrSilent) && limited.Err() != nil {
 		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.StopTimeout)
 	}
 	switch {

@@ -10,17 +10,18 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/systemd"
 )
 
 // MountWarning names the disks that the unit's start mounts. It is empty if there are none. systemd gets this much time.
 func MountWarning(ctx context.Context, name string, limit time.Duration) (warning string, _ error) {
-	if err := CheckMachine(); err != nil {
+	if err := systemd.CheckMachine(); err != nil {
 		return "", err
 	}
 	isApp := func(unit string) bool { return unit == name || !disk.Missing(dropInOf(unit)) }
 	err := withService(ctx, name, limit, func(s service) (first error) {
 		warning = mountWarning(name, graph(func(unit string) vertex {
-			all, err := s.GetAllPropertiesContext(s.ctx, unit)
+			all, err := s.GetAllPropertiesContext(s.Ctx, unit)
 			first = cmp.Or(first, err)
 			return vertexOf(unit, all, isApp)
 		}).disksOf(name))
@@ -30,10 +31,10 @@ func MountWarning(ctx context.Context, name string, limit time.Duration) (warnin
 }
 
 func vertexOf(name string, all map[string]any, isApp func(string) bool) vertex {
-	text := func(key string) string { return property[string](all, key) }
+	text := func(key string) string { return systemd.Property[string](all, key) }
 	list := func(keys ...string) (names []string) {
 		for _, key := range keys {
-			names = append(names, property[[]string](all, key)...)
+			names = append(names, systemd.Property[[]string](all, key)...)
 		}
 		return names
 	}

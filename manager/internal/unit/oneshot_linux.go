@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
 )
@@ -33,11 +34,9 @@ func emptyStartOf(name string) string {
 	return filepath.Join("/run/systemd/system", name+".d", "zzzz-regent-stop.conf")
 }
 
-func (st state) isOneshot() bool { return st.kind == "oneshot" && st.remains }
-
 // IsOneshot reports whether the unit can be an app of the kind Oneshot. systemd gets this much time.
 func IsOneshot(name string, limit time.Duration) (is bool) {
-	if CheckMachine() == nil {
+	if systemd.CheckMachine() == nil {
 		_ = withService(context.Background(), name, limit, func(s service) error {
 			st, err := s.state()
 			is = st.isOneshot() && st.refusal(name, false) == nil
@@ -55,31 +54,20 @@ func (st state) mismatch(name string, kind Kind) error {
 	return fmt.Errorf("%s has Type=%s, but had not when the node read its configuration. Restart the node", name, st.kind)
 }
 
-// meetCondition makes a link that leads somewhere only while this process lives.
-func meetCondition(name string) error {
-	dir, err := unix.Open(filesDir, unix.O_PATH|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	_ = os.Remove(condition.of(name))
-	own := fmt.Sprintf("/proc/%d/fd/%d/%s", os.Getpid(), dir, filepath.Base(gate.of(name)))
-	return os.Symlink(own, condition.of(name))
-}
-
 // noteHalfStarted keeps for the cleanup whether the first start of an instance may have done only a part of its work.
 func noteHalfStarted(name string, is bool) {
 	if is {
-		_ = os.WriteFile(halfStarted.of(name), nil, 0o600)
+		_ = os.WriteFile(halfStarted.Of(name), nil, 0o600)
 	} else {
-		_ = os.Remove(halfStarted.of(name))
+		_ = os.Remove(halfStarted.Of(name))
 	}
 }
 
 // CleanUp makes sure that the stop commands of a oneshot unit have succeeded. If ctx ends first, they go on.
 func CleanUp(ctx context.Context, name string) error {
-	lock, err := variables.lock(name, unix.LOCK_EX) // keeps the Keeper away
+	lock, err := systemd.Variables.Lock(name, unix.LOCK_EX) // keeps the Keeper away
 	for errors.Is(err, unix.EWOULDBLOCK) && async.Sleep(ctx, time.Millisecond) {
-		lock, err = variables.lock(name, unix.LOCK_EX)
+		lock, err = systemd.Variables.Lock(name, unix.LOCK_EX)
 	}
 	if err != nil {
 		return err
@@ -87,7 +75,7 @@ func CleanUp(ctx context.Context, name string) error {
 	defer func() { _ = lock.Close() }()
 	unit := samehost.Unit(name)
 	unit.Unseal()
-	err = withService(ctx, name, forever, service.undo)
+	err = withService(ctx, name, systemd.Forever, service.undo)
 	for len(unit.Processes()) > 0 && async.Sleep(ctx, time.Millisecond) { // KillMode may leave some
 		unit.Seal()
 	}
@@ -102,8 +90,8 @@ func (s service) undo() error {
 	if err != nil {
 		return err
 	}
-	half := before.isOneshot() && before.active != "active" && !disk.Missing(halfStarted.of(s.name))
-	noteHalfStarted(s.name, half)
+	half := before.isOneshot() && before.active != "active" && !disk.Missing(halfStarted.Of(s.Name))
+	noteHalfStarted(s.Name, half)
 	st, err := s.stopAtOnce(before)
 	if err == nil && (half || before.active == "failed") {
 		st, err = s.repeatStop()
@@ -112,11 +100,11 @@ func (s service) undo() error {
 	case err != nil:
 		return err
 	case half && st.result != "timeout": // a stop may well fail if it finds nothing to undo
-		noteHalfStarted(s.name, false)
-		_ = s.ResetFailedUnitContext(s.ctx, s.name)
+		noteHalfStarted(s.Name, false)
+		_ = s.ResetFailedUnitContext(s.Ctx, s.Name)
 	case st.active == "failed":
-		noteHalfStarted(s.name, false)
-		return st.failedStop(s.name)
+		noteHalfStarted(s.Name, false)
+		return st.failedStop(s.Name)
 	}
 	return nil
 }
@@ -128,12 +116,12 @@ func (st state) failedStop(name string) error {
 // checkEarlierWork holds the app back on all nodes if the Keeper has found the unit active, and its stop has failed.
 // No cleanup covers that work.
 func (k Keeper) checkEarlierWork(ctx context.Context) error {
-	if disk.Missing(earlierWork.of(k.Name)) {
+	if disk.Missing(earlierWork.Of(k.Name)) {
 		return nil
 	}
 	st, err := stateOf(ctx, k.Name)
 	if err == nil && st.active == "inactive" {
-		return os.RemoveAll(earlierWork.of(k.Name))
+		return os.RemoveAll(earlierWork.Of(k.Name))
 	}
 	err = cmp.Or(err, st.failedStop(k.Name))
 	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
@@ -146,8 +134,8 @@ func (s service) stopAtOnce(st state) (state, error) {
 	if st.atRest() {
 		return st, nil
 	}
-	_, _ = s.StopUnitContext(s.ctx, s.name, "replace", nil)
-	if _, err := s.StopUnitContext(s.ctx, s.name, "ignore-dependencies", nil); err != nil {
+	_, _ = s.StopUnitContext(s.Ctx, s.Name, "replace", nil)
+	if _, err := s.StopUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil); err != nil {
 		return st, err
 	}
 	return s.await(state.atRest)
@@ -155,11 +143,11 @@ func (s service) stopAtOnce(st state) (state, error) {
 
 // repeatStop runs the stop commands of a stopped unit. systemd runs them only after a complete start, and only once.
 func (s service) repeatStop() (st state, err error) {
-	path := emptyStartOf(s.name)
+	path := emptyStartOf(s.Name)
 	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
-	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.ReloadContext(s.ctx))
+	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.Reload())
 	if err == nil {
-		_, err = s.StartUnitContext(s.ctx, s.name, "ignore-dependencies", nil)
+		_, err = s.StartUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil)
 	}
 	if err == nil {
 		st, err = s.await(func(st state) bool { return !st.busy })

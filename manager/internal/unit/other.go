@@ -5,21 +5,25 @@ package unit
 import (
 	"context"
 	"time"
+
+	"github.com/regent/regent/manager/internal/systemd"
 )
 
-func Check(string, time.Duration) error { return errNoSystemd }
-
-func CheckMachine() error { return errNoSystemd }
+func Check(string, Kind, time.Duration) error { return systemd.CheckMachine() }
 
 func (Keeper) Keep(context.Context) {}
 
-func MountWarning(context.Context, string, time.Duration) (string, error) { return "", errNoSystemd }
+func (StandIn) Run([]string, func(int, string)) {}
+
+func MountWarning(context.Context, string, time.Duration) (string, error) {
+	return "", systemd.CheckMachine()
+}
 
 func Stopping(context.Context, string) string { return "" }
 
 func Kept() []string { return nil }
 
-func Release(context.Context, string) error { return errNoSystemd }
+func Release(context.Context, string) error { return systemd.CheckMachine() }
 
 func BootWarning(context.Context, string) string { return "" }
 
@@ -27,4 +31,4 @@ func Interruption(string) string { return "" }
 
 func IsOneshot(string, time.Duration) bool { return false }
 
-func CheckAs(string, Kind, time.Duration) error { return errNoSystemd }
+func MayRun(string) bool { return false }

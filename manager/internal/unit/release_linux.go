@@ -7,16 +7,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/manager/internal/systemd"
 )
 
 // BootWarning returns the lines that tell a person that a released unit can start by itself, or "" if nothing starts it.
 // Only that person knows whether the unit should run on this machine, so a release disables nothing.
 func BootWarning(ctx context.Context, name string) string {
 	var all map[string]any
-	err := CheckMachine()
+	err := systemd.CheckMachine()
 	if err == nil {
-		err = withService(ctx, name, WorkMax, func(s service) (err error) {
-			all, err = s.GetAllPropertiesContext(s.ctx, name)
+		err = withService(ctx, name, systemd.WorkMax, func(s service) (err error) {
+			all, err = s.GetAllPropertiesContext(s.Ctx, name)
 			return err
 		})
 	}
@@ -24,11 +26,11 @@ func BootWarning(ctx context.Context, name string) string {
 	switch starters := startersOf(all); {
 	case err != nil:
 		how = ", if it is enabled or another unit needs it"
-	case property[string](all, "LoadState") == "masked":
+	case systemd.Property[string](all, "LoadState") == "masked":
 		return ""
 	case len(starters) > 0:
 		how = ", through " + strings.Join(starters, ", ")
-	case property[string](all, "UnitFileState") != "enabled": // systemd may not have loaded the target of an enabled unit
+	case systemd.Property[string](all, "UnitFileState") != "enabled": // systemd may not have loaded the target of an enabled unit
 		return ""
 	}
 	return fmt.Sprintf("Warning: %s can start by itself, for example at the next boot%s.\n"+
@@ -38,9 +40,9 @@ func BootWarning(ctx context.Context, name string) string {
 // startersOf returns what can start a unit with these properties. That includes the dependencies that generators have added.
 func startersOf(all map[string]any) (starters []string) {
 	for _, relation := range []string{"WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy", "OnFailureOf", "OnSuccessOf"} {
-		starters = append(starters, property[[]string](all, relation)...)
+		starters = append(starters, systemd.Property[[]string](all, relation)...)
 	}
-	if property[string](all, "BusName") != "" {
+	if systemd.Property[string](all, "BusName") != "" {
 		starters = append(starters, "D-Bus")
 	}
 	slices.Sort(starters)
@@ -50,8 +52,8 @@ func startersOf(all map[string]any) (starters []string) {
 // maskCommand returns a shell line that prevents every start. "systemctl disable" does not help against a generator or another unit.
 func maskCommand(name string) string {
 	word := strings.ReplaceAll(name, `\`, `\\`)
-	if _, err := os.Lstat(filepath.Join(unitsDir, name)); err == nil { // the mask needs this path
-		return fmt.Sprintf("mv %s %[1]s.off && systemctl mask %s", filepath.Join(unitsDir, word), word)
+	if _, err := os.Lstat(filepath.Join(systemd.UnitsDir, name)); err == nil { // the mask needs this path
+		return fmt.Sprintf("mv %s %[1]s.off && systemctl mask %s", filepath.Join(systemd.UnitsDir, word), word)
 	}
 	return "systemctl mask " + word
 }

@@ -15,8 +15,22 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
+
+// stop is the last step of a stand-in, behind the closed gate. err says why the unit has failed, if it has.
+//
+// After SIGTERM the stand-in sets no limit of its own. With OwnTime the node waits too, so only the unit's TimeoutStopSec counts.
+// Otherwise the node kills this process after StopTimeout.
+func (in StandIn) stop(signalled bool, last state, err error) outcome {
+	if signalled {
+		err = stopInOwnTime(context.Background(), in.Name, last)
+	} else {
+		_ = withService(context.Background(), in.Name, in.StopTimeout, service.stop) // the seal ends the rest, but not what has left the slice
+	}
+	return outcome{kind: in.Kind, signalled: signalled, status: last.status, err: err}
+}
 
 // stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.
 func (s service) stop() error {
@@ -31,21 +45,18 @@ func (s service) stopAndSee() (state, error) { return s.stopFrom(s.state()) }
 // systemctl would fail, perhaps in the script of a package.
 func (s service) stopAfterSkip(limit time.Duration) error {
 	begin := time.Now()
-	_, err := s.stopFrom(s.await(func(st state) bool {
-		atGate := st.gated && st.busy && (st.checksConditions || st.active == "inactive")
-		return !atGate || time.Since(begin) > limit
-	}))
+	_, err := s.stopFrom(s.await(func(st state) bool { return st.mayBeStopped(time.Since(begin), limit) }))
 	return err
 }
 
 // stopFrom takes the result of the latest read of the state.
 func (s service) stopFrom(st state, err error) (state, error) {
 	for _, socket := range st.sockets { // it would accept connections that nobody serves
-		_, _ = s.StopUnitContext(s.ctx, socket, "replace", nil)
+		_, _ = s.StopUnitContext(s.Ctx, socket, "replace", nil)
 	}
-	names := append(st.sockets, s.name)
+	names := append(st.sockets, s.Name)
 	if err == nil && !s.stopped(st) {
-		if _, err = s.StopUnitContext(s.ctx, s.name, "replace", nil); err == nil || st.active == "deactivating" {
+		if _, err = s.StopUnitContext(s.Ctx, s.Name, "replace", nil); err == nil || st.active == "deactivating" {
 			st, err = s.awaitStop()
 		}
 	}
@@ -53,7 +64,7 @@ func (s service) stopFrom(st state, err error) (state, error) {
 		return st, err
 	}
 	for _, name := range names {
-		_ = s.ResetFailedUnitContext(s.ctx, name) // fails if systemd has unloaded the unit
+		_ = s.ResetFailedUnitContext(s.Ctx, name) // fails if systemd has unloaded the unit
 	}
 	return st, err
 }
@@ -64,7 +75,7 @@ func (s service) awaitStop() (state, error) {
 	begin := time.Now()
 	return s.await(func(st state) bool {
 		if st.busy && st.active == "active" && time.Since(begin) > orderMax && s.shutsDown() {
-			_, _ = s.StopUnitContext(s.ctx, s.name, "ignore-dependencies", nil)
+			_, _ = s.StopUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil)
 		}
 		return s.stopped(st)
 	})
@@ -74,8 +85,8 @@ func (s service) awaitStop() (state, error) {
 // seen it empty. systemd then waits for the whole TimeoutStopSec, unless a reload finds an empty cgroup.
 func (s service) stopped(st state) bool {
 	if st.active == "deactivating" && !st.isOneshot() && disk.Missing(st.cgroup) {
-		samehost.Unit(s.name).Unseal()
-		_, _ = os.MkdirAll(st.cgroup, 0o755), s.ReloadContext(s.ctx)
+		samehost.Unit(s.Name).Unseal()
+		_, _ = os.MkdirAll(st.cgroup, 0o755), s.Reload()
 	}
 	return st.atRest()
 }
@@ -85,13 +96,13 @@ func (s service) stopped(st state) bool {
 func stopInOwnTime(ctx context.Context, name string, last state) error {
 	for begin := time.Now(); ; {
 		var end state
-		err := withService(ctx, name, WorkMax, func(s service) (err error) { end, err = s.stopAndSee(); return err })
+		err := withService(ctx, name, systemd.WorkMax, func(s service) (err error) { end, err = s.stopAndSee(); return err })
 		switch {
-		case err == nil && (end.result == "timeout" || end.result == "signal" && end.status == int(unix.SIGKILL)):
+		case err == nil && end.wasKilled():
 			return ErrKilled
 		case err == nil:
 			return last.endWorkers(ctx)
-		case !errors.Is(err, errSilent), ctx.Err() != nil:
+		case !errors.Is(err, systemd.ErrSilent), ctx.Err() != nil:
 			return err
 		}
 		if now, err := stateOf(ctx, name); err == nil {
@@ -119,7 +130,7 @@ func (st state) endWorkers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, min(st.stopTime, workersMax))
 	defer cancel()
 	for !samehost.Cgroup(st.cgroup).Empty() {
-		if !async.Sleep(ctx, tick/10) {
+		if !async.Sleep(ctx, systemd.Tick/10) {
 			return errWorkers
 		}
 	}
@@ -128,15 +139,12 @@ func (st state) endWorkers(ctx context.Context) error {
 
 // Stopping says for people what a stop in the unit's own time waits for.
 func Stopping(ctx context.Context, name string) string {
-	if isProject(name) {
-		return "the containers are stopping, each for up to its stop_grace_period"
-	}
 	st, err := stateOf(ctx, name)
 	if err != nil {
 		return err.Error()
 	}
 	limit := "for up to " + st.stopTime.String()
-	if st.stopTime == forever {
+	if st.stopTime == systemd.Forever {
 		limit = "without a time limit"
 	}
 	return fmt.Sprintf("%s is stopping, %s (TimeoutStopSec)", name, limit)

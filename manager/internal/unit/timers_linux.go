@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -15,7 +16,7 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 		return ""
 	}
 	var timer string
-	if withService(ctx, k.Name, WorkMax, func(s service) (err error) { timer, err = s.timer(); return err }) != nil {
+	if withService(ctx, k.Name, systemd.WorkMax, func(s service) (err error) { timer, err = s.timer(); return err }) != nil {
 		return last
 	}
 	if timer != "" {
@@ -30,16 +31,16 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 
 // timer returns a timer that triggers the unit, or "". systemd loads a disabled timer only when it is asked for its name.
 func (s service) timer() (string, error) {
-	own, err := s.GetUnitPropertiesContext(s.ctx, s.name)
+	own, err := s.GetUnitPropertiesContext(s.Ctx, s.Name)
 	if err != nil {
 		return "", err
 	}
-	for _, name := range append(property[[]string](own, "TriggeredBy"), strings.TrimSuffix(s.name, ".service")+".timer") {
+	for _, name := range append(systemd.Property[[]string](own, "TriggeredBy"), strings.TrimSuffix(s.Name, ".service")+".timer") {
 		if !strings.HasSuffix(name, ".timer") {
 			continue
 		}
-		all, err := s.GetUnitPropertiesContext(s.ctx, name)
-		if err != nil || property[string](all, "LoadState") == "loaded" && slices.Contains(property[[]string](all, "Triggers"), s.name) {
+		all, err := s.GetUnitPropertiesContext(s.Ctx, name)
+		if err != nil || systemd.Property[string](all, "LoadState") == "loaded" && slices.Contains(systemd.Property[[]string](all, "Triggers"), s.Name) {
 			return name, err
 		}
 	}

@@ -99,6 +99,18 @@ func (b unit) problems() Problems {
 
 func (b unit) runner(s *site) run.Runner { return s.withLogin(s.processRunner(b.process())) }
 
+// project is a Docker Compose project, which the node holds like a unit.
+type project struct{ unit }
+
+func (b project) problems() Problems {
+	fault, err := b.process().Examine(b.Hurry)
+	found := problemIf(err, "compose", b.Compose, fault)
+	if b.groupMayMount() {
+		return b.unlessMountedLater(found)
+	}
+	return found
+}
+
 // none is the body of an app that only holds resources.
 type none struct{ Definition }
 
@@ -115,7 +127,7 @@ func (b none) runner(s *site) run.Runner {
 	})
 }
 
-// process says how the app's command or unit starts and stops.
+// process says how the app's command, unit or project starts and stops.
 func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Compose, c.Checks = d.Unit, d.Compose, d.Checks

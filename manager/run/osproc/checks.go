@@ -69,8 +69,8 @@ func (e *execChecks) probeOf(c policy.Check) run.Probe {
 }
 
 func (c *execCall) setenv(name, value string) {
-	c.env = slices.DeleteFunc(c.env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
-	c.env = append(c.env, name+"="+value)
+	c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+	c.Env = append(c.Env, name+"="+value)
 }
 
 // execChecks runs the checks of one instance that are commands, one at a time. The node records each

@@ -24,7 +24,7 @@ type child struct {
 	process        *os.Process
 	group          samehost.Group
 	recorded       bool // Runner.Groups has the group
-	unitPID        int  // the main process of the unit for which this child stands in
+	mainPID        int  // of the unit for which this child stands in
 	limiter        samehost.Limiter
 	socket         *os.File // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File
@@ -79,9 +79,9 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 
 // startDirectly executes a command at once, without an exec helper.
 func (c *child) startDirectly(call execCall, stdio []*os.File, sys *syscall.SysProcAttr) (err error) {
-	attr := &os.ProcAttr{Dir: call.dir, Env: call.env, Files: stdio, Sys: sys}
+	attr := &os.ProcAttr{Dir: call.Dir, Env: call.Env, Files: stdio, Sys: sys}
 	setDeathSignal(attr.Sys)
-	samehost.Unprotected(func() { c.process, err = samehost.StartProcess(call.path, call.args, attr) })
+	samehost.Unprotected(func() { c.process, err = samehost.StartProcess(call.Path, call.Args, attr) })
 	if err == nil {
 		c.group.PGID = c.process.Pid
 	}

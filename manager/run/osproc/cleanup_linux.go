@@ -57,6 +57,8 @@ type cleanupJob struct {
 	Unit      string
 }
 
+const separator = "\x00"
+
 // CanCleanUp returns an error if this program can't run cleanups.
 func CanCleanUp() error {
 	if !mainCalled.Load() {
@@ -86,8 +88,8 @@ func (c *Cleanup) save(s run.Start) error {
 	if err != nil && (c.Unit == "" || !errors.Is(err, ErrNoCommand)) {
 		return err
 	}
-	dir, dirErr := filepath.Abs(call.dir)
-	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.path, dir, call.args, []byte(strings.Join(call.env, separator)), call.ids, c.Unit})
+	dir, dirErr := filepath.Abs(call.Dir)
+	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit})
 	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
 		return err
 	}
@@ -222,7 +224,7 @@ func (j *cleanupJob) run() error {
 				return
 			}
 		}
-		call := execCall{path: j.Path, dir: j.Dir, args: j.Args, env: strings.Split(string(j.Env), separator), ids: j.IDs}
+		call := execCall{Path: j.Path, Dir: j.Dir, Args: j.Args, Env: strings.Split(string(j.Env), separator), IDs: j.IDs}
 		f, err := call.once(ctx, cleanupOutputMax)
 		if err == nil && f.Status != 0 {
 			err = cmp.Or(context.Cause(ctx), fmt.Errorf("ended with status %d", f.Status))

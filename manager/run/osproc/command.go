@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -54,22 +53,19 @@ type Command struct {
 // Check returns an error if the user, the working directory, the program or its interpreter is
 // missing now.
 func (c Command) Check() error {
-	id, err := c.User.lookup()
-	if err != nil {
-		return err
-	}
-	if c.Compose != "" {
-		return c.project().Check(false)
-	} else if c.Unit != "" {
-		return unit.CheckAs(c.Unit, c.Kind, unit.WorkMax) // a start would wait as long
-	}
+	_, err := c.Examine(false)
+	return err
+}
+
+// checkProgram returns an error if the working directory, the program or its interpreter is missing now.
+func (c Command) checkProgram(id identity) error {
 	call, err := c.resolve(run.Start{}, NATS{}, id)
 	if err != nil {
 		return err
 	}
-	if name, _ := interpreterOf(call.path); name != "" { // a program need not be readable
+	if name, _ := interpreterOf(call.Path); name != "" { // a program need not be readable
 		if _, err := os.Stat(name); err != nil {
-			return fmt.Errorf("%w of %q: %w", errInterpreter, call.path, err)
+			return fmt.Errorf("%w of %q: %w", errInterpreter, call.Path, err)
 		}
 	}
 	return nil
@@ -91,27 +87,21 @@ func interpreterOf(path string) (string, error) {
 
 var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
-// execCall is a command with everything that one start needs.
+// execCall is a command with everything that one start needs. An exec helper gets it from the node.
 type execCall struct {
-	path string // absolute path of the program; empty: args are Unit, StopTimeout, OwnStopTime, Kind and Compose
-	args []string
-	env  []string
-	dir  string
-	ids  []int // IDs of the user, the main group and further groups; empty: keep the node's user
+	Path string // absolute path of the program
+	Args []string
+	Env  []string
+	Dir  string
+	IDs  []int // of the user, the main group and further groups; empty: keep the node's user
 
-	limits helperLimits
+	Limits  helperLimits
+	StandIn standIn // if set, the helper runs it and no program
 }
 
 // resolve finds the program and builds the environment. It looks for common mistakes before a process
 // starts, so that their errors are clear.
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
-	if c.Unit != "" {
-		env := Command{Env: c.Env}.environment(nil, s, login).list()
-		if c.Compose != "" {
-			env = c.composeEnv(s, login)
-		}
-		return execCall{args: []string{c.Unit, c.StopTimeout.String(), fmt.Sprint(c.OwnStopTime), string(c.Kind), c.Compose}, env: env}, unit.CheckMachine()
-	}
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand
 	}
@@ -121,15 +111,15 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 		}
 	}
 	env := c.environment(append(os.Environ(), id.env...), s, login)
-	call := execCall{args: c.Args, dir: c.Dir, env: env.list()}
+	call := execCall{Args: c.Args, Dir: c.Dir, Env: env.list()}
 	if os.Geteuid() == 0 {
-		call.ids = id.ids
+		call.IDs = id.ids
 	}
-	if strings.Contains(strings.Join(slices.Concat(call.args, call.env), ""), "\x00") { // system calls can't pass a zero byte
+	if strings.Contains(strings.Join(slices.Concat(call.Args, call.Env), ""), "\x00") { // system calls can't pass a zero byte
 		return execCall{}, fmt.Errorf("command: an argument or a variable has a zero byte: %w", syscall.EINVAL)
 	}
 	var err error
-	call.path, err = lookPath(c.Args[0], c.Dir, env["PATH"])
+	call.Path, err = lookPath(c.Args[0], c.Dir, env["PATH"])
 	if name := checkup.ProgramName(c.Args); err != nil && name != c.Args[0] { // everybody may read this error, and the rest may be a password
 		for errors.Unwrap(err) != nil {
 			err = errors.Unwrap(err)

@@ -23,7 +23,7 @@ var helpersOnlyUntil atomic.Int64 // a samehost.Boottime
 
 // startInCgroup returns nil if a helper must start the command. After a failure, that helper names the cause.
 func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *child, forget func()) {
-	if call.path == "" || len(call.ids) > 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
+	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
 		return nil, nil
 	}
 	if samehost.AwaitDiskOrUndo(i.Ending(), math.MaxInt64, call.openFiles, func() {}) != nil {
@@ -65,12 +65,12 @@ func (c *child) forkInto(cgroup samehost.Cgroup, call execCall, stdio []*os.File
 
 // openFiles opens the directory, and reads the beginning of the program and of its interpreter.
 func (call execCall) openFiles() error {
-	if call.dir != "" {
-		if _, err := interpreterOf(call.dir); err != nil {
+	if call.Dir != "" {
+		if _, err := interpreterOf(call.Dir); err != nil {
 			return err
 		}
 	}
-	next, err := interpreterOf(call.path)
+	next, err := interpreterOf(call.Path)
 	if next != "" {
 		_, err = interpreterOf(next)
 	}

@@ -1,10 +1,6 @@
 package osproc
 
 import (
-	"errors"
-	"io/fs"
-
-	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
@@ -42,28 +38,9 @@ func BrokenPrograms(app config.App) (broken []checkup.Program) {
 
 // Examine is like Check, and also says what kind of fault the error is. In a hurry, it waits only briefly for systemd.
 func (c Command) Examine(hurry bool) (checkup.Fault, error) {
-	_, err := c.User.lookup()
-	switch {
-	case err != nil:
+	id, err := c.User.lookup()
+	if err != nil {
 		return checkup.NoUser, err
-	case c.Compose != "":
-		err = c.project().Check(hurry)
-	case c.Unit != "" && hurry:
-		err = unit.CheckAs(c.Unit, c.Kind, unit.AnswerMax)
-	default:
-		err = c.Check()
 	}
-	switch {
-	case err == nil:
-		return "", nil
-	case c.Unit != "":
-		return checkup.BadUnit, err
-	case errors.Is(err, errDirectory):
-		return checkup.NoDirectory, err
-	case errors.Is(err, errInterpreter):
-		return checkup.NoInterpreter, err
-	case errors.Is(err, fs.ErrNotExist):
-		return checkup.Missing, err
-	}
-	return checkup.NotExecutable, err
+	return c.body().examine(id, hurry)
 }

@@ -1,8 +1,7 @@
 package osproc
 
 import (
-	"bufio"
-	"encoding/json"
+	"encoding/gob"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -29,17 +27,12 @@ const (
 	helperName     = "regent-exec"
 	groupsVariable = "REGENT_EXEC_GROUPS" // path of the node's groups file
 
-	// The node sends path, directory, arguments, environment, IDs and limits. Unlike JSON, %q keeps bytes that
-	// are not UTF-8. A zero byte separates the items of a list.
-	callFormat = "%q %q %q %q %q %q"
-	separator  = "\x00"
-
 	// The helper answers with its last step, and with the error number if that step has failed.
-	stepLimits = 'l'
-	stepUser   = 'u'
-	stepDir    = 'd'
-	stepExec   = 'x'
-	stepUnit   = 's' // followed by the main process of the unit, and the error if there is one
+	stepLimits  = 'l'
+	stepUser    = 'u'
+	stepDir     = 'd'
+	stepExec    = 'x'
+	stepStandIn = 's' // followed by the main process of the unit, and the error if there is one
 
 	wardenFirst = 10 * time.Millisecond // after the node's death, the helper leaves the CPU to the warden for this long
 )
@@ -81,51 +74,44 @@ func Main() {
 	os.Exit(1)
 }
 
-func readCall(socket io.Reader) (call execCall, err error) {
-	var args, env string
-	var ids, limits []byte
-	if _, err := fmt.Fscanf(bufio.NewReader(socket), callFormat, &call.path, &call.dir, &args, &env, &ids, &limits); err != nil {
-		return call, err
-	}
-	call.args, call.env = strings.Split(args, separator), strings.Split(env, separator)
-	err = errors.Join(json.Unmarshal(ids, &call.ids), json.Unmarshal(limits, &call.limits))
+// writeCall uses gob, because JSON would lose bytes that are not UTF-8. The format may change with each version:
+// samehost.Reexec starts the node's own program, also after an upgrade has replaced the file.
+func writeCall(socket io.Writer, call execCall) error { return gob.NewEncoder(socket).Encode(call) }
+
+func readCall(socket io.Reader) (call execCall, _ error) {
+	err := gob.NewDecoder(socket).Decode(&call)
 	return call, err
 }
 
 // becomeCommand sets the limits, user and directory, and replaces this process with the command. It
 // returns only after a failure.
 func becomeCommand(call execCall, parent int, socket io.Writer) {
-	if err := call.limits.set(); err != nil {
+	if err := call.Limits.set(); err != nil {
 		_, _ = fmt.Fprintf(socket, "%c%d", stepLimits, err)
 		return
 	}
-	if err := changeUser(call.ids); err != nil {
+	if err := changeUser(call.IDs); err != nil {
 		_, _ = fmt.Fprintf(socket, "%c%d", stepUser, err)
 		return
 	}
 	if !samehost.DieWithParent(parent) { // must follow the change of user, which clears this setting
 		return
 	}
-	if call.dir != "" {
-		if err := unix.Chdir(call.dir); err != nil {
+	if call.Dir != "" {
+		if err := unix.Chdir(call.Dir); err != nil {
 			_, _ = fmt.Fprintf(socket, "%c%d", stepDir, err)
 			return
 		}
 	}
 	closeFilesOnExec()
-	if call.path == "" {
-		stopTimeout, _ := time.ParseDuration(call.args[1])
-		started := func(pid int, failure string) {
-			_, _ = fmt.Fprintf(socket, "%c%d %s", stepUnit, pid, failure)
+	if call.StandIn != nil {
+		call.StandIn.Run(call.Env, func(pid int, failure string) {
+			_, _ = fmt.Fprintf(socket, "%c%d %s", stepStandIn, pid, failure)
 			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
-		}
-		if file := call.args[4]; file != "" {
-			unit.NewProject(call.args[0], file, call.env).StandIn(stopTimeout, call.args[2] == "true", started)
-		}
-		unit.StandIn(call.args[0], unit.Kind(call.args[3]), call.env, stopTimeout, call.args[2] == "true", started)
+		})
 	}
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
-	err := syscall.Exec(call.path, call.args, call.env)
+	err := syscall.Exec(call.Path, call.Args, call.Env)
 	_, _ = fmt.Fprintf(socket, "%d", err)
 }
 
@@ -203,14 +189,11 @@ func (c *child) execute(call execCall) error {
 		return nil // the command runs already
 	}
 	defer closeAll(c.socket)
-	args, env := strings.Join(call.args, separator), strings.Join(call.env, separator)
-	ids, _ := json.Marshal(call.ids)
-	limits, _ := json.Marshal(call.limits)
 	_ = c.process.Signal(syscall.SIGCONT) // somebody may have stopped the idle helper
 	// If the helper is dead, both calls fail and the answer is empty.
-	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids, limits)
+	_ = writeCall(c.socket, call)
 	answer, _ := io.ReadAll(c.socket)
-	if _, err := fmt.Sscanf(string(answer), string(stepUnit)+"%d", &c.unitPID); err == nil {
+	if _, err := fmt.Sscanf(string(answer), string(stepStandIn)+"%d", &c.mainPID); err == nil {
 		if _, failure, _ := strings.Cut(string(answer), " "); failure != "" {
 			return errors.New(failure)
 		}
@@ -233,13 +216,13 @@ func parseAnswer(answer string, call execCall) error {
 	case step == stepLimits:
 		return fmt.Errorf("can't enforce limits.files or limits.tasks: %w", errno)
 	case step == stepUser:
-		return fmt.Errorf("change to user %d: %w", call.ids[0], errno)
+		return fmt.Errorf("change to user %d: %w", call.IDs[0], errno)
 	case step == stepDir:
-		return fmt.Errorf("change to directory %q: %w", call.dir, errno)
+		return fmt.Errorf("change to directory %q: %w", call.Dir, errno)
 	case errno == syscall.ENOENT: // resolve() has checked that the file itself exists
-		return fmt.Errorf("execute %q: its interpreter is missing: %w", call.path, errno)
+		return fmt.Errorf("execute %q: its interpreter is missing: %w", call.Path, errno)
 	}
-	return fmt.Errorf("execute %q: %w", call.path, errno)
+	return fmt.Errorf("execute %q: %w", call.Path, errno)
 }
 
 // awaitLeader waits until the group's first process has ended. It leaves that process a zombie, so that

@@ -40,7 +40,7 @@ func (l Limits) apply(c *child, call *execCall) error {
 	if l.Limits == (policy.Limits{}) {
 		return nil
 	}
-	call.limits = helperLimits{l.Files, l.Tasks, c.limiter.TasksFile()}
+	call.Limits = helperLimits{l.Files, l.Tasks, c.limiter.TasksFile()}
 	if err := cmp.Or(checkFilesLimit(l.Files), c.limiter.Create()); err != nil {
 		return err
 	}

@@ -36,15 +36,15 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 	if file, err := os.Open(path); err == nil {
 		closeAll(file)
 	}
-	return execCall{path: path, args: args, env: inherited(os.Environ()).list()}.once(ctx, outputMax)
+	return execCall{Path: path, Args: args, Env: inherited(os.Environ()).list()}.once(ctx, outputMax)
 }
 
 func (call execCall) once(ctx context.Context, outputMax int) (Finished, error) {
 	c, err := startChild(func(c *child, stdio []*os.File) error {
-		if len(call.ids) > 0 {
-			_ = stdio[1].Chown(call.ids[0], call.ids[1]) // programs may open /dev/stdout again
+		if len(call.IDs) > 0 {
+			_ = stdio[1].Chown(call.IDs[0], call.IDs[1]) // programs may open /dev/stdout again
 		}
-		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}, groupAttr(call.ids)) // one pipe keeps the order of the output
+		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}, groupAttr(call.IDs)) // one pipe keeps the order of the output
 	})
 	if err != nil {
 		return Finished{}, err

@@ -488,7 +488,7 @@ func TestCommandIsNotExecutedIfTheNodeDiesFirst(t *testing.T) {
 }
 
 func TestParseAnswerOfTheExecHelper(t *testing.T) {
-	p := execCall{path: "/p", dir: "/d"}
+	p := execCall{Path: "/p", Dir: "/d"}
 	for text, want := range map[string]error{
 		"x": nil, "": errHelperDied, "d": errHelperDied, "xy": errHelperDied,
 		"d2": syscall.ENOENT, "x13": syscall.EACCES,

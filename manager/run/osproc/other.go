@@ -28,7 +28,7 @@ func (*Pool) take(context.Context) *child { return nil }
 func (*Pool) takeSpare(context.Context) *child { return nil }
 
 func (*Pool) newChild(call execCall) (*child, error) {
-	return startChild(func(c *child, stdio []*os.File) error { return c.startDirectly(call, stdio, groupAttr(call.ids)) })
+	return startChild(func(c *child, stdio []*os.File) error { return c.startDirectly(call, stdio, groupAttr(call.IDs)) })
 }
 
 func (*Runner) startInCgroup(*run.Instance, run.Start, execCall) (*child, func()) { return nil, nil }

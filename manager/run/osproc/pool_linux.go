@@ -20,7 +20,7 @@ type Pool struct {
 	ready      chan offer
 	waiting    atomic.Int32 // helpers that nobody has taken
 	stop       context.CancelFunc
-	keepers    sync.WaitGroup
+	refillers  sync.WaitGroup
 	keepOne    func() // starts a goroutine that keeps one helper ready
 	size       int
 }
@@ -41,7 +41,7 @@ const (
 func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Pool {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pool{groupsFile: groupsFile, newCgroup: newCgroup, ready: make(chan offer), stop: stop}
-	p.keepOne = func() { p.keepers.Go(func() { p.keepOneReady(ctx) }) }
+	p.keepOne = func() { p.refillers.Go(func() { p.keepOneReady(ctx) }) }
 	p.Grow(size)
 	return p
 }
@@ -56,7 +56,7 @@ func (p *Pool) Grow(size int) {
 // Close ends the waiting helpers. Running commands are not affected.
 func (p *Pool) Close() {
 	p.stop()
-	p.keepers.Wait()
+	p.refillers.Wait()
 }
 
 // take returns a waiting helper, or nil if none waits.

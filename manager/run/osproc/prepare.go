@@ -23,7 +23,7 @@ type preparation struct {
 // when hundreds of apps are claimed at once. If something fails here, the start tries it again.
 func (r *Runner) Prepare(ctx context.Context, s run.Start) {
 	handOver := make(chan *preparation)
-	if r.Command.Unit != "" || !r.inAdvance.CompareAndSwap(nil, &handOver) {
+	if !r.Command.body().allowsShortcuts() || !r.inAdvance.CompareAndSwap(nil, &handOver) {
 		return
 	}
 	defer r.inAdvance.Store(nil)

@@ -7,20 +7,15 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/internal/replaced"
-	"github.com/regent/regent/manager/run/samehost"
 )
 
 const programEvery = 5 * time.Second
 
 // watchProgram tells the instance whether its program has been replaced on disk. The first looks come early, to see the
 // original files. Nobody waits for it, because the disk may hang.
-func (r *Runner) watchProgram(i *run.Instance, c *child) {
+func watchProgram(i *run.Instance, b body, c *child) {
 	var w replaced.Watcher
 	for pause := 10 * time.Millisecond; !async.ReceiveWithin(context.Background(), c.exited, pause) && i.Ending().Err() == nil; pause = min(10*pause, programEvery) {
-		if r.Command.Unit != "" {
-			i.MarkReplaced(w.Look(samehost.Unit(r.Command.Unit).Processes()))
-		} else {
-			i.MarkReplaced(w.Look(replaced.Family(c.group.PGID)))
-		}
+		i.MarkReplaced(w.Look(b.processes(c)))
 	}
 }

@@ -1,5 +1,5 @@
 // Package osproc runs apps that are commands of the operating system. A program that uses a [Runner]
-// must call [Main] first.
+// must call [Main] first. For a systemd unit or a Compose project, the process is a stand-in: see body.go.
 //
 // Each instance is a new process group. It is done when every process of the group is gone, not only
 // the first. A process that leaves the group (setsid, as daemons do) ends with the app only if the
@@ -99,7 +99,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if r.ArrangeFirst && arrange() != nil {
 		return run.Result{}, arrange()
 	}
-	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.resolve(s, p.login, p.id) })
+	call, err := unlessEnded(i.Ending(), func() (execCall, error) { return r.Command.body().call(s, p.login, p.id) })
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -136,7 +136,8 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
 func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Result, _ error) {
-	c.group.App, c.group.Local, c.group.Unit = s.App, s.Session == "", r.Command.sealed()
+	b := r.Command.body()
+	c.group.App, c.group.Local, c.group.Unit = s.App, s.Session == "", b.sealed()
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
@@ -153,15 +154,15 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
 	began := time.Now()
-	if err := r.startCommand(i, c, call); err != nil {
-		return run.Result{StopErr: r.stopError(c.killAndReap())}, err
+	if err := r.startBody(i, b, c, call); err != nil {
+		return run.Result{StopErr: b.stopError(c.killAndReap())}, err
 	}
-	go r.watchProgram(i, c)
+	go watchProgram(i, b, c)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
-	if exited := time.Now(); !s.Due.IsZero() && r.Command.Unit == "" { // cron lets children finish, such as a logger behind a pipe
+	if exited := time.Now(); !s.Due.IsZero() { // cron lets children finish, such as a logger behind a pipe
 		waitWhile(func() bool {
-			return i.Ending().Err() == nil && time.Since(exited) < r.Command.StopTimeout && c.leftProcesses()
+			return i.Ending().Err() == nil && time.Since(exited) < r.Command.StopTimeout && b.leftProcesses(c)
 		})
 	}
 	stopped := i.Ending().Err() != nil
@@ -169,15 +170,15 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
 		<-c.exited
 	}
-	ran, left := time.Since(began), !stopped && r.Command.Unit == "" && c.leftProcesses()
+	ran, left := time.Since(began), !stopped && b.leftProcesses(c)
 	killed := i.Killed()
 	// The whole group got the stop signal, so every process may use the full stop timeout.
-	waitWhile(func() bool { return stopped && r.Command.Unit == "" && i.Killed() == nil && c.groupAlive() })
+	waitWhile(func() bool { return stopped && i.Killed() == nil && b.stillStops(c) })
 	switch state := c.killAndReap(); {
 	case killed != nil:
 		return run.Result{Started: true, Reason: "killed: " + killed.Error()}, nil
-	case stopped && r.stopError(state) != nil:
-		return run.Result{Started: true, Reason: "killed: " + r.stopError(state).Error(), StopErr: r.stopError(state)}, nil
+	case stopped && b.stopError(state) != nil:
+		return run.Result{Started: true, Reason: "killed: " + b.stopError(state).Error(), StopErr: b.stopError(state)}, nil
 	case stopped:
 		return r.Limits.explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
@@ -185,8 +186,8 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	}
 }
 
-// startCommand records the child's group, and only then lets the child execute the command.
-func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
+// startBody records the child's group, and only then lets the child execute the command.
+func (r *Runner) startBody(i *run.Instance, b body, c *child, call execCall) error {
 	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
 	if err := cmp.Or(r.record(i.Ending(), c), i.Ending().Err()); err != nil {
 		return err
@@ -194,16 +195,7 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	if err := r.Limits.apply(c, &call); err != nil {
 		return err
 	}
-	if r.Command.Unit != "" {
-		detach()
-		return r.startUnit(i, c, call)
-	}
-	if err := c.execute(call); err != nil {
-		return err
-	}
-	detach()
-	i.SetPID(c.group.PGID)
-	return i.MarkStarted()
+	return b.start(i, c, call, detach)
 }
 
 // turns limits how many commands start at the same time. Hundreds of starts at once would delay the

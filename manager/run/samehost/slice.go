@@ -9,7 +9,7 @@ import (
 )
 
 // Unit is the name of a systemd service that is an app. The service runs in a slice of its own, so it can be killed without
-// systemd. Package unit has the whole story. The methods do nothing for the empty Unit.
+// systemd. Package systemd has the whole story. The methods do nothing for the empty Unit.
 type Unit string
 
 // Slice returns the name of the unit's slice. In such a name, a dash would begin another level.

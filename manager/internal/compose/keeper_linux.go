@@ -1,11 +1,10 @@
-package unit
+package compose
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,7 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/manager/internal/compose"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -24,31 +23,31 @@ const createMax = 2 * time.Minute
 
 // sight is one look at a project. A stray is a container that regent has not made, so no gate holds it.
 type sight struct {
-	daemon  compose.Daemon
-	model   compose.Model
+	daemon  Daemon
+	model   Model
 	problem error // why the project could not start
-	all     []compose.Container
+	all     []Container
 }
 
-func (s sight) where(fits func(compose.Container) bool) []compose.Container {
-	return slices.DeleteFunc(slices.Clone(s.all), func(c compose.Container) bool { return !fits(c) })
+func (s sight) where(fits func(Container) bool) []Container {
+	return slices.DeleteFunc(slices.Clone(s.all), func(c Container) bool { return !fits(c) })
 }
 
-func (s sight) isStray(c compose.Container) bool { return s.model.Has(c) && !c.InSliceOfApp() }
+func (s sight) isStray(c Container) bool { return s.model.Has(c) && !c.InSliceOfApp() }
 
-func (s sight) runsAstray(c compose.Container) bool { return s.isStray(c) && c.State.Running }
+func (s sight) runsAstray(c Container) bool { return s.isStray(c) && c.State.Running }
 
-func (s sight) runsMisnamed(c compose.Container) bool { return c.State.Running && s.model.Misnamed(c) }
+func (s sight) runsMisnamed(c Container) bool { return c.State.Running && s.model.Misnamed(c) }
 
 func (s sight) runsWithoutRegent() bool {
 	return slices.ContainsFunc(s.all, s.runsAstray) || slices.ContainsFunc(s.all, s.runsMisnamed)
 }
 
 // look asks the daemon. It runs compose only if the last sight does not explain the containers.
-func (p Project) look(ctx context.Context, last sight) (s sight, err error) {
-	ctx, cancel := context.WithTimeout(ctx, WorkMax)
+func (p App) look(ctx context.Context, last sight) (s sight, err error) {
+	ctx, cancel := context.WithTimeout(ctx, systemd.WorkMax)
 	defer cancel()
-	if s = last; s.daemon == (compose.Daemon{}) || s.problem != nil {
+	if s = last; s.daemon == (Daemon{}) || s.problem != nil {
 		if s.daemon, err = p.spec.Connect(ctx); err != nil {
 			return last, err
 		}
@@ -56,8 +55,8 @@ func (p Project) look(ctx context.Context, last sight) (s sight, err error) {
 	if s.all, err = s.daemon.Containers(ctx, s.model); err != nil {
 		return sight{}, err
 	}
-	if s.model.Name == "" || s.problem != nil || slices.ContainsFunc(s.all, func(c compose.Container) bool {
-		return !slices.ContainsFunc(last.all, func(old compose.Container) bool { return old.ID == c.ID }) && !c.InSliceOfApp() || s.isStray(c) && s.model.Makes(c) || s.runsMisnamed(c)
+	if s.model.Name == "" || s.problem != nil || slices.ContainsFunc(s.all, func(c Container) bool {
+		return !slices.ContainsFunc(last.all, func(old Container) bool { return old.ID == c.ID }) && !c.InSliceOfApp() || s.isStray(c) && s.model.Makes(c) || s.runsMisnamed(c)
 	}) {
 		s.model, s.problem = p.spec.Examine(ctx, s.daemon)
 		s.all, err = s.daemon.Containers(ctx, s.model)
@@ -66,40 +65,34 @@ func (p Project) look(ctx context.Context, last sight) (s sight, err error) {
 }
 
 // MayRun reports whether the project runs without regent.
-func (p Project) MayRun() bool {
-	if CheckMachine() != nil || len(looseContainers()) == 0 {
+func (p App) MayRun() bool {
+	if systemd.CheckMachine() != nil || len(looseContainers()) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), hurryMax)
 	defer cancel()
 	s, err := p.look(ctx, sight{})
-	return errors.Is(err, compose.ErrSilent) || s.runsWithoutRegent()
+	return errors.Is(err, ErrSilent) || s.runsWithoutRegent()
 }
 
 // looseContainers returns the cgroups of the containers that run in Docker's usual places. It needs no daemon.
 func looseContainers() []string {
-	scopes, _ := filepath.Glob(cgroupRoot + "/*.slice/docker-*.scope")
-	plain, _ := filepath.Glob(cgroupRoot + "/docker/*/cgroup.procs")
+	scopes, _ := filepath.Glob(systemd.CgroupRoot + "/*.slice/docker-*.scope")
+	plain, _ := filepath.Glob(systemd.CgroupRoot + "/docker/*/cgroup.procs")
 	return append(scopes, plain...)
 }
 
 // Keep stops the strays of the project, and replaces them, until ctx ends. It returns after its first round.
-func (p Project) Keep(ctx context.Context, k Keeper) {
-	var used *os.File
-	err := CheckMachine()
-	if err == nil {
-		used, err = inUse.lock(p.name, unix.LOCK_SH)
-	}
-	if err != nil {
+func (p App) Keep(ctx context.Context, k Keeper) {
+	if err := systemd.Use(ctx, p.name); err != nil {
 		k.Log.Error("the node can't manage the Compose project", "err", err)
 		return
 	}
-	context.AfterFunc(ctx, func() { _ = used.Close() })
-	keeper := projectKeeper{Project: p, Keeper: k, unsure: !p.isTaken()}
+	keeper := keeping{App: p, Keeper: k, unsure: !p.isTaken()}
 	keeper.holdBackIfUnsure(errors.New("the node is still asking Docker")) // the node's boot must not wait for Docker
 	keeper.round(ctx)
 	go func() {
-		for last := time.Now(); async.Sleep(ctx, 5*tick); {
+		for last := time.Now(); async.Sleep(ctx, 5*systemd.Tick); {
 			if !slices.Equal(looseContainers(), keeper.loose) || time.Since(last) > 10*time.Second {
 				keeper.round(ctx)
 				last = time.Now()
@@ -108,8 +101,9 @@ func (p Project) Keep(ctx context.Context, k Keeper) {
 	}()
 }
 
-type projectKeeper struct {
-	Project
+// keeping is what a keeper remembers between its rounds.
+type keeping struct {
+	App
 	Keeper
 	seen   sight
 	loose  []string // the loose containers that the last round has left running
@@ -117,7 +111,7 @@ type projectKeeper struct {
 	logged string
 }
 
-func (k *projectKeeper) holdBackIfUnsure(why error) {
+func (k *keeping) holdBackIfUnsure(why error) {
 	text := ""
 	if k.unsure && why != nil && len(looseContainers()) > 0 {
 		text = "its containers may run without regent, and " + why.Error()
@@ -126,7 +120,7 @@ func (k *projectKeeper) holdBackIfUnsure(why error) {
 	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
 }
 
-func (k *projectKeeper) round(ctx context.Context) {
+func (k *keeping) round(ctx context.Context) {
 	var err error
 	k.loose = looseContainers()
 	k.seen, err = k.look(ctx, k.seen)
@@ -145,7 +139,7 @@ func (k *projectKeeper) round(ctx context.Context) {
 }
 
 // trouble says what is wrong with the running app, although none of its containers has ended.
-func (k *projectKeeper) trouble(daemon error) string {
+func (k *keeping) trouble(daemon error) string {
 	if k.cgroup("").Empty() {
 		return ""
 	} else if daemon != nil {
@@ -163,7 +157,7 @@ func (k *projectKeeper) trouble(daemon error) string {
 
 // take installs the gate, and leaves the strays stopped and without a restart policy. It does not touch a project that
 // ran before regent and could not start again.
-func (p Project) take(ctx context.Context, k Keeper, s sight) error {
+func (p App) take(ctx context.Context, k Keeper, s sight) error {
 	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
 		return s.problem
 	}
@@ -199,7 +193,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	}
 	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
 	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second copy")
-	return cmp.Or(compose.InStopOrder(running, func(c compose.Container) error {
+	return cmp.Or(InStopOrder(running, func(c Container) error {
 		grace := k.StopTimeout
 		if k.OwnTime {
 			grace = c.Grace()
@@ -213,8 +207,8 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 }
 
 // stopTime returns how long Docker may take to stop these containers one after the other.
-func stopTime(containers []compose.Container) time.Duration {
-	total := WorkMax
+func stopTime(containers []Container) time.Duration {
+	total := systemd.WorkMax
 	for _, c := range containers {
 		total += c.Grace()
 	}
@@ -222,12 +216,12 @@ func stopTime(containers []compose.Container) time.Duration {
 }
 
 // replaceStrays puts the containers behind the gate, so that "docker start" fails. A stand-in does that itself.
-func (k *projectKeeper) replaceStrays(ctx context.Context) error {
+func (k *keeping) replaceStrays(ctx context.Context) error {
 	s := k.seen
 	if s.problem != nil || !slices.ContainsFunc(s.where(s.isStray), s.model.Makes) {
 		return nil
 	}
-	lock, err := variables.lock(k.name, unix.LOCK_EX)
+	lock, err := systemd.Variables.Lock(k.name, unix.LOCK_EX)
 	if err != nil {
 		return nil
 	}
@@ -235,13 +229,13 @@ func (k *projectKeeper) replaceStrays(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, createMax)
 	defer cancel()
 	go func() { // a stray that starts now must not wait for the next round
-		for async.Sleep(ctx, tick) {
+		for async.Sleep(ctx, systemd.Tick) {
 			loose := fmt.Sprint(looseContainers())
-			if slices.ContainsFunc(s.where(s.isStray), func(c compose.Container) bool { return strings.Contains(loose, c.ID) }) {
+			if slices.ContainsFunc(s.where(s.isStray), func(c Container) bool { return strings.Contains(loose, c.ID) }) {
 				cancel()
 			}
 		}
 	}()
-	_, err = s.model.Create(ctx, s.daemon, snapshot.of(k.name), k.Log)
+	_, err = s.model.Create(ctx, s.daemon, snapshot.Of(k.name), k.Log)
 	return err
 }

@@ -1,7 +1,7 @@
 //go:build !linux
 
-package unit
+package systemd
 
-func MayRun(string) bool { return false }
+func CheckMachine() error { return errNoSystemd }
 
 func MayBeInUse(string) bool { return false }

@@ -1,0 +1,76 @@
+package compose
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestWhichContainersMayBeTakenOver(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		oldContainer
+		want obstacle
+	}{
+		{"started by hand", oldContainer{running: true, sharesName: true, belongs: true, replaced: true}, noObstacle},
+		{"of this app", oldContainer{own: true, byRegent: true, running: true, sharesName: true, belongs: true}, noObstacle},
+		{"of compose run", oldContainer{oneOff: true, running: true, sharesName: true, belongs: true}, noObstacle},
+		{"of another project", oldContainer{running: true}, noObstacle},
+		{"stopped under another name", oldContainer{misnamed: true}, otherName},
+		{"stopped under another name, and made again", oldContainer{misnamed: true, superseded: true}, noObstacle},
+		{"running under both names", oldContainer{misnamed: true, superseded: true, running: true}, otherName},
+		{"of another directory with the same name", oldContainer{sharesName: true}, nameIsTaken},
+		{"running in another app", oldContainer{byRegent: true, running: true, sharesName: true, belongs: true, replaced: true}, nameIsTaken},
+		{"left by a renamed app", oldContainer{byRegent: true, sharesName: true, belongs: true, replaced: true}, noObstacle},
+		{"running in another profile", oldContainer{running: true, sharesName: true, belongs: true}, inactiveService},
+		{"stopped in another profile", oldContainer{sharesName: true, belongs: true}, noObstacle},
+		{"with another volume and other files", oldContainer{sharesName: true, belongs: true, replaced: true, loss: "has data in x", hasOtherFiles: true}, wouldLose},
+		{"with other files", oldContainer{sharesName: true, belongs: true, replaced: true, hasOtherFiles: true}, otherFiles},
+	} {
+		if got := c.obstacle(); got != c.want {
+			t.Errorf("%s: got obstacle %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestWhichContainersHaveFinished(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		containerEnd
+		want string
+	}{
+		{"a migration", containerEnd{exited: true, mayFinish: true, addedInit: true}, "<nil>"},
+		{"a failed migration", containerEnd{exited: true, mayFinish: true, code: 3}, "has ended with the exit code 3"},
+		{"a stopped migration", containerEnd{exited: true, mayFinish: true, signalled: true}, "was stopped through Docker"},
+		{"a migration that has lost a child", containerEnd{exited: true, mayFinish: true, outOfMemory: true}, "has run out of memory"},
+		{"Docker has not seen the end", containerEnd{mayFinish: true}, "has no process"},
+		{"a server", containerEnd{exited: true}, "has ended with the exit code 0"},
+		{"at once, behind regent's init", containerEnd{exited: true, code: 100, addedInit: true},
+			"has ended with the exit code 100. If its program must be process 1, give the service init: false"},
+		{"later, behind regent's init", containerEnd{exited: true, code: 100, addedInit: true, ran: time.Second}, "has ended with the exit code 100"},
+	} {
+		if got := fmt.Sprint(c.failure()); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestExitCodeOfAStandIn(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		outcome
+		code    int
+		stopErr error
+	}{
+		{"a clean stop", outcome{signalled: true}, 0, nil},
+		{"a stop with a kill", outcome{signalled: true, killed: true}, 250, errGrace},
+		{"a crash", outcome{failed: true}, 1, nil},
+		{"a crash, and another container is killed", outcome{failed: true, killed: true}, 1, nil},
+		{"a stop just after a crash", outcome{failed: true, signalled: true}, 1, nil},
+		{"the same with a kill", outcome{failed: true, signalled: true, killed: true}, 250, errGrace},
+	} {
+		if code := c.exitCode(); code != c.code || StopError(code) != c.stopErr {
+			t.Errorf("%s: got %d (%v), want %d (%v)", c.name, code, StopError(code), c.code, c.stopErr)
+		}
+	}
+}

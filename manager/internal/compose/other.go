@@ -1,0 +1,23 @@
+//go:build !linux
+
+package compose
+
+import (
+	"context"
+
+	"github.com/regent/regent/manager/internal/systemd"
+)
+
+func (App) Check(bool) error { return systemd.CheckMachine() }
+
+func (App) MayRun() bool { return false }
+
+func (App) Keep(context.Context, Keeper) {}
+
+func (StandIn) Run([]string, func(int, string)) {}
+
+func Interruption(string) string { return "" }
+
+func Kept() []string { return nil }
+
+func Release(context.Context, string) error { return systemd.CheckMachine() }

@@ -1,0 +1,140 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/systemd"
+	"github.com/regent/regent/policy/config"
+)
+
+// service is a connection to systemd, for one unit.
+type service struct{ systemd.Conn }
+
+// withService is systemd.With for a service.
+func withService(ctx context.Context, name string, limit time.Duration, do func(service) error) error {
+	return systemd.With(ctx, name, limit, func(c systemd.Conn) error { return do(service{c}) })
+}
+
+func (s service) other(name string) service { return service{s.Other(name)} }
+
+// await returns the state as soon as it is the wanted one.
+func (s service) await(wanted func(state) bool) (state, error) { return systemd.Await(s.state, wanted) }
+
+func commandsOf(all map[string]any, key string) (commands [][]string) {
+	for _, exec := range systemd.Property[[][]any](all, key) {
+		args, _ := exec[1].([]string)
+		commands = append(commands, args)
+	}
+	return commands
+}
+
+func (s service) state() (state, error) {
+	all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+	text := func(name string) string { return systemd.Property[string](all, name) }
+	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
+	st.cgroup, st.mainPID, st.status = systemd.CgroupRoot+text("ControlGroup"), int(systemd.Property[uint32](all, "MainPID")), int(systemd.Property[int32](all, "ExecMainStatus"))
+	st.outdated, st.successCodes = systemd.Property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
+	st.transient, st.invocation = systemd.Property[bool](all, "Transient"), string(systemd.Property[[]byte](all, "InvocationID"))
+	st.activeFrom, st.activeUntil = systemd.Property[uint64](all, "ActiveEnterTimestampMonotonic"), systemd.Property[uint64](all, "ActiveExitTimestampMonotonic")
+	st.requires, st.before = append(systemd.Property[[]string](all, "Requires"), systemd.Property[[]string](all, "BindsTo")...), systemd.Property[[]string](all, "Before")
+	st.commands, st.stopCommands = commandsOf(all, "ExecStart"), append(commandsOf(all, "ExecStop"), commandsOf(all, "ExecStopPost")...)
+	st.remains, st.refusesStop = systemd.Property[bool](all, "RemainAfterExit"), systemd.Property[bool](all, "RefuseManualStop")
+	st.fragment, st.wants = text("FragmentPath"), systemd.Property[[]string](all, "Wants")
+	st.parts = slices.DeleteFunc(systemd.Property[[]string](all, "ConsistsOf"), func(name string) bool { return !strings.HasSuffix(name, ".service") })
+	st.checksConditions = text("SubState") == "condition"
+	st.busy = systemd.HasJob(all)
+	st.gated = text("Slice") == systemd.SliceOf(s.Name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), systemd.Gate.Of(s.Name))
+	st.sockets, st.stopTime = socketsOf(all), systemd.Forever
+	if micro := systemd.Property[uint64](all, "TimeoutStopUSec"); micro < uint64(systemd.Forever/time.Microsecond) {
+		st.stopTime = time.Duration(micro) * time.Microsecond
+	}
+	return st, err
+}
+
+func socketsOf(all map[string]any) []string {
+	return slices.DeleteFunc(systemd.Property[[]string](all, "TriggeredBy"), func(name string) bool { return !strings.HasSuffix(name, ".socket") })
+}
+
+func stateOf(ctx context.Context, name string) (st state, _ error) {
+	err := withService(ctx, name, systemd.WorkMax, func(s service) (err error) { st, err = s.state(); return err })
+	return st, err
+}
+
+// refusal returns why the unit can't be an app.
+func (st state) refusal(name string, isJob bool) error {
+	switch {
+	case st.load == "not-found":
+		return fmt.Errorf("%s does not exist. Install it, or correct the name", name)
+	case st.load == "masked":
+		return fmt.Errorf("%s is masked. Run: systemctl unmask %[1]s", name)
+	case st.load != "loaded":
+		return fmt.Errorf("systemd can't load %s. Run: systemctl status %[1]s", name)
+	case st.id != name:
+		return fmt.Errorf("%s is an alias. Write unit: %s", name, st.id)
+	case isJob && st.remains:
+		return fmt.Errorf("%s has RemainAfterExit, so a run would never end. Remove that line from the unit, or the schedule from the app", name)
+	case !isJob && st.kind == "oneshot" && st.oneshotRefusal(name) != nil:
+		return st.oneshotRefusal(name)
+	case strings.Contains(st.successCodes, skipCode):
+		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
+	}
+	for _, command := range st.commands {
+		if e := config.FindEscape(command); e.KeepsGuests() {
+			return fmt.Errorf("%s runs %s, whose containers or virtual machines survive it, so they could run on two machines. Leave this unit to systemd, and make each guest an app: with podman run --cgroups=split, or with qemu as its command", name, e)
+		} else if e != "" && e != "/etc/init.d" { // an init script that systemd runs stays in the unit
+			return fmt.Errorf("%s uses %s, whose work regent could not kill. Let ExecStart run the program itself, or podman run --cgroups=split", name, e)
+		}
+	}
+	return nil
+}
+
+// start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
+func (s service) start(kind Kind) (state, error) {
+	st, err := s.state()
+	if err = cmp.Or(err, st.mismatch(s.Name, kind)); err == nil && st.isOneshot() {
+		_ = s.ResetFailedUnitContext(s.Ctx, s.Name)
+	}
+	for _, name := range append(st.sockets, s.Name) {
+		if err == nil {
+			_, err = s.StartUnitContext(s.Ctx, name, "replace", nil)
+		}
+	}
+	if err != nil {
+		return st, err
+	}
+	if err := s.startAux(auxUnits...); err != nil {
+		return st, err
+	}
+	return s.await(func(st state) bool { return !st.busy })
+}
+
+// Check returns why the unit could not start now as an app of this kind. It changes nothing, and gives systemd this much time.
+func Check(name string, kind Kind, limit time.Duration) error {
+	if err := systemd.CheckMachine(); err != nil {
+		return err
+	}
+	return withService(context.Background(), name, limit, func(s service) error {
+		st, err := s.state()
+		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated && disk.Missing(emptyStartOf(name)) {
+			return cmp.Or(err, st.refusal(name, kind == Job), errNoGate(name))
+		}
+		return cmp.Or(err, st.refusal(name, kind == Job), st.mismatch(name, kind))
+	})
+}
+
+// MayRun reports whether a unit runs, or systemd does not tell.
+func MayRun(name string) bool {
+	if systemd.CheckMachine() != nil {
+		return false
+	}
+	var st state
+	err := withService(context.Background(), name, systemd.AnswerMax, func(s service) (err error) { st, err = s.state(); return err })
+	return err != nil || st.active != "inactive" && st.active != "failed"
+}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -32,14 +33,39 @@ func (m Mount) Contains(file string) bool { return strings.HasPrefix(path.Clean(
 // HidesSystem reports whether the path is a directory that the system needs. It follows no links.
 func (m Mount) HidesSystem() bool { return systemPath.MatchString(path.Clean(m.Path)) }
 
-const defaultUnmountTime = 3 * time.Second
+const (
+	defaultUnmountTime = 3 * time.Second
+
+	mountsMax    = 256  // of one app
+	pathBytesMax = 4095 // Linux takes no longer path, and no longer list of mount options
+)
+
+// shortText is the field for a text that goes to the kernel.
+func shortText(dst *string, what string) field {
+	f := text(dst, what)
+	read := f.read
+	f.read = func(d *decoder, v tree.Value, key string) {
+		if d.fitsKernel(v, key) {
+			read(d, v, key)
+		}
+	}
+	return f
+}
+
+func (d *decoder) fitsKernel(v tree.Value, key string) bool {
+	size := max(len(v.Text), len(v.Raw))
+	if size > pathBytesMax {
+		d.errorf(v.At, "%s has %d bytes", key, size).Hint = fmt.Sprintf("use at most %d", pathBytesMax)
+	}
+	return size <= pathBytesMax
+}
 
 func (m *Mount) keys() []key {
 	return []key{
-		{"device", text(&m.Device, "a device"), "The block device: a path, `UUID=…` or `LABEL=…`."},
-		{"path", text(&m.Path, "a directory"), "Where the disk is mounted. The node creates this directory if it is missing."},
-		{"type", text(&m.Type, "a file system"), "The file system. You need this key only if it is neither `ext4` nor `xfs`."},
-		{"options", text(&m.Options, "mount options"), "Options as for `mount -o`, such as `\"noatime,nodev\"`."},
+		{"device", shortText(&m.Device, "a device"), "The block device: a path, `UUID=…` or `LABEL=…`."},
+		{"path", shortText(&m.Path, "a directory"), "Where the disk is mounted. The node creates this directory if it is missing."},
+		{"type", shortText(&m.Type, "a file system"), "The file system. You need this key only if it is neither `ext4` nor `xfs`."},
+		{"options", shortText(&m.Options, "mount options"), "Options as for `mount -o`, such as `\"noatime,nodev\"`."},
 		{"timeout", duration(&m.Timeout, time.Millisecond), "The part of the `lease` that is reserved for the unmount. By default ext4 and XFS get none, and other types get `3s`."},
 		{"disposable", boolean(&m.Disposable).printIfUnset(func() bool { return !m.Disposable }, ""), "With `true`, the app starts on whichever disk it finds, as with backup disks that you swap. The disk gets no [stamp](data.md)."},
 	}
@@ -54,6 +80,10 @@ func mounts(dst *[]Mount) field {
 			if v.IsList() && !v.IsMapping() {
 				items = d.list(v, what)
 			}
+			if len(items) > mountsMax {
+				d.errorf(v.At, "%s lists %d disks", what, len(items)).Hint = fmt.Sprintf("an app can have at most %d", mountsMax)
+				return nil
+			}
 			all := convert(items, func(item tree.Value) Mount { return d.mount(item, what) })
 			slices.SortStableFunc(all, func(a, b Mount) int { return cmp.Compare(a.Path, b.Path) }) // a disk comes before those inside it
 			return all
@@ -67,7 +97,26 @@ var (
 	systemPath = regexp.MustCompile(`^/((proc|sys)(/.*)?|boot|dev|etc|run|tmp|usr|var|var/lib|(usr/)?(s?bin|lib|lib64))?$`)
 	// With these options, mount(8) does something other than mounting the device itself.
 	foreignOption = regexp.MustCompile(`(?:^|,)(r?bind|move|remount|loop|offset|sizelimit|nofail)(?:$|[,=])`)
+	// The kernel gives these names in the order in which it finds the disks.
+	numberedDevice = regexp.MustCompile(`^/dev/((s|v|xv)d[a-z]+\d*|nvme\d+n\d+(p\d+)?|dm-\d+)$`)
 )
+
+// skipsJournal returns the option with which a writable mount would not replay the journal, or "".
+func (m Mount) skipsJournal() (option string) {
+	readOnly := false
+	for o := range strings.SplitSeq(m.Options, ",") {
+		switch o {
+		case "noload", "norecovery":
+			option = o
+		case "ro", "rw":
+			readOnly = o == "ro"
+		}
+	}
+	if readOnly {
+		return ""
+	}
+	return option
+}
 
 func (d *decoder) mount(v tree.Value, what string) (m Mount) {
 	before := len(d.errors)
@@ -79,13 +128,17 @@ func (d *decoder) mount(v tree.Value, what string) (m Mount) {
 	case m.Device == "" || m.Path == "":
 		d.errorf(v.At, "mount needs a device and a path").Hint = "write {device: /dev/disk/by-id/NAME, path: /srv/data}"
 	case !deviceName.MatchString(m.Device):
-		d.errorf(v.At, "mount: %q is not a block device", m.Device).Hint = "write its whole path, UUID=… or LABEL=…. A network file system belongs in /etc/fstab"
+		d.errorf(v.At, "mount: %q is not a block device", tree.Clip(m.Device)).Hint = "write its whole path, UUID=… or LABEL=…. A network file system belongs in /etc/fstab"
 	case !path.IsAbs(m.Path):
-		d.errorf(v.At, "mount: the path %q is not absolute", m.Path).Hint = "begin it with /"
+		d.errorf(v.At, "mount: the path %q is not absolute", tree.Clip(m.Path)).Hint = "begin it with /"
 	case m.HidesSystem():
-		d.errorf(v.At, "mount: the path %q belongs to the system", m.Path).Hint = "use a directory of the app, such as /srv/data"
+		d.errorf(v.At, "mount: the path %q belongs to the system", tree.Clip(m.Path)).Hint = "use a directory of the app, such as /srv/data"
 	case option != nil:
 		d.errorf(v.At, "mount can't have the option %s", option[1]).Hint = "remove it. regent mounts only the device itself"
+	case m.skipsJournal() != "":
+		d.errorf(v.At, "mount can't have the option %s without ro", m.skipsJournal()).Hint = "remove it. After a failover, the file system is damaged unless its journal is replayed"
+	case numberedDevice.MatchString(m.Device):
+		d.warnf(v.At, "mount: %s may be another disk on another machine, or after a reboot", tree.Clip(m.Device)).Hint = "use a name in /dev/disk/by-id, or UUID=…"
 	}
 	if m.Path = path.Clean(m.Path); m.Type == "auto" {
 		m.Type = ""
@@ -106,23 +159,48 @@ func (a *App) unmountTime() (sum time.Duration) {
 	return sum
 }
 
+// listedMount is a disk with its app.
+type listedMount struct {
+	Mount
+	app policy.App
+	dir string // the path with a slash at its end, so that a sorted list has each disk just before those inside it
+}
+
 // checkMounts refuses a device or a path that is listed twice, and a disk inside the disk of another app.
 func (d *decoder) checkMounts(c *Config) {
-	var seen []Mount
-	var owners []policy.App
+	refuse := func(m, other listedMount) {
+		if len(d.errors) > maxReports {
+			return
+		}
+		e := d.errorf(d.entryAt[entryID{"apps", string(m.app)}], "%s mounts %q on %q, but %s already mounts %q on %q",
+			m.app, tree.Clip(m.Device), tree.Clip(m.Path), other.app, tree.Clip(other.Device), tree.Clip(other.Path))
+		e.Hint = "list each disk once, and nested disks in one app. The key with keeps apps together"
+	}
+	var all []listedMount
+	byDevice := map[string]listedMount{}
 	for _, a := range c.Apps {
-		at := d.entryAt[entryID{"apps", string(a.Name)}]
 		if _, distributed := c.Spec(a.Name); !distributed && len(a.Mounts) > 0 && len(c.Specs) > 0 {
-			d.warnf(at, "%s can't start: an app with mount must be in distributed", a.Name)
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with mount must be in distributed", a.Name)
 		}
 		for _, m := range a.Mounts {
-			for i, other := range seen {
-				if m.Device == other.Device || m.Path == other.Path || owners[i] != a.Name && (m.Contains(other.Path) || other.Contains(m.Path)) {
-					e := d.errorf(at, "%s mounts %q on %q, but %s already mounts %q on %q", a.Name, m.Device, m.Path, owners[i], other.Device, other.Path)
-					e.Hint = "list each disk once, and nested disks in one app. The key with keeps apps together"
-				}
+			listed := listedMount{m, a.Name, m.Path + "/"}
+			if other, twice := byDevice[m.Device]; twice {
+				refuse(listed, other)
+			} else {
+				all, byDevice[m.Device] = append(all, listed), listed
 			}
-			seen, owners = append(seen, m), append(owners, a.Name)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b listedMount) int { return cmp.Compare(a.dir, b.dir) })
+	var outermost listedMount
+	for i, m := range all {
+		switch {
+		case i == 0 || !strings.HasPrefix(m.dir, outermost.dir):
+			outermost = m
+		case m.dir == all[i-1].dir:
+			refuse(m, all[i-1])
+		case m.app != outermost.app:
+			refuse(m, outermost)
 		}
 	}
 }

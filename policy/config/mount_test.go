@@ -27,22 +27,56 @@ func TestFormsOfMountAndTheirLeases(t *testing.T) {
 
 func TestBadMountsAreRefused(t *testing.T) {
 	for mount, want := range map[string]string{
-		"/dev/sdb":                                         "needs a device and a path",
-		"{path: /a}":                                       "needs a device and a path",
-		"{dev: /dev/sdb, path: /a}":                        "unknown key dev",
-		"{device: 'host:/a', path: /a}":                    "not a block device",
-		"{device: UUID=, path: /a}":                        "not a block device",
-		"{device: /b, path: a}":                            "not absolute",
-		"{device: /b, path: /}":                            "belongs to the system",
-		"{device: /b, path: /srv/..}":                      "belongs to the system",
-		"{device: /b, path: /usr}":                         "belongs to the system",
-		"{device: /b, path: /a, options: 'ro,bind'}":       "the option bind",
-		"[{device: /b, path: /a}, {device: /b, path: /c}]": "already mounts",
-		"{device: /b, path: /other/a}":                     "already mounts",
+		"/dev/sdb":                                                     "needs a device and a path",
+		"{path: /a}":                                                   "needs a device and a path",
+		"{dev: /dev/sdb, path: /a}":                                    "unknown key dev",
+		"{device: 'host:/a', path: /a}":                                "not a block device",
+		"{device: UUID=, path: /a}":                                    "not a block device",
+		"{device: /b, path: a}":                                        "not absolute",
+		"{device: /b, path: /}":                                        "belongs to the system",
+		"{device: /b, path: /srv/..}":                                  "belongs to the system",
+		"{device: /b, path: /usr}":                                     "belongs to the system",
+		"{device: /b, path: /a, options: 'ro,bind'}":                   "the option bind",
+		"[{device: /b, path: /a}, {device: /b, path: /c}]":             "already mounts",
+		"[{device: /b, path: /a}, {device: /c, path: /a}]":             "already mounts",
+		"[{device: /b, path: /other-b}, {device: /c, path: /other/c}]": "already mounts",
+		"{device: /b, path: /a, options: noload}":                      "noload without ro",
+		"{device: /b, path: /a, options: 'ro,norecovery,rw'}":          "norecovery without ro",
+		"{device: /b, path: /other/a}":                                 "already mounts",
 	} {
 		text := "apps: {a: {mount: " + mount + "}, other: {mount: {device: /dev/other, path: /other}}}"
 		if _, err := Load(files{"c": text}.read, "c"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", mount, err, want)
+		}
+	}
+}
+
+func TestOnlyNumberedDevicesGetAWarning(t *testing.T) {
+	for device, want := range map[string]bool{
+		"/dev/sdb1": true, "/dev/nvme1n1": true, "/dev/dm-3": true, "/dev/xvdf": true,
+		"/dev/disk/by-id/sdb": false, "/dev/mapper/data": false, "/dev/drbd0": false, "UUID=1": false,
+	} {
+		c := yamlConfig(t, "apps: {a: {mount: {device: "+device+", path: /a, options: 'ro,noload'}}}")
+		if got := strings.Contains(fmt.Sprint(c.Warnings), "may be another disk"); got != want {
+			t.Errorf("%s: the warnings are %v", device, c.Warnings)
+		}
+	}
+}
+
+func TestOversizedDisksAndProjectsGetAShortRefusal(t *testing.T) {
+	long, equal := strings.Repeat("x", 100_000), "{device: /"+strings.Repeat("x", 4000)+", path: /a},"
+	for _, c := range []struct{ keys, want string }{
+		{"compose: /" + long, "compose has 100001 bytes"},
+		{"mount: {device: " + long + ", path: /a}", "mount.device has 100000 bytes"},
+		{"mount: {device: /b, path: /" + long + "}", "mount.path has 100001 bytes"},
+		{"mount: {device: /b, path: /a, type: " + long + "}", "mount.type has 100000 bytes"},
+		{"mount: {device: /b, path: /a, options: " + long + "}", "mount.options has 100000 bytes"},
+		{"mount: [" + strings.Repeat("{device: /b, path: /a},", 5000) + "]", "mount lists 5000 disks"},
+		{"mount: [" + strings.Repeat(equal, 200) + "]", "already mounts"},
+	} {
+		_, err := Load(files{"c": "apps: {a: {" + c.keys + "}}"}.read, "c")
+		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || len(text) > 50_000 {
+			t.Errorf("want %q, got %d bytes: %.300s", c.want, len(text), text)
 		}
 	}
 }

@@ -112,9 +112,9 @@ func forbidTwoWriters(t *testing.T, fileSystem string, loops map[*machine]loop) 
 }
 
 const (
-	dataPath  = "/var/lib/postgresql"
-	theHolder = "$(busybox pidof Regent-mount)"
-	psql      = `psql -qAt 'host=10.0.0.9 user=postgres sslmode=disable connect_timeout=5 tcp_user_timeout=1000 keepalives_idle=1 keepalives_interval=1'`
+	dataPath      = "/var/lib/postgresql"
+	theDiskHelper = "$(busybox pidof Regent-mount)"
+	psql          = `psql -qAt 'host=10.0.0.9 user=postgres sslmode=disable connect_timeout=5 tcp_user_timeout=1000 keepalives_idle=1 keepalives_interval=1'`
 
 	// committer notes each row that the server has acknowledged.
 	committer = `while sleep 0.05; do
@@ -249,7 +249,7 @@ var diskEvents = []struct {
 	{"killed node", signalOnOwner("kill -9 " + theNode)},
 	{"frozen node", signalOnOwner("kill -STOP " + theNode)},
 	{"killed node and warden", signalOnOwner("kill -9 " + theWarden + " " + theNode)},
-	{"killed node and holder", signalOnOwner("kill -9 " + theHolder + " " + theNode)},
+	{"killed node and disk helper", signalOnOwner("kill -9 " + theDiskHelper + " " + theNode)},
 	{"power failure", func(t *testing.T, d *database) {
 		d.owner.reboot(t, func() { d.cutPower(t) }, func() { d.runsOn(t, d.standbys...) })
 		d.hub.asRoot(t, "ip link set to-"+d.owner.name+" master br0")

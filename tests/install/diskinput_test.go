@@ -88,9 +88,9 @@ func TestDisksOfCommands(t *testing.T) {
 	m.awaits(t, "sudo regent start web || true; "+mounts, "2 mounts")
 	runs()
 
-	t.Log("the holder is killed")
+	t.Log("the disk helper is killed")
 	before := outer.mount("ext4")
-	m.asRoot(t, "kill -9 "+theHolder)
+	m.asRoot(t, "kill -9 "+theDiskHelper)
 	wait.For(t, "the disk is mounted anew", func() bool { now := outer.mount("ext4"); return now != 0 && now != before })
 	runs()
 
@@ -99,8 +99,8 @@ func TestDisksOfCommands(t *testing.T) {
 	m.awaits(t, "sudo regent events", "somebody has unmounted it")
 	runs()
 
-	t.Log("the node is killed while its holders are stopped")
-	m.asRoot(t, "regent start old; kill -STOP "+theHolder+"; kill -9 "+theNode)
+	t.Log("the node is killed while its disk helpers are stopped")
+	m.asRoot(t, "regent start old; kill -STOP "+theDiskHelper+"; kill -9 "+theNode)
 	m.awaits(t, mounts, unmounted)
 	m.asRoot(t, "systemctl start regent")
 	m.awaits(t, mounts, "3 mounts")

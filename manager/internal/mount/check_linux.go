@@ -84,7 +84,7 @@ func examine(m config.Mount) (v volume, err error) {
 	case m.Type == "" && !v.CanShutDown():
 		return v, fmt.Errorf("the device %s has the file system %s, which needs a longer lease. Add type: %[2]s to the mount, and restart the node", m.Device, v.Type)
 	}
-	held := heldVolumes() // both before and after the table, because a holder may begin or end meanwhile
+	held := heldVolumes() // both before and after the table, because a helper may begin or end meanwhile
 	table := self().mounts()
 	held = append(held, heldVolumes()...)
 	return v, v.refuseMounted(slices.DeleteFunc(table, func(e entry) bool {

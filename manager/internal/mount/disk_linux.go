@@ -211,7 +211,7 @@ func (d *disk) users() []process {
 		mounts = append(mounts, entry{id: mountIDOfFile(d.root), device: d.Number})
 	}
 	return slices.DeleteFunc(otherProcesses(), func(p process) bool {
-		// The search of another holder touches this disk for a moment.
+		// The search of another helper touches this disk for a moment.
 		return len(mounts) == 0 || !p.uses(mounts) || readText(p.file("cmdline")) == processName+"\x00"
 	})
 }

@@ -23,7 +23,7 @@ func Foreign(m config.Mount) (path string) {
 		return ""
 	}
 	found := slices.DeleteFunc(self().mounts(), func(e entry) bool { return !v.has(e) })
-	if len(found) == 0 || isOwn() || slices.ContainsFunc(found, func(e entry) bool { return e.path == "/" }) { // a holder may have begun meanwhile
+	if len(found) == 0 || isOwn() || slices.ContainsFunc(found, func(e entry) bool { return e.path == "/" }) { // a helper may have begun meanwhile
 		return ""
 	}
 	return found[0].path

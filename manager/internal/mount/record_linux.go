@@ -25,13 +25,13 @@ import (
 // recordsDir is in memory: it can't hang, and a reboot ends the records together with the mounts.
 const recordsDir = "/run/regent-mounts"
 
-// record says what a holder may have mounted. Keep the format stable: the next version of regent reads it too.
+// record says what a helper may have mounted. Keep the format stable: the next version of regent reads it too.
 type record struct {
 	GroupsFile string
 	App        policy.App
 	Volumes    []volume
-	Holder     int    // its process ID
-	Failure    string // why the last holder has given up
+	Holder     int    // the process ID of the helper
+	Failure    string // why the last helper has given up
 }
 
 // path is the same for all runs of a node.
@@ -40,7 +40,7 @@ func (r record) path() string {
 	return fmt.Sprintf("%s/%x.%s", recordsDir, node[:8], r.App)
 }
 
-// recordFile has a line for each version of a record. The holder has a lock on it.
+// recordFile has a line for each version of a record. The helper has a lock on it.
 type recordFile struct{ *os.File }
 
 func (f recordFile) write(r record) error { return json.NewEncoder(f).Encode(r) }
@@ -100,14 +100,14 @@ func leftover(path string) error {
 	return nil
 }
 
-// finish waits for the holder of a record. If that one leaves the record behind, a new holder tries once more.
+// finish waits for the helper of a record. If that one leaves the record behind, a new helper tries once more.
 func finish(ctx context.Context, r record, log *slog.Logger) error {
 	f, err := os.OpenFile(r.path(), os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
 		return leftover(r.path())
 	}
 	defer func() { _ = f.Close() }()
-	if now := (recordFile{f}).read(); now.GroupsFile == "" { // its node died before it could start a holder
+	if now := (recordFile{f}).read(); now.GroupsFile == "" { // its node died before it could start a helper
 		return os.Remove(r.path())
 	} else if now.GroupsFile != r.GroupsFile { // a later run of the node has the disks
 		return nil
@@ -124,7 +124,7 @@ func finish(ctx context.Context, r record, log *slog.Logger) error {
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil || st.Nlink == 0 {
 		return err
 	}
-	c, err := startHolder(f, log)
+	c, err := startHelper(f, log)
 	if err != nil {
 		return err
 	}

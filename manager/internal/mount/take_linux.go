@@ -27,7 +27,7 @@ const (
 	unmountMin = 30 * time.Second // a planned unmount may take this long, or the app's stop timeout
 )
 
-// child is a holder, as its parent sees it.
+// child is a helper, as its parent sees it.
 type child struct {
 	process                  *os.Process
 	socket                   *os.File
@@ -36,8 +36,8 @@ type child struct {
 	expired, silenced, ended chan struct{}
 }
 
-// startHolder passes the locked file of a record to a new holder.
-func startHolder(locked *os.File, log *slog.Logger) (*child, error) {
+// startHelper passes the locked file of a record to a new helper.
+func startHelper(locked *os.File, log *slog.Logger) (*child, error) {
 	attr := os.ProcAttr{Dir: "/", Env: []string{"PATH=" + os.Getenv("PATH")}, Files: []*os.File{locked, nil, os.Stderr}, Sys: &syscall.SysProcAttr{}}
 	p, _, socket, err := samehost.Reexec(processName, attr)
 	if err != nil {
@@ -68,7 +68,7 @@ func startHolder(locked *os.File, log *slog.Logger) (*child, error) {
 	return c, nil
 }
 
-// send revokes the lease if the holder takes no orders.
+// send revokes the lease if the helper takes no orders.
 func (c *child) send(o order) {
 	_ = c.socket.SetWriteDeadline(time.Now().Add(answerMax))
 	if json.NewEncoder(c.socket).Encode(o) != nil {
@@ -76,7 +76,7 @@ func (c *child) send(o order) {
 	}
 }
 
-// revoke tells the holder that the lease is lost.
+// revoke tells the helper that the lease is lost.
 func (c *child) revoke() {
 	_ = c.process.Signal(unix.SIGCONT)
 	if raw, err := c.socket.SyscallConn(); err == nil {
@@ -156,7 +156,7 @@ func (d Disks) start() (c *child, _ error) {
 	}
 	defer func() { _ = f.Close() }()
 	if err = cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), recordFile{f}.write(d.record())); err == nil {
-		c, err = startHolder(f, d.Log)
+		c, err = startHelper(f, d.Log)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
@@ -164,7 +164,7 @@ func (d Disks) start() (c *child, _ error) {
 	return c, err
 }
 
-// supervise passes the deadline on until the holder ends. An app must not outlive its holder.
+// supervise passes the deadline on until the helper ends. An app must not outlive its helper.
 func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 	var sent time.Duration
 	next, ending, ticks := order{Mounts: d.Mounts}, i.Ending().Done(), time.Tick(tick)
@@ -211,6 +211,6 @@ func (d Disks) awaitUnmount(c *child) error {
 		if r, _ := readRecord(d.record().path()); r.Failure != "" {
 			return errors.New(r.Failure)
 		}
-		return d.Retry() // the holder may have been killed
+		return d.Retry() // the helper may have been killed
 	}
 }

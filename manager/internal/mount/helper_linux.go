@@ -26,17 +26,17 @@ const (
 
 	termGrace  = time.Second     // how long another user of the disk may take to end in a planned stop
 	busyMax    = 5 * time.Second // how long a disk may stay busy
-	flushAhead = time.Second     // this long before the deadline, the holder shortens the work of a shutdown
+	flushAhead = time.Second     // this long before the deadline, the helper shortens the work of a shutdown
 )
 
-// order is a message from the node to the holder. The end of the socket means that the lease is lost.
+// order is a message from the node to the helper. The end of the socket means that the lease is lost.
 type order struct {
 	Mounts   []config.Mount // only in the first order
 	Deadline time.Duration
 	Unmount  bool
 }
 
-// report is a message from the holder to the node.
+// report is a message from the helper to the node.
 type report struct {
 	Event event
 	Text  string
@@ -48,13 +48,13 @@ const (
 	noted    event = iota // Text is for the log
 	mounted               // Text is the error, if there is one
 	broken                // Text says why the app can't use a disk any more
-	expired               // the holder has given up the lease
+	expired               // the helper has given up the lease
 	silenced              // all file systems are shut down
 )
 
 var mainCalled atomic.Bool
 
-// Refusal returns an error if this program can't start holders.
+// Refusal returns an error if this program can't start helpers.
 func Refusal() error {
 	if !mainCalled.Load() {
 		return errors.New("mount needs a program that calls manager.Main first")
@@ -62,7 +62,7 @@ func Refusal() error {
 	return nil
 }
 
-// Main must be called at the start of main. In a holder it never returns.
+// Main must be called at the start of main. In a helper it never returns.
 func Main() {
 	if _, ok := samehost.StartedAs(processName); !ok {
 		mainCalled.Store(true)
@@ -75,7 +75,7 @@ func Main() {
 		samehost.ProtectSession()
 		go samehost.LockMemory()
 	}
-	h := &holder{file: recordFile{os.Stdin}, ending: make(chan struct{}, 1)}
+	h := &helper{file: recordFile{os.Stdin}, ending: make(chan struct{}, 1)}
 	h.record = h.file.read()
 	h.record.Holder = os.Getpid()
 	orders := json.NewDecoder(os.NewFile(samehost.SocketFD, "node"))
@@ -108,7 +108,7 @@ func textOf(err error) string {
 	return err.Error()
 }
 
-type holder struct {
+type helper struct {
 	file     recordFile
 	record   record
 	ending   chan struct{}
@@ -120,7 +120,7 @@ type holder struct {
 	mounting bool // a mount is under way, which nothing can shut down
 }
 
-func (h *holder) follow(orders *json.Decoder, o order) {
+func (h *helper) follow(orders *json.Decoder, o order) {
 	for {
 		h.deadline.Store(int64(o.Deadline))
 		if o.Unmount {
@@ -136,8 +136,8 @@ func (h *holder) follow(orders *json.Decoder, o order) {
 	}
 }
 
-// watch examines the mounts each second, until the holder must end.
-func (h *holder) watch() {
+// watch examines the mounts each second, until the helper must end.
+func (h *helper) watch() {
 	for ticks := time.Tick(time.Second); ; {
 		select {
 		case <-h.ending:
@@ -154,23 +154,23 @@ func (h *holder) watch() {
 }
 
 // mayWrite looks at the clock itself, because a timer is late after the machine was frozen.
-func (h *holder) mayWrite() bool {
+func (h *helper) mayWrite() bool {
 	return !h.lost.Load() && samehost.Boottime() < time.Duration(h.deadline.Load())
 }
 
-func (h *holder) held() (_ []*disk, complete bool) {
+func (h *helper) held() (_ []*disk, complete bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.disks, !h.mounting
 }
 
-func (h *holder) flush() {
+func (h *helper) flush() {
 	disks, _ := h.held()
 	async.Each(disks, func(_ int, d *disk) { _ = d.flushMetadata() })
 }
 
 // fence shuts all file systems down at the same time. It may be repeated.
-func (h *holder) fence() {
+func (h *helper) fence() {
 	if !h.lost.Swap(true) {
 		tell(expired, "")
 	}
@@ -183,8 +183,8 @@ func (h *holder) fence() {
 	async.Offer(h.ending, struct{}{})
 }
 
-// inherit takes over the disks of an earlier holder. Another machine may have them by now, so it saves nothing.
-func (h *holder) inherit() {
+// inherit takes over the disks of an earlier helper. Another machine may have them by now, so it saves nothing.
+func (h *helper) inherit() {
 	for _, v := range h.record.Volumes {
 		d := &disk{volume: v}
 		d.open(d.mounts())
@@ -193,7 +193,7 @@ func (h *holder) inherit() {
 	h.fence()
 }
 
-func (h *holder) mountAll(mounts []config.Mount) error {
+func (h *helper) mountAll(mounts []config.Mount) error {
 	claimed := time.Now()
 	for _, m := range mounts {
 		v, err := examineWithin(answerMax, m)
@@ -211,7 +211,7 @@ func (h *holder) mountAll(mounts []config.Mount) error {
 }
 
 // prepare makes sure that nothing on this machine uses the device or the path, and waits for a late unmount on another.
-func (h *holder) prepare(v volume, claimed time.Time) error {
+func (h *helper) prepare(v volume, claimed time.Time) error {
 	if v.Contains(resolved(h.record.GroupsFile)) || v.Contains(recordsDir) {
 		return fmt.Errorf("a mount on %s would hide the node's own data. Use another path", v.Path)
 	}
@@ -236,7 +236,7 @@ func (h *holder) prepare(v volume, claimed time.Time) error {
 	return os.MkdirAll(v.Path, 0o755)
 }
 
-func (h *holder) mount(v volume) error {
+func (h *helper) mount(v volume) error {
 	h.update(true)
 	defer h.update(false)
 	if err := h.save(v); err != nil {
@@ -262,14 +262,14 @@ func (h *holder) mount(v volume) error {
 	return nil
 }
 
-func (h *holder) update(mounting bool, added ...*disk) {
+func (h *helper) update(mounting bool, added ...*disk) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.mounting, h.disks = mounting, append(h.disks, added...)
 }
 
 // save records the disks that are mounted, and those that are about to be.
-func (h *holder) save(next ...volume) error {
+func (h *helper) save(next ...volume) error {
 	h.record.Volumes = nil
 	for _, d := range h.disks {
 		h.record.Volumes = append(h.record.Volumes, d.volume)
@@ -279,7 +279,7 @@ func (h *holder) save(next ...volume) error {
 }
 
 // unmountAll removes the record, or leaves the failure in it.
-func (h *holder) unmountAll() {
+func (h *helper) unmountAll() {
 	h.record.Volumes = nil
 	for _, d := range slices.Backward(h.disks) {
 		if err := h.unmount(d); err != nil {
@@ -295,7 +295,7 @@ func (h *holder) unmountAll() {
 	}
 }
 
-func (h *holder) unmount(d *disk) error {
+func (h *helper) unmount(d *disk) error {
 	var busySince time.Time
 	named := map[process]bool{}
 	for ; ; time.Sleep(10 * time.Millisecond) {

@@ -147,6 +147,12 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 			r.Time = 0
 		}
 	}
+	b.FileSystems = nil
+	for _, f := range in.FileSystems[:min(len(in.FileSystems), machine.FileSystemsMax)] {
+		if f.App, f.Path, f.UUID = labelOrEmpty(f.App, labelMax), truncateText(f.Path), labelOrEmpty(f.UUID, labelMax); f.App != "" && f.UUID != "" {
+			b.FileSystems = append(b.FileSystems, f)
+		}
+	}
 	b.Apps, b.Waiting, b.Heard = sanitizeApps(in.Apps), nil, nil
 	for _, text := range in.Waiting[:min(len(in.Waiting), waitMax)] {
 		b.Waiting = append(b.Waiting, truncateText(text))

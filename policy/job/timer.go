@@ -43,10 +43,13 @@ func NewTimer(app policy.App, self node.Name) *Timer {
 type Facts struct {
 	Now      policy.Time
 	Plan     Plan
-	HasLease bool // the node is within its deadline. Check that anew for each step
-	Held     bool // the job stops or moves, so no new run may start
-	AllTold  bool // the history has all events of earlier steps
+	HasLease bool   // the node is within its deadline. Check that anew for each step
+	Held     bool   // the job stops or moves, so no new run may start
+	AllTold  bool   // the history has all events of earlier steps
+	Bar      string // why no run may mount the job's disks, and what to do; empty: they are free
 }
+
+func (f Facts) allowRun() bool { return !f.Held && f.Bar == "" }
 
 // Step is one of Read, Write, Start, Tell and Wait.
 type Step interface{ step() }
@@ -116,7 +119,7 @@ const earlierRun = "an earlier run was still under way"
 func (t *Timer) update(f Facts) {
 	switch r := &t.record; {
 	case r.hasRun() && !t.running:
-		if !f.Held && f.Now.Sub(r.Run.Due) <= f.Plan.LatestStart() {
+		if f.allowRun() && f.Now.Sub(r.Run.Due) <= f.Plan.LatestStart() {
 			return
 		}
 		if !r.Run.Triggered { // it has certainly not started, so it is due again
@@ -125,7 +128,7 @@ func (t *Timer) update(f Facts) {
 		r.Run = Run{}
 	case r.Schedule != f.Plan.line():
 		r.startOver(f.Plan, f.Now, t.self, "the schedule was changed")
-	case r.Next <= f.Now && !t.running && !f.Held:
+	case r.Next <= f.Now && !t.running && f.allowRun():
 		r.catchUp(f.Plan, f.Now, t.self, t.lateBecause)
 	case t.told > 0 && f.AllTold:
 		r.Untold, t.told = r.Untold-t.told, 0
@@ -134,6 +137,9 @@ func (t *Timer) update(f Facts) {
 		return
 	case f.Held:
 		t.lateBecause = "the job was about to move"
+		return
+	case f.Bar != "":
+		t.lateBecause = "somebody else was using its disk"
 		return
 	default:
 		t.lateBecause = "the node was held up, or its clock has jumped"
@@ -163,6 +169,9 @@ func (t *Timer) news(f Facts) (audit.EventType, string) {
 	case t.running && f.Now.Sub(r.Next) > Grace:
 		t.overdue = r.Next
 		return audit.JobOverdue, fmt.Sprintf("the run due at %s waits, because %s is still under way. To end that one, run: regent restart %s", stamp(r.Next), r.Run.name(), t.app)
+	case f.Bar != "" && r.Next <= f.Now:
+		t.overdue = r.Next
+		return audit.JobOverdue, fmt.Sprintf("the run due at %s waits: %s", stamp(r.Next), f.Bar)
 	case r.isAhead(f.Now):
 		t.overdue = r.Next
 		return audit.JobOverdue, fmt.Sprintf("nothing runs before %s, because a clock was ahead, or this node's clock is behind. Correct the clocks, then run: regent reset %s", stamp(r.Next), t.app)
@@ -227,6 +236,8 @@ func (t *Timer) Trigger(f Facts) error {
 		return fmt.Errorf("%s is still under way. Wait for it, or end it with: regent restart %s", r.Run.name(), t.app)
 	case f.Held:
 		return errors.New("the job stops or moves. Try again in a moment")
+	case f.Bar != "":
+		return errors.New(f.Bar)
 	case t.store != saved || !f.HasLease:
 		return errors.New("the store does not answer. See: regent status")
 	}

@@ -128,7 +128,11 @@ func (m *Machine) awaitsReset(a *app) bool {
 }
 
 func describeUnclean(app policy.App, n node.Name, why string) string {
-	return fmt.Sprintf("the cleanup failed on %s: %s. Fix the cause, then run: regent reset %s", n, why, app)
+	what := "cleanup"
+	if status.IsAboutUnmount(why) {
+		what = "unmount"
+	}
+	return fmt.Sprintf("the %s failed on %s: %s. Fix the cause, then run: regent reset %s", what, n, why, app)
 }
 
 // unclean returns the last app of the app's group whose cleanup has failed here, or nil.
@@ -167,7 +171,9 @@ func (m *Machine) mayRemoveNote(a *app) bool {
 
 func (a *app) refuseByNote() *Refusal {
 	effect := " may have left something behind: "
-	if a.rec.IsBlocked() {
+	if a.rec.IsBlocked() && status.IsAboutUnmount(a.rec.Unclean.Error) {
+		effect = " starts nowhere, because its disk may still be mounted: "
+	} else if a.rec.IsBlocked() {
 		effect = status.StartsNowhere
 	}
 	return &Refusal{RefuseBlocked, string(a.App) + effect + describeUnclean(a.App, a.rec.Unclean.Node, a.rec.Unclean.Error)}

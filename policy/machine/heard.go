@@ -117,7 +117,7 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		b.Config = cmp.Or(b.Config, old.Config)
 	}
 	if !mb.known || mb.behindAt != 0 || old.Identity != b.Identity || old.Vouches != b.Vouches || old.Spec != b.Spec || old.Digest != b.Digest || !old.Config.Equal(b.Config) ||
-		!slices.Equal(old.Remarks, b.Remarks) {
+		!slices.Equal(old.Remarks, b.Remarks) || !slices.Equal(old.FileSystems, b.FileSystems) {
 		m.touchNode(mb)
 	}
 	if b.Full {

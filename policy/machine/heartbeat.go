@@ -65,6 +65,7 @@ type Heartbeat struct {
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
+	FileSystems []FileSystem   `json:"file_systems,omitempty"` // only for display
 
 	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
@@ -251,7 +252,7 @@ func (m *Machine) details() Heartbeat {
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
-		Remarks: m.remarks.Shown(), Rest: m.consentToRest(),
+		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(),
 	}
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
 		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())

@@ -18,6 +18,7 @@ type (
 		App      policy.App
 		Schedule policy.Schedule
 		Held     Instant // since when no new run may start; 0: runs may start
+		Bar      string  // why no run may mount the job's disks; empty: they are free
 	}
 
 	// JobIdle answers a SteerJob with Held, as soon as no run is under way.
@@ -34,6 +35,7 @@ type jobRun struct {
 	schedule policy.Schedule
 	held     Instant
 	idle     bool
+	bar      string
 }
 
 func (in JobIdle) apply(m *Machine) {
@@ -54,11 +56,12 @@ func (j *jobRun) steer(m *Machine, a *app, hold bool) {
 	switch {
 	case j.schedule.IsSet() != a.schedule().IsSet(): // the app was started during the change
 		a.run.restart = "it has got or lost its schedule"
-	case j.schedule.IsSet() && (j.schedule != a.schedule() || hold != (j.held != 0)):
+	case j.schedule.IsSet() && (j.schedule != a.schedule() || hold != (j.held != 0) || j.bar != m.mountBar(a)):
+		j.bar = m.mountBar(a)
 		if j.schedule, j.held = a.schedule(), cmp.Or(j.held, m.now); !hold {
 			j.held, j.idle = 0, false
 		}
-		m.do(SteerJob{Run: a.run.id, App: a.App, Schedule: j.schedule, Held: j.held})
+		m.do(SteerJob{Run: a.run.id, App: a.App, Schedule: j.schedule, Held: j.held, Bar: j.bar})
 	}
 }
 

@@ -133,7 +133,8 @@ type Machine struct {
 	firstListed []node.Name // see findFirstListed
 	wardenFails bool        // only for display
 
-	remarks status.Remarks
+	remarks     status.Remarks
+	fileSystems []FileSystem
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name

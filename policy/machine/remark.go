@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy/node"
@@ -45,7 +46,25 @@ func (m *Machine) heldByRemark(a *app) bool {
 // foreignMount returns a node on which somebody else has mounted a disk of the app's group, and its remark. The node
 // must be up: a mount ends with its machine, and a lost machine must not block the failover.
 func (m *Machine) foreignMount(a *app) (_ node.Name, text string) {
-	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && isAboutGroup(r, a) }
+	return m.foreignMountOf(func(r status.Remark) bool { return isAboutGroup(r, a) })
+}
+
+// mountBar returns why the app must not mount its disks now, or "". A restart and a job's run mount them without a new claim.
+// The disks of other members don't count: they are mounted already, or their own start waits.
+func (m *Machine) mountBar(a *app) string {
+	if on, text := m.foreignMountOf(func(r status.Remark) bool { return r.App == a.App }); on != "" {
+		return fmt.Sprintf("on %s, %s", on, text)
+	}
+	return ""
+}
+
+// followsMountBar reports whether the owner may have to act, because a foreign mount has come or gone.
+func (m *Machine) followsMountBar(a *app) bool {
+	return a.claim != nil && (a.run == nil || a.run.job.schedule.IsSet() && a.run.job.bar != m.mountBar(a))
+}
+
+func (m *Machine) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, text string) {
+	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && fits(r) }
 	if i := slices.IndexFunc(m.remarks, isForeign); i >= 0 {
 		return m.cfg.Self, m.remarks[i].Text
 	}

@@ -127,6 +127,7 @@ func (m *Machine) startOwned(a *app) {
 	case c == nil || a.run != nil || c.state == claimReleased || !m.lease.Valid(m.now) || c.session != m.lease.Session():
 	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
 	case !m.turnToStart(a):
+	case m.mountBar(a) != "":
 	case c.state != claimActive && a.reasserting():
 	case c.mustReread && m.bucket.lost != "":
 		if a.req == nil {

@@ -78,6 +78,7 @@ func (m *Machine) status(cache *statusCache) Status {
 	cache.update(m)
 	s.Apps, s.Instances, s.FailsOver, s.Pauses = cache.apps, cache.instances, cache.failsOver, m.pauses()
 	for i := range s.Nodes {
+		s.Nodes[i].Remarks = append(s.Nodes[i].Remarks, m.otherDisks(s.Nodes[i].Name)...)
 		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
 		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
 			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o

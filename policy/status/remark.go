@@ -9,7 +9,7 @@ import (
 )
 
 // Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting, RemarkStray and RemarkForeignMount
-// affect decisions: they delay claims.
+// affect decisions: they delay claims. RemarkForeignMount also delays restarts, and the runs of a job.
 type Remark struct {
 	App  policy.App  `json:"app"` // empty: the remark is about no app
 	Kind RemarkKind  `json:"kind"`
@@ -32,6 +32,9 @@ const (
 	RemarkMounting   RemarkKind = "mounting"   // the mount of the app's disk takes long
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
+
+	RemarkDiskFull  RemarkKind = "disk_full"  // a disk of the app has no room
+	RemarkOtherDisk RemarkKind = "other_disk" // the node sees another file system on the app's device than the owner
 
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell

@@ -76,6 +76,9 @@ func (d *Document) Explain(a *App) Why {
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {
 		text := d.standingText(c)
+		if IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
+			text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
+		}
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after a delay"
 		}
@@ -314,7 +317,7 @@ func (a *App) rule(d *Document) string {
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && (strings.HasPrefix(a.Error, localCopyWords) || strings.HasPrefix(a.Error, unmountWords)), a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
-	case a.Cause == CauseCleanup && strings.Contains(a.Error, StartsNowhere):
+	case a.Cause == CauseCleanup && (strings.Contains(a.Error, StartsNowhere) || IsAboutUnmount(a.Error)):
 		return OneLine(a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))

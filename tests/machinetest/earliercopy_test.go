@@ -65,10 +65,7 @@ func TestEarlierCopyStopsNoOwner(t *testing.T) {
 }
 
 func TestForeignMountDelaysClaimsWhileItsNodeIsUp(t *testing.T) {
-	mounted := func(text string) machine.Remarked {
-		return machine.Remarked{App: "myapp", Kind: status.RemarkForeignMount, Text: text}
-	}
-	for _, end := range []func(*checked){func(c *checked) { c.node("n3").step(mounted("")) }, func(c *checked) { c.node("n3").kill() }} {
+	for _, end := range endsOfAMount {
 		aloneAndInGroup(t, func(a *machine.AppConfig) { a.Start = false }, func(c *checked) {
 			c.run(10 * time.Second)
 			c.node("n3").step(mounted("it is mounted"))
@@ -77,7 +74,7 @@ func TestForeignMountDelaysClaimsWhileItsNodeIsUp(t *testing.T) {
 			c.run(2 * time.Minute)
 			c.wantStarts("", "")
 			c.wantWhy("n2", "it is mounted")
-			end(c)
+			end(c.cluster)
 			c.run(time.Minute)
 			c.wantStarts("n1", "n1")
 		})

@@ -435,6 +435,15 @@ var packageTeeth = []tooth{
 	{name: "an app starts while somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountDelaysClaimsWhileItsNodeIsUp", edits: []edit{
 		{inMachine + "remark.go", `return on != "" ||`, `return on != "" && false ||`},
 	}},
+	{name: "an app restarts while somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountDelaysARestart", edits: []edit{
+		{inMachine + "run.go", `case m.mountBar(a) != "":`, "case false:"},
+	}},
+	{name: "a job does not learn that somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountBarsTheRunsOfAJob", edits: []edit{
+		{inMachine + "agenda.go", " || m.followsMountBar(a)", ""},
+	}},
+	{name: "a job runs while somebody else has mounted its disk", pkg: "manager/internal/jobs", by: "TestNoRunStartsWhileSomebodyElseHasItsDisk", edits: []edit{
+		{"policy/job/timer.go", `!f.Held && f.Bar == ""`, "!f.Held"},
+	}},
 	{name: "an app starts beside the unit that a node takes over", pkg: "tests/machinetest", by: "TestNoStartBesideAnEarlierCopy", edits: []edit{
 		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == status.RemarkStray) && ", "return false && "},
 	}},

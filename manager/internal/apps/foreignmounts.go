@@ -2,10 +2,11 @@ package apps
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/policy"
@@ -14,31 +15,44 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// watchForeignMounts names the disks of apps that somebody else has mounted here, until ctx ends. The files
+// watchForeignMounts names the disks of apps that the kernel holds here for somebody else, until ctx ends. The files
 // count too, because a reload leaves such an app out.
 func (r *Reloader) watchForeignMounts(ctx context.Context) {
-	type view struct {
-		used, files *config.Config
-		table       string
-	}
-	var seen view
+	var lookout mount.Lookout
 	var named map[policy.App]string
+	var used, files *config.Config
+	var disks map[policy.App][]config.Mount
 	for ; ctx.Err() == nil; async.ReceiveWithin(ctx, r.planned, time.Second) {
-		now := view{used: r.Agent.Config(), files: r.files.Load()}
-		disks := r.disksIn(now.files, now.used)
-		if len(disks) > 0 {
-			now.table = mount.Table()
+		if nowUsed, nowFiles := r.Agent.Config(), r.files.Load(); nowUsed != used || nowFiles != files {
+			used, files, disks = nowUsed, nowFiles, r.disksIn(nowFiles, nowUsed)
 		}
-		if now == seen && len(named) == 0 {
-			continue
-		}
-		found := foreignMounts(disks)
+		found := lookout.Foreign(disks)
 		for _, apps := range []map[policy.App]string{named, found} {
 			for app := range apps {
 				r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkForeignMount, Text: found[app]})
 			}
 		}
-		seen, named = now, found
+		named = found
+	}
+}
+
+// watchFileSystems tells the state machine which file system this node sees on each disk, until ctx ends.
+func (r *Reloader) watchFileSystems(ctx context.Context) {
+	var told machine.FileSystemsRead
+	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = standbyEvery {
+		var found machine.FileSystemsRead
+		disks := r.disksIn(r.Agent.Config())
+		for _, app := range slices.Sorted(maps.Keys(disks)) {
+			for _, m := range disks[app] {
+				if uuid := mount.UUID(m); uuid != "" {
+					found = append(found, machine.FileSystem{App: app, Path: m.Path, UUID: uuid})
+				}
+			}
+		}
+		if !slices.Equal(found, told) {
+			told = found
+			r.Agent.Post(found)
+		}
 	}
 }
 
@@ -55,16 +69,4 @@ func (r *Reloader) disksIn(configs ...*config.Config) map[policy.App][]config.Mo
 		}
 	}
 	return disks
-}
-
-func foreignMounts(disks map[policy.App][]config.Mount) map[policy.App]string {
-	found := map[policy.App]string{}
-	for app, mounts := range disks {
-		for _, m := range mounts {
-			if path := mount.Foreign(m); path != "" {
-				found[app] = fmt.Sprintf("%s is already mounted on %s, but not by regent, so no node takes the app. Unmount it, or correct mount.device and reload", m.Device, path)
-			}
-		}
-	}
-	return found
 }

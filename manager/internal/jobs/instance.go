@@ -153,7 +153,7 @@ func (j *instance) follow(s policy.Schedule) error {
 
 func (j *instance) facts(order *machine.SteerJob) job.Facts {
 	return job.Facts{
-		Now: policy.TimeOf(time.Now()), Plan: j.plan, Held: order.Held != 0 || j.ending.Err() != nil,
+		Now: policy.TimeOf(time.Now()), Plan: j.plan, Held: order.Held != 0 || j.ending.Err() != nil, Bar: order.Bar,
 		AllTold: j.AllTold(), HasLease: j.hasLease() && j.self.Killed() == nil,
 	}
 }

@@ -188,6 +188,28 @@ func TestHeldJobFinishesItsRun(t *testing.T) {
 	})
 }
 
+func TestNoRunStartsWhileSomebodyElseHasItsDisk(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.schedule.CatchUp = policy.Duration(20 * time.Minute)
+		b.start()
+		bar := func(why string) {
+			b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule, Bar: why})
+			synctest.Wait()
+		}
+		bar("b has mounted it")
+		if _, err := b.Trigger(b.t.Context(), "report"); err == nil || err.Error() != "b has mounted it" {
+			t.Errorf("the trigger got %v", err)
+		}
+		b.until("01:10", "job_overdue .*01:00:00Z waits: b has mounted it")
+		bar("")
+		b.until("01:15", "run 01:00")
+		bar("c has mounted it")
+		b.until("02:30", "job_overdue .*02:00:00Z waits: c has mounted it")
+		bar("")
+		b.until("02:31", "job_missed .*02:00:00Z.*somebody else was using its disk.*")
+	})
+}
+
 func TestNewTimeoutEndsARunThatHangs(t *testing.T) {
 	onBench(t, func(b *bench) {
 		b.takes = 24 * time.Hour

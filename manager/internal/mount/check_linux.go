@@ -37,6 +37,9 @@ func Check(m config.Mount, needs Needs) error {
 		limit = time.Second
 	}
 	_, err := examineWithin(limit, m)
+	if errors.Is(err, errUnread) {
+		return nil
+	}
 	if _, unseen := errors.AsType[unseenError](err); unseen && needs.ComesLater {
 		return nil
 	}
@@ -49,11 +52,23 @@ func LacksMMP(m config.Mount) bool {
 	return err == nil && !v.hasMMP
 }
 
-// unseenError says that a device is missing or can't be read.
+// UUID returns the identity of the file system that this machine sees on the device, or "".
+func UUID(m config.Mount) string {
+	v, _ := examineWithin(answerMax, m)
+	return v.uuid
+}
+
+// unseenError says that a device is missing, or can't be read or written.
 type unseenError struct{ error }
 
 // examinations lets a device that hangs block only one thread.
 var examinations singleflight.Group
+
+// errUnread says that an examination has found no fault, but has left the device closed.
+var errUnread = errors.New("the device was not read")
+
+// isDRBD reports whether only the node that mounts a device may open it. DRBD promotes no node while a peer reads.
+func isDRBD(device uint64) bool { return unix.Major(device) == 147 }
 
 func examineWithin(limit time.Duration, m config.Mount) (volume, error) {
 	select {
@@ -78,7 +93,7 @@ func examine(m config.Mount) (v volume, err error) {
 	}
 	switch v.Type = tags["TYPE"]; {
 	case tags["USAGE"] != "filesystem":
-		return v, fmt.Errorf("the device %s has no file system (found: %s). Check its name: regent never formats a disk", m.Device, cmp.Or(v.Type, tags["PTTYPE"], "nothing"))
+		return v, fmt.Errorf("the device %s has no file system that blkid can read (found: %s). Check its name: regent never formats a disk", m.Device, cmp.Or(v.Type, tags["PTTYPE"], "nothing"))
 	case m.Type != "" && m.Type != v.Type:
 		return v, fmt.Errorf("the device %s has the file system %s, not %s. Correct mount.device or mount.type", m.Device, v.Type, m.Type)
 	case m.Type == "" && !v.CanShutDown():
@@ -108,12 +123,10 @@ func (v *volume) probe() (tags map[string]string, err error) {
 	if v.Number = numberOf(v.File); v.Number == 0 {
 		return nil, fmt.Errorf("%s is not a block device. Correct mount.device", v.Device)
 	}
-	head := make([]byte, 2048)
-	device, err := os.Open(v.File)
-	if err == nil {
-		defer func() { _ = device.Close() }()
-		_, err = device.Read(head)
+	if isDRBD(v.Number) && !isHelper {
+		return nil, errUnread
 	}
+	head, err := readHead(v.File)
 	if err != nil {
 		return nil, unseenError{fmt.Errorf("can't read the device %s: %w. Connect the disk to this machine", v.Device, err)}
 	}
@@ -124,9 +137,8 @@ func (v *volume) probe() (tags map[string]string, err error) {
 		tags[name] = strings.ReplaceAll(value, `\`, "")
 	}
 	tags["PARTUUID"], tags["PARTLABEL"] = tags["PART_ENTRY_UUID"], tags["PART_ENTRY_NAME"]
-	const mmpByte = 1024 + 0x61 // bit 8 of s_feature_incompat in the superblock
-	v.hasMMP = tags["TYPE"] == "ext4" && head[mmpByte]&1 != 0
-	return tags, err
+	v.hasMMP, v.uuid = tags["TYPE"] == "ext4" && head.hasMMP(), tags["UUID"]
+	return tags, cmp.Or(head.refuse(v.Mount, tags["TYPE"]), err)
 }
 
 // locate returns the file of a device. For a tag it prefers udev's link, which knows about multipath.

@@ -25,6 +25,7 @@ type volume struct {
 	Serial uint64 // of regent's own mount: see serial. 0: unknown
 
 	hasMMP bool
+	uuid   string // of the file system; may be empty
 }
 
 // has reports whether a mount shows this volume. btrfs has device numbers of its own.
@@ -35,11 +36,20 @@ func (v volume) has(e entry) bool {
 // serial tells one mount of a device from the next, or is 0. The IDs of mounts can't do that, because they are reused.
 func (v volume) serial() uint64 {
 	var st unix.Stat_t
-	link, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(v.Number), unix.Minor(v.Number)))
-	if err != nil || unix.Stat(filepath.Join("/sys/fs", v.Type, filepath.Base(link)), &st) != nil {
+	name := kernelName(v.Number)
+	if name == "" || unix.Stat(filepath.Join("/sys/fs", v.Type, name), &st) != nil {
 		return 0
 	}
 	return st.Ino
+}
+
+// kernelName returns a name such as "sdb1" or "dm-3", or "".
+func kernelName(device uint64) string {
+	link, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(device), unix.Minor(device)))
+	if err != nil {
+		return ""
+	}
+	return filepath.Base(link)
 }
 
 // replaced reports whether regent's mount is gone, and somebody else has mounted the device since.
@@ -49,8 +59,10 @@ func (v volume) replaced() bool {
 }
 
 // mounts returns regent's mount, and then its copies.
-func (v volume) mounts() []entry {
-	all := slices.DeleteFunc(allMounts(), func(e entry) bool { return !v.has(e) })
+func (v volume) mounts() []entry { return v.mountsIn(allMounts()) }
+
+func (v volume) mountsIn(table []entry) []entry {
+	all := slices.DeleteFunc(slices.Clone(table), func(e entry) bool { return !v.has(e) })
 	if v.replaced() || v.Serial == 0 && !slices.ContainsFunc(all, func(e entry) bool { return e.path == v.Path }) {
 		return nil
 	}
@@ -156,11 +168,31 @@ func (d *disk) fault() error {
 			return unix.EROFS
 		}
 	}
-	id := mountIDOfFile(d.root)
-	if mountIDOfPath(d.Path) != id && !slices.ContainsFunc(self().mounts(), func(e entry) bool { return e.id == id }) {
+	id, table := mountIDOfFile(d.root), self().mounts()
+	i := slices.IndexFunc(table, func(e entry) bool { return e.id == id })
+	if i < 0 && mountIDOfPath(d.Path) != id {
 		return errors.New("somebody has unmounted it")
 	}
+	if d.Type == "ext4" && (isShutDown(d.root) || i >= 0 && showsEmergency(table[i].options)) {
+		return errors.New("ext4 has stopped after an error. Run: dmesg")
+	}
 	return nil
+}
+
+// lack returns a text for the status if the disk is full, and otherwise "".
+func (d *disk) lack() string {
+	var st unix.Statfs_t
+	if d.root == nil || unix.Fstatfs(int(d.root.Fd()), &st) != nil || st.Flags&unix.ST_RDONLY != 0 {
+		return ""
+	}
+	const nearlyNothing = 16 << 20 // bytes. Writes fail before the last block is used
+	switch block := uint64(st.Bsize); {
+	case st.Bavail*block < min(nearlyNothing, st.Blocks*block/100):
+		return fmt.Sprintf("the disk on %s is full. Delete files, or grow the disk", d.Path)
+	case st.Files > 0 && st.Ffree == 0:
+		return fmt.Sprintf("the disk on %s is full: it has no free inode. Delete files, or grow the disk", d.Path)
+	}
+	return ""
 }
 
 // save writes all data, and makes each copy of the mount read-only. Unlike an unmount, it can be cut short by shutDown.
@@ -192,6 +224,9 @@ func (d *disk) unmount() (err error) {
 			return err
 		}
 	}
+	if err := d.detachLower(); err != nil {
+		return err
+	}
 	mounts := d.mounts()
 	d.close()
 	for _, e := range slices.Backward(mounts) {
@@ -206,12 +241,17 @@ func (d *disk) unmount() (err error) {
 
 // users returns the other processes that keep the disk busy.
 func (d *disk) users() []process {
-	mounts := d.mounts()
+	table := allMounts()
+	mounts := d.mountsIn(table)
 	if d.root != nil { // after "umount -l", no table has this mount
 		mounts = append(mounts, entry{id: mountIDOfFile(d.root), device: d.Number})
 	}
+	sockets := socketsOn(mounts)
+	for _, e := range d.lower(table) {
+		mounts = append(mounts, entry{id: e.id}) // without its device, which others may use elsewhere
+	}
 	return slices.DeleteFunc(otherProcesses(), func(p process) bool {
 		// The search of another helper touches this disk for a moment.
-		return len(mounts) == 0 || !p.uses(mounts) || readText(p.file("cmdline")) == processName+"\x00"
+		return len(mounts) == 0 || !p.uses(mounts) && !p.hasAny(sockets) || readText(p.file("cmdline")) == processName+"\x00"
 	})
 }

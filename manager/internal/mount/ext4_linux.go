@@ -1,7 +1,11 @@
 package mount
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,11 +28,25 @@ func (v volume) mayGetLateWrite(release string) bool {
 	if v.Type != "ext4" || v.Timeout > 0 || unmountsSilently(release) {
 		return false
 	}
-	const featuresAt, needsRecovery = 1024 + 0x60, 4 // s_feature_incompat; a clean unmount clears the bit
+	const needsRecovery = 4 // a clean unmount clears the bit
 	var features [1]byte
 	err := v.withDevice(0, func(fd int) error {
-		_, err := unix.Pread(fd, features[:], featuresAt)
+		_, err := unix.Pread(fd, features[:], extAt+extFeatures)
 		return err
 	})
 	return err != nil || features[0]&needsRecovery != 0
+}
+
+// How does ext4 show that an error has stopped it? Before Linux 6.12 it turns read-only. From 6.12 to 6.14 it shuts itself
+// down, and later versions show a mount option. A trial write would fit them all. But it would stop the file system of an
+// idle app, if the connection to the disk is lost for a moment.
+
+// isShutDown asks for an extended attribute, because ext4 refuses that after a shutdown, even if it has the answer in memory.
+func isShutDown(file *os.File) bool {
+	_, err := unix.Fgetxattr(int(file.Fd()), "trusted.regent", nil)
+	return errors.Is(err, unix.EIO)
+}
+
+func showsEmergency(options string) bool {
+	return slices.Contains(strings.Split(options, ","), "emergency_ro")
 }

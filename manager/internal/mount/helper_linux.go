@@ -50,9 +50,13 @@ const (
 	broken                // Text says why the app can't use a disk any more
 	expired               // the helper has given up the lease
 	silenced              // all file systems are shut down
+	filled                // Text says which disk is full, or is empty if all have room again
 )
 
 var mainCalled atomic.Bool
+
+// isHelper is set at the start of a helper.
+var isHelper bool
 
 // Refusal returns an error if this program can't start helpers.
 func Refusal() error {
@@ -68,6 +72,7 @@ func Main() {
 		mainCalled.Store(true)
 		return
 	}
+	isHelper = true
 	signal.Notify(make(chan os.Signal, 1)) // only the node says when to end
 	unix.CloseOnExec(samehost.SocketFD)
 	if samehost.IsProtected() {
@@ -138,17 +143,24 @@ func (h *helper) follow(orders *json.Decoder, o order) {
 
 // watch examines the mounts each second, until the helper must end.
 func (h *helper) watch() {
+	var told string
 	for ticks := time.Tick(time.Second); ; {
 		select {
 		case <-h.ending:
 			return
 		case <-ticks:
 		}
+		var lack string
 		for _, d := range h.disks {
+			lack = cmp.Or(lack, d.lack())
 			if err := d.fault(); err != nil && h.mayWrite() {
 				tell(broken, fmt.Sprintf("the disk on %s has failed: %v", d.Path, err))
 				ticks = nil
 			}
+		}
+		if lack != told {
+			told = lack
+			tell(filled, lack)
 		}
 	}
 }
@@ -183,7 +195,8 @@ func (h *helper) fence() {
 	async.Offer(h.ending, struct{}{})
 }
 
-// inherit takes over the disks of an earlier helper. Another machine may have them by now, so it saves nothing.
+// inherit takes over the disks of an earlier helper. Another machine may have them by now, so it saves no data.
+// The shutdown of ext4 still writes the first block of its journal.
 func (h *helper) inherit() {
 	for _, v := range h.record.Volumes {
 		d := &disk{volume: v}
@@ -285,7 +298,7 @@ func (h *helper) unmountAll() {
 		if err := h.unmount(d); err != nil {
 			d.shutDown() // nobody watches the deadline after this process
 			h.record.Volumes = slices.Insert(h.record.Volumes, 0, d.volume)
-			h.record.Failure = fmt.Sprintf("can't unmount %s: %v", d.Path, err)
+			h.record.Failure = fmt.Sprintf("can't unmount %s: %v", d.Path, err) // see status.IsAboutUnmount
 		}
 	}
 	if len(h.record.Volumes) > 0 {
@@ -329,8 +342,10 @@ func (h *helper) unmount(d *disk) error {
 			}
 			err = d.unmount()
 		}
-		if err == nil || busyFor > busyMax {
-			return err
+		if err == nil {
+			return nil
+		} else if busyFor > busyMax {
+			return cmp.Or(d.kernelUser(), err)
 		}
 		busySince = cmp.Or(busySince, time.Now())
 	}

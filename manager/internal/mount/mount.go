@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/status"
 )
 
 // Disks are the disks of one app on one node.
@@ -28,7 +29,7 @@ type Disks struct {
 	GroupsFile  string               // its directory identifies the node, and its name the node's run
 	Deadline    func() time.Duration // when the node's lease ends, on the clock of samehost.Boottime
 	StopTimeout time.Duration
-	Remark      func(trouble string) // an empty text ends the trouble
+	Remark      func(_ status.RemarkKind, trouble string) // an empty text ends the trouble
 	Log         *slog.Logger
 }
 

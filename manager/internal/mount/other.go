@@ -47,8 +47,11 @@ func Holds(string) bool { return false }
 // LacksMMP finds nothing on this system.
 func LacksMMP(config.Mount) bool { return false }
 
-// Table is empty on this system.
-func Table() string { return "" }
+// UUID finds nothing on this system.
+func UUID(config.Mount) string { return "" }
+
+// Lookout finds nothing on this system.
+type Lookout struct{}
 
 // Foreign finds nothing on this system.
-func Foreign(config.Mount) string { return "" }
+func (*Lookout) Foreign(map[policy.App][]config.Mount) map[policy.App]string { return nil }

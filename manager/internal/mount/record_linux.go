@@ -74,6 +74,8 @@ func records(fits func(record) bool) (all []record) {
 	return all
 }
 
+func anyRecord(record) bool { return true }
+
 func recordsOf(run policy.Nonce) []record {
 	return records(func(r record) bool { return filepath.Base(r.GroupsFile) == string(run) })
 }

@@ -15,9 +15,10 @@ import (
 // entry is one mount, as one process sees it.
 type entry struct {
 	seenBy       process
-	id           int
+	id, parent   int
 	device       uint64
 	path, source string
+	options      string // of the file system
 }
 
 // process is a process ID.
@@ -39,9 +40,10 @@ func (p process) namespace() string {
 func (p process) mounts() (all []entry) {
 	for line := range strings.Lines(readText(p.file("mountinfo"))) {
 		head, tail, _ := strings.Cut(line, " - ")
-		if h, t := strings.Split(head, " "), strings.Split(tail, " "); len(h) > 4 && len(t) > 1 {
+		if h, t := strings.Split(head, " "), strings.Split(tail, " "); len(h) > 4 && len(t) > 2 {
 			id, _ := strconv.Atoi(h[0])
-			all = append(all, entry{p, id, parseDevice(h[2]), unescape(h[4]), unescape(t[1])})
+			parent, _ := strconv.Atoi(h[1])
+			all = append(all, entry{p, id, parent, parseDevice(h[2]), unescape(h[4]), unescape(t[1]), strings.TrimSpace(t[2])})
 		}
 	}
 	return all
@@ -79,22 +81,26 @@ func (e entry) unmount() error {
 	if e.seenBy == self() {
 		return unix.Unmount(e.path, unix.UMOUNT_NOFOLLOW)
 	}
-	ns, nsErr := os.Open(e.seenBy.file("ns/mnt"))
-	root, rootErr := os.Open(e.seenBy.file("root"))
-	defer func() { _, _ = ns.Close(), root.Close() }()
-	err := onSpareThread(func() error {
-		if err := cmp.Or(nsErr, rootErr, unix.Unshare(unix.CLONE_FS)); err != nil {
-			return err
-		}
-		if err := cmp.Or(unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS), root.Chdir()); err != nil {
-			return err
-		}
-		return unix.Unmount("."+e.path, unix.UMOUNT_NOFOLLOW)
-	})
-	if err != nil {
+	if err := e.seenBy.inNamespace(e.seenBy.file("root"), func() error { return unix.Unmount("."+e.path, unix.UMOUNT_NOFOLLOW) }); err != nil {
 		return fmt.Errorf("%v has a copy of the mount: %w", e.seenBy, err)
 	}
 	return nil
+}
+
+// inNamespace calls f in the mount namespace of the process, and in a directory that is named from outside.
+func (p process) inNamespace(directory string, f func() error) error {
+	ns, nsErr := os.Open(p.file("ns/mnt"))
+	dir, dirErr := os.Open(directory)
+	defer func() { _, _ = ns.Close(), dir.Close() }()
+	return onSpareThread(func() error {
+		if err := cmp.Or(nsErr, dirErr, unix.Unshare(unix.CLONE_FS)); err != nil {
+			return err
+		}
+		if err := cmp.Or(unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS), dir.Chdir()); err != nil {
+			return err
+		}
+		return f()
+	})
 }
 
 // onSpareThread calls f on a thread that ends afterwards.

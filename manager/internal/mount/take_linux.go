@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/status"
 )
 
 const (
@@ -32,7 +33,7 @@ type child struct {
 	process                  *os.Process
 	socket                   *os.File
 	mounted                  chan string // the error, or ""
-	broken                   chan string
+	broken, filled           chan string
 	expired, silenced, ended chan struct{}
 }
 
@@ -43,7 +44,7 @@ func startHelper(locked *os.File, log *slog.Logger) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &child{p, socket, make(chan string, 1), make(chan string, 1), make(chan struct{}), make(chan struct{}), make(chan struct{})}
+	c := &child{p, socket, make(chan string, 1), make(chan string, 1), make(chan string, 1), make(chan struct{}), make(chan struct{}), make(chan struct{})}
 	go func() {
 		markSilenced := sync.OnceFunc(func() { close(c.silenced) })
 		var r report
@@ -55,6 +56,12 @@ func startHelper(locked *os.File, log *slog.Logger) (*child, error) {
 				c.mounted <- r.Text
 			case broken:
 				async.Offer(c.broken, r.Text)
+			case filled:
+				select {
+				case <-c.filled: // only the latest text counts
+				default:
+				}
+				c.filled <- r.Text
 			case expired:
 				close(c.expired)
 			case silenced:
@@ -138,9 +145,9 @@ func (d Disks) awaitMount(ctx context.Context, c *child) error {
 		}
 	})
 	if !async.ReceiveWithin(context.Background(), done, answerMax+time.Second) {
-		d.Remark("the mount of its disk is slow or hangs. Check the connection to the disk, and run: dmesg")
+		d.Remark(status.RemarkMounting, "the mount of its disk is slow or hangs. Check the connection to the disk, and run: dmesg")
 		<-done
-		d.Remark("")
+		d.Remark(status.RemarkMounting, "")
 	}
 	if failure != "" {
 		return errors.New(failure)
@@ -166,6 +173,7 @@ func (d Disks) start() (c *child, _ error) {
 
 // supervise passes the deadline on until the helper ends. An app must not outlive its helper.
 func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
+	defer d.Remark(status.RemarkDiskFull, "")
 	var sent time.Duration
 	next, ending, ticks := order{Mounts: d.Mounts}, i.Ending().Done(), time.Tick(tick)
 	for expired := c.expired; ; {
@@ -183,6 +191,8 @@ func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 			next.Unmount = true
 		case why := <-c.broken:
 			i.KillSlowStart(errors.New(why)) // the lease still holds, so the other disks are saved
+		case text := <-c.filled:
+			d.Remark(status.RemarkDiskFull, text)
 		case <-expired:
 			expired = nil
 			i.Kill(errors.New("the lease of its disks has ended"))

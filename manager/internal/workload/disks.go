@@ -50,7 +50,9 @@ func (d disks) Take(h Host, i *run.Instance, s run.Start) (func() error, error) 
 func (d disks) on(h Host) mount.Disks {
 	return mount.Disks{
 		App: d.Name, Mounts: d.Mounts, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, StopTimeout: d.Stop.Timeout, Log: h.Log,
-		Remark: func(text string) { h.Remark(machine.Remarked{App: d.Name, Kind: status.RemarkMounting, Text: text}) },
+		Remark: func(kind status.RemarkKind, text string) {
+			h.Remark(machine.Remarked{App: d.Name, Kind: kind, Text: text})
+		},
 	}
 }
 

@@ -1,0 +1,110 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+func mounted(text string) machine.Remarked {
+	return machine.Remarked{App: "myapp", Kind: status.RemarkForeignMount, Text: text}
+}
+
+// endsOfAMount are the ways in which a foreign mount on n3 can end.
+var endsOfAMount = []func(*cluster){func(c *cluster) { c.node("n3").step(mounted("")) }, func(c *cluster) { c.node("n3").kill() }}
+
+func restarting(a *machine.AppConfig) { a.Restart = policy.Restart{Max: 3, Within: time.Minute} }
+
+func TestForeignMountDelaysARestart(t *testing.T) {
+	for _, end := range endsOfAMount {
+		aloneAndInGroup(t, restarting, func(c *checked) {
+			c.run(10 * time.Second)
+			c.node("n3").step(mounted("it is mounted"))
+			c.run(time.Minute)
+			c.wantStarts("n1", "n1")
+			c.node("n1").crash("myapp", false)
+			c.run(10 * time.Minute)
+			c.wantStarts("", "")
+			c.wantWhy("n2", "myapp on n3@")
+			end(c.cluster)
+			c.run(time.Minute)
+			c.wantStarts("n1", "n1")
+		})
+	}
+}
+
+func TestForeignMountOfAnotherMemberDelaysNoRestart(t *testing.T) {
+	g := bootGroup(t, func(_ *cluster, follower *machine.AppConfig) { restarting(follower) })
+	g.wantSteps(groupOnN1)
+	g.node("n3").step(machine.Remarked{App: "vip", Kind: status.RemarkForeignMount, Text: "it is mounted"})
+	g.wantSteps("")
+	g.node("n1").crash("myapp", false)
+	g.wantSteps("-myapp@n1 +myapp@n1")
+}
+
+func TestForeignMountBarsTheRunsOfAJob(t *testing.T) {
+	for _, end := range endsOfAMount {
+		g, _, r := bootJob(t)
+		g.run(time.Minute)
+		g.node("n3").step(mounted("it is mounted"))
+		if g.run(time.Second); !strings.HasPrefix(r.steered.Bar, "on n3@") || !strings.HasSuffix(r.steered.Bar, "it is mounted") {
+			t.Errorf("during the mount, the bar is %q", r.steered.Bar)
+		}
+		end(g.cluster)
+		if g.wantSteps(""); r.steered.Bar != "" {
+			t.Errorf("after the mount, the bar is %q", r.steered.Bar)
+		}
+	}
+}
+
+func TestAnotherFileSystemWarnsButForbidsNothing(t *testing.T) {
+	aloneAndInGroup(t, restarting, func(c *checked) {
+		reads := func(uuids ...string) {
+			for i, n := range c.nodes {
+				n.step(machine.FileSystemsRead{{App: "myapp", Path: "/srv", UUID: uuids[i]}, {App: "myapp", Path: "/only/" + n.name.Base(), UUID: n.name.Base()}})
+			}
+			c.run(10 * time.Second)
+		}
+		wantVerdict := func(level status.Level, words ...string) {
+			t.Helper()
+			for _, n := range c.nodes {
+				verdict := n.document().Check()
+				for _, w := range append(words, "") {
+					if verdict.Level != level || !strings.Contains(strings.Join(n.document().Notices(), "\n"), w) {
+						t.Errorf("%s says %+v, want %q", n.name, verdict, w)
+					}
+				}
+			}
+		}
+		reads("old", "old", "old")
+		wantVerdict(status.AllWell)
+		reads("old", "new", "old")
+		wantVerdict(status.Degraded, "myapp on n2@", "not that of n1@", "the UUID new, not old")
+		c.wantWhy("n3", "the UUID new, not old")
+		c.wantReply("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "")
+		c.wantStarts("n1 n2", "n2")
+		wantVerdict(status.Degraded, "myapp on n1@", "not that of n2@")
+		reads("new", "new", "new")
+		wantVerdict(status.AllWell)
+	})
+}
+
+func TestFailedUnmountIsNotCalledACleanup(t *testing.T) {
+	aloneAndInGroup(t, func(a *machine.AppConfig) { a.CleanupBlocks = true }, func(c *checked) {
+		c.run(10 * time.Second)
+		n := c.node("n1")
+		n.step(machine.CleanupFailed{Run: n.runOf("myapp"), Error: "can't unmount /srv: it is busy"})
+		n.crash("myapp", false)
+		c.run(time.Minute)
+		d := c.node("n2").document()
+		why := d.Explain(d.FindApp("myapp"))
+		text := why.Text()
+		if !strings.Contains(text, "the unmount failed") || strings.Contains(text, "cleanup") || strings.Contains(text, "on_failure") {
+			t.Error(text)
+		}
+	})
+}

@@ -51,8 +51,8 @@ type loop struct {
 }
 
 // attach shows the image as /dev/disk/by-id/ID.
-func (m *machine) attach(t *testing.T, image, id string) loop {
-	device := onHost(t, "losetup", "--find", "--show", image)
+func (m *machine) attach(t *testing.T, image, id string, options ...string) loop {
+	device := onHost(t, append([]string{"losetup", "--find", "--show", image}, options...)...)
 	t.Cleanup(func() { onHost(t, "losetup", "--detach", device) })
 	var st unix.Stat_t
 	rig.Check(t, unix.Stat(device, &st))
@@ -190,18 +190,23 @@ func (d *database) settle(t *testing.T) {
 	})
 }
 
-// cutPower ends the owner. The kernel lives on, so the test itself must drop the unsaved data of its loop device.
-func (d *database) cutPower(t *testing.T) {
-	m, l := d.owner, d.loops[d.owner]
-	dir, err := os.Open("/proc/" + m.pid + "/root" + dataPath)
+// shutDown stops a file system of the machine, and drops its unsaved data. It calls before() just before that.
+func (m *machine) shutDown(t *testing.T, path string, l loop, before func()) {
+	dir, err := os.Open("/proc/" + m.pid + "/root" + path)
 	rig.Check(t, err)
 	defer func() { _ = dir.Close() }()
 	var st unix.Stat_t
 	if err := unix.Fstat(int(dir.Fd()), &st); err != nil || uint64(st.Dev) != l.number {
 		t.Fatalf("%s is not on the test's own device: %v", dir.Name(), err)
 	}
-	d.hub.asRoot(t, "ip link set to-"+m.name+" nomaster")
+	before()
 	rig.Check(t, unix.IoctlSetPointerInt(int(dir.Fd()), 0x8004587d, 2))
+}
+
+// cutPower ends the owner. The kernel lives on, so the test itself must drop the unsaved data of its loop device.
+func (d *database) cutPower(t *testing.T) {
+	m := d.owner
+	m.shutDown(t, dataPath, d.loops[m], func() { d.hub.asRoot(t, "ip link set to-"+m.name+" nomaster") })
 	_, _ = m.tryAs("root", "umount --lazy "+dataPath) // regent may have been faster
 	m.signal(t, syscall.SIGKILL)
 }

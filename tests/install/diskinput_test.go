@@ -22,6 +22,8 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 		"mounted": "is already mounted on /mnt",
 		"covered": "is already mounted on /srv/covered",
 		"hidden":  "another mount namespace",
+		"small":   "but its file system has 614400 KiB",
+		"locked":  "is write-protected",
 		"old":     "Add type: ext2",
 		"link":    "leads to /,",
 		"system":  "leads to /usr,",
@@ -34,6 +36,10 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 	blank := m.attach(t, newImage(t), "blank")
 	written := blank.written()
 	m.attach(t, newImage(t, "mkfs.ext2"), "old")
+	small, locked := newImage(t, "mkfs.ext4"), newImage(t, "mkfs.ext4")
+	onHost(t, "truncate", "-s", "500M", small)
+	m.attach(t, small, "small")
+	m.attach(t, locked, "locked", "--read-only")
 	for _, name := range []string{"listed", "unit", "mounted", "covered", "hidden"} {
 		m.attach(t, newImage(t, "mkfs.ext4", "-L", name), name)
 	}
@@ -44,7 +50,7 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.awaits(t, "sudo regent doctor || true", causes["missing"])
 	for name, cause := range causes {
-		if name == "mounted" { // its start would wait for the unmount
+		if name == "mounted" || name == "hidden" { // its start would wait for the unmount
 			m.awaits(t, "! sudo regent status --check", cause)
 		} else {
 			m.fails(t, "sudo regent start "+name, cause)
@@ -82,7 +88,7 @@ func TestDisksOfCommands(t *testing.T) {
 
 	t.Log("a foreign mount on top is left alone, and blocks the app")
 	m.asRoot(t, "mount -t tmpfs none '/srv/a b'")
-	m.fails(t, "sudo regent stop web", "can't unmount")
+	m.fails(t, "sudo regent stop web", "can't unmount /srv/a b: none is mounted on /srv/a b")
 	m.fails(t, "sudo regent start web", "regent reset web")
 	m.says(t, "sudo touch '/srv/a b/works'; sudo umount '/srv/a b'; sudo regent reset web")
 	m.awaits(t, "sudo regent start web || true; "+mounts, "2 mounts")
@@ -163,25 +169,25 @@ apps:
 	c.a.awaits(t, "sudo regent status --check", "all is well")
 
 	t.Log("no other node mounts after a failed unmount")
-	const pin, unpin = "mkdir -p /srv/data/pin; mount -t tmpfs none /srv/data/pin\n", "umount --lazy /srv/data\n"
+	const pin, unpin = "mount -t tmpfs none /srv/data\n", "umount /srv/data\n"
 	written := b.written()
 	c.a.asRoot(t, pin)
 	c.a.fails(t, "sudo regent takeover web --to regent@b", "can't unmount /srv/data")
 	c.b.fails(t, "sudo regent why disk; sudo regent status --check", "can't unmount")
 	equal(t, "the sectors that b has written", b.written(), written)
-	c.a.asRoot(t, "umount /srv/data/pin; regent reset web")
+	c.a.asRoot(t, unpin+"regent reset web")
 	c.a.awaits(t, "sudo regent takeover web --to regent@a", "")
 	c.runsOn(t, c.a)
 
 	t.Log("a killed node that can't unmount gets no proof of death, and writes nothing more")
-	c.a.asRoot(t, noRestart+pin+"sync /srv/data; head -c 9M /dev/zero >/srv/data/unsaved; kill -9 "+theNode)
+	c.a.asRoot(t, noRestart+"sync /srv/data; head -c 9M /dev/zero >/srv/data/unsaved\n"+pin+"kill -9 "+theNode)
 	c.runsOn(t, c.b)
 	written = a.written()
 	c.a.awaits(t, "sudo journalctl -u regent", "write the proof of death")
-	c.a.asRoot(t, "sync -f /srv/data || true; sync /dev/disk/by-id/shared")
+	c.a.asRoot(t, unpin+"sync -f /srv/data || true; sync /dev/disk/by-id/shared")
 	equal(t, "the sectors that a has written", a.written(), written)
 	c.b.run(t, "sudo regent stop web")
-	c.a.asRoot(t, unpin+restart)
+	c.a.asRoot(t, restart)
 	c.a.awaits(t, "sudo regent status --check", "all is well")
 
 	t.Log("a mount hangs")

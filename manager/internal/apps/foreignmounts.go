@@ -44,6 +44,9 @@ func (r *Reloader) watchFileSystems(ctx context.Context) {
 		disks := r.disksIn(r.Agent.Config())
 		for _, app := range slices.Sorted(maps.Keys(disks)) {
 			for _, m := range disks[app] {
+				if m.Disposable { // it may be swapped
+					continue
+				}
 				if uuid := mount.UUID(m); uuid != "" {
 					found = append(found, machine.FileSystem{App: app, Path: m.Path, UUID: uuid})
 				}

@@ -127,9 +127,11 @@ func (w *watch) load(ctx context.Context) error {
 			w.store.listed.Delete(key)
 		}
 	}
-	for key := range w.store.jobs.Range { // the others must never seem absent
-		if _, found := snap.newest[key.(string)]; !found {
-			w.store.jobs.Delete(key)
+	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps} {
+		for key := range watched.Range { // the others must never seem absent
+			if _, found := snap.newest[key.(string)]; !found {
+				watched.Delete(key)
+			}
 		}
 	}
 	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
@@ -150,6 +152,9 @@ func (w *watch) add(v *policy.View, key string, m message) {
 	}
 	if isJob(key) {
 		w.store.jobs.Store(key, m)
+	}
+	if isStamps(key) {
+		w.store.stamps.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, w.renewals.record(k, m))

@@ -125,6 +125,12 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}
+	case service.VerbReset:
+		if r.AcceptData {
+			if err := h.node.acceptData(ctx, r.App); err != nil {
+				return nil, err
+			}
+		}
 	case service.VerbForget:
 		if r.App != "" {
 			return nil, h.forgetSingleton(ctx, r)

@@ -67,7 +67,7 @@ var verbs = map[string]struct {
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type"}, checkApp},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
-	VerbReset:      {[]string{"app"}, checkApp},
+	VerbReset:      {[]string{"app", "accept_data"}, checkApp},
 	VerbRestart:    {[]string{"app", "trigger"}, checkApp},
 	VerbDrain:      {[]string{"node", "for_ms", "force", "reason", "user"}, checkNode},
 	VerbUndrain:    {[]string{"node", "user"}, checkNode},
@@ -138,6 +138,9 @@ type Request struct {
 	// the logins of an older version may send it.
 	Trigger bool `json:"trigger,omitempty"`
 
+	// AcceptData lets the app's next start use the data that this node has. It is part of the verb reset for the same reason.
+	AcceptData bool `json:"accept_data,omitempty"`
+
 	policy.LogQuery
 }
 
@@ -160,6 +163,8 @@ func (r Request) action() string {
 	switch {
 	case r.Trigger:
 		return "trigger"
+	case r.AcceptData:
+		return "accept the data of this node"
 	case r.All, r.Cluster:
 		return r.Verb + " everywhere"
 	case r.Permitted != nil:

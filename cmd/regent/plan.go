@@ -89,6 +89,8 @@ func planText(p *status.Plan, colours palette) string {
 		case status.FateMoves:
 			if down, t = f.Downtime(), status.Warning; f.Reason != "" {
 				down, t = "maybe until repaired", status.Alarm
+			}
+			if f.Reason != "" || f.LagMS > 0 {
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		case status.FateHomeless:

@@ -273,6 +273,11 @@ func appTable(d *status.Document, colours palette) string {
 		for _, line := range a.ConditionLines() {
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
 		}
+		for _, c := range a.Candidates {
+			if c.LagWords() != "" && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
+				fmt.Fprintf(&problems, "%s: the data on %s is %s\n", a.Name, c.Node, c.LagWords())
+			}
+		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
 			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -384,9 +385,9 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}
 		if e := i.Result(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, Unfit: !e.Normal && unfit(), Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Unfit: !e.Normal && unfit(), Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		}
 	})
 }

@@ -261,6 +261,9 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 				standby := labels{"app": string(a.Name), "node": string(v.Node), "reason": string(v.Standing)}
 				send("regent_standby_unable", standby, 1, "1 for each standby of a running app that could not take it over now.")
 			}
+			if v.LagMS != nil {
+				send("regent_data_lag_seconds", labels{"app": string(a.Name), "node": string(v.Node)}, v.Lag().Seconds(), "How far a standby's copy of the app's data is behind the owner's last stamp.")
+			}
 		}
 	}
 }

@@ -29,7 +29,7 @@ func threeNodes() *machine.Status {
 		Nodes: []status.Node{{Name: "n1@h", State: status.NodeUp}, {Name: "n2@h", State: status.NodeUp}, {Name: "n3@h", State: status.NodeDown}},
 		Apps: []status.App{
 			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}, Condition: policy.Condition{Ineligible: "no mount"}},
-			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n3@h", Standing: status.StandingAbsent}}},
+			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n1@h", Standing: status.StandingOwner, LagMS: new(int64(90_000))}, {Node: "n3@h", Standing: status.StandingAbsent}}},
 			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}, DownOn: []node.Name{"n2@h"}},
 		},
 	}
@@ -213,5 +213,12 @@ func TestSlowReaderDoesNotBlockAScrape(t *testing.T) {
 	w := httptest.NewRecorder()
 	if h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil)); !strings.Contains(w.Body.String(), `regent_double_owner_total{app="there"} 0`) {
 		t.Errorf("an app that came after the boot has no alarm counter:\n%s", w.Body)
+	}
+}
+
+func TestOnlyAKnownLagIsExported(t *testing.T) {
+	text := newMetrics().text(t, threeNodes())
+	if !strings.Contains(text, `regent_data_lag_seconds{app="there",node="n1@h"} 90`+"\n") || strings.Count(text, "regent_data_lag_seconds{") != 1 {
+		t.Error(text)
 	}
 }

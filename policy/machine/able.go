@@ -67,6 +67,7 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 // obstacle returns why this node could not run the app even after a start command. Only this node can
 // know that, so its heartbeats carry the result.
 func (m *Machine) obstacle(a *app) (status.Standing, string) {
+	noData, whyNoData := m.lacksData(a)
 	switch {
 	case !a.permitted:
 		return status.StandingDenied, ""
@@ -82,8 +83,12 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
+	case noData == status.StandingNoData:
+		return noData, whyNoData
 	case m.whyIneligible(a) != "":
 		return m.whyIneligible(a), a.fitness.CheckError()
+	case noData != "":
+		return noData, whyNoData
 	case a.fitness.Failed(): // checked last: this reason is ignored on a retry, and must not hide others
 		return status.StandingFailed, a.fitness.WhyFailed()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy/internal/crashes"
 	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/internal/sorted"
+	"github.com/regent/regent/policy/stamp"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that
@@ -35,6 +36,7 @@ type app struct {
 	crashes      crashes.State
 	attempt      attempt
 	fitness      fitness.State
+	data         stamp.Report // see DataChecked
 	local
 
 	silence    silence // how long the owner has been silent

@@ -101,7 +101,7 @@ func (a *app) endsNode(e runEnd) bool {
 	if e.of != nil {
 		a = e.of
 	}
-	return a.isCrash(e) && a.onCrashLoop() == policy.CrashEndNode
+	return a.isCrash(e) && !e.wrongData && a.onCrashLoop() == policy.CrashEndNode
 }
 
 // exitNode stops this node because the app has ended.

@@ -31,6 +31,8 @@ func (e runEnd) failure(now Instant) fitness.Failure {
 	f := fitness.Failure{Why: e.reason, Curable: e.unfit, EndedAt: now}
 	if !e.couldNotStart() {
 		f.Kind = fitness.CrashLoop
+	} else if e.wrongData {
+		f.Kind = fitness.WrongData
 	}
 	return f
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -101,6 +102,7 @@ type AppHeartbeat struct {
 	Stalled  bool            `json:"stalled,omitempty"`  // see takeover.stalled
 	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
 	Reach    policy.Reach    `json:"reach,omitzero"`
+	Data     stamp.Report    `json:"data,omitzero"`
 	policy.Condition
 }
 
@@ -289,7 +291,7 @@ func (m *Machine) fullHeartbeat(to []node.Name) Heartbeat {
 }
 
 func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
-	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry(), Reach: a.fitness.Reach()}
+	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry(), Reach: a.fitness.Reach(), Data: a.dataReport()}
 	if m.tellsEpoch(a) {
 		ab.Epoch = a.seen
 	}

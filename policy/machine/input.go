@@ -93,6 +93,7 @@ type (
 		NeverReady bool   // the program ran, but ended before its ready check passed
 		LastLines  string // the end of its output; Reason includes it
 		Unfit      bool   // as in Exited
+		WrongData  bool   // the node has refused to start the app on its data
 	}
 
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It
@@ -106,6 +107,7 @@ type (
 
 		Unhealthy time.Duration // time since the last good health check, if failed checks ended the instance
 		Unfit     bool          // the app has a problem on this node, and ProgramsChecked tells when it is gone
+		WrongData bool          // as in StartFailed, for the run of a job
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/stamp"
 )
 
 // Reload has the apps of a node's files after a change. A reload changes no list of nodes, and makes no
@@ -61,6 +62,9 @@ func (m *Machine) redefine(ac AppConfig) {
 	a.AppConfig, a.awaitsApply = ac, a.awaitsApply && inFiles != nil
 	if !a.HasAddresses {
 		a.fitness.DropReach()
+	}
+	if !a.HasData {
+		a.data = stamp.Report{}
 	}
 	if isNew {
 		a.fitness.InheritCleanup(ac.CleanupError)

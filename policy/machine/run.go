@@ -66,6 +66,7 @@ type runEnd struct {
 	reason      string // without the prefix crashLoop; see text
 	lastLines   string // see StartFailed
 	unfit       bool   // see Exited
+	wrongData   bool   // the app has not run, so whatever its type, the next node tries
 	followUp    followUp
 	doubt       doubt
 	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -270,7 +271,7 @@ func (in StartFailed) apply(m *Machine) {
 			e.kind = endNormal
 		}
 	}
-	m.runEnded(in.Run, e)
+	m.runEnded(in.Run, e.refusedIf(in.WrongData))
 }
 
 func (in Exited) apply(m *Machine) {
@@ -281,7 +282,14 @@ func (in Exited) apply(m *Machine) {
 	if in.Normal {
 		e.kind = endNormal
 	}
-	m.runEnded(in.Run, e)
+	m.runEnded(in.Run, e.refusedIf(in.WrongData))
+}
+
+func (e runEnd) refusedIf(wrongData bool) runEnd {
+	if wrongData {
+		e.kind, e.followUp, e.wrongData = endStartFailed, tryNextNode, true
+	}
+	return e
 }
 
 // runEnded handles the end of a run. All its processes are gone.

@@ -32,6 +32,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	}
 	m.addAfter(a, &st)
 	m.showUnclean(a, &st)
+	m.addData(a, &st)
 	m.addSince(a, &st)
 	st.PID = m.reportOf(a, st.Node).PID
 	if a.awaitsApply {

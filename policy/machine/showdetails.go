@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -212,4 +213,31 @@ func (m *Machine) addGroups(all []status.App) {
 			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
 		}
 	}
+}
+
+// addData adds to the status of an app how far each standby is behind, and which machine has the data that it waits for.
+func (m *Machine) addData(a *app, s *status.App) {
+	for i := range s.Candidates {
+		c := &s.Candidates[i]
+		s.LastStamped = max(s.LastStamped, m.dataOn(a, c.Node).Start)
+		if lag, known := m.lagOn(a, c.Node); known && c.Node != s.Node {
+			c.LagMS = new(lag.Milliseconds())
+		}
+	}
+	i := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingNoData })
+	if i >= 0 && s.Cause == status.CauseNobody && s.State == status.AppWaiting {
+		s.Error = status.WaitsForData(s.Candidates[i])
+	}
+}
+
+// lagOn returns the largest lag of the app's group on a node.
+func (m *Machine) lagOn(a *app, n node.Name) (lag time.Duration, known bool) {
+	for _, b := range m.groupOrSelf(a) {
+		if r := m.dataOn(b, n); r.IsCopy {
+			lag, known = max(lag, time.Duration(r.Lag)), true
+		} else if r.State != "" {
+			return 0, false
+		}
+	}
+	return lag, known
 }

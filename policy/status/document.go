@@ -318,6 +318,8 @@ type App struct {
 
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 
+	LastStamped policy.Epoch `json:"-"` // the highest start in the stamps that the nodes have reported
+
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 
 	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error

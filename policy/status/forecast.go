@@ -38,6 +38,8 @@ type Forecast struct {
 	// for at most MaxMS, if the whole machine is lost. The time that the app needs to start is extra.
 	MinMS int64 `json:"down_min_ms"`
 	MaxMS int64 `json:"down_max_ms"`
+
+	LagMS int64 `json:"lag_ms,omitempty"` // an app that moves would lose about this much of its latest data
 }
 
 // Forecast says for each app of d.Apps what would happen if the given nodes went down now.
@@ -144,8 +146,9 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	}
 	lease := policy.Lease{TTL: max(d.lease(a.Node), d.lease(next), time.Duration(a.timeoutMS())*time.Millisecond)}
 	f := Forecast{App: a.Name, Fate: FateMoves, Now: a.Node, Then: next, MinMS: a.timeoutMS(), MaxMS: lease.FailoverMax().Milliseconds()}
-	if i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == next }); !a.Candidates[i].isReady() {
-		f.Reason = OneLine(a.Candidates[i].words())
+	c := a.Candidates[slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == next })]
+	if f.LagMS = c.Lag().Milliseconds(); !c.isReady() {
+		f.Reason = OneLine(c.words())
 	}
 	for _, i := range d.needs(a) {
 		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle {

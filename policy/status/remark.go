@@ -29,6 +29,7 @@ const (
 	RemarkForeignMount RemarkKind = "foreign_mount" // somebody else has mounted the app's disk
 	RemarkSecondHolder RemarkKind = "second_holder" // another machine answers for a floating address of the app
 
+	RemarkStamp      RemarkKind = "stamp"      // the owner can't stamp a directory of the app
 	RemarkMounting   RemarkKind = "mounting"   // the mount of the app's disk takes long
 	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start

@@ -82,6 +82,9 @@ func (d *Document) Explain(a *App) Why {
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after a delay"
 		}
+		if c.LagWords() != "" {
+			text += "; its data is " + c.LagWords()
+		}
 		if command := standingWords[c.Standing].command; command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
@@ -309,6 +312,8 @@ func (a *App) rule(d *Document) string {
 		return OneLine(a.orderRule(d))
 	case a.Cause == CauseNobody && len(drained) > 0:
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
+	case a.Cause == CauseNobody && strings.HasPrefix(a.Error, dataWords):
+		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.isFailedSingleton():
@@ -358,6 +363,7 @@ const (
 	StandingDisk       Standing = "no_disk"
 	StandingNoRecords  Standing = "no_records"
 	StandingIneligible Standing = "not_eligible"
+	StandingNoData     Standing = "no_data"
 	StandingUnchecked  Standing = "not_checked"
 	StandingBlocked    Standing = "blocked"
 	StandingNewer      Standing = "newer"
@@ -388,6 +394,7 @@ var standingWords = map[Standing]wording{
 	StandingDisk:       {"it can't write to its data directory: the disk is full or read-only", "Run there: regent doctor"},
 	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
 	StandingIneligible: {text: "it fails the check eligible: {error}"},
+	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there. To use what it has, run: regent accept {app} --on {node}"},
 	StandingUnchecked:  {text: "its check eligible has no result yet"},
 	StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
 	StandingFailed:     {"the app failed there: {error}", "Fix the cause, then run: regent reset {app}"},
@@ -416,6 +423,8 @@ type Candidate struct {
 	Error    string    `json:"error,omitempty"`
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 
+	LagMS *int64 `json:"lag_ms,omitempty"` // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
+
 	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }
 
@@ -423,6 +432,9 @@ type Candidate struct {
 func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() }
 
 func (c Candidate) words() string {
+	if c.Error == DataNotChecked {
+		return c.Error
+	}
 	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))
 	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)
 	return strings.Replace(words, "{error}", c.Error, 1)

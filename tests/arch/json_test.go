@@ -54,6 +54,8 @@ var messages = map[string]string{
 	"record app, as the demo reads":    "cmd/regent/demo record",
 	"record config":                    "policy SpecRecord",
 	"record config with groups":        "kv versionedSpec",
+	"record data":                      "policy/stamp Record",
+	"file .regent-stamp":               "policy/stamp Stamp",
 	"record job":                       "policy/job Record",
 	"record identity":                  "kv identityRecord",
 	"record logins":                    "kv loginsRecord",

@@ -41,11 +41,12 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 	for _, a := range d.All() {
 		spec, _ := d.Config.Spec(a.Name)
 		permitted, listed := d.Config.Permissions[a.Name]
+		w := workload.Of(d.of(a, ""))
 		c := machine.AppConfig{
-			App: a.Name, Spec: spec, Type: a.Type, Defined: workload.Of(d.of(a, "")).Defined(),
+			App: a.Name, Spec: spec, Type: a.Type, Defined: w.Defined(),
 			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
-			After: a.After, HasAddresses: len(a.FloatingIPs) > 0,
+			After: a.After, HasAddresses: len(a.FloatingIPs) > 0, HasData: len(w.VisibleData()) > 0,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		if c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0; a.Checks.Eligible.IsSet() {

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
@@ -112,6 +113,7 @@ type Settings struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers *handover.Carrier
+	Stamps    *stamps.Keeper
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)
@@ -169,7 +171,7 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 func (a *Runners) makeRunners() {
 	a.keepUnits()
 	host := workload.Host{
-		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers,
+		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps,
 		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}

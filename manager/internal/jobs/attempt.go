@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -96,6 +98,9 @@ func (j *instance) conclude() {
 		j.result.StopErr = e.StopErr
 	} else if e.CleanupErr != nil || a.wasStuck.Load() || !e.Started && j.problem() != nil {
 		j.result.Normal, j.result.Status, j.result.Reason = false, e.Status, r.String()
+		j.quit()
+	} else if errors.Is(e.Err, stamp.ErrRefused) && !j.InGroup(j.start.App) {
+		j.result.Normal, j.result.Err, j.result.Reason = false, e.Err, r.String()
 		j.quit()
 	}
 }

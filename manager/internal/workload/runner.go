@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
@@ -24,6 +25,7 @@ type Host struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers run.Handovers
+	Stamps    *stamps.Keeper
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)

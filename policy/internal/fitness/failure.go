@@ -26,6 +26,7 @@ const (
 	FailedStart Kind = iota
 	TimedOut         // start_timeout, with next_node
 	CrashLoop        // with next_node
+	WrongData        // the node has refused to start the app on its data
 )
 
 // The pause after a failure doubles each time.
@@ -117,6 +118,13 @@ func (s *State) Reset() {
 func (s *State) Reloaded(member policy.App) {
 	if s.failure.App == member {
 		s.forgetFailure()
+	}
+}
+
+// DataArrived is called when a member's data has become fit for a start.
+func (s *State) DataArrived(member policy.App) {
+	if s.FailedBy(WrongData) {
+		s.Reloaded(member)
 	}
 }
 

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/testkit/virtual/nodes"
+	"github.com/regent/regent/manager"
+)
+
+// copies is a story in which each node has a directory of its own for the app web.
+type copies struct {
+	*story
+	root, keys string
+}
+
+// tellOfCopies boots no node. The keys are those of web, after its data. A minute has five stamps.
+func tellOfCopies(t *testing.T, keys string, test func(*copies)) {
+	t.Helper()
+	nodes.Test(t, "lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n"+webOnThree, func(t *testing.T, c *nodes.Cluster) {
+		test(&copies{story: &story{Cluster: c, t: t}, root: t.TempDir(), keys: keys})
+	})
+}
+
+func (s *copies) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *copies) dir(node string) string { return filepath.Join(s.root, node) }
+
+func (s *copies) boot(names ...string) {
+	for _, name := range names {
+		file := s.dir(name) + ".yaml"
+		s.check(os.MkdirAll(s.dir(name), 0o755))
+		s.check(os.WriteFile(file, []byte("lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n"+webOnThree+
+			"apps: {web: {data: '"+s.dir(name)+"', max_lag: 1m, takeover: never, "+s.keys+"}}"), 0o600))
+		config, err := manager.LoadConfig(file)
+		s.check(err)
+		s.Boot(name, func(o *manager.Options) { o.Config = config })
+	}
+	time.Sleep(10 * time.Second)
+}
+
+func (s *copies) fill(node string) {
+	s.check(os.MkdirAll(s.dir(node), 0o755))
+	s.check(os.WriteFile(s.dir(node)+"/rows", []byte(node), 0o644))
+}
+
+func (s *copies) copy(from string, to ...string) {
+	for _, node := range to {
+		s.check(os.RemoveAll(s.dir(node)))
+		s.check(os.CopyFS(s.dir(node), os.DirFS(s.dir(from))))
+	}
+	time.Sleep(2 * time.Second)
+}
+
+func (s *copies) lose(node string) {
+	s.Nodes[node].Link.Cut()
+	time.Sleep(6 * time.Second)
+}
+
+func TestStandbysSayHowFarTheirDataIsBehind(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.runs("web", "n1@h")
+		s.does("status --check", 1, "n2@h is not ready to take over: it lacks the app's data", "is empty or missing. The current data was last on n1@h")
+		s.does("takeover web --to n2@h", 1, "lacks the", "is empty or missing")
+		s.does("drain n1@h", 1, "no other node can run web")
+		s.does("accept web --on n2@h --yes", 1, "regent stop web")
+		s.copy("n1@h", "n2@h", "n3@h")
+		s.does("status --check", 0, "all is well")
+		time.Sleep(24 * time.Second)
+		s.does("status", 0, "web: the data on n2@h is ", "s behind")
+		s.does("why web", 0, "; its data is ", "s behind")
+		s.does("plan --down n1@h", 0, "web would move to n2@h, whose data is ")
+		s.does("apps --json", 0, `"lag_ms"`)
+		time.Sleep(time.Minute)
+		s.copy("n1@h", "n3@h")
+		s.does("status --check", 1, "n2@h is not ready", "behind, but max_lag is 1m0s")
+		s.does("plan --down n1@h", 0, "n3@h")
+		s.lose("n1@h")
+		s.runs("web", "n3@h")
+	})
+}
+
+func TestAnAppWaitsForItsDataUntilAnOperatorAcceptsOther(t *testing.T) {
+	tellOfCopies(t, "type: permanent", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.copy("n1@h", "n2@h", "n3@h")
+		s.lose("n1@h")
+		s.runs("web", "n2@h")
+		s.lose("n2@h")
+		s.Nodes["n1@h"].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.runs("web", "")
+		s.does("status", 0, "waits for its data", "is from before the last owner", "The current data was last on n2@h")
+		s.does("why web", 0, "web waits for its data", "regent accept web --on n3@h")
+		s.does("status --check", 2)
+		s.does("accept web --on n2@h --yes", 1, "n2@h is not up")
+		s.does("accept web --on n4@h --yes", 1, `no node "n4@h"`)
+		s.does("accept web --on n3@h", 1, "from before the last owner", "will be lost", "nothing was changed")
+		s.runs("web", "")
+		s.does("accept web --on n3@h --yes", 0, "accepted")
+		s.runs("web", "n3@h")
+		s.does("events", 0, "accept the data")
+		s.Nodes["n2@h"].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.does("status --check", 1, "n2@h is not ready", "The current data was last on n3@h")
+		s.does("verify", 0)
+	})
+}
+
+func TestAnEmptyNodeLeavesTheFirstStartToOneWithData(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.fill("n3@h")
+		s.boot("n1@h", "n2@h")
+		s.runs("web", "")
+		s.does("why web", 0, "n3@h can't tell whether it has data")
+		s.boot("n3@h")
+		s.runs("web", "n3@h")
+	})
+}
+
+func TestAnEmptyDirectoryStaysEmptyUntilTheAppFillsIt(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.boot("n1@h", "n2@h", "n3@h")
+		first := s.RunsOn("web")
+		s.does("status --check", 0, "all is well")
+		s.lose(first)
+		owner := s.RunsOn("web")
+		time.Sleep(20 * time.Second)
+		if files, _ := os.ReadDir(s.dir(owner)); owner == "" || len(files) > 0 {
+			s.t.Fatalf("web runs on %q, whose directory has %v", owner, files)
+		}
+		s.fill(owner)
+		time.Sleep(2 * time.Second)
+		s.lose(owner)
+		s.runs("web", "")
+		s.Nodes[owner].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.runs("web", owner)
+	})
+}
+
+// The standby has looked a moment ago, so only the start finds out. That must not end the node of a permanent app.
+func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
+	tellOfCopies(t, "type: permanent", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.copy("n1@h", "n2@h", "n3@h")
+		s.does("status --check", 0)
+		s.check(os.RemoveAll(s.dir("n1@h")))
+		s.check(os.WriteFile(s.dir("n1@h"), nil, 0o644))
+		s.does("restart web", 1)
+		s.runs("web", "n2@h")
+		if out := s.does("nodes", 0); strings.Count(out, " up ") != 3 {
+			s.t.Fatal(out)
+		}
+		s.copy("n2@h", "n1@h", "n3@h")
+		s.does("status --check", 0, "all is well")
+	})
+}
+
+func TestAJobKeepsItsCopiesCurrentBetweenRuns(t *testing.T) {
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.does("trigger web", 0, "n1@h")
+		time.Sleep(90 * time.Second)
+		s.copy("n1@h", "n2@h")
+		s.does("trigger web", 0, "n1@h")
+		s.lose("n1@h")
+		s.does("trigger web", 0, "n2@h")
+		s.does("why web", 0, "The current data was last on n2@h")
+	})
+}

@@ -1,0 +1,60 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
+)
+
+const stampsPrefix = "data."
+
+func stampsKey(app policy.App) string { return stampsPrefix + node.Token(string(app)) }
+
+func isStamps(key string) bool { return strings.HasPrefix(key, stampsPrefix) }
+
+// decodeStamps returns an empty record for a value that is absent or damaged. Its only error is ErrNewer.
+func decodeStamps(app policy.App, m message) (stamp.Stored, error) {
+	var r stamp.Record
+	empty, err := stamp.Stored{Record: stamp.Record{App: app}, Rev: m.Seq}, checkVersion(m.value())
+	if errors.Is(err, ErrNewer) {
+		return empty, err
+	} else if err == nil {
+		r.Extra, err = policy.DecodeObject(m.value(), &r)
+	}
+	if err != nil || r.App != app || r.Accepted.Above.Impossible(0) {
+		return empty, nil
+	}
+	maps.DeleteFunc(r.Dirs, func(_ string, e stamp.Entry) bool { return !e.Valid() })
+	return stamp.Stored{Record: r, Rev: m.Seq}, nil
+}
+
+// WatchedStamps returns the record of an app's data that Watch has seen last. It sends no request. Its only error is ErrNewer.
+func (s *Store) WatchedStamps(app policy.App) (stamp.Stored, error) {
+	return decodeStamps(app, lastSeen(&s.stamps, stampsKey(app)))
+}
+
+// ReadStamps asks the leader for the record of an app's data. The answer may be old, as that of Read. It fails with ErrNewer
+// if this version must leave the record alone.
+func (s *Store) ReadStamps(ctx context.Context, app policy.App) (stored stamp.Stored, _ error) {
+	m, err := s.records.last(ctx, s.prefix+stampsKey(app))
+	if err == nil {
+		stored, err = decodeStamps(app, m)
+	}
+	return stored, wrap(err, "read %s", stampsKey(app))
+}
+
+// WriteStamps replaces the record of an app's data if it has the expected revision. The new revision is 0 unless the
+// store has confirmed the write.
+func (s *Store) WriteStamps(ctx context.Context, r stamp.Record, expect policy.Revision) (policy.Revision, error) {
+	value, err := policy.EncodeObject(r, r.Extra)
+	if err != nil {
+		return 0, err
+	}
+	rev, _, err := s.CASKey(ctx, stampsKey(r.App), value, expect, "")
+	return rev, err
+}

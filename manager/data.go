@@ -1,0 +1,48 @@
+package manager
+
+import (
+	"context"
+	"slices"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// newStamps connects the stamps of the apps' data to the node's other parts.
+func (n *Node) newStamps() *stamps.Keeper {
+	return stamps.New(stamps.Settings{
+		Self: n.Name(), Open: func() (stamps.Store, error) { return n.store.Bucket() }, Log: n.log,
+		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },
+		Remark: func(app policy.App, trouble string) {
+			n.agent.Post(machine.Remarked{App: app, Kind: status.RemarkStamp, Text: trouble})
+		},
+	})
+}
+
+// acceptData lets the next start of an app's group use the data of this node.
+func (n *Node) acceptData(ctx context.Context, name policy.App) error {
+	doc := n.reporter.status(ctx)
+	a := doc.FindApp(name)
+	if a == nil {
+		return service.Errorf(service.CodeUnknown, "there is no app %q", name)
+	} else if why := a.WhyNotAccept(n.Name()); why != "" {
+		return service.Errorf(service.CodeRefused, "%s", why)
+	}
+	accepted := false
+	for _, member := range doc.Apps {
+		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) {
+			continue
+		}
+		if err := n.runners.Stamps.Accept(ctx, member.Name, member.LastStamped); err != nil {
+			return service.Errorf(service.CodeUnavailable, "%v", err)
+		}
+		accepted = true
+	}
+	if !accepted {
+		return service.Errorf(service.CodeRefused, "%s has no data and no mount with a stamp on %s", name, n.Name())
+	}
+	return nil
+}

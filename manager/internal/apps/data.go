@@ -1,0 +1,119 @@
+package apps
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/workload"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/stamp"
+	"github.com/regent/regent/policy/status"
+)
+
+const (
+	dataEvery     = 5 * time.Second  // how often a node looks at data that is current; at other data every suspectEvery
+	dataAnswerMax = 10 * time.Second // a look that takes longer makes the node unfit
+)
+
+// WatchData tells the state machine whether this node has the data of each app whose list has this node, until ctx ends.
+func (r *Reloader) WatchData(ctx context.Context) {
+	watches := map[*config.App]*dataWatch{}
+	hadLease := false // until then, the node may not have read the records
+	for st := range r.Agent.Statuses(ctx) {
+		c, wanted := r.Agent.Config(), map[*config.App]bool{}
+		hadLease = hadLease || st.Session != ""
+		for i := range c.Apps {
+			if app := &c.Apps[i]; len(app.Data) > 0 && hadLease {
+				a := findApp(st, app.Name)
+				wanted[app] = slices.Contains(slices.Concat(a.Nodes...), st.Node)
+			}
+		}
+		for app, w := range watches {
+			if !wanted[app] { // after a reload or a new list
+				w.stop()
+				delete(watches, app)
+			}
+		}
+		for app, is := range wanted {
+			if is && watches[app] == nil {
+				w := &dataWatch{Reloader: r, app: app, dirs: workload.Of(r.Runners.definition(c, *app)).VisibleData(), wake: make(chan struct{}, 1)}
+				w.stop, watches[app] = async.Start(ctx, w.run), w
+			} else if is {
+				async.Offer(watches[app].wake, struct{}{})
+			}
+		}
+	}
+	for _, w := range watches {
+		w.stop()
+	}
+}
+
+// findApp returns an empty app if the status lacks it.
+func findApp(st *machine.Status, name policy.App) *status.App {
+	if i := slices.IndexFunc(st.Apps, func(a status.App) bool { return a.Name == name }); i >= 0 {
+		return &st.Apps[i]
+	}
+	return &status.App{}
+}
+
+// dataWatch looks at the directories of one app.
+type dataWatch struct {
+	*Reloader
+	app  *config.App
+	dirs []stamps.Dir
+	wake chan struct{} // the record may have changed
+	stop func()
+}
+
+func (w *dataWatch) run(ctx context.Context) {
+	var told stamp.Report
+	var seen policy.Revision
+	var next time.Time
+	tell := func(report stamp.Report) {
+		if report != told && ctx.Err() == nil {
+			told = report
+			w.Agent.Post(machine.DataChecked{App: w.app.Name, Report: report})
+		}
+	}
+	for ; len(w.dirs) > 0 && ctx.Err() == nil; async.ReceiveWithin(ctx, w.wake, async.UntilBeat(suspectEvery)) {
+		stored, err := w.Runners.Stamps.Watched(w.app.Name)
+		if err != nil {
+			tell(stamp.Report{State: stamp.Unfit, Problem: "can't read the record of the data: " + err.Error()})
+			next = time.Time{}
+			continue
+		} else if stored.Rev == seen && time.Now().Before(next) {
+			continue
+		}
+		var report stamp.Report
+		looked := async.Go(func() { report = w.look(ctx, stored.Record) })
+		if !async.ReceiveWithin(ctx, looked, dataAnswerMax) {
+			tell(stamp.Report{State: stamp.Unfit, Problem: "the node can't look at the app's data. Look for a mount that hangs"})
+			async.Receive(ctx, looked)
+			next = time.Time{}
+			continue
+		}
+		tell(report)
+		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 {
+			next = next.Add(min(dataEvery, w.app.MaxLag/5) - suspectEvery)
+		}
+	}
+}
+
+func (w *dataWatch) look(ctx context.Context, r stamp.Record) stamp.Report {
+	if st := w.Agent.Status(); w.app.Schedule.IsSet() && findApp(st, w.app.Name).Node == st.Node {
+		w.Runners.Stamps.KeepIdle(ctx, w.app.Name, w.dirs)
+	}
+	return w.Runners.Stamps.Look(ctx, r, w.dirs)
+}
+
+// HasStamps reports whether a start of the app judges any directory.
+func (r *Reloader) HasStamps(name policy.App) bool {
+	c := r.Agent.Config()
+	app, ok := c.App(name)
+	return ok && workload.Of(r.Runners.definition(c, *app)).HasStamps()
+}

@@ -1,0 +1,156 @@
+package stamps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/stamp"
+)
+
+// This file reads and writes the stamp in a directory. The directory belongs to the app, which may put anything in
+// the place of the stamp. All calls may hang.
+
+// filePrefix is followed by the name of the app, because several apps may use one directory.
+const filePrefix = ".regent-stamp-"
+
+// Dir is one directory of an app's data.
+type Dir struct {
+	Name   string                                // as in the configuration
+	Locate func(context.Context) (string, error) // returns its path on this machine, or "" if it has none yet
+	Mount  bool
+	MaxLag time.Duration
+	Late   bool // an earlier app of the group may bring it, so a standby may find it empty
+}
+
+// opened is a Dir at one moment.
+type opened struct {
+	stamp.Found
+
+	root   *os.Root // nil: the directory is missing or unreadable
+	info   fs.FileInfo
+	file   string
+	device uint64
+}
+
+// open reads the directory. Close the result.
+func (d Dir) open(ctx context.Context, app policy.App) *opened {
+	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag}, file: filePrefix + string(app)}
+	path, err := d.Locate(ctx)
+	if err != nil {
+		o.Unreadable = err.Error()
+		return o
+	}
+	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		o.Empty = true
+	} else if err == nil && !o.info.IsDir() {
+		o.Unreadable = syscall.ENOTDIR.Error()
+	} else if err == nil {
+		o.Unreadable = cause(orAsOwner(o.info, func() error { return o.read(path) }))
+		o.Unwritable = cause(orAsOwner(o.info, func() error { return checkWritable(path) }))
+	} else {
+		o.Unreadable = cause(err)
+	}
+	return o
+}
+
+func (o *opened) close() {
+	if o.root != nil {
+		_ = o.root.Close()
+	}
+}
+
+func (o *opened) read(path string) (err error) {
+	o.close()
+	if o.root, err = os.OpenRoot(path); err != nil {
+		return err
+	}
+	dir, err := o.root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	info, err := dir.Stat()
+	if err != nil {
+		return err
+	}
+	o.info, o.device = info, deviceOf(info)
+	if o.Stamp, err = o.readStamp(); err != nil {
+		return err
+	}
+	for {
+		names, err := dir.Readdirnames(1)
+		if o.Empty = err == io.EOF; o.Empty {
+			return nil
+		} else if err != nil || names[0] != "lost+found" && !strings.HasPrefix(names[0], filePrefix) {
+			return err
+		}
+	}
+}
+
+// readStamp returns no stamp for a file that no node has written.
+func (o *opened) readStamp() (none stamp.Stamp, _ error) {
+	const sizeMax = 4 << 10
+	if info, err := o.root.Lstat(o.file); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		return none, nil
+	}
+	f, err := o.root.OpenFile(o.file, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have become a pipe
+	if err != nil {
+		return none, err
+	}
+	defer func() { _ = f.Close() }()
+	_ = f.SetReadDeadline(time.Now())
+	var s stamp.Stamp
+	text, err := io.ReadAll(io.LimitReader(f, sizeMax))
+	if err != nil || json.Unmarshal(text, &s) != nil || !s.Valid() {
+		return none, err
+	}
+	return s, nil
+}
+
+// write replaces the stamp, and returns when it is safely on the disk. It never opens an existing file, so a link
+// can't lead it elsewhere. The stamp belongs to the directory's owner, so that this user can copy it.
+func (o *opened) write(s stamp.Stamp) error {
+	text, err := policy.EncodeJSON(s)
+	if err != nil || o.root == nil {
+		return cmp.Or(err, errors.New(cmp.Or(o.Unreadable, "the directory is missing")))
+	}
+	return orAsOwner(o.info, func() error {
+		next := o.file + ".new"
+		_ = o.root.Remove(next)
+		f, err := o.root.OpenFile(next, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+		if err != nil {
+			return err
+		}
+		_ = f.Chmod(0o644) // the umask may have removed bits
+		giveToOwner(f, o.info)
+		_, err = f.Write(append(text, '\n'))
+		if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
+			err = o.root.Rename(next, o.file)
+		}
+		if err != nil {
+			_ = o.root.Remove(next)
+			return err
+		}
+		return syncDir(o.root)
+	})
+}
+
+// cause returns an error without its path, or "".
+func cause(err error) string {
+	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
+		err = withPath.Err
+	}
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

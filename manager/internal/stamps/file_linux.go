@@ -1,0 +1,53 @@
+package stamps
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"runtime"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+func deviceOf(dir fs.FileInfo) uint64 { return dir.Sys().(*syscall.Stat_t).Dev }
+
+// giveToOwner does nothing unless the node runs as root.
+func giveToOwner(f *os.File, dir fs.FileInfo) {
+	owner := dir.Sys().(*syscall.Stat_t)
+	_ = f.Chown(int(owner.Uid), int(owner.Gid))
+}
+
+// orAsOwner calls access(). If root is refused, as by an NFS server with root_squash, it tries again as the directory's owner.
+func orAsOwner(dir fs.FileInfo, access func() error) error {
+	err, owner := access(), dir.Sys().(*syscall.Stat_t)
+	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() != 0 || owner.Uid == 0 {
+		return err
+	}
+	runtime.LockOSThread() // these IDs belong to one thread
+	defer runtime.UnlockOSThread()
+	_, _ = unix.Setfsgid(int(owner.Gid)), unix.Setfsuid(int(owner.Uid))
+	defer func() { _, _ = unix.Setfsuid(0), unix.Setfsgid(os.Getegid()) }()
+	return access()
+}
+
+// checkWritable returns no error in case of doubt.
+func checkWritable(dir string) error {
+	err := unix.Faccessat2(unix.AT_FDCWD, dir, unix.W_OK, unix.AT_EACCESS)
+	if err != unix.EACCES && err != unix.EROFS {
+		return nil
+	}
+	return err
+}
+
+func syncDir(root *os.Root) error {
+	dir, err := root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	if err := dir.Sync(); !errors.Is(err, unix.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
+}

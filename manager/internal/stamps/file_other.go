@@ -1,0 +1,24 @@
+//go:build !linux
+
+package stamps
+
+import (
+	"io/fs"
+	"os"
+)
+
+func deviceOf(fs.FileInfo) uint64 { return 0 }
+
+func giveToOwner(*os.File, fs.FileInfo) {}
+
+func orAsOwner(_ fs.FileInfo, access func() error) error { return access() }
+
+func checkWritable(string) error { return nil }
+
+// syncDir ignores errors, because some systems can't sync directories.
+func syncDir(root *os.Root) error {
+	if dir, err := root.Open("."); err == nil {
+		_, _ = dir.Sync(), dir.Close()
+	}
+	return nil
+}

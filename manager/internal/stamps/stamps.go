@@ -1,0 +1,185 @@
+// Package stamps writes and reads the stamps in the directories of apps, and records them in the store. Package stamp decides.
+package stamps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
+)
+
+// Store keeps the records of the apps' data. Package kv explains the methods.
+type Store interface {
+	WatchedStamps(app policy.App) (stamp.Stored, error)
+	ReadStamps(ctx context.Context, app policy.App) (stamp.Stored, error)
+	WriteStamps(ctx context.Context, r stamp.Record, expect policy.Revision) (policy.Revision, error)
+}
+
+// Settings are what a Keeper needs from its node. All fields are required.
+type Settings struct {
+	Self     node.Name
+	Open     func() (Store, error)
+	HasLease func() bool
+	Remark   func(app policy.App, trouble string) // an empty text ends the trouble
+	Log      *slog.Logger
+}
+
+// Keeper has the stamps of one node. Its methods may be called from any goroutine.
+type Keeper struct {
+	Settings
+	born   time.Time
+	owners sync.Map // policy.App → *owner
+}
+
+// New returns a node's Keeper.
+func New(s Settings) *Keeper { return &Keeper{Settings: s, born: time.Now()} }
+
+// now is the date, but does not jump when somebody sets the clock.
+func (k *Keeper) now() policy.Time { return policy.TimeOf(k.born).Add(time.Since(k.born)) }
+
+const (
+	stampEvery = time.Minute
+	lookEvery  = time.Second     // how often the owner looks whether the app has filled an empty directory
+	answerMax  = time.Minute     // for the disks and the store together
+	requestMax = 2 * time.Second // for the store
+	releaseMax = 2 * time.Second // how long the end of an instance waits for its stamps
+	retryPause = 200 * time.Millisecond
+)
+
+// interval returns the time between two stamps. A short max_lag needs more of them.
+func interval(dirs []Dir) time.Duration {
+	every := stampEvery
+	for _, d := range dirs {
+		if !d.Mount {
+			every = min(every, d.MaxLag/5)
+		}
+	}
+	return every
+}
+
+// refusal is an error of Take.
+type refusal struct{ error }
+
+func (refusal) Is(target error) bool { return target == stamp.ErrRefused }
+
+// Take judges and stamps the directories before a start, and stamps them again until release is called.
+func (k *Keeper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
+	if len(dirs) == 0 {
+		k.forget(s)
+		return nil, nil
+	}
+	if s.Session == "" {
+		return nil, errors.New("an app with data must be distributed. Add it to the key distributed")
+	}
+	found, _ := k.owners.LoadOrStore(s.App, &owner{Keeper: k, app: s.App, turn: make(chan struct{}, 1)})
+	o := found.(*owner)
+	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
+		return nil, refusal{err}
+	}
+	o.runs.Store(true)
+	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, dirs) })
+	return sync.OnceValue(func() error {
+		if stop(); i.Killed() == nil { // the app may have removed its stamp, or has just filled its directory
+			ctx, cancel := context.WithTimeout(context.Background(), releaseMax)
+			defer cancel()
+			i.OnKill(func(error) { cancel() })
+			_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, ended) })
+		}
+		o.runs.Store(false)
+		k.Remark(s.App, "")
+		return nil
+	}), nil
+}
+
+// forget empties the record of an app that no longer has data. If the key returns later, the record would be outdated.
+func (k *Keeper) forget(s run.Start) {
+	if stored, err := k.Watched(s.App); err == nil && s.Session != "" && (len(stored.Dirs) > 0 || stored.Accepted.Node != "") {
+		go func() { _, _ = k.write(context.Background(), stamp.Record{App: s.App}, stored.Rev) }()
+	}
+}
+
+// KeepIdle stamps the directories of a job between its runs, if that is due. Otherwise each run would
+// leave all copies behind by the whole pause. Call it only on the job's owner.
+func (k *Keeper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
+	if found, ok := k.owners.Load(app); ok && !found.(*owner).runs.Load() {
+		o := found.(*owner)
+		_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, idle) })
+	}
+}
+
+// Watched returns the app's record as the node has seen it last.
+func (k *Keeper) Watched(app policy.App) (stamp.Stored, error) {
+	store, err := k.Open()
+	if err != nil {
+		return stamp.Stored{}, err
+	}
+	return store.WatchedStamps(app)
+}
+
+// Look judges the directories without a change. Get the record first: a directory that all nodes share is never behind it.
+// Look may hang.
+func (k *Keeper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Report {
+	var found []stamp.Found
+	for _, d := range dirs {
+		o := d.open(ctx, r.App)
+		if o.close(); !d.Late || !o.IsBlank() {
+			found = append(found, o.Found)
+		}
+	}
+	report := r.Report(k.Self, found)
+	report.IsCopy = report.IsCopy && len(found) == len(dirs)
+	return report
+}
+
+// Accept lets the app's next start use the data of this node, and no other. above is the highest start in any known stamp.
+func (k *Keeper) Accept(ctx context.Context, app policy.App, above policy.Epoch) error {
+	stored, err := k.read(ctx, app)
+	if err == nil {
+		stored.Accepted = stamp.Acceptance{Node: k.Self, Above: max(above, stored.Accepted.Above)}
+		_, err = k.write(ctx, stored.Record, stored.Rev)
+	}
+	return err
+}
+
+// errStore is wrapped if a request may succeed when it is repeated.
+var errStore = errors.New("the store has not taken the stamp")
+
+func (k *Keeper) read(ctx context.Context, app policy.App) (stored stamp.Stored, err error) {
+	err = k.ask(ctx, func(ctx context.Context, s Store) (err error) {
+		stored, err = s.ReadStamps(ctx, app)
+		return err
+	})
+	return stored, err
+}
+
+func (k *Keeper) write(ctx context.Context, r stamp.Record, expect policy.Revision) (rev policy.Revision, err error) {
+	err = k.ask(ctx, func(ctx context.Context, s Store) (err error) {
+		if rev, err = s.WriteStamps(ctx, r, expect); rev == 0 && err == nil {
+			return errors.New("another node has changed the record")
+		}
+		return err
+	})
+	return rev, err
+}
+
+func (k *Keeper) ask(ctx context.Context, request func(context.Context, Store) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestMax)
+	defer cancel()
+	store, err := k.Open()
+	if err == nil {
+		err = request(ctx, store)
+	}
+	if err != nil && !errors.Is(err, kv.ErrNewer) {
+		return fmt.Errorf("%w: %w", errStore, err)
+	}
+	return err
+}

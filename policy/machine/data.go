@@ -1,0 +1,75 @@
+package machine
+
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
+	"github.com/regent/regent/policy/status"
+)
+
+// Does this node have the app's data? Package stamp decides, and the start itself has the last word: see runEnd.wrongData.
+// What a node knows beforehand only keeps it from claiming the app. It never ends an app that runs.
+
+// DataChecked says what this node finds in the directories of an app that it can see without a start.
+type DataChecked struct {
+	App policy.App
+	stamp.Report
+}
+
+func (in DataChecked) apply(m *Machine) {
+	a := m.appOf[in.App]
+	if a == nil || !a.HasData || a.data == in.Report {
+		return
+	}
+	if a.data.State == stamp.Unfit && in.State == stamp.Fit {
+		m.head(a).fitness.DataArrived(a.App)
+	}
+	a.data = in.Report
+	m.touch(a)
+	m.markChanged()
+}
+
+// dataReport returns what this node's heartbeats say.
+func (a *app) dataReport() stamp.Report {
+	switch {
+	case !a.HasData || a.Spec == nil:
+		return stamp.Report{}
+	case a.data.State == "":
+		return stamp.Report{State: stamp.Pending}
+	}
+	return a.data
+}
+
+// dataOn returns an empty report for a node that is down.
+func (m *Machine) dataOn(a *app, n node.Name) stamp.Report {
+	if n == m.cfg.Self {
+		return a.dataReport()
+	}
+	return m.reportOf(a, n).Data
+}
+
+// lacksData returns why the data keeps this node from claiming the app, or "".
+func (m *Machine) lacksData(a *app) (status.Standing, string) {
+	if !a.HasData || !a.listed(m.cfg.Self) || m.head(a).claim != nil {
+		return "", ""
+	}
+	var peers []stamp.Peer
+	for _, n := range a.Spec.Nodes() {
+		if n != m.cfg.Self {
+			peers = append(peers, stamp.Peer{Node: n, Report: m.dataOn(a, n)})
+		}
+	}
+	switch state, why := a.dataReport().Among(peers); state {
+	case stamp.Pending:
+		return status.StandingUnchecked, status.DataNotChecked
+	case stamp.Unfit:
+		return status.StandingNoData, why
+	}
+	return "", ""
+}
+
+// dataDependsOnPeers reports whether lacksData may change when a node comes or goes.
+func (m *Machine) dataDependsOnPeers(a *app) bool {
+	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
+	return a.data.State == stamp.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
+}

@@ -1,0 +1,89 @@
+package stamp
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Report is what a node tells the others about the directories of an app that it can see without a start.
+type Report struct {
+	State   State           `json:"state"`
+	Problem string          `json:"problem,omitempty"` // only with Unfit
+	IsCopy  bool            `json:"copy,omitempty"`    // all directories are the recorded data or copies of it, so Lag is known
+	Lag     policy.Duration `json:"lag,omitempty"`
+	Since   policy.Epoch    `json:"since,omitempty"` // the highest in the stamps, and with Fit also in the record
+	Start   policy.Epoch    `json:"start,omitempty"` // the same
+	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
+}
+
+// State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
+type State string
+
+// The states.
+const (
+	Pending State = "pending" // the node has not looked yet
+	Fit     State = "fit"
+	Unfit   State = "unfit"
+)
+
+// Report judges the directories of a node.
+func (r Record) Report(self node.Name, found []Found) Report {
+	r = r.For(found)
+	report := Report{State: Fit, IsCopy: true}
+	for _, f := range found {
+		if why := r.refusal(self, f); why != "" && report.State == Fit {
+			report.State, report.Problem = Unfit, why
+		}
+		lag, isCopy := r.lag(f)
+		report.IsCopy, report.Lag = report.IsCopy && isCopy, max(report.Lag, policy.Duration(lag))
+		report.Since, report.Start = max(report.Since, f.Stamp.Since), max(report.Start, f.Stamp.Start)
+		if _, known := r.Dirs[f.Name]; !known && f.IsBlank() && r.Accepted.Node == "" {
+			report.Blank++
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
+		if last := r.Dirs[name]; report.State == Fit {
+			report.Since, report.Start = max(report.Since, last.Since), max(report.Start, last.Start)
+		}
+	}
+	return report
+}
+
+// Peer is another node of the app's list. Its Report is empty while it is down.
+type Peer struct {
+	Node node.Name
+	Report
+}
+
+// Outdates reports whether the other node's data has had a later owner than all that r knows of.
+func (r Report) Outdates(other Report) bool { return r.State == Fit && r.Since > other.Start }
+
+// Among returns whether a node may take the app, and if not, why not. The other nodes count where the record can't tell:
+// before the first start, and after the store was lost or set back.
+func (r Report) Among(peers []Peer) (State, string) {
+	if r.State != Fit {
+		return r.State, r.Problem
+	}
+	for _, p := range peers {
+		if p.Outdates(r) {
+			return Unfit, fmt.Sprintf("%s has data of a later owner", p.Node)
+		} else if p.State == Fit && p.Blank < r.Blank {
+			return Unfit, fmt.Sprintf("its directory is empty, but %s has data", p.Node)
+		}
+	}
+	state := Fit
+	for _, p := range peers {
+		switch {
+		case r.Blank == 0, p.State == Fit:
+		case p.State == Pending:
+			state = Pending
+		default:
+			return Unfit, fmt.Sprintf("its directory is empty, and %s can't tell whether it has data", p.Node)
+		}
+	}
+	return state, ""
+}

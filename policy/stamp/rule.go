@@ -1,0 +1,144 @@
+package stamp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Found is what a node sees in one directory.
+type Found struct {
+	Name   string
+	Mount  bool          // the directory is a disk of the key "mount"
+	MaxLag time.Duration // 0 for a mount
+
+	Stamp      Stamp
+	Empty      bool   // it is missing, or has nothing but stamps
+	Unreadable string // why Stamp and Empty are unknown
+	Unwritable string // why it could get no stamp
+}
+
+// IsBlank reports whether the directory has neither data nor a stamp.
+func (f Found) IsBlank() bool { return f.Empty && f.Stamp == Stamp{} }
+
+// For returns the record with the names that this node uses. A path may differ between nodes, or may have been changed.
+// A new name then stands for an entry that is left over: the one with its ID, or else the first of its kind.
+func (r Record) For(found []Found) Record {
+	left := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Dirs)), func(name string) bool {
+		return slices.ContainsFunc(found, func(f Found) bool { return f.Name == name })
+	})
+	r.Dirs = maps.Clone(r.Dirs)
+	for _, fits := range []func(Found, Entry) bool{
+		func(f Found, e Entry) bool { return f.Stamp.ID == e.ID },
+		func(f Found, e Entry) bool { return f.Mount == e.Mount },
+	} {
+		for _, f := range found {
+			_, known := r.Dirs[f.Name]
+			if i := slices.IndexFunc(left, func(name string) bool { return fits(f, r.Dirs[name]) }); !known && i >= 0 {
+				r.Dirs[f.Name] = r.Dirs[left[i]]
+				delete(r.Dirs, left[i])
+				left = slices.Delete(left, i, i+1)
+			}
+		}
+	}
+	return r
+}
+
+// lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that data.
+func (r Record) lag(f Found) (lag time.Duration, ok bool) {
+	last, known := r.Dirs[f.Name]
+	if !known || f.Stamp.ID != last.ID {
+		return 0, known && last.Empty && f.Stamp == Stamp{} && f.Unreadable == ""
+	}
+	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
+}
+
+// refusal returns why the app must not start on a directory, or "".
+func (r Record) refusal(self node.Name, f Found) string {
+	last, known := r.Dirs[f.Name]
+	switch {
+	case f.Unreadable != "" && (known || !f.Mount):
+		return fmt.Sprintf("can't read %s: %s", f.Name, f.Unreadable)
+	case f.Unwritable != "" && r.NeedsStamp(self, f):
+		return fmt.Sprintf("can't write a stamp into %s: %s", f.Name, f.Unwritable)
+	case r.Accepted.Node == self:
+		return ""
+	case r.Accepted.Node != "":
+		return fmt.Sprintf("an operator has accepted the data of %s, so the next start is there", r.Accepted.Node)
+	case !known:
+		return ""
+	}
+	if flaw := r.flaw(f); flaw != "" {
+		return fmt.Sprintf("%s %s. The current data was last on %s", f.Name, flaw, last.Node)
+	}
+	return ""
+}
+
+// flaw compares a directory with its entry.
+func (r Record) flaw(f Found) string {
+	s, last := f.Stamp, r.Dirs[f.Name]
+	switch lag, _ := r.lag(f); {
+	case s == Stamp{} && last.Empty:
+		return ""
+	case f.IsBlank():
+		return "is empty or missing"
+	case s == Stamp{}:
+		return "has no stamp, so it is not known to be the app's data"
+	case s.ID != last.ID:
+		return "has the stamp of other data"
+	case s.Since > last.Start: // a crash came between the stamp and its record, or the store was restored
+		return ""
+	case !s.SameOwner(last.Stamp):
+		return fmt.Sprintf("is from before the last owner (%s stamped it at %s)", s.Node, s.Time.Format("2006-01-02 15:04:05 MST"))
+	case lag > f.MaxLag && f.Mount:
+		return "is an older copy of the disk"
+	case lag > f.MaxLag:
+		return fmt.Sprintf("is %v behind, but max_lag is %v", lag.Round(time.Second), f.MaxLag)
+	}
+	return ""
+}
+
+// NeedsStamp reports whether the start must fail if the directory takes no stamp. A new owner of a copy must outdate
+// the other copies. Otherwise the old stamp is still true, and a full disk must not keep the app down.
+func (r Record) NeedsStamp(self node.Name, f Found) bool {
+	return !f.Mount && (r.Dirs[f.Name].Node != self || r.Accepted.Node != "")
+}
+
+// Start describes a start that is about to happen.
+type Start struct {
+	Node  node.Name
+	Epoch policy.Epoch
+	Now   policy.Time
+	NewID func() string
+}
+
+// Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
+func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
+	r = r.For(found)
+	number := max(s.Epoch, r.Accepted.Above+1)
+	for _, f := range found {
+		if why := r.refusal(s.Node, f); why != "" {
+			return nil, errors.New(why)
+		}
+		number = max(number, r.Dirs[f.Name].Start+1, f.Stamp.Start+1)
+	}
+	for _, f := range found {
+		last, next := r.Dirs[f.Name], f.Stamp
+		if next.Node != s.Node || r.Accepted.Node != "" {
+			next = Stamp{ID: cmp.Or(last.ID, next.ID, s.NewID()), Node: s.Node, Since: number, Age: next.Age, Time: s.Now}
+		}
+		next = next.Later(s.Now)
+		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
+		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: f.IsBlank()})
+	}
+	return entries, nil
+}
+
+// ErrRefused matches the error of a start that has failed because of the data, or of its stamp. The app itself has not run.
+var ErrRefused = errors.New("the app can't start on the data of this node")

@@ -87,6 +87,9 @@ func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe
 			health, began, c.StartTimeout, c.Ready = policy.Health{}, time.Now(), c.StartLimit(), policy.Check{}
 			continue
 		}
+		if own := time.Duration(i.startTime.Load()); own > c.HealthGrace() {
+			c.StartTimeout = own
+		}
 		var hangs bool
 		health, hangs = c.CountHealth(health, err, time.Since(began))
 		i.showCheck(health.Problem)
@@ -109,7 +112,15 @@ func (i *Instance) Extend(d time.Duration) {
 	async.Offer(i.extended, struct{}{})
 }
 
-// Extended tells of calls of Extend. StartExtension then says how long the start may take in all.
+// AllowStartTime says that the app's own settings give a start this much time. The start may go on for at least d, and so may
+// the wait for the first health check that passes. Call it instead of Extend, from one goroutine.
+func (i *Instance) AllowStartTime(d time.Duration) {
+	i.startTime.Store(int64(d))
+	i.startUntil.Store(max(i.startUntil.Load(), int64(time.Since(i.launched)+d)))
+	async.Offer(i.extended, struct{}{})
+}
+
+// Extended tells of calls of Extend and AllowStartTime. StartExtension then says how long the start may take in all.
 func (i *Instance) Extended() <-chan struct{} { return i.extended }
 
 // StartExtension returns 0 if the app has not asked for more time.

@@ -164,3 +164,21 @@ func TestAppExtendsItsStop(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAppsOwnStartTimeDelaysItsFirstFailedHealthCheck(t *testing.T) {
+	for own, want := range map[time.Duration]time.Duration{time.Second: 30 * time.Second, time.Hour: time.Hour} {
+		bubble.Test(t, func(t *testing.T) {
+			began := time.Now()
+			i := Launch(time.Minute, func(i *Instance) (Result, error) {
+				i.AllowStartTime(own)
+				i.Watch(policy.Checks{Health: policy.Check{TCP: "x", Interval: time.Second, Timeout: time.Second, Retries: 1}}, nil, scriptedProbe("-"))
+				err := i.MarkStarted()
+				<-i.Ending().Done()
+				return Result{Started: true}, err
+			})
+			if <-i.Done(); time.Since(began) != want || i.StartExtension() != own {
+				t.Errorf("with %v, it has ended after %v, and its start could take %v", own, time.Since(began), i.StartExtension())
+			}
+		})
+	}
+}

@@ -115,6 +115,7 @@ type Instance struct {
 	launched              time.Time
 	extended              chan struct{}
 	startUntil, stopUntil atomic.Int64 // what the app has asked for, as durations since launched
+	startTime             atomic.Int64 // see AllowStartTime
 
 	mu     sync.Mutex
 	killed error // the cause of the first kill

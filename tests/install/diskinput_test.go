@@ -168,6 +168,13 @@ apps:
 	c.b.asRoot(t, "mv /dev/gone /dev/disk")
 	c.a.awaits(t, "sudo regent status --check", "all is well")
 
+	t.Log("a standby gets another disk behind the same name")
+	c.b.attach(t, newImage(t, "mkfs.ext4"), "other")
+	c.b.asRoot(t, "cd /dev/disk/by-id; mv shared right; mv other shared")
+	c.c.awaits(t, "! sudo regent status --check", "disk on regent@b: its disk for /srv/data is not that of regent@a")
+	c.b.asRoot(t, "cd /dev/disk/by-id; mv right shared")
+	c.a.awaits(t, "sudo regent status --check", "all is well")
+
 	t.Log("no other node mounts after a failed unmount")
 	const pin, unpin = "mount -t tmpfs none /srv/data\n", "umount /srv/data\n"
 	written := b.written()

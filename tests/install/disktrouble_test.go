@@ -4,6 +4,7 @@ package install
 
 import (
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 
 func TestDisksInTrouble(t *testing.T) {
 	t.Parallel()
-	m := alone(t, `db: {command: [sleep, infinity], restart: {max: 99, backoff: 0s}, mount: {device: /dev/disk/by-id/db, path: /srv/db}}
+	m := alone(t, `db: {command: [sleep, infinity], restart: {max: 99, backoff: 0s}, mount: {device: /dev/disk/by-id/db, path: /srv/db, disposable: true}}
 		backup: {command: [touch, /srv/backup/ran, /run/ran], schedule: "@yearly", mount: {device: /dev/disk/by-id/backup, path: /srv/backup}}`)
 	disk := m.attach(t, newImage(t, "mkfs.ext4", "-e", "remount-ro", "-N", "64"), "db")
 	backup := m.attach(t, newImage(t, "mkfs.ext4"), "backup")
@@ -83,4 +84,27 @@ func TestDisksInTrouble(t *testing.T) {
 	m.fails(t, "sudo regent stop db", "the unmount failed on regent@alone: can't unmount /srv/db: the loop device "+device+" uses /srv/db/image")
 	detach()
 	m.awaits(t, "sudo regent reset db", "")
+}
+
+// The default of start_timeout is 30 s, so this test takes that long. It waits beside the others.
+func TestARecoveryGetsTheTimeOfItsUnit(t *testing.T) {
+	t.Parallel()
+	m := alone(t, `db: {unit: db.service, ready: {exec: [test, -e, /run/recovered], interval: 1s}}
+		short: {unit: short.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}
+		given: {unit: given.service, ready: {exec: ["false"]}, start_timeout: 1s}`,
+		"db.service\n"+sleeper+"TimeoutStartSec=infinity", "short.service\n"+sleeper+"TimeoutStartSec=33", "given.service\n"+sleeper+"TimeoutStartSec=infinity")
+	m.asRoot(t, "systemctl start regent")
+	m.awaits(t, property("StatusText"), "runs no app")
+	m.asRoot(t, "regent start db >/dev/null 2>&1 &")
+	m.awaits(t, "sudo systemctl is-active db", "active")
+	const process = "sudo systemctl show --value -p MainPID db"
+	first := m.run(t, process)
+	m.fails(t, "sudo regent start given", "not complete after 1s")
+	if out, _ := m.try("sudo regent start short --timeout 5m"); !strings.Contains(out, "not complete after") || strings.Contains(out, "after 30s") {
+		t.Errorf("want a failure after the unit's 33 s, got: %s", out)
+	}
+	m.says(t, "sudo regent apps | grep ^db", "starting")
+	m.asRoot(t, "touch /run/recovered")
+	m.awaits(t, "sudo regent apps | grep ^db", "running")
+	equal(t, "the process of db", m.run(t, process), first)
 }

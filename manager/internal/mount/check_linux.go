@@ -103,7 +103,8 @@ func examine(m config.Mount) (v volume, err error) {
 	table := self().mounts()
 	held = append(held, heldVolumes()...)
 	return v, v.refuseMounted(slices.DeleteFunc(table, func(e entry) bool {
-		return slices.ContainsFunc(held, func(h volume) bool { return h.has(e) })
+		// A mount below a disk of regent goes with that disk.
+		return slices.ContainsFunc(held, func(h volume) bool { return h.has(e) || h.Contains(e.path) && e.path != h.Path })
 	}))
 }
 

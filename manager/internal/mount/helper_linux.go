@@ -345,7 +345,7 @@ func (h *helper) unmount(d *disk) error {
 		if err == nil {
 			return nil
 		} else if busyFor > busyMax {
-			return cmp.Or(d.kernelUser(), err)
+			return cmp.Or(d.obstacle(), err)
 		}
 		busySince = cmp.Or(busySince, time.Now())
 	}

@@ -3,6 +3,7 @@ package mount
 // What keeps a disk busy, apart from open files?
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -147,8 +148,8 @@ func (p process) hasAny(links map[string]bool) bool {
 	})
 }
 
-// kernelUser names a use of the disk that belongs to no process, or returns nil.
-func (d *disk) kernelUser() error {
+// obstacle names a use of the disk that belongs to no process, or returns nil.
+func (d *disk) obstacle() error {
 	loops, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	for _, file := range loops {
 		if image := strings.TrimSpace(readText(file)); d.Contains(image) {
@@ -164,6 +165,7 @@ func (d *disk) kernelUser() error {
 	}
 	table := allMounts()
 	own := d.mountsIn(table)
+	slices.SortStableFunc(table, func(a, b entry) int { return cmp.Compare(a.path, b.path) }) // a cover comes before what it hides
 	for _, e := range table {
 		if !d.has(e) && slices.ContainsFunc(own, func(o entry) bool { return o.id == e.parent }) {
 			return fmt.Errorf("%s is mounted on %s", e.source, e.path)

@@ -31,4 +31,6 @@ func Interruption(string) string { return "" }
 
 func IsOneshot(string, time.Duration) bool { return false }
 
+func StartTime(context.Context, string) (time.Duration, bool) { return 0, false }
+
 func MayRun(string) bool { return false }

@@ -138,3 +138,15 @@ func MayRun(name string) bool {
 	err := withService(context.Background(), name, systemd.AnswerMax, func(s service) (err error) { st, err = s.state(); return err })
 	return err != nil || st.active != "inactive" && st.active != "failed"
 }
+
+// StartTime returns the unit's TimeoutStartSec, and whether systemd is starting the unit now. The time is 0 if systemd does not tell.
+func StartTime(ctx context.Context, name string) (limit time.Duration, starting bool) {
+	const unlimited = 10 * 365 * 24 * time.Hour
+	_ = withService(ctx, name, systemd.WorkMax, func(s service) error {
+		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+		micro := min(systemd.Property[uint64](all, "TimeoutStartUSec"), uint64(unlimited/time.Microsecond))
+		limit, starting = time.Duration(micro)*time.Microsecond, systemd.Property[string](all, "ActiveState") == "activating"
+		return err
+	})
+	return limit, starting
+}

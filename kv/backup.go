@@ -139,6 +139,8 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		value, err = policy.EncodeJSON(GlobalName{Name: old.Name, Epoch: old.Epoch + policy.RestoreGap})
 	case now.value() == nil && isJob(e.Key):
 		return restoredJob(e)
+	case now.value() == nil && isStamps(e.Key):
+		return restoredStamps(e)
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:

@@ -26,7 +26,7 @@ func decodeStamps(app policy.App, m message) (stamp.Stored, error) {
 	} else if err == nil {
 		r.Extra, err = policy.DecodeObject(m.value(), &r)
 	}
-	if err != nil || r.App != app || r.Accepted.Above.Impossible(0) {
+	if err != nil || r.App != app {
 		return empty, nil
 	}
 	maps.DeleteFunc(r.Dirs, func(_ string, e stamp.Entry) bool { return !e.Valid() })
@@ -57,4 +57,17 @@ func (s *Store) WriteStamps(ctx context.Context, r stamp.Record, expect policy.R
 	}
 	rev, _, err := s.CASKey(ctx, stampsKey(r.App), value, expect, "")
 	return rev, err
+}
+
+// restoredStamps keeps only the stamps of a backup. An acceptance, or a directory that was empty then, would let old data pass.
+func restoredStamps(e Entry) ([]byte, Restored, error) {
+	app, _ := node.Untoken(strings.TrimPrefix(e.Key, stampsPrefix))
+	stored, err := decodeStamps(policy.App(app), message{Seq: e.Revision, Data: e.Value})
+	if err != nil {
+		return nil, Restored{What: "skipped: unusable in the backup"}, nil
+	}
+	stored.Accepted = ""
+	maps.DeleteFunc(stored.Dirs, func(_ string, e stamp.Entry) bool { return e.Empty })
+	value, err := policy.EncodeObject(stored.Record, stored.Extra)
+	return value, Restored{Changed: true, What: "written: the app starts on the data of that time, or on newer data"}, err
 }

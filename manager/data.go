@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,6 +17,9 @@ func (n *Node) newStamps() *stamps.Keeper {
 	return stamps.New(stamps.Settings{
 		Self: n.Name(), Open: func() (stamps.Store, error) { return n.store.Bucket() }, Log: n.log,
 		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },
+		Highest: func(app policy.App) policy.Epoch {
+			return cmp.Or((&status.Document{Apps: n.agent.Status().Apps}).FindApp(app), &status.App{}).LastStamped
+		},
 		Remark: func(app policy.App, trouble string) {
 			n.agent.Post(machine.Remarked{App: app, Kind: status.RemarkStamp, Text: trouble})
 		},
@@ -36,7 +40,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) {
 			continue
 		}
-		if err := n.runners.Stamps.Accept(ctx, member.Name, member.LastStamped); err != nil {
+		if err := n.runners.Stamps.Accept(ctx, member.Name); err != nil {
 			return service.Errorf(service.CodeUnavailable, "%v", err)
 		}
 		accepted = true

@@ -17,6 +17,8 @@ type Report struct {
 	Lag     policy.Duration `json:"lag,omitempty"`
 	Since   policy.Epoch    `json:"since,omitempty"` // the highest in the stamps, and with Fit also in the record
 	Start   policy.Epoch    `json:"start,omitempty"` // the same
+	Age     policy.Duration `json:"age,omitempty"`   // the highest in the stamps
+	MaxLag  policy.Duration `json:"-"`               // 0: the node has looked at no directory
 	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
 }
 
@@ -41,7 +43,8 @@ func (r Record) Report(self node.Name, found []Found) Report {
 		lag, isCopy := r.lag(f)
 		report.IsCopy, report.Lag = report.IsCopy && isCopy, max(report.Lag, policy.Duration(lag))
 		report.Since, report.Start = max(report.Since, f.Stamp.Since), max(report.Start, f.Stamp.Start)
-		if _, known := r.Dirs[f.Name]; !known && f.IsBlank() && r.Accepted.Node == "" {
+		report.Age, report.MaxLag = max(report.Age, f.Stamp.Age), policy.Duration(f.MaxLag)
+		if _, known := r.Dirs[f.Name]; !known && f.IsBlank() && r.Accepted == "" {
 			report.Blank++
 		}
 	}
@@ -59,8 +62,12 @@ type Peer struct {
 	Report
 }
 
-// Outdates reports whether the other node's data has had a later owner than all that r knows of.
-func (r Report) Outdates(other Report) bool { return r.State == Fit && r.Since > other.Start }
+// Outdates reports whether r proves that the data of this node is old. It has had a later owner than all that this node knows of,
+// or it is too far ahead, or only it has a stamp.
+func (r Report) Outdates(own Report) bool {
+	ahead := own.MaxLag > 0 && own.Since <= r.Start && (r.Age-own.Age > own.MaxLag || own.Age == 0 && r.Age > 0)
+	return r.State == Fit && (r.Since > own.Start || ahead)
+}
 
 // Among returns whether a node may take the app, and if not, why not. The other nodes count where the record can't tell:
 // before the first start, and after the store was lost or set back.
@@ -70,7 +77,7 @@ func (r Report) Among(peers []Peer) (State, string) {
 	}
 	for _, p := range peers {
 		if p.Outdates(r) {
-			return Unfit, fmt.Sprintf("%s has data of a later owner", p.Node)
+			return Unfit, fmt.Sprintf("%s has newer data", p.Node)
 		} else if p.State == Fit && p.Blank < r.Blank {
 			return Unfit, fmt.Sprintf("its directory is empty, but %s has data", p.Node)
 		}

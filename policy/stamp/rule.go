@@ -67,10 +67,10 @@ func (r Record) refusal(self node.Name, f Found) string {
 		return fmt.Sprintf("can't read %s: %s", f.Name, f.Unreadable)
 	case f.Unwritable != "" && r.NeedsStamp(self, f):
 		return fmt.Sprintf("can't write a stamp into %s: %s", f.Name, f.Unwritable)
-	case r.Accepted.Node == self:
+	case r.Accepted == self:
 		return ""
-	case r.Accepted.Node != "":
-		return fmt.Sprintf("an operator has accepted the data of %s, so the next start is there", r.Accepted.Node)
+	case r.Accepted != "":
+		return fmt.Sprintf("an operator has accepted the data of %s, so the next start is there", r.Accepted)
 	case !known:
 		return ""
 	}
@@ -107,13 +107,14 @@ func (r Record) flaw(f Found) string {
 // NeedsStamp reports whether the start must fail if the directory takes no stamp. A new owner of a copy must outdate
 // the other copies. Otherwise the old stamp is still true, and a full disk must not keep the app down.
 func (r Record) NeedsStamp(self node.Name, f Found) bool {
-	return !f.Mount && (r.Dirs[f.Name].Node != self || r.Accepted.Node != "")
+	return !f.Mount && (r.Dirs[f.Name].Node != self || r.Accepted != "")
 }
 
 // Start describes a start that is about to happen.
 type Start struct {
 	Node  node.Name
 	Epoch policy.Epoch
+	Above policy.Epoch // the highest start that other nodes have reported; a store that was lost may not know it
 	Now   policy.Time
 	NewID func() string
 }
@@ -121,7 +122,7 @@ type Start struct {
 // Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
 func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
 	r = r.For(found)
-	number := max(s.Epoch, r.Accepted.Above+1)
+	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1)
 	for _, f := range found {
 		if why := r.refusal(s.Node, f); why != "" {
 			return nil, errors.New(why)
@@ -130,7 +131,7 @@ func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
 	}
 	for _, f := range found {
 		last, next := r.Dirs[f.Name], f.Stamp
-		if next.Node != s.Node || r.Accepted.Node != "" {
+		if next.Node != s.Node || r.Accepted != "" {
 			next = Stamp{ID: cmp.Or(last.ID, next.ID, s.NewID()), Node: s.Node, Since: number, Age: next.Age, Time: s.Now}
 		}
 		next = next.Later(s.Now)

@@ -48,8 +48,8 @@ func (s Stamp) SameOwner(o Stamp) bool { return s.ID == o.ID && s.Node == o.Node
 type Record struct {
 	V        policy.VersionField `json:"v"`
 	App      policy.App          `json:"app"`
-	Dirs     map[string]Entry    `json:"dirs,omitempty"` // by the name in the configuration
-	Accepted Acceptance          `json:"accepted,omitzero"`
+	Dirs     map[string]Entry    `json:"dirs,omitempty"`     // by the name in the configuration
+	Accepted node.Name           `json:"accepted,omitempty"` // the next start is on this node, with whatever data it has
 	Extra    policy.Extra        `json:"-"`
 }
 
@@ -59,12 +59,6 @@ type Entry struct {
 
 	Mount bool `json:"mount,omitempty"`
 	Empty bool `json:"empty,omitempty"` // the stamp was not written, because an empty directory must stay empty
-}
-
-// Acceptance says that the app's next start is on this node, with whatever data the node has.
-type Acceptance struct {
-	Node  node.Name    `json:"node"`
-	Above policy.Epoch `json:"above,omitempty"` // the highest start in the stamps of the other nodes
 }
 
 // Stored is the answer of the store.

@@ -89,7 +89,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}
-	entries, err := stored.Begin(stamp.Start{Node: o.Self, Epoch: epoch, Now: o.now(), NewID: uuid.NewString}, found)
+	entries, err := stored.Begin(stamp.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString}, found)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	stored.Record = stored.For(found)
 	o.epoch, o.held, o.written, o.last, o.troubled = 0, map[string]held{}, map[string]stamp.Entry{}, time.Now(), nil
 	for i, dir := range all {
-		if last, known := stored.Dirs[dir.Name]; known && stored.Accepted.Node == "" {
+		if last, known := stored.Dirs[dir.Name]; known && stored.Accepted == "" {
 			o.written[dir.Name] = last
 		}
 		if err := o.stamp(ctx, dir, entries[i]); err != nil && stored.NeedsStamp(o.Self, dir.Found) {
@@ -196,7 +196,7 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 	}
 	if o.unsaved = o.unsaved || due; o.unsaved { // the store may have lost the record
 		stored, err := o.read(ctx, o.app)
-		if err == nil && (why != idle || stored.Accepted.Node == "") {
+		if err == nil && (why != idle || stored.Accepted == "") {
 			err = o.save(ctx, stored)
 		}
 		if err != nil {

@@ -29,6 +29,7 @@ type Settings struct {
 	Self     node.Name
 	Open     func() (Store, error)
 	HasLease func() bool
+	Highest  func(policy.App) policy.Epoch        // see stamp.Start.Above
 	Remark   func(app policy.App, trouble string) // an empty text ends the trouble
 	Log      *slog.Logger
 }
@@ -102,7 +103,7 @@ func (k *Keeper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() 
 
 // forget empties the record of an app that no longer has data. If the key returns later, the record would be outdated.
 func (k *Keeper) forget(s run.Start) {
-	if stored, err := k.Watched(s.App); err == nil && s.Session != "" && (len(stored.Dirs) > 0 || stored.Accepted.Node != "") {
+	if stored, err := k.Watched(s.App); err == nil && s.Session != "" && (len(stored.Dirs) > 0 || stored.Accepted != "") {
 		go func() { _, _ = k.write(context.Background(), stamp.Record{App: s.App}, stored.Rev) }()
 	}
 }
@@ -140,11 +141,11 @@ func (k *Keeper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Rep
 	return report
 }
 
-// Accept lets the app's next start use the data of this node, and no other. above is the highest start in any known stamp.
-func (k *Keeper) Accept(ctx context.Context, app policy.App, above policy.Epoch) error {
+// Accept lets the app's next start use the data of this node, and no other.
+func (k *Keeper) Accept(ctx context.Context, app policy.App) error {
 	stored, err := k.read(ctx, app)
 	if err == nil {
-		stored.Accepted = stamp.Acceptance{Node: k.Self, Above: max(above, stored.Accepted.Above)}
+		stored.Accepted = k.Self
 		_, err = k.write(ctx, stored.Record, stored.Rev)
 	}
 	return err

@@ -1,0 +1,27 @@
+package stamp
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+func TestANodeYieldsToDataThatTheRecordLacks(t *testing.T) {
+	s := Stamp{ID: "x", Node: "a@h", Since: 1, Start: 1, Age: policy.Duration(time.Second)}
+	wasEmpty := Record{Dirs: map[string]Entry{"/a": {Stamp: s, Empty: true}}}
+	empty, filled := []Found{{Name: "/a", MaxLag: time.Hour, Empty: true}}, []Found{{Name: "/a", MaxLag: time.Hour, Stamp: s}}
+	for name, c := range map[string]struct {
+		own, other []Found
+		want       State
+	}{
+		"both are empty":                    {empty, empty, Fit},
+		"the owner has filled it":           {empty, filled, Unfit},
+		"this node has filled it":           {filled, empty, Fit},
+		"only a start brings the directory": {nil, filled, Fit},
+	} {
+		if got, why := wasEmpty.Report("b@h", c.own).Among([]Peer{{"c@h", wasEmpty.Report("c@h", c.other)}}); got != c.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got, why, c.want)
+		}
+	}
+}

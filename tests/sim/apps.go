@@ -205,7 +205,7 @@ func (w *World) exitInput(r *run) machine.Input {
 		return machine.Exited{Run: r.run, Reason: "exit 1", Cause: r.exitCause()}
 	}
 	w.Stats.StartFails++
-	return machine.StartFailed{Run: r.run, Reason: "no", NeverReady: r.id%3 == 0, Status: int(r.id % 5)}
+	return machine.StartFailed{Run: r.run, Reason: "no", NeverReady: r.id%3 == 0, Status: int(r.id % 5), WrongData: w.Knobs.Data && !r.local() && r.id%3 == 1}
 }
 
 // exitCause makes every second instance a command, whose end may come from a shutdown.

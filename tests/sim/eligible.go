@@ -38,6 +38,7 @@ func (w *World) checkEligibility(a *simNode) {
 			e.hasPassed, e.needsReset = e.hasPassed || !e.fails, w.examineMachine(a, s.App) || e.needsReset || e.fails
 			a.eligible[s.App] = e
 			w.tell(a, 0, result)
+			w.examineData(a, s.App)
 		}
 		w.after(w.checks.between(200*time.Millisecond, 2*time.Second), attempt)
 	}

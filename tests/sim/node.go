@@ -179,7 +179,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 	for i := range cs {
 		cs[i].CleanupError, cs[i].CleanupBlocks = a.unclean[cs[i].App], w.Knobs.Blocks
 		if w.Knobs.Eligible && cs[i].App != switcher {
-			cs[i].EligibleRetries, cs[i].HasAddresses = 3, true
+			cs[i].EligibleRetries, cs[i].HasAddresses, cs[i].HasData = 3, true, w.Knobs.Data
 		}
 	}
 	return cs

@@ -24,7 +24,7 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions, pulses, checks chance
+	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data chance
 
 	hosts     []*host
 	nodes     []*simNode
@@ -149,7 +149,7 @@ func New(seed uint64, k *Knobs) *World {
 		net: newChance(seed, streamNet), stores: newChance(seed, streamStore),
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
-		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks),
+		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},

@@ -74,6 +74,9 @@ func TestForeignMountDelaysClaimsWhileItsNodeIsUp(t *testing.T) {
 			c.run(2 * time.Minute)
 			c.wantStarts("", "")
 			c.wantWhy("n2", "it is mounted")
+			if c.node("n2").document().FindApp("myapp").Node != "" || len(c.hosts("vip")) > 0 {
+				c.failWithTrace("a node has claimed the app, or its group has begun to start")
+			}
 			end(c.cluster)
 			c.run(time.Minute)
 			c.wantStarts("n1", "n1")

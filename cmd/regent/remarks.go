@@ -17,7 +17,7 @@ var stoppingVerbs = []string{
 }
 
 // foretold are the remarks whose cause a command has named before its request.
-var foretold = []status.RemarkKind{status.RemarkAdopting, status.RemarkStopped, status.RemarkUnstarted, status.RemarkUnreleased}
+var foretold = []status.RemarkKind{status.RemarkAdopting, status.RemarkStopped, status.RemarkUnstarted, status.RemarkUnreleased, status.RemarkStorage}
 
 // watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
 func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {

@@ -14,6 +14,7 @@ import (
 )
 
 // Storage is the absolute path of a directory, or the name of a volume of a Compose project.
+// An anonymous volume is named SERVICE:PATH, with its path in the container.
 type Storage string
 
 // IsVolume reports whether s is the name of a volume.
@@ -28,7 +29,7 @@ const (
 	storageLenMax = 1024 // bytes
 )
 
-var volumeName = regexp.MustCompile(`^\w[\w.-]*$`)
+var volumeName = regexp.MustCompile(`^(\w[\w.-]*|[\w.-]+:/\PC*)$`)
 
 // storages returns the field for one Storage or a list. It sorts them.
 func storages(dst *[]Storage) field {

@@ -12,6 +12,7 @@ func TestFormsOfData(t *testing.T) {
 		"apps: {a: {command: [x], data: /srv/a/}}":                                   "[/srv/a] 15m0s [] []",
 		"apps: {a: {command: [x], data: [/srv/b, '/srv/a b', /srv/b], max_lag: 1h}}": "[/srv/a b /srv/b] 1h0m0s [] []",
 		"apps: {a: {compose: /c.yaml, data: [db, /srv/a], disposable: cache}}":       "[/srv/a db] 15m0s [cache] []",
+		"apps: {a: {compose: /c.yaml, disposable: 'db:/my data'}}":                   "[] 0s [db:/my data] []",
 		"apps: {a: {mount: {device: /dev/b, path: /a, disposable: true}}}":           "[] 0s [] [{/dev/b /a   0s true}]",
 		`[{regent, [{apps, [{a, [{command, ["x"]}, {data, "/srv/a"}]}]}]}].`:         "[/srv/a] 15m0s [] []",
 	} {

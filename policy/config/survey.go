@@ -23,6 +23,8 @@ type Survey struct {
 
 	Running    []RunningUnit `json:"running,omitempty"`
 	Unreleased []string      `json:"unreleased,omitempty"` // units that regent has taken from systemd, and that the files don't name
+
+	Storage map[policy.App]string `json:"storage,omitempty"` // what a Compose project fails to say about its data
 }
 
 // RunningUnit is a unit of the files that runs without regent.

@@ -4,6 +4,7 @@ package rollout
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -181,6 +182,11 @@ func (p *planner) noteNodes() {
 			app, join(p.where(func(n Node) bool { return slices.Contains(n.Waiting, app) })))
 		if serving := p.where(func(n Node) bool { return n.runsUnitOf(app) && p.isFor(n, app) }); serving != nil {
 			p.note("the unit of %s keeps running on %s until that node restarts. Restart the node that serves last", app, join(serving))
+		}
+	}
+	for _, n := range p.nodes {
+		for _, app := range slices.Sorted(maps.Keys(n.Storage)) {
+			p.note("%s on %s: %s", app, join(p.where(func(o Node) bool { return o.Storage[app] == n.Storage[app] })), n.Storage[app])
 		}
 	}
 	for _, unit := range collect(p.nodes, func(n Node) []string { return n.Unreleased }) {

@@ -28,6 +28,8 @@ services:
   db: {<<: *common, command: [worker, db], stop_signal: SIGUSR1}
   front: {<<: *common, command: [worker, front], depends_on: [db], ports: ["80:80"]}`
 
+const disposable = `disposable: [/srv/web/notes, "db:/data", "front:/data"]`
+
 // withDocker returns a script that gives a machine a daemon of its own, an image, and a project in /srv/web.
 // The storage can't be an overlay, because the machine's files are one. The daemon may change only the settings of the machine's own network.
 func withDocker(t *testing.T, project string) string {
@@ -152,7 +154,7 @@ var composeFaults = []fault{
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	web, _, _ := strings.Cut(webOf(read(t, "docs/compose.md")), "}")
-	c := newCluster(t, "worker", web+", nats: false}", withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
+	c := newCluster(t, "worker", web+", nats: false, "+disposable+"}", withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
 	c.serves(t)
 	c.suffer(t, composeFaults)
 	contains(t, c.b.run(t, "sudo regent verify"), "no violation")

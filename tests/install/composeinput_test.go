@@ -33,7 +33,8 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	t.Parallel()
 	const (
 		idle = "idle: {command: [sleep, infinity]}\n"
-		app  = "my-web: {compose: /srv/web/compose.yaml, restart: {max: 99, backoff: 0s}, start_timeout: 5m, env: {COMPOSE_PROFILES: more}, ready: {http: 'http://127.0.0.1/'}}"
+		app  = "my-web: {compose: /srv/web/compose.yaml, restart: {max: 99, backoff: 0s}, start_timeout: 5m, env: {COMPOSE_PROFILES: more}, ready: {http: 'http://127.0.0.1/'}"
+		line = `data: [/srv/web/notes, "db:/data", "extra:/data", "extra:/notes", "front:/data", named]`
 	)
 	m := alone(t, idle)
 	m.asRoot(t, withDocker(t, twoServices)+withOverride+"systemctl start regent; "+byHand+"--profile more up --detach; docker exec web-db-1 sh -c 'echo old >/data/x; echo old >/named/x; echo loose >/x'")
@@ -68,8 +69,9 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	t.Log("takeover")
 	m.configure(t, idle)
 	m.asRoot(t, "systemctl restart regent")
-	m.configure(t, idle+app)
+	m.configure(t, idle+app+"}")
 	m.awaits(t, "sudo regent apply --dry-run", "stop my-web.compose")
+	m.awaits(t, "sudo regent apply --dry-run", line)
 	m.run(t, "sudo regent apply --yes")
 	equal(t, "the stops", m.run(t, "cat /srv/web/notes/stops"), "front TERM\ndb USR1")
 	keepsData()
@@ -80,6 +82,25 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	m.says(t, `sudo docker exec web-db-1 sh -c 'cat $REGENT_NATS_CA; echo $REGENT_NATS_URL'`, "CERTIFICATE")
 	equal(t, "the restart policy", m.asRoot(t, "docker inspect web-db-1 --format '{{.HostConfig.RestartPolicy.Name}}'"), "no")
 	equal(t, "the starts", m.run(t, "cat /srv/web/notes/db"), "2")
+
+	t.Log("the project must say where its data lives")
+	m.awaits(t, "! sudo regent status --check", line)
+	m.configure(t, idle+app+", data: nmaed}")
+	m.awaits(t, "! sudo regent apply --yes", "no active service has that volume")
+	m.configure(t, idle+app+", "+line+", disposable: cache}")
+	m.says(t, "sudo regent apply --yes", "no volume or bind mount matches cache in disposable")
+	m.awaits(t, "! sudo regent status --check", "matches cache in disposable")
+	m.configure(t, idle+app+", "+line+"}")
+	m.run(t, "sudo regent apply --yes")
+	m.awaits(t, "sudo regent status --check", "all is well")
+	m.run(t, "sudo docker exec web-db-1 cat /data/.regent-stamp-my-web /named/.regent-stamp-my-web /notes/.regent-stamp-my-web")
+
+	t.Log("a volume without the data keeps the app down")
+	const named = "/var/lib/docker/volumes/web_named/_data"
+	m.asRoot(t, "regent stop my-web; mkdir kept; mv "+named+"/x "+named+"/.regent-stamp-my-web kept")
+	m.awaits(t, "sudo regent why my-web; ! sudo regent start my-web --timeout 5s", "named is empty or missing")
+	m.asRoot(t, "cp -a kept/. "+named)
+	m.awaits(t, "sudo regent start my-web; sudo regent status --check", "all is well")
 
 	t.Log("crashes")
 	restartsAfter("docker exec web-db-1 sh -c 'kill -USR2 1' || true", "the service db has ended with the exit code 7")
@@ -133,6 +154,7 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.run(t, "sudo regent start web")
 	m.awaits(t, "cat /srv/disk/notes/front", "1")
+	m.awaits(t, "! sudo regent status --check", `data: ["db:/data", "front:/data"]`) // the notes are on the disk
 	m.says(t, "sudo regent stop web", "stop_grace_period")
 	if disk.mount("ext4") != 0 {
 		t.Error("the disk is still mounted")
@@ -179,7 +201,7 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 func TestComposeContainerThatStartsDuringATakeover(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
-	m := alone(t, "web: {compose: /srv/web/compose.yaml}")
+	m := alone(t, "web: {compose: /srv/web/compose.yaml, "+disposable+"}")
 	project := strings.NewReplacer("restart: always", "stop_signal: SIGWINCH, stop_grace_period: 1h", ", stop_signal: SIGUSR1", "").Replace(twoServices)
 	m.asRoot(t, withDocker(t, project)+byHand+"create; docker start web-db-1; systemctl start regent")
 	m.awaits(t, "! sudo regent status --check", "started without regent")

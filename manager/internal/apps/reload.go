@@ -186,6 +186,7 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	for _, u := range r.runningUnits(c, plan.Config) {
 		r.stopped = append(r.stopped, stoppedUnit{u, time.Now()})
 	}
+	awaitStorage := r.renewStorage(r.Runners.defs.Config, plan.Config)
 	r.Runners.defs.Config = plan.Config
 	r.Runners.makeRunners()
 	configs, defs := r.Runners.describe()
@@ -198,6 +199,7 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 	r.tell(r.describe(c, nil))
 	return plan.Changes, func() error {
 		defer r.Agent.AwaitStatus(ctx) // the caller looks for the remarks of the keepers
+		defer awaitStorage(ctx)
 		return cmp.Or(restarted(), awaitAdoptions(ctx, keepers))
 	}, nil
 }

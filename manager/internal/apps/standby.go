@@ -129,6 +129,7 @@ func (r *Reloader) Problem(name policy.App) error {
 // WatchProblems tells the state machine which apps could not start here, until ctx ends.
 func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
 	go r.watchForeignMounts(ctx)
+	go r.watchStorage(ctx)
 	go r.watchFileSystems(ctx)
 	nextRound, looks := time.Now().Add(standbyEvery), slowLooks{}
 	for pause := suspectEvery; bus.SleepToBeat(ctx, pause); {

@@ -32,6 +32,7 @@ type resolved struct {
 type resource struct {
 	Name, File string
 	External   bool
+	backing    // of a volume
 }
 
 type service struct {
@@ -44,6 +45,7 @@ type service struct {
 	VolumesFrom         []string `json:"volumes_from"`
 	Ports, Expose       []json.RawMessage
 	Volumes             []volume
+	Tmpfs               []string
 	DependsOn           map[string]struct{ Condition string } `json:"depends_on"`
 	Deploy              deploy
 

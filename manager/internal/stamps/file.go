@@ -31,6 +31,9 @@ type Dir struct {
 	Late   bool // an earlier app of the group may bring it, so a standby may find it empty
 }
 
+// ErrLate is the answer of Dir.Locate if only a start can find the directory.
+var ErrLate = errors.New("it is on a disk that is not mounted here")
+
 // opened is a Dir at one moment.
 type opened struct {
 	stamp.Found
@@ -39,6 +42,7 @@ type opened struct {
 	info   fs.FileInfo
 	file   string
 	device uint64
+	late   bool // see ErrLate
 }
 
 // open reads the directory. Close the result.
@@ -46,7 +50,7 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag}, file: filePrefix + string(app)}
 	path, err := d.Locate(ctx)
 	if err != nil {
-		o.Unreadable = err.Error()
+		o.Unreadable, o.late = err.Error(), errors.Is(err, ErrLate)
 		return o
 	}
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {

@@ -132,7 +132,7 @@ func (k *Keeper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Rep
 	var found []stamp.Found
 	for _, d := range dirs {
 		o := d.open(ctx, r.App)
-		if o.close(); !d.Late || !o.IsBlank() {
+		if o.close(); !o.late && (!d.Late || !o.IsBlank()) {
 			found = append(found, o.Found)
 		}
 	}

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,13 +11,13 @@ import (
 )
 
 // data is the promise that the app starts only on its own data. It comes after the disks, and before all that others can see.
-type data []stamps.Dir
+type data struct{ Definition }
 
 // dataOf gives every app this resource: one that has lost the key "data" may still have a record.
-func dataOf(d Definition) []Resource { return []Resource{d.stamped()} }
+func dataOf(d Definition) []Resource { return []Resource{data{d}} }
 
 // stamped returns the directories that get a stamp.
-func (d Definition) stamped() (dirs data) {
+func (d Definition) stamped() (dirs []stamps.Dir) {
 	for _, m := range d.Mounts {
 		if !m.Disposable && !slices.Contains(strings.Split(m.Options, ","), "ro") {
 			dirs = append(dirs, stamps.Dir{Name: m.Path, Locate: d.locator(config.Storage(m.Path)), Mount: true})
@@ -31,30 +30,26 @@ func (d Definition) stamped() (dirs data) {
 }
 
 func (d Definition) locator(s config.Storage) func(context.Context) (string, error) {
-	return func(ctx context.Context) (string, error) {
-		if s.IsVolume() {
-			return d.volumeDir(ctx, string(s))
-		}
-		return string(s), nil
+	if s.IsVolume() {
+		return d.volumeLocator(s)
 	}
-}
-
-// volumeDir returns the directory of a volume of the app's Compose project, or "" if the volume does not exist yet.
-// A standby calls it every few seconds, and the owner once a second while the volume is empty.
-func (d Definition) volumeDir(_ context.Context, name string) (string, error) {
-	return "", fmt.Errorf("regent can't find the directory of the volume %s. Name that directory in data", name)
+	return func(context.Context) (string, error) { return string(s), nil }
 }
 
 func (data) Refusal() error { return nil }
 
-// Problems has none, because they depend on the store. A standby reports them with VisibleData.
-func (data) Problems() Problems { return nil }
+// Problems leaves out the stamps, because they depend on the store. A standby judges them with VisibleData.
+func (d data) Problems() Problems { return d.volumeProblems() }
 
-func (dirs data) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
+func (d data) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if h.Stamps == nil {
 		return nil, nil
 	}
-	return h.Stamps.Take(i, s, dirs)
+	if err := d.checkProject(i.Ending()); err != nil {
+		return nil, err
+	}
+	d.Runs = true
+	return h.Stamps.Take(i, s, d.stamped())
 }
 
 // VisibleData returns the directories that a node can judge without a start.

@@ -103,15 +103,20 @@ func (s *site) buildCleanup(earlier run.Cleanup) (_ run.Cleanup, failure string)
 	return c.command, failure
 }
 
-// onDisk reports whether a file lies on a disk of the app, or of an app that starts earlier in its group.
-func (d Definition) onDisk(file string) bool {
+// disksAtStart returns the disks of the app, and of the apps that start earlier in its group.
+func (d Definition) disksAtStart() []config.Mount {
 	mounts, group := d.Mounts, d.Config.Together(d.Name)
 	for _, name := range group[:max(slices.Index(group, d.Name), 0)] {
 		if earlier, ok := d.Config.App(name); ok {
 			mounts = slices.Concat(mounts, earlier.Mounts)
 		}
 	}
-	return slices.ContainsFunc(mounts, func(m config.Mount) bool { return m.Contains(file) })
+	return mounts
+}
+
+// onDisk reports whether a file lies on one of disksAtStart.
+func (d Definition) onDisk(file string) bool {
+	return slices.ContainsFunc(d.disksAtStart(), func(m config.Mount) bool { return m.Contains(file) })
 }
 
 // offDisks returns the definition for the cleanup and the check "eligible", which must work without the disks.

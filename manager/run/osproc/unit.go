@@ -27,6 +27,9 @@ func (c Command) Keep(ctx context.Context, k UnitKeeper) { c.body().keep(ctx, k)
 // MayRun reports whether the unit runs, or the Compose project runs without regent. It is also true if systemd or Docker does not tell.
 func (c Command) MayRun() bool { return c.body().mayRun() }
 
+// Project returns the Compose project outside of an instance. Only a node needs it.
+func (c Command) Project() compose.App { return projectBody{viaStandIn{c}}.idle() }
+
 // UnitMayRun reports whether a systemd unit runs, or systemd does not tell.
 //
 // Deprecated: use Command.MayRun.

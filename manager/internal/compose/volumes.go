@@ -1,0 +1,214 @@
+package compose
+
+// Where are the volumes and bind mounts of a project on this machine? storage.go has the rules.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/systemd"
+	"github.com/regent/regent/policy/config"
+)
+
+// inventory is one look at the storage of a project.
+type inventory struct {
+	daemon Daemon
+	model  Model
+	stores []store
+}
+
+func (p Project) inventory(ctx context.Context) (in inventory, err error) {
+	if in.daemon, err = p.Connect(ctx); err != nil {
+		return in, err
+	}
+	var info struct{ DockerRootDir string }
+	if err := in.daemon.get(ctx, "/info", &info); err != nil {
+		return in, err
+	}
+	if in.model, err = p.load(ctx, in.daemon); err != nil {
+		return in, err
+	}
+	if err := in.model.findImages(ctx, in.daemon); err != nil {
+		return in, err
+	}
+	for key, r := range in.model.Volumes {
+		if r.External { // the files don't have its options
+			if r.backing, _, err = in.daemon.volume(ctx, r.Name); err != nil && !errors.Is(err, ErrNotFound) {
+				return in, err
+			}
+			in.model.Volumes[key] = r
+		}
+	}
+	in.stores = in.model.stores(info.DockerRootDir)
+	return in, nil
+}
+
+func (d Daemon) volume(ctx context.Context, name string) (_ backing, mountpoint string, _ error) {
+	var v struct {
+		Driver, Mountpoint string
+		Options            struct{ Type, Device, O string }
+	}
+	err := d.get(ctx, "/volumes/"+name, &v)
+	return backing{v.Driver, v.Options}, v.Mountpoint, err
+}
+
+// Gaps compares the project with what its app says. It blocks if a disk hangs.
+func (p App) Gaps(d Declared) (Gaps, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), systemd.WorkMax)
+	defer cancel()
+	in, err := p.spec.inventory(ctx)
+	if err != nil {
+		return Gaps{}, err
+	}
+	return d.gaps(in.stores, lookAt), nil
+}
+
+// CheckVolumes returns why a volume of the key "data" can get no stamp. Check tells if the project can't be read.
+func (p App) CheckVolumes(names []config.Storage, hurry bool) (refusal error) {
+	ctx, cancel := context.WithTimeout(context.Background(), systemd.Patience(hurry))
+	defer cancel()
+	if in, err := p.spec.inventory(ctx); err == nil {
+		for _, name := range names {
+			_, err := stampable(in.stores, name)
+			refusal = cmp.Or(refusal, err)
+		}
+	}
+	return refusal
+}
+
+func lookAt(path string) place {
+	info, err := os.Stat(path)
+	return place{real: withoutLinks(path, linksMax), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
+}
+
+// linksMax is small, because each link of a cycle can multiply the work.
+const linksMax = 8
+
+// withoutLinks also follows a link to something that is missing, such as a directory on a disk that another node has.
+func withoutLinks(path string, linksLeft int) string {
+	if path == filepath.Dir(path) || linksLeft == 0 {
+		return path
+	}
+	dir := withoutLinks(filepath.Dir(path), linksLeft)
+	path = filepath.Join(dir, filepath.Base(path))
+	target, err := os.Readlink(path)
+	if err != nil {
+		return path
+	} else if !filepath.IsAbs(target) {
+		target = filepath.Join(dir, target)
+	}
+	return withoutLinks(filepath.Clean(target), linksLeft-1)
+}
+
+const (
+	rereadEvery = 30 * time.Second // how often a Volume runs compose
+	askMax      = 5 * time.Second  // how long a Volume that knows its directory waits for Docker, and how long an error holds
+)
+
+// Volume finds the directory of one volume. It is cheap to ask often.
+type Volume struct {
+	project Project
+	name    config.Storage
+	fixed   bool
+
+	mu     sync.Mutex
+	seen   inventory
+	read   time.Time // of seen; zero before the first answer
+	dir    string
+	from   backing // of dir
+	err    error
+	failed time.Time // when err came
+	share  share
+}
+
+// Volume returns a finder. A fixed one reads the files only once, as an instance does.
+func (p App) Volume(name config.Storage, fixed bool) *Volume {
+	return &Volume{project: p.spec, name: name, fixed: fixed}
+}
+
+// Dir returns the volume's directory, or "" if Docker has not made it yet. While Docker is stopped, the last directory holds.
+// Without one, Dir fails: a volume that nobody can see must not count as empty.
+func (v *Volume) Dir(ctx context.Context) (string, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.fixed && v.err != nil && time.Since(v.failed) < askMax {
+		return "", v.err
+	}
+	known := v.from.kind() == onServer || v.dir != "" && !disk.Missing(v.dir)
+	due := v.read.IsZero() || !v.fixed && time.Since(v.read) > rereadEvery
+	if due || !known {
+		limit := systemd.WorkMax
+		if known {
+			limit = askMax
+		}
+		asking, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		if err := v.find(asking, due); err != nil && known && (errors.Is(err, ErrSilent) || asking.Err() != nil) {
+			v.read = time.Now()
+		} else if err != nil {
+			v.dir, v.from, v.err, v.failed = "", backing{}, err, time.Now()
+			return "", err
+		}
+	}
+	if v.from.kind() == onServer {
+		return v.share.dir(ctx, v.from)
+	}
+	return v.dir, nil
+}
+
+func (v *Volume) find(ctx context.Context, reread bool) error {
+	if reread {
+		now, err := v.project.inventory(ctx)
+		if err != nil {
+			return err
+		}
+		v.seen, v.read = now, time.Now()
+	}
+	s, err := stampable(v.seen.stores, v.name)
+	if err != nil {
+		return err
+	}
+	from, dir, err := v.seen.locate(ctx, s)
+	if err = cmp.Or(err, from.refuseStamp(v.name)); err == nil {
+		v.from, v.dir = from, dir
+	}
+	return err
+}
+
+// locate believes the daemon more than the files, because compose keeps a volume that exists.
+func (in inventory) locate(ctx context.Context, s store) (from backing, dir string, err error) {
+	if s.dockerName == "" {
+		dir, err = in.locateAnonymous(ctx, s.name)
+		return from, dir, err
+	}
+	if from, dir, err = in.daemon.volume(ctx, s.dockerName); errors.Is(err, ErrNotFound) {
+		from, err = s.backing, nil
+	}
+	if from.kind() == bound { // Docker mounts it only while a container runs
+		dir = withoutLinks(filepath.Clean(from.Options.Device), linksMax)
+	}
+	return from, dir, err
+}
+
+func (in inventory) locateAnonymous(ctx context.Context, name config.Storage) (dir string, _ error) {
+	all, err := in.daemon.Containers(ctx, in.model)
+	for _, c := range all {
+		for _, mount := range c.Mounts {
+			if !in.model.Makes(c) || c.Labels.Service+":"+mount.Destination != string(name) {
+				continue
+			} else if dir != "" && dir != mount.Source {
+				return "", fmt.Errorf("each container of the service %s has its own volume. Give them a named volume", c.Labels.Service)
+			}
+			dir = mount.Source
+		}
+	}
+	return dir, err
+}

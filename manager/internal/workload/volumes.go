@@ -1,0 +1,63 @@
+package workload
+
+// The data of a Compose project: its volumes and bind mounts.
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/compose"
+	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/config"
+)
+
+// volumeLocator finds a volume of the key "data". With d.Runs, it serves one instance. Otherwise the volume, or a file that
+// describes it, may be on a disk that only a start brings.
+func (d Definition) volumeLocator(name config.Storage) func(context.Context) (string, error) {
+	volume := d.process().Project().Volume(name, d.Runs)
+	return func(ctx context.Context) (string, error) {
+		dir, err := volume.Dir(ctx)
+		file, hasPath := errors.AsType[*fs.PathError](err)
+		if !d.Runs && (d.onDisk(dir) || hasPath && (d.onDisk(file.Path) || d.groupMayMount() && belowMountPoint(file.Path))) {
+			return "", stamps.ErrLate
+		}
+		return dir, err
+	}
+}
+
+// checkProject comes before the stamps. A node whose Docker has just stopped must not outdate the other copies,
+// and its failure must end when Docker is back.
+func (d Definition) checkProject(ctx context.Context) error {
+	if d.Compose == "" || len(d.Data) == 0 {
+		return nil
+	}
+	var err error
+	if !async.Receive(ctx, async.Go(func() { err = d.process().Project().Check(false) })) { // a disk may hang
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// volumeProblems lets a reload refuse a wrong name in "data" before it stops the app.
+func (d Definition) volumeProblems() Problems {
+	names := slices.DeleteFunc(slices.Clone(d.Data), func(s config.Storage) bool { return !s.IsVolume() })
+	if len(names) == 0 {
+		return nil
+	}
+	return problemIf(d.process().Project().CheckVolumes(names, d.Hurry), "compose", d.Compose, checkup.BadUnit)
+}
+
+// StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.
+func (w Workload) StorageGaps() (compose.Gaps, error) {
+	d := w.def
+	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable}
+	_, declared.Moves = d.Config.Spec(d.Name)
+	for _, m := range d.disksAtStart() {
+		declared.Mounts = append(declared.Mounts, m.Path)
+	}
+	return d.process().Project().Gaps(declared)
+}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-waiting test-computing external oldest-server oldest-server-program newest-servers screens pictures freeze scripted-night api upgrade long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -36,31 +36,49 @@ demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 demo-fast: build ## the same with shortened timeouts
 	bin/regent demo --fast
 
-# SLOW=1 adds the tests that are slow and cover rare cases. More flags for go test: make test TESTFLAGS=-v
-# "make lint" runs vet.
-GOTEST = go test -vet=off -timeout 20m $(if $(SLOW),,-short) $(TESTFLAGS)
-test: ## run this after each change; needs only Go, takes about three minutes on two cores
-	@$(MAKE) --no-print-directory -k -j2 test-waiting test-computing
-
-# These packages only compute, so they give way to the clusters. At a still lower priority they would starve on a busy machine.
-COMPUTING ?= ./tests/machinetest ./tests/sim/... ./policy/... ./tests/model/... ./tests/internal/scenario ./tests/arch
-# A caller can leave out the packages in LATER, to run them while other suites wait.
-test-computing:
-	GOGC=400 nice -n 5 $(GOTEST) -p 2 $(filter-out $(LATER),$(COMPUTING))
-
-# The others run in real time and mostly wait, so more of them run in parallel than there are cores.
-# The longest start first. The slow tests have larger clusters: four of them at once starve everything with an ordinary priority.
-LONGEST  = ./tests/integration ./tests/external ./manager ./manager/singleton ./manager/internal/workload ./cmd/regent ./embedded \
-	./manager/run/samehost ./tests/run ./tests/examples ./manager/run/osproc ./tests/security ./kv
+# Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
+# that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see internal/testkit/scope).
+SYSTEM   = ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
+MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/workload ./examples/fencing
 RELEASES = ./tests/compat ./tests/upgrade
-# The slow tests of regent run fill two cores by themselves. Beside them, clusters can lose their quorum.
-LAST     = $(if $(SLOW),$(shell go list ./tests/run))
-WAITING  = $(filter-out $(LAST) $(shell go list $(COMPUTING) $(RELEASES)),$(shell go list $(LONGEST) ./...)) $(LAST)
-test-waiting:
-	@$(GOTEST) -p $(if $(SLOW),3,4) -parallel $(if $(SLOW),3,4) $(WAITING)
+# These suites have targets of their own. Without their flags they run no test.
+FLAGGED  = ./tests/install ./tests/vm
+PACKAGES = $(filter-out $(shell go list $(SYSTEM) $(RELEASES) $(FLAGGED)),$(shell go list $(ONLY)))
+ONLY    ?= ./...
+STORIES  = TestQuickstart|TestAppThatGetsTheShutdownSignalFirstFailsOver|TestLogsFollowTheApp|TestAppsStayTogether|TestStartTimeoutQuotesTheLastLines
 
-external: ## a part of "make test SLOW=1": external NATS, other voters, new cookies
-	go test ./tests/external -count=1 -parallel 6 -timeout 20m $(TESTFLAGS)
+# The property tests get a fixed seed; 0 means a random one.
+export RAPID_SEED ?= 1
+# SLOW=1 adds the tests that are slow and cover rare cases. More flags for go test: make test TESTFLAGS=-v
+# "make lint" runs vet. Most tests wait, so more of them run in parallel than there are cores.
+SHORT  = $(if $(SLOW),,-short)
+GOTEST = go test -vet=off -count=1 -timeout 20m $(SHORT) $(TESTFLAGS)
+# $(call GATE,PACKAGES) runs tests of whole systems. With AGAIN=0 it repeats none.
+GATE   = tests/gate/run '$(1)' -vet=off -timeout 30m $(TESTFLAGS)
+
+test: ## run this after each change; needs only Go, and takes about two minutes on two cores
+	@$(MAKE) --no-print-directory -k -j2 test-packages test-stories
+
+test-packages:
+	@TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(PACKAGES)
+
+test-stories:
+	@$(GOTEST) -parallel 2 -run '^($(STORIES))$$' ./tests/integration
+
+system: ## the other tests of whole systems, with the slow ones
+	@$(call GATE,$(SYSTEM) $(MIXED)) -p 2 -parallel 5 -skip '^($(STORIES))$$'
+
+# "make test" includes these packages. Their tests of cgroups, addresses and other users run only as root.
+PRIVILEGED = $(shell grep -rlE --include='*_test.go' 'Gete?uid\(\)|Cgroup' bus cmd manager | xargs dirname | sort -u | sed 's|^|./|')
+privileged: ## the packages of "make test" that have tests for root
+	@TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(filter $(PACKAGES),$(shell go list $(PRIVILEGED)))
+
+external: ## a part of "make system": external NATS, other voters, new cookies
+	$(call GATE,./tests/external) -parallel 6
+
+as-user: ## the tests without the slow ones, as a user who is not root
+	go -C tests/internal/tools mod download
+	.ci/as-user make test system TESTFLAGS=-short AGAIN=$(AGAIN)
 
 # The oldest server that regent accepts, and the last patch of each minor version that go.mod's Go can build.
 NATS_OLDEST = 2.12.0
@@ -72,9 +90,7 @@ bin/nats-%/nats-server:
 	GOBIN='$(CURDIR)/$(@D)' go install -ldflags '-s -w' github.com/nats-io/nats-server/v2@v$*
 
 external-%: bin/nats-%/nats-server
-	TEST_NATS_SERVER='$(CURDIR)/$<' $(GOTEST) -count=1 -parallel 8 ./tests/external -run '^($(STOCK_TESTS))$$'
-
-oldest-server-program: bin/nats-$(NATS_OLDEST)/nats-server
+	TEST_NATS_SERVER='$(CURDIR)/$<' $(GOTEST) -parallel 8 ./tests/external -run '^($(STOCK_TESTS))$$'
 
 oldest-server: external-$(NATS_OLDEST) ## the tests with stock NATS servers, on the oldest accepted version
 
@@ -83,7 +99,7 @@ newest-servers: $(NATS_NEWEST:%=external-%) ## the same on the last patch of eac
 # Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
 SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m
 screens: ## the page in a real browser, regent top in tmux, and the alert rules
-	$(SCREENS) -run 'TestPage(Follows|Carries|IsLight)|TestTopInTmux|TestAlertRules' $(TESTFLAGS)
+	$(call GATE,./tests/external) -tags screens -run 'TestPage(Follows|Carries|IsLight)|TestTopInTmux|TestAlertRules'
 
 pictures: ## makes docs/pictures from the real page
 	$(SCREENS) -run 'TestPage(Follows|Carries)' -rewrite
@@ -95,12 +111,15 @@ freeze: ## adds new flags, fields, keys, subjects and metrics to tests/frozen
 scripted-night: ## an operator's bad night, with the words that the operator sees
 	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
 
-# These two need a clone with the whole history.
+# These three need a clone with the whole history.
 api: ## fails if an exported name of a release is removed or changed
 	go -C tests/api test -count=1 $(TESTFLAGS) .
 
 upgrade: ## the programs and the data of each release, and upgrades of running clusters
-	go test -vet=off -p 2 -count=1 -parallel 4 -timeout 15m $(TESTFLAGS) $(RELEASES)
+	$(call GATE,$(RELEASES)) -p 2 -parallel 4
+
+upgrade-last: ## the same for the last release only
+	TEST_LAST_RELEASE=1 $(call GATE,./tests/upgrade) -parallel 4
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
 long: ## wrong dates, attacks with messages, every change of the voters, long waits of regent run, and upgrades with the default lease
@@ -112,10 +131,15 @@ long: ## wrong dates, attacks with messages, every change of the voters, long wa
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
-RACELESS = ./tests/external ./tests/run ./tests/examples ./examples/... ./cmd/regent/demo
+RACELESS = ./tests/external ./tests/run ./tests/examples ./tests/gate ./examples/... ./cmd/regent/demo \
+	./policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
 RACE    ?= ./...
+RACING   = $(filter-out $(shell go list $(RACELESS)),$(shell go list $(RACE)))
+RACE_PACKAGES = $(filter $(PACKAGES),$(RACING))
+RACE_SYSTEMS  = $(filter $(shell go list $(SYSTEM) $(MIXED)),$(RACING))
 race: ## the tests with the race detector; RACE=./manager/... selects packages, and SLOW=1 works here too
-	@$(GOTEST) -race -p 2 -parallel 2 $(filter $(shell go list $(RACE)),$(filter-out $(shell go list $(RACELESS)),$(WAITING)))
+	@$(if $(RACE_PACKAGES),TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -race -p 2 -parallel 2 $(RACE_PACKAGES))
+	@$(if $(RACE_SYSTEMS),$(call GATE,$(RACE_SYSTEMS)) $(SHORT) -race -p 2 -parallel 3)
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
@@ -152,7 +176,7 @@ teeth: ## checks that the tests notice a broken protocol; takes minutes
 
 SCENARIOS ?= *
 conformance: ## the same scenarios on simulated nodes, real nodes and Erlang (if installed); takes minutes
-	cd tests/conformance && go test -run 'TestConformance$$' -timeout 30m -conformance='$(SCENARIOS)' $(TESTFLAGS)
+	cd tests/conformance && go test -run 'TestConformance$$' -parallel 64 -timeout 30m -conformance='$(SCENARIOS)' $(TESTFLAGS)
 
 # Use a number of inputs (20000x), not a time (30s). If the time ends in the middle of an input, go's
 # fuzzer sometimes reports a failure ("context deadline exceeded").
@@ -188,7 +212,7 @@ chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, 
 	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 40m -leases $(CHAOSFLAGS)
 
 chaos-short: ## the part of chaos that CI runs
-	go test ./tests/chaos -run 'TestChaos$$|TestObserver' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
+	$(call GATE,./tests/chaos) -run 'TestChaos$$|TestObserver' -args -chaos=short $(CHAOSFLAGS)
 
 # Also needs Debian's keepalived. CHAOSFLAGS=-times=7 repeats each fault more often than three times.
 chaos-address: ## the same faults for floating_ip and for keepalived; prints a table after a quarter of an hour
@@ -201,7 +225,7 @@ examples: ## redis and a floating address on three hosts, with faults
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
 # nginx, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
-	go test ./tests/install -count=1 -parallel 4 -timeout 30m $(if $(SLOW),,-short) -install $(TESTFLAGS)
+	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
 # Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2 and e2fsprogs. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine
@@ -223,10 +247,10 @@ chaos-jobs: ## jobs that are due each minute, with a fault around each due time;
 chaos-run: ## ten candidates of regent run with random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestCandidates$$' -v -count=1 -timeout 0 -candidates=$(DURATION) -seed=$(SEED)
 
-# Takes hours. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
+# Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test race demo
+NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
@@ -240,7 +264,7 @@ night: build ## runs everything above
 night-waiting:   ; @$(call IN_TURN,$(NIGHT_WAITING))
 night-computing: ; @nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
 night-%:
-	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
+	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 AGAIN=0 RAPID_SEED=0 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"
 
 clean:

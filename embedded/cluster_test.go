@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -235,10 +236,21 @@ func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 
 func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 	t.Helper()
-	wait.For(t, "the bucket has "+want, func() bool {
-		e, err := kv.Get(t.Context(), "key")
-		return err == nil && string(e.Value()) == want
-	})
+	var got string
+	var err error
+	if wait.Within(wait.Patience, func() bool {
+		var e jetstream.KeyValueEntry
+		if e, err = kv.Get(t.Context(), "key"); err == nil {
+			got = string(e.Value())
+		}
+		return err == nil && got == want
+	}) {
+		return
+	}
+	if err == nil || errors.Is(err, jetstream.ErrKeyNotFound) {
+		promise.Broken(t, "the bucket has lost the acknowledged value %q", want)
+	}
+	t.Fatalf("the bucket has %q, want %q: %v", got, want, err)
 }
 
 // With this long lease an election takes 4 to 9 s. So a fast recovery proves that the leader handed

@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -88,7 +89,7 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 // Damaged stream snapshots are left to TestVoterRepairsDamagedSnapshots, because they make
 // nats-server leak a goroutine.
 func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -217,7 +218,7 @@ func damage(t *testing.T, dir, stream, subject string) {
 
 // The disk of one voter was full for a while.
 func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/kvtest"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
@@ -58,7 +58,7 @@ func silentLeader(t *testing.T, check time.Duration) (_ *kvtest.Observer, writeA
 
 // Twelve checks take longer than Await waits, so their limit can't be what ends the trust.
 func TestWatchTrustsASilentLeaderOnlyWhileChangesArrive(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	t.Parallel()
 	w, write := silentLeader(t, 5*time.Second)
 	for range 3 { // the third attempt belongs to the second question

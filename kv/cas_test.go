@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
@@ -197,8 +198,10 @@ func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 			}
 			var c policy.Record
 			wait.For(t, "an answer to the read", func() bool { c, err = s.Read(t.Context(), w.Record.Key); return !errors.Is(err, kv.ErrNoAnswer) })
-			if err != nil || c.Rev != rev || c.App == nil {
-				t.Errorf("acknowledged at %d, read at %d, %v", rev, c.Rev, err)
+			if err != nil {
+				t.Error(err)
+			} else if c.Rev != rev || c.App == nil {
+				promise.Broken(t, "acknowledged at %d, read at %d", rev, c.Rev)
 			}
 		})
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/notice"
@@ -17,7 +17,7 @@ import (
 
 // However the filter thins the history out, the pages together have each event once.
 func TestNewestReadsTheHistoryBackwards(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	h := openLedger(t, s)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 )
@@ -53,6 +54,7 @@ func startCluster(t *testing.T, n int) []*server.Server {
 // startPartOfCluster configures a cluster of n servers, but starts only the given number of them.
 func startPartOfCluster(t *testing.T, running, n int) []*server.Server {
 	t.Helper()
+	scope.System(t)
 	ports := port.Free(t, n)
 	var routes []*url.URL
 	for _, p := range ports {

@@ -9,14 +9,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 )
 
 func TestLongHistoryIsReadWholeWithFewRequests(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

@@ -28,9 +28,9 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -192,7 +192,7 @@ func TestStatusOverNATS(t *testing.T) {
 
 // The status of 300 nodes and 2000 apps fits into one NATS message only if it is compressed.
 func TestStatusOfALargeCluster(t *testing.T) {
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 	c := startCluster(t, "node1@lxw")
 	c.status = func(doc *status.Document) error { enlarge(doc, 300, 2000); return nil }
 	conn, err := bus.Dial(t.Context(), cred.Access{Server: c.url}, bus.Options{})

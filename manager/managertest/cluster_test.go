@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/managertest"
 )
@@ -29,7 +30,7 @@ type web struct {
 
 func (w *web) Start(_ context.Context, s manager.Start) error {
 	if w.node = manager.NodeOf(s).Name(); w.workers.Add(1) > 1 {
-		w.t.Errorf("a worker still runs when the app starts on %s", s.Node)
+		promise.Broken(w.t, "a worker still runs when the app starts on %s", s.Node)
 	}
 	w.events <- fmt.Sprintf("%s on %s", s.StartType, s.Node)
 	_, err := s.Processes.Go(func(ctx context.Context, _ *proc.Self) error {

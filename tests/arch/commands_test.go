@@ -32,7 +32,7 @@ var ranBy = map[string]string{
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/dev/scenarios.md":       "its go test lines are those of make test and make conformance, with other flags",
-	"docs/dev/testing.md":         "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
+	"docs/dev/testing.md":         "its make verbs by .ci/run or make night; its go test lines are .ci/run's with other flags",
 	"examples/run/README.md":      "TestInstall in tests/install",
 	"examples/redis/README.md":    "TestExampleRedis in tests/chaos",
 	"examples/address/README.md":  "TestExampleAddress in tests/chaos",
@@ -42,29 +42,19 @@ var ranBy = map[string]string{
 
 // notRun are commands that no test runs, with the reasons.
 var notRun = map[string]string{
-	"make sim":            "a soak of any length; the same lives are lived by make test",
-	"make sim-large":      "takes many minutes; make test runs a smaller cluster",
-	"make bench":          "needs a quiet machine",
-	"make bench-quick":    "make night calls it: it needs a quiet machine",
-	"make conformance":    "make night calls it: it compares times; make test plays the scenarios in virtual time",
-	"make external":       "a part of make test SLOW=1",
-	"make chaos":          "CI runs its short form: make chaos-short",
-	"make chaos-run":      "make night calls it: it needs many rounds",
-	"make chaos-address":  "make night calls it: it needs many rounds",
-	"make chaos-leases":   "a part of make chaos",
-	"make bench-run":      "a part of make bench",
-	"make package":        "CI runs it as a part of make installation",
-	"make pictures":       "CI runs the same tests without writing: make screens",
-	"make freeze":         "make test runs the same tests without writing",
-	"make soak":           "of any length, by hand",
-	"make soak-calm":      "make night calls it: it needs many rounds",
-	"make long":           "make night calls it: it needs the machine for itself",
-	"make fuzz":           "make night calls it; make test tries again what it has found",
-	"make model":          "make night calls it; make test looks at smaller models",
-	"make vm":             "make night calls it: it needs qemu and downloads a kernel",
-	"make newest-servers": "make night calls it",
-	"make night":          "hours; it calls the other verbs",
-	"export":              "the test gives the variable to what it runs",
+	"make sim":          "a soak of any length; the same lives are lived by make test",
+	"make sim-large":    "takes many minutes; make test runs a smaller cluster",
+	"make bench":        "needs a quiet machine",
+	"make external":     "a part of make system",
+	"make chaos":        "CI runs its short form: make chaos-short",
+	"make chaos-leases": "a part of make chaos",
+	"make bench-run":    "a part of make bench",
+	"make package":      "CI runs it as a part of make installation",
+	"make pictures":     "CI runs the same tests without writing: make screens",
+	"make freeze":       "make test runs the same tests without writing",
+	"make soak":         "of any length, by hand",
+	"make night":        "hours; it calls the other verbs",
+	"export":            "the test gives the variable to what it runs",
 }
 
 var (
@@ -76,16 +66,16 @@ var (
 // TestDocumentedCommandsAreRunByTests: each command on a page must be run by a test, or have a
 // reason in notRun. Otherwise nobody would notice that a command no longer works.
 func TestDocumentedCommandsAreRunByTests(t *testing.T) {
-	ci, err := os.ReadFile("../../.ci/run")
-	if err != nil {
-		t.Fatal(err)
+	ci := read(t, ".ci/run")
+	for _, list := range regexp.MustCompile(`(?m)^NIGHT_\w+ *= (.*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+		ci += "\nmake " + strings.Join(strings.Fields(list[1]), "\nmake ")
 	}
 	seen := 0
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			for _, l := range typedLine.FindAllStringSubmatch(m[3], -1) {
 				seen++
-				if why := unrun(name, l[1], string(ci)); why != "" {
+				if why := unrun(name, l[1], ci); why != "" {
 					t.Errorf("%s: %s: %s", name, l[1], why)
 				}
 			}
@@ -109,8 +99,8 @@ func unrun(page, line, ci string) string {
 	if ranBy[page] == "" {
 		return "nothing runs the commands of this page"
 	}
-	if m := makeVerb.FindStringSubmatch(line); m != nil && !regexp.MustCompile(`(make|tests) `+m[1]+`\b`).MatchString(ci) {
-		return "not a verb of .ci/run"
+	if m := makeVerb.FindStringSubmatch(line); m != nil && !regexp.MustCompile(`make `+m[1]+`(\s|$)`).MatchString(ci) {
+		return "not a verb of .ci/run or make night"
 	}
 	if m := goTest.FindStringSubmatch(line); m != nil {
 		return missingTest(m[1], m[2])

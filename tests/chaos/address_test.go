@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -169,7 +170,7 @@ func (l *addressLab) neverTwoHolders() {
 	l.t.Helper()
 	for _, p := range l.pingers {
 		if _, overlap := p.judge(time.Time{}); overlap > 0 {
-			l.t.Errorf("two hosts have answered for %v for %v", p.ip, overlap)
+			promise.Broken(l.t, "two hosts have answered for %v for %v", p.ip, overlap)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -148,6 +149,10 @@ func newCluster(t testing.TB, p plan) *cluster {
 			}
 		}
 		c.close()
+		for _, m := range c.nodes[1:] {
+			log, _ := os.ReadFile(m.log)
+			promise.CheckOutput(t, m.name, string(log))
+		}
 	})
 	c.lag = newLag(dir)
 	if c.rec, err = newRecorder(dir); err != nil {

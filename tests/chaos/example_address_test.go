@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -104,7 +105,7 @@ func (c *cluster) neverTwice(t *testing.T, what string, has func(*host) bool) {
 			}
 			// Look at the first host again: a move between two looks is no violation.
 			if first != nil && has(first) && !t.Failed() {
-				t.Errorf("%s is on %s and on %s", what, first.name, h.name)
+				promise.Broken(t, "%s is on %s and on %s", what, first.name, h.name)
 			}
 			first = h
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -30,7 +31,7 @@ func TestExampleRedis(t *testing.T) {
 				continue
 			}
 			if n <= counter {
-				t.Errorf("redis on h%d has lost data: the counter is %d after %d", i+1, n, counter)
+				promise.Broken(t, "redis on h%d has lost data: the counter is %d after %d", i+1, n, counter)
 			}
 			counter = n
 			watcher.Answered()

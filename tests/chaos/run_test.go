@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/checkers"
@@ -307,7 +308,11 @@ func (r *run) judge() result {
 		}
 	}
 	for _, v := range broken {
-		r.t.Errorf("%s", v)
+		if v.Rule == "I1" || v.Rule == "linear" {
+			promise.Broken(r.t, "%s", v)
+		} else {
+			r.t.Errorf("%s", v)
+		}
 	}
 	if r.t.Failed() || *tell {
 		r.t.Log(r.story(h, 0))

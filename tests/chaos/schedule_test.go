@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -73,7 +74,7 @@ func TestJobsUnderFaults(t *testing.T) {
 			report := reportOf(string(events), app, due)
 			t.Logf("%s %-8s %-20s began %d, ended %d %s", due, app, fault, count("begin"), count("end"), report)
 			if count("begin") > 1 || count("overlap") > 0 || count("end") == 0 && report == "" {
-				t.Errorf("%s at %s has run twice, has overlapped, or is lost in silence:\n%s", app, due, runs)
+				promise.Broken(t, "%s at %s has run twice, has overlapped, or is lost in silence:\n%s", app, due, runs)
 			}
 			if report == "job_missed" {
 				t.Errorf("%s at %s has not run on the next owner", app, due)

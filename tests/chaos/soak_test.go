@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -249,7 +248,6 @@ func (s *soak) calm() {
 			s.ops[op.Outcome]++
 		}
 	}
-	s.panics()
 	if s.t.Failed() {
 		s.t.Log(s.story(h, trace.Now().Add(-time.Minute)))
 		return
@@ -271,19 +269,6 @@ func (s *soak) rested() bool {
 		}
 	}
 	return true
-}
-
-// panics fails the test if a node has panicked.
-func (s *soak) panics() {
-	for _, m := range s.nodes[1:] {
-		text, err := os.ReadFile(m.log)
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		if i := strings.Index(string(text), "\npanic:"); i >= 0 {
-			s.t.Errorf("%s panics:\n%s", m.name, string(text)[i:min(i+4000, len(text))])
-		}
-	}
 }
 
 // summary returns the counts of the whole soak in one line.

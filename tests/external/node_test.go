@@ -39,7 +39,7 @@ const app = "myapp"
 // script is the test app. It takes a file lock, logs its NATS login and its
 // start, and runs until it is stopped.
 const script = `exec 9>>"$WORLD/lock"
-flock -n 9 || echo "overlap $REGENT_NODE $REGENT_EPOCH" >>"$WORLD/app.log"
+flock -n 9 || echo "epoch $REGENT_EPOCH on $REGENT_NODE" >>"$WORLD/overlaps"
 env | grep '^REGENT_NATS_' >>"$WORLD/nats.log"
 echo "start $REGENT_NODE $REGENT_EPOCH $REGENT_START_TYPE $$" >>"$WORLD/app.log"
 while :; do sleep 0.2; done
@@ -50,6 +50,7 @@ while :; do sleep 0.2; done
 func newWorld(t *testing.T, extra string, names ...string) *world {
 	t.Helper()
 	w := &world{Host: rig.NewHost(t), cluster: "default", names: names}
+	t.Cleanup(func() { rig.NoOverlaps(t, w.File("overlaps")) })
 	list := names[0] + "@lxw"
 	if others := names[1:]; len(others) > 0 {
 		list += ", [" + strings.Join(others, "@lxw, ") + "@lxw]"

@@ -5,6 +5,7 @@ package external
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -84,20 +86,29 @@ func (w *writer) check(t *testing.T) {
 	var stream jetstream.Stream
 	for n, seq := range w.seqs {
 		var msg *jetstream.RawStreamMsg
-		wait.For(t, fmt.Sprintf("acknowledged write %d to %s is there", n, w.stream), func() bool {
+		var err error
+		wait.Within(wait.Patience, func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if stream == nil {
-				stream, _ = w.js.Stream(ctx, w.stream)
+				stream, err = w.js.Stream(ctx, w.stream)
 			}
 			if stream != nil {
-				msg, _ = stream.GetMsg(ctx, seq)
+				msg, err = stream.GetMsg(ctx, seq)
 			}
 			return msg != nil
 		})
-		if string(msg.Data) != strconv.Itoa(n) {
-			t.Fatalf("%s has %q in place of the acknowledged write %d", w.stream, msg.Data, n)
+		switch {
+		case errors.Is(err, jetstream.ErrMsgNotFound), errors.Is(err, jetstream.ErrStreamNotFound):
+			promise.Broken(t, "%s has lost the acknowledged write %d: %v", w.stream, n, err)
+		case err != nil:
+			t.Errorf("can't read the write %d to %s: %v", n, w.stream, err)
+		case string(msg.Data) != strconv.Itoa(n):
+			promise.Broken(t, "%s has %q in place of the acknowledged write %d", w.stream, msg.Data, n)
+		default:
+			continue
 		}
+		t.FailNow()
 	}
 }
 
@@ -303,9 +314,6 @@ func TestRecoverContinuesWithoutTheLostMajority(t *testing.T) {
 	v.boot([]string{"node1", "node2"})
 	v.healthy("node3", 1, four...)
 	v.must("voters", "node1@lxw", "node3@lxw", "node4@lxw")
-	if log, _ := os.ReadFile(v.File("app.log")); strings.Contains(string(log), "overlap") {
-		t.Errorf("the app ran twice:\n%s", log)
-	}
 	v.stopAll()
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/allwell"
 	"github.com/regent/regent/tests/internal/rig"
@@ -126,7 +127,7 @@ func forbidTwoHolders(t *testing.T, hub *machine) {
 		if answered += len(holders); len(holders) < 2 {
 			twice = 0
 		} else if twice++; twice == 2 { // one round may have a late answer to the previous question
-			t.Errorf("%s: the address has the holders %v", time.Now().Format(time.StampMilli), slices.Collect(maps.Keys(holders)))
+			promise.Broken(t, "%s: the address has the holders %v", time.Now().Format(time.StampMilli), slices.Collect(maps.Keys(holders)))
 		}
 		_ = unix.Sendto(socket, question, 0, everybody)
 	})

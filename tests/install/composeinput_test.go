@@ -60,7 +60,8 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	t.Log("a project that would lose a service or its data is left alone")
 	for env, want := range map[string]string{"A: b": "Set COMPOSE_PROFILES", "COMPOSE_FILE: compose.yaml": "COMPOSE_FILE"} {
 		m.configure(t, idle+"my-web: {compose: /srv/web/compose.yaml, env: {"+env+"}}")
-		m.awaits(t, "! sudo regent apply --yes", want)
+		m.awaits(t, "! sudo regent apply --dry-run", want)
+		m.fails(t, "sudo regent apply --yes", want)
 	}
 	m.asRoot(t, "systemctl restart regent")
 	m.awaits(t, "! sudo regent status --check", "may run without regent, and the container")

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -56,7 +57,7 @@ func forbidTwoCopies(t *testing.T, program string, machines []*machine) {
 	every10ms(t, func() {
 		if found := copies(program, machines); len(found) > 1 {
 			once.Do(func() {
-				t.Errorf("%s: %s runs on %s and on %s", time.Now().Format(time.StampMilli), program, found[0].name, found[1].name)
+				promise.Broken(t, "%s: %s runs on %s and on %s", time.Now().Format(time.StampMilli), program, found[0].name, found[1].name)
 			})
 		}
 	})
@@ -113,7 +114,7 @@ func (c *cluster) runsOn(t *testing.T, machines ...*machine) {
 func (c *cluster) settle(t *testing.T) {
 	t.Helper()
 	c.b.awaits(t, "sudo regent doctor || true", "ok       copies:")
-	c.a.awaits(t, "sudo regent reset web", "regent@a")
+	contains(t, c.a.despite(t, electing, "sudo regent reset web"), "regent@a")
 	c.a.awaits(t, property("StatusText"), "regent@a runs web")
 	c.runsOn(t, c.a)
 }

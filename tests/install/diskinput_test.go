@@ -4,6 +4,7 @@ package install
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -57,7 +58,8 @@ func TestDisksThatCannotBeMounted(t *testing.T) {
 		}
 	}
 	m.attach(t, newImage(t, "mkfs.ext4"), "missing")
-	m.awaits(t, "sudo regent start missing || true; findmnt /srv/missing", "ext4")
+	m.despite(t, regexp.QuoteMeta(causes["missing"]), "sudo regent start missing") // until the node has seen the device
+	m.awaits(t, "findmnt /srv/missing", "ext4")
 	m.asRoot(t, "systemctl stop regent; mountpoint /mnt; mountpoint /srv/covered; touch /mnt/works; sync /mnt/works")
 	equal(t, "the sectors written to the blank disk", blank.written(), written)
 }
@@ -91,7 +93,8 @@ func TestDisksOfCommands(t *testing.T) {
 	m.fails(t, "sudo regent stop web", "can't unmount /srv/a b: none is mounted on /srv/a b")
 	m.fails(t, "sudo regent start web", "regent reset web")
 	m.says(t, "sudo touch '/srv/a b/works'; sudo umount '/srv/a b'; sudo regent reset web")
-	m.awaits(t, "sudo regent start web || true; "+mounts, "2 mounts")
+	m.despite(t, "regent reset web", "sudo regent start web") // until the second try of the unmount has ended
+	m.awaits(t, mounts, "2 mounts")
 	runs()
 
 	t.Log("the disk helper is killed")
@@ -159,7 +162,7 @@ apps:
 		c.a.run(t, "sudo regent stop web; sudo regent stop disk")
 	}
 	c.a.run(t, "sudo regent start web")
-	c.a.awaits(t, "sudo regent takeover web --to regent@a", "")
+	c.a.despite(t, "web is already running locally|regent reset", "sudo regent takeover web --to regent@a")
 	c.runsOn(t, c.a)
 
 	t.Log("a standby loses its device")
@@ -183,7 +186,7 @@ apps:
 	c.b.fails(t, "sudo regent why disk; sudo regent status --check", "can't unmount")
 	equal(t, "the sectors that b has written", b.written(), written)
 	c.a.asRoot(t, unpin+"regent reset web")
-	c.a.awaits(t, "sudo regent takeover web --to regent@a", "")
+	c.a.despite(t, "web is already running locally|regent reset", "sudo regent takeover web --to regent@a")
 	c.runsOn(t, c.a)
 
 	t.Log("a killed node that can't unmount gets no proof of death, and writes nothing more")

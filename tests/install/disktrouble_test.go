@@ -83,7 +83,7 @@ func TestDisksInTrouble(t *testing.T) {
 	defer detach()
 	m.fails(t, "sudo regent stop db", "the unmount failed on regent@alone: can't unmount /srv/db: the loop device "+device+" uses /srv/db/image")
 	detach()
-	m.awaits(t, "sudo regent reset db", "")
+	m.despite(t, electing, "sudo regent reset db")
 }
 
 // The default of start_timeout is 30 s, so this test takes that long. It waits beside the others.

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -72,7 +73,8 @@ func boot(t *testing.T, name string) *machine {
 	})
 	m.start(t, cmd)
 	t.Cleanup(func() {
-		if t.Failed() {
+		crashes, _ := m.tryAs("root", "journalctl -o cat | grep -aE -B 8 -A 30 'goroutine [0-9]+ '") // fails if the machine is off
+		if promise.CheckOutput(t, "a process of "+name, crashes); t.Failed() {
 			log, _ := m.try("sudo journalctl -n 300 | grep -v -e sudo -e 'stat device' | tail -n 40")
 			t.Logf("the journal of %s:\n%s", name, log)
 		}
@@ -192,6 +194,7 @@ func (m *machine) tryAs(user, script string, input ...string) (string, error) {
 func (m *machine) run(t *testing.T, script string, input ...string) string {
 	t.Helper()
 	out, err := m.try(script, input...)
+	promise.CheckOutput(t, script, out)
 	if err != nil {
 		t.Fatalf("%s$ %s\n%s\n%v", m.name, script, out, err)
 	}
@@ -202,6 +205,7 @@ func (m *machine) run(t *testing.T, script string, input ...string) string {
 func (m *machine) asRoot(t *testing.T, script string) string {
 	t.Helper()
 	out, err := m.tryAs("root", script)
+	promise.CheckOutput(t, script, out)
 	if err != nil {
 		t.Fatalf("%s# %s\n%s\n%v", m.name, script, out, err)
 	}
@@ -211,7 +215,8 @@ func (m *machine) asRoot(t *testing.T, script string) string {
 // fails runs a script that must fail, and must print a text.
 func (m *machine) fails(t *testing.T, script, text string) {
 	t.Helper()
-	if out, err := m.try(script); err == nil || !strings.Contains(out, text) {
+	out, err := m.try(script)
+	if promise.CheckOutput(t, script, out); err == nil || !strings.Contains(out, text) {
 		t.Fatalf("%s$ %s\n%s\nended with %v, want a failure with %q", m.name, script, out, err, text)
 	}
 }
@@ -221,8 +226,27 @@ func (m *machine) awaits(t *testing.T, script, text string) {
 	t.Helper()
 	wait.Seeing(t, fmt.Sprintf("%s$ %s prints %q", m.name, script, text), func() (string, bool) {
 		out, err := m.try(script)
+		promise.CheckOutput(t, script, out)
 		return out, err == nil && strings.Contains(out, text)
 	})
+}
+
+// electing matches the refusal of a command while the store elects a leader.
+const electing = "no leader answers yet"
+
+// despite runs a command that changes something, and returns its output. It repeats the command only after a refusal that
+// matches the pattern.
+func (m *machine) despite(t *testing.T, refusal, script string) (out string) {
+	t.Helper()
+	var err error
+	wait.Seeing(t, m.name+" accepts "+script, func() (string, bool) {
+		out, err = m.try(script)
+		return out, err == nil || !regexp.MustCompile(refusal).MatchString(out)
+	})
+	if err != nil {
+		t.Fatalf("%s$ %s\n%s\n%v", m.name, script, out, err)
+	}
+	return out
 }
 
 func equal(t *testing.T, what, got, want string) {

@@ -64,6 +64,6 @@ func TestUnitsAsJobs(t *testing.T) {
 	logs("work", "was interrupted")
 	m.fails(t, "pgrep -x sleep", "")
 	m.asRoot(t, "echo true >/run/work")
-	m.awaits(t, "sudo regent trigger work", "triggered on") // the node reports the interruption while the job is still starting
+	m.despite(t, "work (is starting on|does not run)", "sudo regent trigger work") // the node reports the interruption while the job is still starting
 	logs("work", "has succeeded")
 }

@@ -146,7 +146,4 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	if all := c.j.of("myapp"); len(all[len(all)-1].s.Phases) != 2 || all[len(all)-1].s.Phases[1].Args != `[1]` {
 		t.Errorf("the instance was told %+v", all[len(all)-1].s)
 	}
-	if c.j.mostAtOnce() > 1 {
-		t.Errorf("%d instances at once", c.j.mostAtOnce())
-	}
 }

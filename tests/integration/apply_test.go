@@ -24,7 +24,7 @@ func TestApply(t *testing.T) {
 	edit := func(old, new string) { m.Write("c.yaml", strings.ReplaceAll(m.Read("c.yaml"), old, new)) }
 	add := func(app, more string) {
 		edit("distributed: [", "distributed: [{app: "+app+", nodes: [node2@lxw, node3@lxw]}, ")
-		edit("apps:\n", "apps:\n  "+app+": {"+more+"command: [sh, -c, 'echo $REGENT_NODE "+app+" >>starts; exec sleep 1000']}\n")
+		edit("apps:\n", "apps:\n  "+app+": {"+more+"command: [sh, -c, 'echo $REGENT_NODE "+app+" >>starts; exec lone']}\n")
 	}
 	says := func(code int, command string, words ...string) {
 		t.Helper()

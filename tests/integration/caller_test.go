@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
@@ -78,7 +77,7 @@ func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	pause(t, n2.PID)
 	m.Run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
 	signal(t, syscall.SIGCONT, n2.PID)
-	wait.For(t, "n2 takes commands again", func() bool { return m.Run("permit", "myapp", "false", "--on", "n2@lxw").Code == 0 })
+	m.despite("no such node is running", "permit", "myapp", "false", "--on", "n2@lxw") // until n2 has connected again
 	if n2.Says("permit false"); strings.Contains(n2.Stderr(), "takeover") {
 		t.Error("n2 has got the command")
 	}

@@ -33,7 +33,7 @@ const (
 func newCleaned(t *testing.T, yaml string, nodes ...string) *cleaned {
 	t.Helper()
 	c := &cleaned{guarded: &guarded{host: newHost(t), nodes: map[string]*rig.Process{}}}
-	c.Write("app.sh", `echo $$ >$REGENT_APP.pid; echo "start $REGENT_APP ${REGENT_NODE%@*}" >>did; exec sleep 1000`)
+	c.Write("app.sh", `echo $$ >$REGENT_APP.pid; echo "start $REGENT_APP ${REGENT_NODE%@*}" >>did; exec lone`)
 	c.Write("cleanup.sh", `[ -s hold ] && echo held >>did
 while [ -s hold ]; do sleep 0.02; done
 [ -s fail ] && { printf 'device\033 is busy\n' >&2; exit 3; }

@@ -114,7 +114,7 @@ func (n *network) machine(hosts string) *rig.Host {
 
 const dnsConfig = rig.LongLease + `hosts: {a: a.lan, b: b.lan, c: c.lan}
 distributed: [{app: web, timeout: 0s, nodes: [n@a, n@b, n@c]}]
-apps: {web: {command: [sleep, "1000"]}}
+apps: {web: {command: [lone]}}
 `
 
 var lan = map[string]string{"a.lan": "10.77.0.1", "b.lan": "10.77.0.2", "c.lan": "10.77.0.3"}

@@ -24,6 +24,10 @@ import (
 // The tests trigger their runs, because a due time would take a minute.
 const rarelyDue = "schedule: '0 0 29 2 *', "
 
+// notYetTriggered matches the refusals of a job that is about to accept a run: the store elects a leader, the job is still
+// starting, or its last run is not recorded yet.
+const notYetTriggered = "no leader answers yet|is starting on|does not run|is still under way"
+
 // applyWithLeader repeats "regent apply" while it refuses to begin because the store elects a leader.
 func (m *host) applyWithLeader(code int) (r rig.Result) {
 	m.T.Helper()
@@ -48,7 +52,7 @@ func TestRunsOfAJob(t *testing.T) {
 		t.Helper()
 		m.Write("due", "")
 		m.Write("script", "echo $REGENT_DUE >due; "+script)
-		wait.For(t, "the trigger is accepted", func() bool { return m.Run("trigger", "myapp").Code == 0 })
+		m.despite(notYetTriggered, "trigger", "myapp")
 		wait.For(t, "the run has begun", func() bool { return strings.HasSuffix(m.Read("due"), "Z\n") })
 	}
 
@@ -64,7 +68,7 @@ func TestRunsOfAJob(t *testing.T) {
 
 	t.Log("the job becomes an ordinary app, and a job again")
 	asJob := m.Read("c.yaml")
-	m.Write("script", "echo ordinary$REGENT_DUE >>due; exec sleep 1000")
+	m.Write("script", "echo ordinary$REGENT_DUE >>due; exec lone")
 	m.Write("due", "")
 	m.Write("c.yaml", strings.Replace(asJob, rarelyDue, "", 1))
 	m.applyWithLeader(0)
@@ -74,7 +78,7 @@ func TestRunsOfAJob(t *testing.T) {
 		t.Errorf("the starts are %q", m.Read("due"))
 	}
 
-	trigger("exec sleep 1000")
+	trigger("exec lone")
 	nodes["node2@lxw"].Kill()
 	nodes["node3@lxw"].Says("job_interrupted", "node2@lxw has lost the job")
 }
@@ -90,7 +94,7 @@ func hasResults(app policy.App, n int) func(status.Document) bool {
 // runJob triggers the nth run of a job, and returns its result.
 func (m *host) runJob(client string, app policy.App, n int) job.Result {
 	m.T.Helper()
-	wait.For(m.T, "the trigger is accepted", func() bool { return m.Run("trigger", string(app)).Code == 0 })
+	m.despite(notYetTriggered, "trigger", string(app))
 	d := m.Until("the run has ended", client, hasResults(app, n))
 	return d.FindApp(app).Job.Results[n-1]
 }

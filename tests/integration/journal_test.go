@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -157,6 +158,11 @@ distributed:
 func configuredCluster(t *testing.T, yaml string) *cluster {
 	t.Helper()
 	c := &cluster{rig.NewCluster(t, yaml), &journal{}}
+	t.Cleanup(func() {
+		if most := c.j.mostAtOnce(); most > 1 {
+			promise.Broken(t, "%d instances at once", most)
+		}
+	})
 	c.Apps = func(node string) map[string]func() manager.Application {
 		return map[string]func() manager.Application{"myapp": func() manager.Application { return &testApp{j: c.j, node: node} }}
 	}

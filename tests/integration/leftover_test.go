@@ -33,7 +33,7 @@ func TestWardenAndCgroupsEndWithTheirTest(t *testing.T) {
 	m := newHost(t)
 	url := m.Configure("one.yaml", `lease: 60s
 distributed: [{app: web, nodes: [node1@lxw]}]
-apps: {web: {command: [sleep, "1000"]}}`, "node1@lxw")["node1@lxw"]
+apps: {web: {command: [lone]}}`, "node1@lxw")["node1@lxw"]
 	m.beginNode1("--start", "web", "--new-cluster")
 	m.Until("web runs", url, rig.RunsOn("web", "node1@lxw"))
 	files, _ := filepath.Glob(m.File("data/groups/*"))

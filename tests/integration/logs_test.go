@@ -21,7 +21,7 @@ func TestLogsFollowTheApp(t *testing.T) {
 	m := newHost(t)
 	url := m.Configure("cluster.yaml", `servers: [n1@lxw]
 distributed: [{app: web, nodes: [n1@lxw, n2@lxw]}]
-apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infinity']}}`, "n1@lxw", "n2@lxw")["n1@lxw"]
+apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec lone']}}`, "n1@lxw", "n2@lxw")["n1@lxw"]
 	n1 := m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
 	m.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	shows := func(want string, text func() string) {
@@ -37,7 +37,8 @@ apps: {web: {command: [sh, -c, 'echo "hello $REGENT_NODE" >&2; exec sleep infini
 	follower := m.Begin("logs", "web", "-f", "--tail", "1")
 	shows("n1", follower.Stdout)
 	n2 := m.Begin("node", "--sname", "n2@lxw", "--config", "cluster.yaml", "--start", "web", "--log-format", "json")
-	wait.For(t, "n2 takes over", func() bool { return m.Run("takeover", "web", "--to", "n2@lxw").Code == 0 })
+	m.Until("n2 can take over", url, rig.IsReady(2, "web"))
+	m.prints("takeover", "web", "--to", "n2@lxw")
 	shows("n1 n2", follower.Stdout)
 	m.prints("takeover", "web", "--to", "n1@lxw")
 	shows("n1 n2 n1", follower.Stdout)

@@ -29,7 +29,7 @@ func bootThree(h *rig.Host, command string) (nodes []*rig.Process, clients map[s
 func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 	t.Parallel()
 	h := rig.NewHost(t)
-	nodes, clients := bootThree(h, `[sh, -c, "trap 'kill $!; wait; exit 0' TERM; (: >trapped-$REGENT_NODE; exec sleep 1000) & wait"]`)
+	nodes, clients := bootThree(h, `[sh, -c, "trap 'kill $!; wait; exit 0' TERM; (: >trapped-$REGENT_NODE; exec lone) & wait"]`)
 	on := func(name string) int {
 		wait.For(t, "web has its trap and its child on "+name, func() bool { _, err := os.Stat(h.File("trapped-" + name)); return err == nil })
 		return h.Until("web runs on "+name, clients["node3@lxw"], func(d status.Document) bool {
@@ -51,7 +51,7 @@ func TestAppThatGetsTheShutdownSignalFirstFailsOver(t *testing.T) {
 func TestTwinOfAVoterExits(t *testing.T) {
 	t.Parallel()
 	h := rig.NewHost(t)
-	_, clients := bootThree(h, `[sleep, "1000"]`)
+	_, clients := bootThree(h, `[lone]`)
 	free := rig.NewAddresses(t, "node1@lxw")["node1@lxw"]
 	elsewhere := rig.NewHost(t)
 	elsewhere.Write("c.yaml", h.Read("c.yaml"))

@@ -4,7 +4,9 @@ package integration
 
 import (
 	"flag"
+	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +28,19 @@ type host struct{ *rig.Host }
 func newHost(t *testing.T) *host {
 	t.Helper()
 	return &host{rig.NewHost(t)}
+}
+
+// despite runs a command that changes something. It repeats the command only after a refusal that matches the pattern.
+func (m *host) despite(refusal string, args ...string) {
+	m.T.Helper()
+	var r rig.Result
+	wait.Seeing(m.T, fmt.Sprint("regent accepts ", args), func() (string, bool) {
+		r = m.Run(args...)
+		return r.ErrOut, r.Code == 0 || !regexp.MustCompile(refusal).MatchString(r.ErrOut)
+	})
+	if r.Code != 0 {
+		m.T.Fatalf("regent %s: %+v", strings.Join(args, " "), r)
+	}
 }
 
 // awaitEvent waits until the history has an event of this type with this text. Nodes write events

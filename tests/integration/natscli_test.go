@@ -190,7 +190,7 @@ func TestBackupAndRestoreOfAppData(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t)}
-	url := c.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	url := c.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [lone]}}", "n1@lxw")["n1@lxw"]
 	c.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
 	c.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	c.creds("tls://"+url, "--app", "web", "--context", "web")

@@ -23,7 +23,7 @@ func TestOrdersLastThroughRestarts(t *testing.T) {
 distributed:
   - {app: web, timeout: 0s, nodes: [node2@lxw, node1@lxw]}
 apps:
-  web: {command: [sleep, "1000"]}
+  web: {command: [lone]}
 `, "node1@lxw", "node2@lxw")
 	at := clients["node1@lxw"]
 	boot := func(n string, more ...string) *rig.Process {

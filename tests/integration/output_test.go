@@ -83,7 +83,7 @@ func TestNodeOutlivesItsOutput(t *testing.T) {
 			if later != nil {
 				rig.Check(t, later())
 			}
-			wait.For(t, "the app restarts", func() bool { return m.Run("restart", "myapp").Code == 0 })
+			m.despite("does not run", "restart", "myapp") // until the node has seen the start
 			app := m.awaitStart(3)
 			var ignored uint64
 			if _, err := fmt.Sscanf(procStatus(t, app, "SigIgn"), "%x", &ignored); err != nil || ignored&(1<<(syscall.SIGPIPE-1)) != 0 {

@@ -23,7 +23,7 @@ import (
 const announcer = `
 apps:
   myapp:
-    command: [sh, -c, 'echo $REGENT_NODE $V >>starts; exec sleep 1000']
+    command: [sh, -c, 'echo $REGENT_NODE $V >>starts; exec lone']
     env: {V: first}
 `
 

@@ -21,7 +21,7 @@ func TestRolesTable(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
-	url := m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	url := m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [lone]}}", "n1@lxw")["n1@lxw"]
 	n1 := m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
 	m.Until("web runs", url, rig.RunsOn("web", "n1@lxw"))
 	for _, role := range roletable.Who[:3] {
@@ -62,7 +62,7 @@ func TestRevokedLogin(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	nodes := []string{"n1@lxw", "n2@lxw", "n3@lxw"}
-	urls := m.Configure("cluster.yaml", "sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 90s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
+	urls := m.Configure("cluster.yaml", "sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 90s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [lone]}}", nodes...)
 	running := map[string]*rig.Process{}
 	for _, n := range nodes {
 		running[n] = m.Begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")
@@ -145,7 +145,7 @@ func TestRevokedLogin(t *testing.T) {
 func TestLoginBelongsToOnePersonAndCluster(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")
+	m.Configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [lone]}}", "n1@lxw")
 	m.Begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web", "--cluster", "prod").Says("app_started")
 	m.prints(strings.Fields("cookie creds --role viewer --name alice --cluster prod")...)
 	m.prints("status", "--creds", "alice")

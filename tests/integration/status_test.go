@@ -24,7 +24,7 @@ func TestStatusTellsTheTruthWhileVotersDie(t *testing.T) {
 	clients := m.Configure("three.yaml", rig.ShortLease+`distributed:
   - {app: web, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 apps:
-  web: {command: [sleep, "1000"]}
+  web: {command: [lone]}
 `, names...)
 	var nodes []*rig.Process
 	for _, name := range names {

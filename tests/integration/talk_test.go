@@ -25,7 +25,7 @@ func talkers(t *testing.T) *host {
 	clients := m.Configure("two.yaml", `servers: [node1@lxw]
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw]}
-apps: {myapp: {command: [sleep, "1000"]}}
+apps: {myapp: {command: [lone]}}
 `, "node1@lxw", "node2@lxw")
 	m.Write("exec.yaml", "allow_exec: true\n") // only on node2
 	m.Begin("node", "--sname", "node1@lxw", "--config", "two.yaml")

@@ -22,9 +22,9 @@ distributed:
   - {app: web, timeout: 0s, nodes: [node1@lxw, node2@lxw]}
   - {app: worker, nodes: [node1@lxw]}
 apps:
-  vip: {command: [sleep, "1000"]}
-  web: {command: [sleep, "1000"], with: [vip]}
-  worker: {command: [sleep, "1000"], after: [web]}
+  vip: {command: [lone]}
+  web: {command: [lone], with: [vip]}
+  worker: {command: [lone], after: [web]}
 `, "node1@lxw", "node2@lxw")
 	at := clients["node1@lxw"]
 	boot := func(n string) *rig.Process {

@@ -41,7 +41,7 @@ func newAudited(t *testing.T) *audited {
 func newAuditedWith(t *testing.T, lease string) *audited {
 	t.Helper()
 	g := &audited{host: newHost(t), web: map[string]string{}, nodes: map[string]*rig.Process{}}
-	g.Write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec sleep 1000`+"\n")
+	g.Write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec lone`+"\n")
 	g.Write("pids", "")
 	one := strings.ReplaceAll(threeOnes, "timeout: 2s", "timeout: 0s")
 	g.clients = g.Configure("three.yaml", lease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.Dir), three...)

@@ -96,7 +96,7 @@ func (w *world) checkAlerts(admin string) {
 	w.checkSays("", 0, "all is well")
 
 	killed := w.start(run("killed", "-- sh -c 'echo >begun; exec sleep 1000'"))
-	w.await("the command runs", func() bool { return w.read("begun") != "" })
+	wait.For(w.T, "the command runs", func() bool { return w.read("begun") != "" })
 	killed.Signal(syscall.SIGKILL)
 	sends("singleton_lost .*killed has failed")
 

@@ -176,7 +176,7 @@ func TestStandbysKeepVotingWhileTheCommandCleansUp(t *testing.T) {
 	line := w.run + "--peers " + w.peers() + " -- ./slow"
 	peers := []*process{w.start(line), w.start(line), w.start(line)}
 	w.shows("regent status", "regent run, 2 standbys")
-	w.await("the command runs", func() bool { return w.read("pid") != "" })
+	wait.For(w.T, "the command runs", func() bool { return w.read("pid") != "" })
 	for _, p := range peers {
 		p.Signal(syscall.SIGTERM)
 	}

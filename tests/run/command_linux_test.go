@@ -12,6 +12,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -69,7 +70,7 @@ func TestSignalsReachTheCommand(t *testing.T) {
 	owner, standby, _ := w.pair(`-- ./app 'for s in 1 2 3 10 12 14 15 28; do trap "echo $s" $s; done; mkfifo fifo' 'until read code <>fifo; do :; done; exit $code'`)
 	var want strings.Builder
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH, syscall.SIGTERM} {
-		w.await("the command waits", func() bool { return state(w.started(1).pid) == "S" })
+		wait.For(w.T, "the command waits", func() bool { return state(w.started(1).pid) == "S" })
 		owner.Signal(s)
 		fmt.Fprintln(&want, int(s))
 		w.awaitText(owner.Stdout, "^"+want.String()+"$")
@@ -97,7 +98,7 @@ func TestSignalsEndAStandby(t *testing.T) {
 	owner.Signal(syscall.SIGTERM)
 	owner.exits(128+15, "")
 	w.started(1)
-	w.await("no process is left", func() bool { return len(w.living()) == 0 })
+	wait.For(w.T, "no process is left", func() bool { return len(w.living()) == 0 })
 }
 
 func TestNohup(t *testing.T) {
@@ -193,9 +194,9 @@ func TestTerminal(t *testing.T) {
 	press(w.run+"-- ./app '' 'echo ready; exec sleep 1000' | cat\n", "ready\r")
 	press(ctrlZ, "(?s)Stopped.*prompt148:")
 	second := w.started(2)
-	w.await("the command is stopped", func() bool { return state(second.pid) == "T" })
+	wait.For(w.T, "the command is stopped", func() bool { return state(second.pid) == "T" })
 	press("fg\n", `\./app`)
-	w.await("the command continues", func() bool { return state(second.pid) == "S" })
+	wait.For(w.T, "the command continues", func() bool { return state(second.pid) == "S" })
 	press(ctrlC, "prompt130:")
 	w.awaitEnd(second.pid)
 
@@ -209,12 +210,12 @@ func TestTerminal(t *testing.T) {
 	var candidate int
 	_, err = fmt.Sscanf(third.node, "pid%d@", &candidate)
 	check(err)
-	w.await("the candidate is stopped", func() bool { return state(candidate) == "T" })
+	wait.For(w.T, "the candidate is stopped", func() bool { return state(candidate) == "T" })
 	press("fg\n", `\./ask`)
 	w.awaitText(func() string { return w.read("screen")[seen:] }, "(?s)stands by again.*ready")
 	press("seven\n", "got-seven")
 
 	// The end of the shell ends everything.
 	w.signal(syscall.SIGHUP, bash.Process.Pid)
-	w.await("no process is left", func() bool { return len(w.living()) == 0 })
+	wait.For(w.T, "no process is left", func() bool { return len(w.living()) == 0 })
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -51,7 +52,7 @@ func (s *supervised) deploy(i int, args, standing string) {
 	old := s.pid(i)
 	s.install(i, args)
 	s.signal(syscall.SIGTERM, old)
-	s.await("the supervisor starts the peer again", func() bool { return !slices.Contains([]int{0, old}, s.pid(i)) })
+	wait.For(s.T, "the supervisor starts the peer again", func() bool { return !slices.Contains([]int{0, old}, s.pid(i)) })
 	s.shows("regent why solo", fmt.Sprintf(`pid%d@\S+ +(%s)`, s.pid(i), standing))
 	s.shows("regent doctor --measure 10ms", "every voter has a complete copy")
 }

@@ -19,7 +19,7 @@ import (
 func (w *world) freeze(pids ...int) {
 	w.Helper()
 	for _, pid := range pids {
-		w.await("the process stops", func() bool { w.signal(syscall.SIGSTOP, pid); return state(pid) == "T" })
+		wait.For(w.T, "the process stops", func() bool { w.signal(syscall.SIGSTOP, pid); return state(pid) == "T" })
 	}
 }
 
@@ -202,7 +202,7 @@ func TestStandbyIsLight(t *testing.T) {
 	memory := func() int { return sum(24) * os.Getpagesize() }
 	cpu := func() time.Duration { return time.Duration(sum(14, 15)) * 10 * time.Millisecond }
 	const memoryMax = 25e6
-	w.await("the standby returns the memory of its start", func() bool { return memory() <= memoryMax })
+	wait.For(w.T, "the standby returns the memory of its start", func() bool { return memory() <= memoryMax })
 	period, before := 130*time.Second, cpu() // Go collects garbage after two minutes at the latest
 	time.Sleep(period)
 	used := cpu() - before
@@ -217,6 +217,6 @@ func TestDeathOfTheWardenSparesInheritedChildren(t *testing.T) {
 	w.signal(syscall.SIGKILL, w.started(1).warden)
 	w.started(2)
 	other, _ := strconv.Atoi(strings.TrimSpace(w.read("other")))
-	w.await("the other child still sleeps", func() bool { return state(other) == "S" })
+	wait.For(w.T, "the other child still sleeps", func() bool { return state(other) == "S" })
 	w.signal(syscall.SIGKILL, other)
 }

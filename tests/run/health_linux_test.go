@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -19,9 +20,9 @@ func TestFrozenWorkerIsReplaced(t *testing.T) {
 	w.favorCommands() // each check has only a second
 	w.write("check", "#!/bin/sh\nif [ -e hangs$REGENT_EPOCH ]; then sleep 1000 & echo $! >check.pid; wait; fi\necho >passed\n")
 	owner, _, first := w.pair(`--health '{exec: [./check], interval: 50ms, timeout: 1s}' --stop-timeout 100ms -- ./app 'trap "" TERM; setsid sleep 1000 & sleep 1000 &'`)
-	w.await("a check passes", func() bool { return w.read("passed") != "" })
+	wait.For(w.T, "a check passes", func() bool { return w.read("passed") != "" })
 	w.write("passed", "")
-	w.await("the next check passes", func() bool { return w.read("passed") != "" })
+	wait.For(w.T, "the next check passes", func() bool { return w.read("passed") != "" })
 	w.signal(syscall.SIGSTOP, -first.pid)
 	w.write(fmt.Sprint("hangs", first.epoch), "")
 	owner.exits(124, `was stopped: health check failed \(3 of 3\): no answer within`)
@@ -41,7 +42,7 @@ func TestHungJobHasFailedWhateverItsExitCode(t *testing.T) {
 	}))
 	defer web.Close()
 	owner, standby, _ := w.pair(`--once --health '{http: "` + web.URL + `", interval: 20ms}' -- ./app 'trap "exit 0" TERM' 'sleep 1000 & wait'`)
-	w.await("checks pass", func() bool { return asked.Load() > 6 })
+	wait.For(w.T, "checks pass", func() bool { return asked.Load() > 6 })
 	sick.Store(true)
 	owner.exits(124, "HTTP status 503")
 	standby.exits(75, "has failed on")
@@ -68,7 +69,7 @@ func TestCrashLongAfterAThreadDumpIsAFailure(t *testing.T) {
 	owner := w.start(w.run + `-- ./app 'trap "echo >dumped" QUIT' 'until [ -e crash ]; do sleep 0.2; done; exit 1'`)
 	w.started(1)
 	owner.Signal(syscall.SIGQUIT)
-	w.await("the command has got the signal", func() bool { return w.read("dumped") != "" })
+	wait.For(w.T, "the command has got the signal", func() bool { return w.read("dumped") != "" })
 	time.Sleep(10 * time.Second) // an earlier end counts as requested
 	w.write("crash", "")
 	owner.exits(1, "")

@@ -90,13 +90,11 @@ func newWorld(t *testing.T) *world {
 	w.Env = []string{"HOME=" + w.Dir, "TMPDIR=" + w.Dir, "PATH=" + filepath.Dir(w.Program) + ":" + os.Getenv("PATH"), "NATS_URL=" + sharedURL, fmt.Sprint("NAME=s", time.Now().UnixNano())}
 	w.write("app", app)
 	t.Cleanup(func() {
-		if overlaps := w.read("overlaps"); overlaps != "" {
-			t.Errorf("another copy was still running at these starts:\n%s", overlaps)
-		}
+		rig.NoOverlaps(t, w.File("overlaps"))
 		if t.Failed() {
 			t.Logf("starts:\n%s", w.read("starts"))
 		}
-		w.await("all processes are gone", func() bool {
+		wait.For(w.T, "all processes are gone", func() bool {
 			pids := w.living()
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
@@ -146,12 +144,10 @@ func (w *world) read(name string) string {
 	return string(text)
 }
 
-func (w *world) await(what string, ok func() bool) { w.Helper(); wait.For(w.T, what, ok) }
-
 func (w *world) awaitText(text func() string, pattern string) {
 	w.Helper()
 	re := regexp.MustCompile(pattern)
-	w.await("the output has "+pattern, func() bool { return re.MatchString(text()) })
+	wait.For(w.T, "the output has "+pattern, func() bool { return re.MatchString(text()) })
 }
 
 // shows repeats a command until it succeeds and its output matches. Candidates write their events in the background.
@@ -287,5 +283,5 @@ func state(pid int) string {
 
 func (w *world) awaitEnd(pid int) {
 	w.Helper()
-	w.await(fmt.Sprint("the end of process ", pid), func() bool { return state(pid) == "" })
+	wait.For(w.T, fmt.Sprint("the end of process ", pid), func() bool { return state(pid) == "" })
 }

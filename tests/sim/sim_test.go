@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"flag"
 	"fmt"
@@ -21,10 +22,10 @@ var (
 	flagSeed     = flag.Uint64("seed", 0, "TestSeed: run this simulation, and tell it event by event with -v")
 	flagAll      = flag.Bool("all", false, "TestSeed: tell heartbeats, ticks and renewals too")
 	flagHours    = flag.Float64("hours", defaultHours, "simulated hours of a simulation")
-	flagSeeds    = flag.Int("seeds", 0, "TestSim: how many simulations; 0: as many as fit into -duration")
+	flagSeeds    = flag.Int("seeds", 0, "TestSim: how many simulations; 0: a fixed number, or as many as fit into -duration")
 	flagFrom     = flag.Uint64("from", 1, "TestSim: the first seed")
 	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing simulation, and tell only its violation")
-	flagDuration = flag.Duration("duration", 10*time.Second, "TestSim: begin no simulation after this much real time")
+	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
 )
 
 // TestMain lets the garbage collector run less often, since a simulation makes much garbage.
@@ -68,21 +69,18 @@ func TestSeed(t *testing.T) {
 	t.Logf("seed %d: %.1f h, hash %016x, %+v", *flagSeed, w.Now().Hours(), w.Hash(), w.Stats)
 }
 
-// TestSim runs as many simulations as fit into its time limit.
+// TestSim runs the same seeds on every machine, unless it gets a -duration.
 func TestSim(t *testing.T) {
-	hours, limit := *flagHours, *flagDuration
-	if testing.Short() {
-		limit, hours = min(limit, 5*time.Second), min(hours, 1) // one simulation of ten hours would exceed the limit
-	}
-	if raceDetector {
-		limit, hours = min(limit, 15*time.Second), min(hours, 1)
+	hours, seeds := *flagHours, 2
+	if testing.Short() || raceDetector {
+		hours, seeds = min(hours, 1), 10
 	}
 	began := time.Now()
 	more := func(n int) bool {
-		if *flagSeeds > 0 {
-			return n < *flagSeeds
+		if *flagSeeds > 0 || *flagDuration == 0 {
+			return n < cmp.Or(*flagSeeds, seeds)
 		}
-		return time.Since(began) < limit
+		return time.Since(began) < *flagDuration
 	}
 	s := simulateMany(t, *flagFrom, hours, more)
 	took := time.Since(began)

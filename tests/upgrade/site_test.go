@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -133,7 +134,8 @@ func runsIn(t *testing.T, log string) (all []run) {
 		case len(all) == 0 || r.epoch > all[len(all)-1].epoch:
 			all = append(all, r)
 		case r != all[len(all)-1]:
-			t.Fatalf("%v has run after %v", r, all)
+			promise.Broken(t, "%v has run after %v", r, all)
+			t.FailNow()
 		}
 	}
 	return all

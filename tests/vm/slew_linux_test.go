@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton"
@@ -106,7 +107,7 @@ ip addr add `+ownersAddress+"/32 dev lo")
 	case ended > lease:
 		t.Error("the first copy has outlived its lease")
 	case began < lease-10*time.Millisecond && !proved:
-		t.Error("the second copy has begun before the end of the lease")
+		promise.Broken(t, "the second copy has begun before the end of the lease")
 	case ended < lease*85/100 && !s.frozen:
 		t.Error("the first copy was killed too early")
 	}

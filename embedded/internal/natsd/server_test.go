@@ -25,6 +25,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -38,6 +39,7 @@ func (loopback) LookupHost(context.Context, string) ([]string, error) {
 // startPair starts two servers that can form a cluster only if SetResolver, StopAccepting and AcceptRoute work.
 // Their clients arrive through SetClientListener.
 func startPair(t *testing.T) (servers []*server.Server, files []Files, clientURL string) {
+	scope.System(t)
 	var fronts []net.Listener
 	var routes []*url.URL
 	for range 2 {

@@ -20,6 +20,8 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/promise"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -68,6 +70,7 @@ func Files(n uint64) Option { return func(c *memberConfig) { c.Files = n } }
 // NewCluster makes a cluster of n servers, but starts none of them; see Restart.
 func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
+	scope.System(t)
 	CheckLeaks(t)
 	cluster := &Cluster{t: t}
 	voters := Voters(t, n)
@@ -241,11 +244,10 @@ func (c *Cluster) end() {
 		_ = p.cmd.Process.Kill()
 		_ = p.reap()
 	}
-	if !c.t.Failed() {
-		return
-	}
 	for _, p := range c.members {
-		c.t.Logf("log of %s:\n%s", p.config.Name, p.log.String())
+		if promise.CheckOutput(c.t, p.config.Name, p.log.String()); c.t.Failed() {
+			c.t.Logf("log of %s:\n%s", p.config.Name, p.log.String())
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/internal/testkit/wait"
 )
@@ -68,6 +69,9 @@ func Start(t testing.TB) *embedded.Server {
 // StartWith runs a server in this process until the test ends.
 func StartWith(t testing.TB, o embedded.Options) *embedded.Server {
 	t.Helper()
+	if len(o.Voters) > 1 {
+		scope.System(t)
+	}
 	CheckLeaks(t)
 	s, err := embedded.Start(t.Context(), o)
 	if err != nil {

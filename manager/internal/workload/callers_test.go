@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/internal/workload"
@@ -63,6 +64,7 @@ type pair struct {
 
 // newPair returns when "worse" runs the app. The node "better" is not booted yet.
 func newPair(t *testing.T) *pair {
+	scope.System(t)
 	p := &pair{t: t, ports: port.Addrs(t, 2)}
 	workload.AddResource(t, func(workload.Definition) []workload.Resource { return []workload.Resource{&p.dongle} })
 	cookie, err := manager.LoadCookie(filepath.Join(t.TempDir(), "cookie"))

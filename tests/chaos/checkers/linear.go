@@ -57,7 +57,7 @@ func Linear(ops []trace.Op, limit time.Duration) []Violation {
 	case porcupine.Illegal:
 		return []Violation{broken("linear", "no order of the %d compare-and-sets explains their outcomes%s", len(history), stuck(history, left, limit))}
 	case porcupine.Unknown:
-		return []Violation{broken("linear", "the order of %d compare-and-sets was not found within %v", len(history), limit)}
+		return []Violation{broken("undecided", "the order of %d compare-and-sets was not found within %v", len(history), limit)}
 	}
 	return nil
 }

@@ -44,7 +44,8 @@ func Path(t *testing.T) string {
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	install := exec.Command("go", "install", natsPackage+"@"+natsVersion)
+	// A test may have the priority of a node, at which the compiler would starve the commands of all other tests.
+	install := exec.Command("nice", "-n", "10", "go", "install", natsPackage+"@"+natsVersion)
 	install.Env = append(os.Environ(), "GOBIN="+dir)
 	out, err := install.CombinedOutput()
 	switch {

@@ -174,9 +174,12 @@ func Source(t testing.TB, commit string, paths ...string) string {
 	return dir
 }
 
-// Release returns the path of the program of an earlier commit.
+// Release returns the path of the program of an earlier commit. If $TEST_LAST_RELEASE is set, it skips the test for older ones.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
+	if os.Getenv("TEST_LAST_RELEASE") != "" && commit != Releases[len(Releases)-1].Commit {
+		t.Skip("SKIPPED: an older release: make upgrade")
+	}
 	program := Path(filepath.Join("bin/test", commit, "regent"))
 	dir := Source(t, commit)
 	once, _ := builds.LoadOrStore(commit, sync.OnceValue(func() error { return compile(dir, "./cmd/regent", program) }))

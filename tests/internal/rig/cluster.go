@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
@@ -42,6 +43,7 @@ type Node struct {
 // NewCluster writes a configuration from YAML, with free ports. It starts nothing.
 func NewCluster(t *testing.T, yaml string) *Cluster {
 	t.Helper()
+	scope.System(t)
 	KeepUpWithNodes()
 	c := &Cluster{
 		T: t, Dir: t.TempDir(), Cookie: Cookie(t, testcookie.Of("cluster")), Nodes: map[string]*Node{},

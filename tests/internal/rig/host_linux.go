@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
@@ -28,7 +29,8 @@ import (
 )
 
 // Host stands for a machine. Its programs get their own home directory, cookie and state, and no
-// settings of regent or NATS from the test's environment. All hosts have the same cookie.
+// settings of regent or NATS from the test's environment. All hosts have the same cookie, and the program lone:
+// an app that sleeps, and that fails the test for good if it runs twice.
 type Host struct {
 	T       *testing.T
 	Dir     string   // the home and working directory
@@ -43,13 +45,15 @@ var HostCookie = testcookie.Of("host")
 // NewHost makes a host. It skips the test under the race detector, which can't look into processes.
 func NewHost(t *testing.T) *Host {
 	t.Helper()
+	scope.System(t)
 	if embeddedtest.RaceDetector {
 		t.Skip("SKIPPED: the nodes are processes, which have no race detector")
 	}
+	path := "PATH=" + os.Getenv("PATH") + ":" + loneDir(t)
 	h := &Host{T: t, Dir: t.TempDir(), Program: Regent(t)}
 	t.Cleanup(func() { h.Remove(h.Dir) })
 	leftover.RemoveAfter(t)
-	h.Env = append(WithoutSettings(os.Environ()), "HOME="+h.Dir, "TMPDIR="+h.File("tmp"), "XDG_STATE_HOME="+h.File("state"),
+	h.Env = append(WithoutSettings(os.Environ()), path, "HOME="+h.Dir, "TMPDIR="+h.File("tmp"), "XDG_STATE_HOME="+h.File("state"),
 		"XDG_RUNTIME_DIR="+h.File("run"), "XDG_CONFIG_HOME="+h.File(".config"), "REGENT_COOKIE_FILE="+h.File("cookie"))
 	h.Write("cookie", HostCookie)
 	Check(t, os.Mkdir(h.File("run"), 0o700), os.Mkdir(h.File("tmp"), 0o700))

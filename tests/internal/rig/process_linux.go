@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/leftover"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -108,7 +110,15 @@ func recording(t testing.TB) *os.File {
 	return f
 }
 
-func (p *Process) close() { _, _ = p.out.Close(), p.errOut.Close() }
+// close looks for a crash in the output. The process has ended.
+func (p *Process) close() {
+	p.t.Helper()
+	promise.CheckOutput(p.t, p.String(), p.Stdout()+p.Stderr())
+	if elsewhere, ok := p.Cmd.Stderr.(fmt.Stringer); ok {
+		promise.CheckOutput(p.t, p.String(), elsewhere.String())
+	}
+	_, _ = p.out.Close(), p.errOut.Close()
+}
 
 func recorded(f *os.File) string {
 	text, _ := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))

@@ -4,13 +4,13 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
-// Slow skips a test that is slow and covers a rare case. "make test SLOW=1" runs it.
+// Slow skips a test that is slow and covers a rare case. "make system" runs it, and the other suites do with SLOW=1.
 func Slow(t testing.TB) {
 	t.Helper()
-	embeddedtest.Slow(t)
+	scope.Slow(t)
 }
 
 // slowNotice matches the lines that regent prints only if something takes more than two seconds. A store that

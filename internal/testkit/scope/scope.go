@@ -1,0 +1,35 @@
+// Package scope says which target of the Makefile runs a test. A plain "go test" runs them all.
+package scope
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// dir is read before a test can change the working directory.
+var dir, _ = os.Getwd()
+
+// System leaves a test of a whole system to "make system". The functions that start a cluster call it.
+// "make test" sets $TEST_LEFT_TO_SYSTEM to the packages of that target, so no test can fall between the two.
+func System(t testing.TB) {
+	t.Helper()
+	left := strings.Fields(os.Getenv("TEST_LEFT_TO_SYSTEM"))
+	if len(left) == 0 {
+		return
+	}
+	if !slices.ContainsFunc(left, func(pkg string) bool { return strings.HasSuffix(filepath.ToSlash(dir), strings.TrimPrefix(pkg, ".")) }) {
+		t.Fatal("this test starts a cluster, but \"make system\" would not run it: add its package to MIXED in the Makefile")
+	}
+	t.Skip("SKIPPED: a whole system: make system")
+}
+
+// Slow skips a test that is slow and covers a rare case under "go test -short".
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED: slow: SLOW=1")
+	}
+}

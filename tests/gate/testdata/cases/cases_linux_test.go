@@ -1,0 +1,98 @@
+// Package cases has tests that fail in many ways. Most fail only at their first try.
+package cases
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/regent/regent/internal/testkit/promise"
+	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+var leaks bool
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == "crash" {
+		panic("boom")
+	}
+	if code := m.Run(); code != 0 || leaks {
+		os.Exit(1)
+	}
+}
+
+// try counts the tries of a test in a file, and returns the number of this one.
+func try(t *testing.T) int {
+	path := filepath.Join(os.Getenv("TRIES"), t.Name())
+	before, _ := os.ReadFile(path)
+	rig.Check(t, os.WriteFile(path, append(before, '.'), 0o600))
+	return len(before) + 1
+}
+
+func failsOnce(t *testing.T) {
+	if try(t) == 1 {
+		t.Run("part", func(t *testing.T) { t.Error("the first log") })
+	}
+}
+
+func TestOnce1(t *testing.T) { failsOnce(t) }
+func TestOnce2(t *testing.T) { failsOnce(t) }
+func TestOnce3(t *testing.T) { failsOnce(t) }
+func TestOnce4(t *testing.T) { failsOnce(t) }
+func TestOnce5(t *testing.T) { failsOnce(t) }
+func TestOnce6(t *testing.T) { failsOnce(t) }
+
+func TestAlways(t *testing.T) { t.Error("try", try(t)) }
+
+func TestLeak(t *testing.T) { leaks = try(t) == 1 }
+
+func TestExit(t *testing.T) {
+	if try(t) == 1 {
+		os.Exit(1)
+	}
+}
+
+func TestLostWrite(t *testing.T) {
+	if try(t) == 1 {
+		promise.Broken(t, "write 7 is lost")
+	}
+}
+
+func TestPanicOfAProcess(t *testing.T) {
+	if try(t) == 1 {
+		rig.Start(t, exec.Command(os.Args[0], "crash")).Wait()
+	}
+}
+
+func TestPanicBesideTheRig(t *testing.T) {
+	if try(t) == 1 {
+		out, _ := exec.Command(os.Args[0], "crash").CombinedOutput()
+		t.Errorf("%s", out)
+	}
+}
+
+// startCopies starts the rig's app twice on two hosts.
+func startCopies(t *testing.T, between func(first *rig.Process)) {
+	rig.Prebuilt = "/bin/false"
+	for epoch := range 2 {
+		h := rig.NewHost(t)
+		h.Env = append(h.Env, "REGENT_APP=web", fmt.Sprint("REGENT_EPOCH=", epoch+1))
+		p := rig.Start(t, h.Command("sh", "-c", "exec lone sh -c 'echo runs; exec sleep 1000'"))
+		wait.For(t, "the copy runs", func() bool { return p.Stdout() != "" })
+		between(p)
+	}
+}
+
+func TestCopiesInTurn(t *testing.T) {
+	try(t)
+	startCopies(t, (*rig.Process).Kill)
+}
+
+func TestTwoCopies(t *testing.T) {
+	if try(t) == 1 {
+		startCopies(t, func(*rig.Process) {})
+	}
+}

@@ -1,0 +1,2 @@
+// Package empty links quickly.
+package empty

@@ -1,0 +1,54 @@
+package rig
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/regent/regent/internal/testkit/promise"
+)
+
+// loneScript is the usual app of a test: "command: [lone]" on any [Host]. It sleeps, or executes its arguments. All its
+// processes hold a lock with the app's name, so the kernel tells the next copy whether an earlier one is left.
+// Local apps run on several nodes on purpose, and can't use it.
+const loneScript = `#!/bin/sh
+exec 9>>"${0%/*}/$REGENT_CLUSTER.$REGENT_APP.lock"
+flock -n 9 || echo "$REGENT_APP, epoch $REGENT_EPOCH on $REGENT_NODE" >>"${0%/*}/overlaps"
+[ $# -gt 0 ] || set -- sleep 1000
+exec "$@"
+`
+
+var loneDirs sync.Map // by test, because all its hosts share the locks
+
+// loneDir returns the directory with the program lone. The end of the test fails for good if two copies have run at once.
+func loneDir(t testing.TB) string {
+	t.Helper()
+	if dir, ok := loneDirs.Load(t); ok {
+		return dir.(string)
+	}
+	dir, err := os.MkdirTemp("", "regent-lone-") // other users can't enter the test's own directories
+	Check(t, err)
+	loneDirs.Store(t, dir)
+	t.Cleanup(func() {
+		loneDirs.Delete(t)
+		NoOverlaps(t, filepath.Join(dir, "overlaps"))
+		_ = os.RemoveAll(dir)
+	})
+	syscall.ForkLock.RLock() // a child that inherits the open file would make it "busy" for exec
+	defer syscall.ForkLock.RUnlock()
+	script, overlaps := filepath.Join(dir, "lone"), filepath.Join(dir, "overlaps")
+	Check(t, os.WriteFile(script, []byte(loneScript), 0o700), os.WriteFile(overlaps, nil, 0o600),
+		os.Chmod(script, 0o755), os.Chmod(overlaps, 0o666), os.Chmod(dir, 0o777))
+	return dir
+}
+
+// NoOverlaps fails the test for good if a file has a line. Each line is from a copy that found its lock taken.
+func NoOverlaps(t testing.TB, path string) {
+	t.Helper()
+	if text, _ := os.ReadFile(path); len(text) > 0 {
+		promise.Broken(t, "another copy was still running at these starts: %s", strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "; "))
+	}
+}

@@ -101,7 +101,7 @@ func (m Model) factsOf(c Container, all []Container) oldContainer {
 	}
 	f.misnamed, f.sharesName, f.belongs, f.replaced = m.Misnamed(c), m.sharesName(c), m.Has(c), m.Makes(c)
 	f.superseded = f.misnamed && !f.running && slices.ContainsFunc(all, m.Has)
-	if f.replaced {
+	if f.replaced && f.obstacle() == noObstacle {
 		f.loss, f.hasOtherFiles = cmp.Or(m.lostData(c), m.lostFile(c)), m.hasOtherFiles(c)
 	}
 	return f

@@ -80,7 +80,9 @@ func look(ctx context.Context, name string, last state) (sight, error) {
 	s := sight{state: st, silent: err != nil}
 	s.runs = st.runsIn(samehost.Unit(name).Processes())
 	s.marked = markerOf(name) != nil
-	s.installing = installsPackages()
+	if !s.silent && !s.busy && !s.runs && !s.marked && s.active != "active" { // only a stopped unit waits for it, and /var may hang
+		s.installing = installsPackages()
+	}
 	return s, err
 }
 

@@ -47,7 +47,7 @@ type body interface {
 	stopError(*os.ProcessState) error
 }
 
-// body is the one place that tells the kinds apart.
+// body is the one place that tells the kinds of a command apart.
 func (c Command) body() body {
 	switch {
 	case c.Compose != "":
@@ -89,7 +89,9 @@ func (programBody) start(i *run.Instance, c *child, call execCall, detach func()
 	return i.MarkStarted()
 }
 
-func (programBody) keep(context.Context, UnitKeeper) {}
+// keep takes the unit from the settings alone.
+func (programBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
+
 func (programBody) mayRun() bool                     { return false }
 func (programBody) allowsShortcuts() bool            { return true }
 func (programBody) sealed() samehost.Unit            { return "" }

@@ -12,13 +12,11 @@ import (
 )
 
 // KeepUnit keeps a systemd unit stopped unless it runs as an app, until ctx ends. It returns when it has tried that once.
-//
-// Deprecated: use Command.Keep.
 func KeepUnit(ctx context.Context, name string, stopTimeout time.Duration, log *slog.Logger) {
 	UnitKeeper{Name: name, StopTimeout: stopTimeout, Log: log, Remark: func(status.RemarkKind, string) {}}.Keep(ctx)
 }
 
-// UnitKeeper has the settings of Command.Keep.
+// UnitKeeper has the settings of Command.Keep. A unit needs Name, Log and Remark.
 type UnitKeeper = unit.Keeper
 
 // Keep keeps the unit or the Compose project stopped unless it runs as an app, until ctx ends. It returns when it has tried that once.

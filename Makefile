@@ -45,7 +45,7 @@ RELEASES = ./tests/compat ./tests/upgrade
 FLAGGED  = ./tests/install ./tests/vm
 PACKAGES = $(filter-out $(shell go list $(SYSTEM) $(RELEASES) $(FLAGGED)),$(shell go list $(ONLY)))
 ONLY    ?= ./...
-STORIES  = TestQuickstart|TestAppThatGetsTheShutdownSignalFirstFailsOver|TestLogsFollowTheApp|TestAppsStayTogether|TestStartTimeoutQuotesTheLastLines
+STORIES  = TestQuickstart|TestAppThatGetsTheShutdownSignalFirstFailsOver|TestLogsFollowTheApp|TestAppsStayTogether|TestCommandsFindTheirNodeInAnyEnvironment
 
 # The property tests get a fixed seed; 0 means a random one.
 export RAPID_SEED ?= 1
@@ -68,10 +68,9 @@ test-stories:
 system: ## the other tests of whole systems, with the slow ones
 	@$(call GATE,$(SYSTEM) $(MIXED)) -p 2 -parallel 5 -skip '^($(STORIES))$$'
 
-# "make test" includes these packages. Their tests of cgroups, addresses and other users run only as root.
-PRIVILEGED = $(shell grep -rlE --include='*_test.go' 'Gete?uid\(\)|Cgroup' bus cmd manager | xargs dirname | sort -u | sed 's|^|./|')
-privileged: ## the packages of "make test" that have tests for root
-	@TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(filter $(PACKAGES),$(shell go list $(PRIVILEGED)))
+# The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
+privileged: ## the part of "make test" that is different for root
+	@$(MAKE) --no-print-directory test ONLY='./bus/cred ./cmd/regent/nodefile ./manager/internal/... ./manager/run/...'
 
 external: ## a part of "make system": external NATS, other voters, new cookies
 	$(call GATE,./tests/external) -parallel 6

@@ -20,6 +20,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/manager/singleton"
 )
 
@@ -121,8 +122,11 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 				s = natstest.Start(t, o)
 			}
 			err := options.Run(limited(t), natstest.Connect(t, s.ClientURL()), "solo", func(_ context.Context, epoch uint64) error {
-				if !owner.ended() || epoch != 2 {
-					return fmt.Errorf("epoch %d starts, and the old process has ended: %v", epoch, owner.ended())
+				if !owner.ended() {
+					promise.Broken(t, "epoch %d starts beside the old process", epoch)
+				}
+				if epoch != 2 {
+					return fmt.Errorf("epoch %d starts", epoch)
 				}
 				return nil
 			})

@@ -137,7 +137,7 @@ func newReachLab(t *testing.T) *addressLab {
 			c.write(filepath.Base(m.config), strings.Replace(string(text), "SERVICE", c.startService(m.host), 1))
 		},
 	})
-	settle := func() { c.says("", "reset", "one") } // without it, the app would not return to a node where it has failed
+	settle := func() { c.does("reset", "one") } // without it, the app would not return to a node where it has failed
 	return &addressLab{c, []*pinger{c.ping(t, clientsAddress)}, func(m *member) { c.boot(m.host.i) }, settle}
 }
 

@@ -37,11 +37,16 @@ func runRows(t *testing.T, rows []row, tables []table) (found bool) {
 		t.Run(rw.name, func(t *testing.T) {
 			begun := time.Now()
 			r := newRun(t, rw)
+			defer func() { // also if the row gives up, or a second try could hide two copies
+				if t.Skipped() {
+					return
+				}
+				res := r.judge()
+				t.Logf("%s (%v)", &res, time.Since(begun).Round(time.Second))
+				results = append(results, res)
+				r.close()
+			}()
 			rw.do(r)
-			res := r.judge()
-			t.Logf("%s (%v)", &res, time.Since(begun).Round(time.Second))
-			results = append(results, res)
-			r.close()
 		})
 	}
 	if *write && !t.Failed() && len(results) == len(rows) {

@@ -13,8 +13,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/allwell"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // regent runs a command on the observer's host.
@@ -24,6 +26,7 @@ func (c *cluster) regent(args ...string) (out []byte, err error) {
 	}
 	cmd := exec.Command(program(), append(args, c.login()...)...)
 	c.net.hosts[0].in.do(func() { out, err = cmd.CombinedOutput() })
+	promise.CheckOutput(c.t, fmt.Sprint("regent ", args), string(out))
 	return out, err
 }
 
@@ -57,6 +60,17 @@ func (c *cluster) says(pattern string, args ...string) {
 		out, err = c.regent(args...)
 		return err == nil && regexp.MustCompile(pattern).Match(out)
 	})
+}
+
+// does runs a command that changes something. It repeats the command only while the cluster does not answer.
+func (c *cluster) does(args ...string) {
+	c.t.Helper()
+	var out []byte
+	var err error
+	wait.Within(wait.Patience, func() bool { out, err = c.regent(args...); return err == nil || !rig.IsUnavailable(string(out)) })
+	if err != nil {
+		c.t.Fatalf("regent %v: %v\n%s", args, err, out)
+	}
 }
 
 // verify checks the cluster's own history. A violation stays there, so a repetition can't hide it.

@@ -68,7 +68,7 @@ func TestExampleAddress(t *testing.T) {
 	_, _ = c.regent("takeover", "web", "--to", nodeName(next))
 	c.says("blocked", "status")
 	c.must(c.net.hosts[old].run("", "umount", "/srv/www/busy"))
-	c.says("", "reset", "files")
+	c.does("reset", "files")
 	old = reaches("after a failed unmount and a reset", func(int) bool { return true })
 
 	// The client still reaches both sides of the cut.
@@ -79,7 +79,7 @@ func TestExampleAddress(t *testing.T) {
 	c.calm()
 	reaches("after the repair", func(int) bool { return true })
 
-	c.says("", "stop", "web", "--all")
+	c.does("stop", "web", "--all")
 	for _, h := range c.net.hosts[1:] {
 		wait.For(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
 	}

@@ -63,5 +63,5 @@ func (c *cluster) killAndReturn(i int, failedOver func()) {
 // takeOver moves an app to a node. A node that has just booted may not have started the app yet.
 func (c *cluster) takeOver(app string, to int) {
 	c.t.Helper()
-	c.says("", "takeover", app, "--to", nodeName(to))
+	c.does("takeover", app, "--to", nodeName(to))
 }

@@ -308,7 +308,7 @@ func (r *run) judge() result {
 		}
 	}
 	for _, v := range broken {
-		if v.Rule == "I1" || v.Rule == "linear" {
+		if v.Rule == "I1" || v.Rule == "I3" || v.Rule == "linear" {
 			promise.Broken(r.t, "%s", v)
 		} else {
 			r.t.Errorf("%s", v)

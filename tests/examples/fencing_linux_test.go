@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
@@ -164,7 +165,8 @@ func (r *ledger) history() (all []message) {
 		case !mark && m.Epoch == epoch && m.N == n+1:
 			n++
 		default:
-			r.T.Fatalf("%+v on %s follows entry %d and the mark of epoch %d", m, raw.Subject, n, epoch)
+			promise.Broken(r.T, "%+v on %s follows entry %d and the mark of epoch %d", m, raw.Subject, n, epoch)
+			r.T.FailNow()
 		}
 		all = append(all, m)
 	}

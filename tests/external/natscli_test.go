@@ -178,14 +178,8 @@ func (c *cli) watches() {
 // views runs "stream view", which needs a terminal.
 func (c *cli) views() {
 	c.T.Helper()
-	script, err := exec.LookPath("script")
-	if err != nil {
-		c.T.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
-		return
-	}
-	cmd := exec.CommandContext(c.T.Context(), script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25", "/dev/null")
-	cmd.Dir, cmd.Env = c.Dir, c.Env
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), `"type":"app_started","app":"myapp"`) {
-		c.T.Errorf("nats stream view: %v\n%s", err, out)
+	out := natscli.View(c.T, c.Command, c.nats+" --context "+c.context+" stream view regent_default_events 25")
+	if out != "" && !strings.Contains(out, `"type":"app_started","app":"myapp"`) {
+		c.T.Errorf("nats stream view:\n%s", out)
 	}
 }

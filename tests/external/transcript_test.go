@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -99,6 +100,7 @@ func (tr *transcript) look(line string) {
 	var entry string
 	shown := wait.Within(map[bool]time.Duration{false: wait.Patience, true: 10 * time.Second}[*rewrite], func() bool {
 		out, err := tr.command(line).CombinedOutput()
+		promise.CheckOutput(tr.t, line, string(out))
 		entry = tr.entry(line, out)
 		return err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(recorded))
 	})

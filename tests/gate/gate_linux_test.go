@@ -28,6 +28,9 @@ func TestVerdicts(t *testing.T) {
 		{"Always", "", false, 3, []string{"try 1", "TestAlways: 3 runs"}},
 		{"Leak", "", false, 1, []string{"outside of its tests"}},
 		{"Exit", "", false, 0, []string{"outside of its tests"}},
+		{"SkipsLater", "", false, 2, []string{"FINAL: TestSkipsLater has failed, and has then skipped"}},
+		{"Race", "", false, 0, []string{"FINAL: TestRace has printed a panic or a data race"}},
+		{"Violation", "", false, 0, []string{"FINAL: TestViolation has printed a violation"}},
 		{"TwoCopies", "", false, 0, []string{"FINAL: TestTwoCopies: another copy was still running at these starts: web, epoch 2"}},
 		{"LostWrite", "", false, 0, []string{"FINAL: TestLostWrite: write 7 is lost"}},
 		{"PanicOfAProcess", "", false, 0, []string{"FINAL: TestPanicOfAProcess: ", "has crashed: panic: boom"}},
@@ -39,7 +42,7 @@ func TestVerdicts(t *testing.T) {
 			cmd := exec.Command("./run", "./testdata/empty", "-vet=off", "-run=^Test"+c.tests+"$", `-exec=sh -c 'shift; exec "$0" "$@"' `+cases)
 			cmd.Env = append(os.Environ(), "TRIES="+dir, "AGAIN="+c.again, "REPEATED=")
 			out, err := cmd.CombinedOutput()
-			shown := strings.ReplaceAll(string(out), "[running]", "[…]") // or the gate around this test would see a panic
+			shown := strings.NewReplacer("[running]", "[…]", "DATA RACE", "…", "VIOLATION", "…").Replace(string(out)) // or the gate around this test would see them
 			if (err == nil) != c.green {
 				t.Errorf("ended with %v:\n%s", err, shown)
 			}

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
@@ -99,7 +100,7 @@ func forbidTwoWriters(t *testing.T, fileSystem string, loops map[*machine]loop) 
 			}
 			if w.intruded != 0 && look > w.intruded+1 { // neighbouring looks have no certain order
 				once.Do(func() {
-					t.Errorf("%s: %s and another machine write to the disk", time.Now().Format(time.StampMilli), m.name)
+					promise.Broken(t, "%s: %s and another machine write to the disk", time.Now().Format(time.StampMilli), m.name)
 				})
 			}
 			for _, other := range writers {
@@ -181,7 +182,10 @@ func (d *database) settle(t *testing.T) {
 	d.a.awaits(t, "sudo regent status --check", "all is well")
 	d.hub.awaits(t, "n=$(grep -c . /tmp/acknowledged); sleep 0.2; test $(grep -c . /tmp/acknowledged) -gt $n", "")
 	d.hub.awaits(t, "grep . /tmp/acknowledged | sort >/tmp/wanted; "+psql+" -c 'select id from rows' >/tmp/found", "")
-	equal(t, "lost rows", d.hub.run(t, "sort /tmp/found | comm -23 /tmp/wanted - | wc -l"), "0")
+	if lost := d.hub.run(t, "sort /tmp/found | comm -23 /tmp/wanted - | wc -l"); lost != "0" {
+		promise.Broken(t, "%s acknowledged rows are lost", lost)
+		t.FailNow()
+	}
 	wait.For(t, "only the owner has the mount", func() bool {
 		d.standbys = slices.DeleteFunc(slices.Clone(d.all), func(m *machine) bool { return d.loops[m].mount(d.fileSystem) != 0 })
 		found := copies(d.program, d.all)

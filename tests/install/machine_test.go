@@ -73,8 +73,7 @@ func boot(t *testing.T, name string) *machine {
 	})
 	m.start(t, cmd)
 	t.Cleanup(func() {
-		crashes, _ := m.tryAs("root", "journalctl -o cat | grep -aE -B 8 -A 30 'goroutine [0-9]+ '") // fails if the machine is off
-		if promise.CheckOutput(t, "a process of "+name, crashes); t.Failed() {
+		if m.checkJournal(t); t.Failed() {
 			log, _ := m.try("sudo journalctl -n 300 | grep -v -e sudo -e 'stat device' | tail -n 40")
 			t.Logf("the journal of %s:\n%s", name, log)
 		}
@@ -82,6 +81,13 @@ func boot(t *testing.T, name string) *machine {
 	m.awaits(t, "sudo systemctl is-system-running", "running")
 	m.run(t, "sudo sh -c 'install -m 644 /src/bin/packages/*_"+runtime.GOARCH+".* .'")
 	return m
+}
+
+// checkJournal looks for a crash of any process. It finds nothing if the machine is off.
+func (m *machine) checkJournal(t *testing.T) {
+	t.Helper()
+	crashes, _ := m.tryAs("root", "journalctl -o cat | grep -aE -B 8 -A 30 'goroutine [0-9]+ '")
+	promise.CheckOutput(t, "a process of "+m.name, crashes)
 }
 
 func (m *machine) start(t *testing.T, cmd *exec.Cmd) {
@@ -113,6 +119,7 @@ func (m *machine) reboot(t *testing.T, halt, whileOff func()) {
 		cmd.ExtraFiles = files
 		return cmd
 	}
+	m.checkJournal(t) // it does not outlast the reboot
 	halt()
 	_ = m.systemd.Load().Wait()
 	rig.Check(t, inside(args[:1], "ip link set eth0 down; ip address flush eth0; nft flush ruleset").Run())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // An app starts slowly, becomes unhealthy and is restarted. Then its node is killed during a check.
@@ -72,6 +73,14 @@ apps:
 	wait.For(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
 
+// startFails starts myapp, which runs into its start_timeout. The node may still be booting.
+func (m *host) startFails() {
+	m.T.Helper()
+	if r := m.Run("start", "myapp"); !rig.IsUnavailable(r.ErrOut) && !strings.Contains(r.ErrOut, "start_timeout") {
+		m.T.Fatalf("regent start: %+v", r)
+	}
+}
+
 func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -80,7 +89,7 @@ apps:
   myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
 	m.beginNode1()
 	wait.For(t, "the status has the last lines", func() bool {
-		m.Run("start", "myapp") // on a busy machine, the timeout may come before the first line
+		m.startFails() // on a busy machine, the timeout may come before the first line
 		return strings.Contains(m.Run("status").Out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
 	})
 }
@@ -105,7 +114,7 @@ apps:
 		}
 	}()
 	wait.For(t, "a start fails only after a second", func() bool {
-		m.Run("start", "myapp") // on a busy machine, the timeout may come before the message
+		m.startFails() // on a busy machine, the timeout may come before the message
 		return regexp.MustCompile(`not complete after [\d.]+s `).MatchString(m.Run("status").Out)
 	})
 }

@@ -94,6 +94,7 @@ func hasResults(app policy.App, n int) func(status.Document) bool {
 // runJob triggers the nth run of a job, and returns its result.
 func (m *host) runJob(client string, app policy.App, n int) job.Result {
 	m.T.Helper()
+	m.Until("the job has an owner", client, func(d status.Document) bool { a := d.FindApp(app); return a != nil && a.State == status.AppRunning })
 	m.despite(notYetTriggered, "trigger", string(app))
 	d := m.Until("the run has ended", client, hasResults(app, n))
 	return d.FindApp(app).Job.Results[n-1]

@@ -26,7 +26,7 @@ type journal struct {
 	mu      sync.Mutex
 	entries []entry
 	alive   map[instanceOf]int
-	most    int // the highest number of instances of one app at the same time
+	most    int // the highest number of instances of one distributed app at the same time
 }
 
 type instanceOf struct {
@@ -61,7 +61,9 @@ func (j *journal) add(e entry) {
 			n += k
 		}
 	}
-	j.most = max(j.most, n)
+	if e.s.Epoch != 0 { // a local app has none, and runs on several nodes
+		j.most = max(j.most, n)
+	}
 }
 
 // running returns the nodes that run the given apps. Without arguments it

@@ -5,7 +5,6 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -157,14 +156,10 @@ func (c *cli) events() {
 		return strings.Contains(out, "app_started")
 	})
 	c.matches("sub --stream", out, started)
-	script, err := exec.LookPath("script")
-	if err != nil {
-		c.T.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
-		return
-	}
 	// A busy machine has more events about nodes than fit on a page, and the CLI would then wait for a key.
-	out = c.output(script, "-qec", c.nats+" --context "+c.context+" stream view regent_default_events 25 --subject 'regent.default.event.*.myapp'", "/dev/null")
-	c.matches("stream view", out, started)
+	if out := natscli.View(c.T, c.Command, c.nats+" --context "+c.context+" stream view regent_default_events 25 --subject 'regent.default.event.*.myapp'"); out != "" {
+		c.matches("stream view", out, started)
+	}
 }
 
 // requests calls the service of a node with plain NATS requests.

@@ -70,7 +70,7 @@ func TestQuickstart(t *testing.T) {
 	h := newHost(t)
 	setup := "Start three nodes"
 	ports := port.Free(t, 6)
-	h.Write("cluster.yaml", doc.blocks[setup][0]+rig.ShortLease+fmt.Sprintf(
+	h.Write("cluster.yaml", strings.Replace(doc.blocks[setup][0], "command: [", "command: [lone, ", 1)+rig.ShortLease+fmt.Sprintf(
 		"\naddresses:\n  node1@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
 	if err := os.Remove(h.File("cookie")); err != nil { // one of the documented commands creates the cookie

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/tests/internal/rig"
@@ -221,6 +222,7 @@ func (w *watched) gone(t *testing.T) {
 func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	g.T.Helper()
 	begin := time.Now()
+	// wait.For would look too rarely to see a short overlap.
 	for deadline := begin.Add(wait.Patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		for _, n := range three[1:] {
 			if len(g.pids(n)) == 0 {
@@ -229,7 +231,7 @@ func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 			took = time.Since(begin)
 			for _, pid := range w.left() {
 				if !slices.Contains(old, pid) || slices.Contains(g.killable(old), pid) {
-					g.T.Errorf("the app has begun on %s and process %d of the old one is alive:\n%s", n, pid, g.Read("pids"))
+					promise.Broken(g.T, "the app has begun on %s and process %d of the old one is alive:\n%s", n, pid, g.Read("pids"))
 				}
 			}
 			return n, took

@@ -17,10 +17,10 @@ func TestLoginsOnVoters(t *testing.T) {
 	w := newWorld(t)
 	w.startNode()
 	for dir, flags := range map[string]string{"of-app": "--app solo", "backup": "--app solo --backup", "system": "--system"} {
-		w.shows("regent cookie creds --dir "+dir+" "+flags, "")
+		w.must("regent cookie creds --dir " + dir + " " + flags)
 		w.start(w.run+"--creds "+dir+" -- true").exits(125, "can't reach the records.*\nhint: .*needs the cookie")
 	}
-	w.shows("regent cookie creds --dir full", "")
+	w.must("regent cookie creds --dir full")
 	w.start(w.run+"--creds full --cluster other -- true").exits(125, "for another cluster")
 	w.start(w.run+"--js-domain hub -- true").exits(125, "leave out --js-domain")
 	w.must(w.run + "--creds full -- true")

@@ -26,7 +26,7 @@ import (
 func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	store := n.records()
 	const made, listed = 130, 100
@@ -60,7 +60,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 func TestLoadedAppsAreBounded(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	n.records()
 	ask := service.Client{Conn: n.conn, Cluster: "default"}

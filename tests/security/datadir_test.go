@@ -27,7 +27,7 @@ func TestDataDirectoryOfOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newTarget(t, "{command: [lone]}")
+			n := newTarget(t, "{command: [sleep, 1000]}")
 			data, victim := filepath.Join(n.dir, "data"), bystander(t)
 			list := filepath.Join(data, "groups", "run")
 			rig.Check(t, os.MkdirAll(filepath.Dir(list), 0o700), os.WriteFile(list, groupsOf(dead(t), dead(t), victim), 0o600),
@@ -50,7 +50,7 @@ func TestLinksInDataDirectory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newTarget(t, "{command: [lone]}")
+			n := newTarget(t, "{command: [sleep, 1000]}")
 			link, secret := filepath.Join(n.dir, "data", name), filepath.Join(t.TempDir(), "secret")
 			rig.Check(t, os.MkdirAll(filepath.Dir(link), 0o700), os.WriteFile(secret, []byte("text"), 0o600), os.Symlink(secret, link))
 			refusesToStart(t, n, "rm "+link)

@@ -131,7 +131,7 @@ func TestClientPortNeedsTLS(t *testing.T) {
 func TestViewerDoesNotFillTheLog(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	n.records()
 	cookie, err := testCookie()

@@ -56,7 +56,7 @@ func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Proce
 func TestRecordKillsNobody(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
 	store, nodeProcess := n.records(), dead(t)
 

@@ -65,7 +65,7 @@ func tunnel(t *testing.T, nc *nats.Conn) wire {
 // to be a node must not be able to run commands.
 func TestAppCanNotPoseAsNode(t *testing.T) {
 	t.Parallel()
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	rig.Check(t, err)
 	_, err = config.WriteString("allow_exec: true\n")
@@ -99,7 +99,7 @@ func TestAppCanNotPoseAsNode(t *testing.T) {
 // So nodes must not accept messages or commands from a stream.
 func TestNodesRefuseMessagesFromStreams(t *testing.T) {
 	t.Parallel()
-	n := newTarget(t, "{command: [lone]}")
+	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	rig.Check(t, err)
 	_, err = config.WriteString("allow_exec: true\n")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
@@ -75,10 +76,10 @@ func opensWhole(s *site, r rig.Released, kill bool) {
 	s.keeps(history)
 	now := s.records()
 	if now["permit.web"] != records["permit.web"] || records["permit.web"] == "" {
-		t.Errorf("the permissions were %s, and are %s", records["permit.web"], now["permit.web"])
+		promise.Broken(t, "the permissions were %s, and are %s", records["permit.web"], now["permit.web"])
 	}
 	if !strings.Contains(now["config"], `"applied":true`) || !strings.Contains(now["config"], `"timeout_ms":10,`) {
-		t.Errorf("the applied configuration was %s, and is %s", records["config"], now["config"])
+		promise.Broken(t, "the applied configuration was %s, and is %s", records["config"], now["config"])
 	}
 	checkAppAccount(t, s.jetStream("--app", "web"))
 	checkBucket(t, s.jetStream("--app", "imported"), "notes")
@@ -172,8 +173,10 @@ func checkAppAccount(t *testing.T, js jetstream.JetStream) {
 			return err
 		}
 		for seq := uint64(1); seq <= 5; seq++ {
-			if m, err := stream.GetMsg(ctx, seq); err != nil || string(m.Data) != fmt.Sprint("line ", seq) {
-				return fmt.Errorf("message %d: %v, %w", seq, m, err)
+			if m, err := stream.GetMsg(ctx, seq); err != nil {
+				return fmt.Errorf("message %d: %w", seq, err)
+			} else if string(m.Data) != fmt.Sprint("line ", seq) {
+				promise.Broken(t, "message %d is %q", seq, m.Data)
 			}
 		}
 		reader, err := stream.Consumer(ctx, "reader")
@@ -191,7 +194,7 @@ func checkAppAccount(t *testing.T, js jetstream.JetStream) {
 		retry(t, "publish to "+subject, func(ctx context.Context) error {
 			ack, err := js.Publish(ctx, subject, nil, jetstream.WithMsgID("after"))
 			if err == nil && ack.Sequence != seq {
-				t.Errorf("the next message of %s has the sequence %d, want %d", subject, ack.Sequence, seq)
+				promise.Broken(t, "the next message of %s has the sequence %d, want %d", subject, ack.Sequence, seq)
 			}
 			return err
 		})
@@ -219,7 +222,7 @@ func checkBucket(t *testing.T, js jetstream.JetStream, name string) {
 		}
 		e, err := b.Get(ctx, "key")
 		if err == nil && string(e.Value()) != "value" {
-			t.Errorf("the value is %q", e.Value())
+			promise.Broken(t, "the value is %q", e.Value())
 		}
 		return err
 	})
@@ -273,7 +276,7 @@ func TestBackupRestores(t *testing.T) {
 			t.Errorf("regent restore: %+v", got)
 		}
 		if now := s.records()["permit.web"]; now != permit {
-			t.Errorf("the permissions were %s, and are %s", permit, now)
+			promise.Broken(t, "the permissions were %s, and are %s", permit, now)
 		}
 		s.do("permit", "web", "true", "--on", "node1@lxw", "--persist")
 		s.do("start", "web")

@@ -5,6 +5,7 @@ package upgrade
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -94,15 +95,18 @@ func (s *site) halt(names ...string) {
 	}
 }
 
-// do repeats a command until it succeeds, because an election can make it fail. It returns the output.
-func (s *site) do(args ...string) (out string) {
+// do runs a command that must succeed, and returns its output. It repeats the command only while the cluster does not answer.
+func (s *site) do(args ...string) string {
 	s.T.Helper()
-	wait.Seeing(s.T, "regent "+strings.Join(args, " "), func() (string, bool) {
-		r := s.Run(append(args, s.flags...)...)
-		out = r.Out
-		return r.Out + r.ErrOut, r.Code == 0
+	var r rig.Result
+	wait.Within(wait.Patience, func() bool {
+		r = s.Run(append(args, s.flags...)...)
+		return r.Code == 0 || !rig.IsUnavailable(r.ErrOut)
 	})
-	return out
+	if r.Code != 0 {
+		s.T.Fatalf("regent %s: exit code %d\n%s%s", strings.Join(args, " "), r.Code, r.Out, r.ErrOut)
+	}
+	return r.Out
 }
 
 // awaitCopies waits until all nodes are up, and each voter has a complete copy of all streams.
@@ -191,8 +195,10 @@ func (s *site) history() (events []string) {
 // keeps checks that the history begins with the given events, and that "regent verify" finds nothing.
 func (s *site) keeps(before []string) {
 	s.T.Helper()
-	if now := s.history(); len(now) <= len(before) || !slices.Equal(now[:len(before)], before) {
-		s.T.Errorf("the history was\n%s\nand is\n%s", before, now)
+	if now := s.history(); len(now) < len(before) || !slices.Equal(now[:len(before)], before) {
+		promise.Broken(s.T, "the history has lost events. It was\n%s\nand is\n%s", before, now)
+	} else if len(now) == len(before) {
+		s.T.Errorf("the history has no new event:\n%s", now)
 	}
 	s.do("verify")
 }
@@ -230,10 +236,18 @@ func (s *site) jetStream(flags ...string) jetstream.JetStream {
 // retry repeats requests to JetStream until they succeed.
 func retry(t *testing.T, what string, try func(context.Context) error) {
 	t.Helper()
-	wait.Seeing(t, what, func() (string, bool) {
+	var err error
+	if wait.Within(wait.Patience, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		err := try(ctx)
-		return fmt.Sprint(err), err == nil
-	})
+		err = try(ctx)
+		return err == nil
+	}) {
+		return
+	}
+	missing := []error{jetstream.ErrStreamNotFound, jetstream.ErrMsgNotFound, jetstream.ErrBucketNotFound, jetstream.ErrKeyNotFound}
+	if slices.ContainsFunc(missing, func(e error) bool { return errors.Is(err, e) }) {
+		promise.Broken(t, "stored data is lost: %v", err)
+	}
+	t.Fatalf("not within %v: %s: %v", wait.Patience, what, err)
 }

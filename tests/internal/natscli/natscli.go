@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"sync"
 	"testing"
+
+	"github.com/regent/regent/internal/testkit/wait"
 )
 
 // The version of the nats CLI for which docs/nats.md was written.
@@ -26,6 +28,28 @@ var tooEarly = regexp.MustCompile(`temporarily unavailable|deadline exceeded|no 
 
 // CameTooEarly reports whether an error of the nats CLI says that the servers were busy, or were electing a leader.
 func CameTooEarly(errOut string) bool { return tooEarly.MatchString(errOut) }
+
+// View returns the output of "nats stream view", which needs a terminal. It is "" if there is no script(1) to make one.
+//
+// The CLI asks its new consumer at once, and crashes on the answer 503 if the route between the servers does not know the
+// consumer yet. View repeats the command after only that crash.
+func View(t *testing.T, prepare func(program string, args ...string) *exec.Cmd, line string) string {
+	t.Helper()
+	if _, err := exec.LookPath("script"); err != nil {
+		t.Log("SKIPPED: stream view needs a terminal, and there is no script(1) to make one")
+		return ""
+	}
+	var out []byte
+	var err error
+	wait.For(t, "the consumer of stream view answers", func() bool {
+		out, err = prepare("timeout", "90", "script", "-qec", line, "/dev/null").CombinedOutput()
+		return err == nil || !bytes.Contains(out, []byte("Status: 503")) && !CameTooEarly(string(out))
+	})
+	if err != nil || len(out) == 0 {
+		t.Fatalf("%s: %v\n%s", line, err, out)
+	}
+	return string(out)
+}
 
 var building sync.Mutex
 

@@ -13,10 +13,10 @@ import (
 
 // loneScript is the usual app of a test: "command: [lone]" on any [Host]. It sleeps, or executes its arguments. All its
 // processes hold a lock with the app's name, so the kernel tells the next copy whether an earlier one is left.
-// Local apps run on several nodes on purpose, and can't use it.
+// Local apps run on several nodes on purpose, and can't use it. Without the program flock, it only sleeps.
 const loneScript = `#!/bin/sh
 exec 9>>"${0%/*}/$REGENT_CLUSTER.$REGENT_APP.lock"
-flock -n 9 || echo "$REGENT_APP, epoch $REGENT_EPOCH on $REGENT_NODE" >>"${0%/*}/overlaps"
+flock -n 9 2>/dev/null; [ $? != 1 ] || echo "$REGENT_APP, epoch $REGENT_EPOCH on $REGENT_NODE" >>"${0%/*}/overlaps"
 [ $# -gt 0 ] || set -- sleep 1000
 exec "$@"
 `

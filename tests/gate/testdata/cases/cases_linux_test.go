@@ -55,6 +55,25 @@ func TestExit(t *testing.T) {
 	}
 }
 
+func TestSkipsLater(t *testing.T) {
+	if try(t) > 1 {
+		t.Skip()
+	}
+	t.Fail()
+}
+
+// prints makes the first try fail with the output of a program.
+func prints(t *testing.T, text string) {
+	if try(t) == 1 {
+		t.Error(text)
+	}
+}
+
+func TestRace(t *testing.T) {
+	prints(t, "==================\nWARNING: DATA RACE\nWrite at 0x00c000012345 by goroutine 7:")
+}
+func TestViolation(t *testing.T) { prints(t, "regent verify:\n1 VIOLATION\n") }
+
 func TestLostWrite(t *testing.T) {
 	if try(t) == 1 {
 		promise.Broken(t, "write 7 is lost")

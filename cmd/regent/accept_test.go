@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run"
 )
 
 // copies is a story in which each node has a directory of its own for the app web.
@@ -17,7 +19,7 @@ type copies struct {
 	root, keys string
 }
 
-// tellOfCopies boots no node. The keys are those of web, after its data. A minute has five stamps.
+// tellOfCopies boots no node. The keys follow the data of web, and may define the app db. A minute has five stamps.
 func tellOfCopies(t *testing.T, keys string, test func(*copies)) {
 	t.Helper()
 	nodes.Test(t, "lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n"+webOnThree, func(t *testing.T, c *nodes.Cluster) {
@@ -42,7 +44,13 @@ func (s *copies) boot(names ...string) {
 			"apps: {web: {data: '"+s.dir(name)+"', max_lag: 1m, takeover: never, "+s.keys+"}}"), 0o600))
 		config, err := manager.LoadConfig(file)
 		s.check(err)
-		s.Boot(name, func(o *manager.Options) { o.Config = config })
+		s.Boot(name, func(o *manager.Options) {
+			if o.Config = config; len(config.Apps) > 1 {
+				o.Apps["db"] = func() manager.Application {
+					return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })
+				}
+			}
+		})
 	}
 	time.Sleep(10 * time.Second)
 }
@@ -180,5 +188,32 @@ func TestAJobKeepsItsCopiesCurrentBetweenRuns(t *testing.T) {
 		s.lose("n1@h")
 		s.does("trigger web", 0, "n2@h")
 		s.does("why web", 0, "The current data was last on n2@h")
+	})
+}
+
+func TestAJobLeavesANodeWhoseRunIsRefused(t *testing.T) {
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.does("trigger web", 0, "n1@h")
+		s.copy("n1@h", "n2@h")
+		s.check(os.RemoveAll(s.dir("n1@h")))
+		s.does("trigger web", 0, "n1@h")
+		s.does("why web", 0, "waits for its next run on n2@h", "is empty or missing")
+	})
+}
+
+func TestAGroupGoesWhereAllItsAppsHaveTheirData(t *testing.T) {
+	tellOfCopies(t, "with: [db]}, db: {", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.copy("n1@h", "n3@h")
+		s.does("why db", 0, "it lacks the app's data: web: ", "; its data is ")
+		s.lose("n1@h")
+		s.runs("web", "n3@h")
+		s.lose("n3@h")
+		s.does("why web", 0, "web waits for its data")
+		s.does("accept db --on n2@h --yes", 0)
+		s.runs("web", "n2@h")
 	})
 }

@@ -193,6 +193,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)
 			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", truncateText(a.Crashes.Last.Reason)
 			a.Failback.Node, a.Failback.Setting = labelOrEmpty(a.Failback.Node, labelMax), labelOrEmpty(a.Failback.Setting, idMax)
+			a.Data.State, a.Data.Problem = labelOrEmpty(a.Data.State, idMax), truncateText(a.Data.Problem)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			apps = append(apps, a)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -30,6 +31,7 @@ func fullBeat() machine.Heartbeat {
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
+			{App: "data", Data: stamp.Report{State: stamp.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true, Stuck: 4242, Began: 1767366245123, PID: 4241},
@@ -186,6 +188,7 @@ func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 		{"a new restart type", `"apps":[{"app":"a","started":true,"type":"eternal"}]`, app(machine.AppHeartbeat{App: "a", Started: true})},
 		{"a new standing", `"apps":[{"app":"a","unable":"tired"}]`, app(machine.AppHeartbeat{App: "a", Unable: "tired"})},
 		{"a long error", `"apps":[{"app":"a","error":"` + long + `"}]`, app(machine.AppHeartbeat{App: "a", Error: long[:textMax-3] + "…"})},
+		{"a long problem of the data", `"apps":[{"app":"a","data":{"state":"\n","problem":"` + long + `"}}]`, app(machine.AppHeartbeat{App: "a", Data: stamp.Report{Problem: long[:textMax-3] + "…"}})},
 		{"what is no app", `"apps":[{"app":"a.b"},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},
 		{"an app twice", `"apps":[{"app":"a"},{"app":"a","started":true}]`, app(machine.AppHeartbeat{App: "a"})},
 		{"an epoch without a next one", `"apps":[{"app":"a","epoch":18446744073709551615},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},

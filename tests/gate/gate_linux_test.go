@@ -34,6 +34,7 @@ func TestVerdicts(t *testing.T) {
 		{"TwoCopies", "", false, 0, []string{"FINAL: TestTwoCopies: another copy was still running at these starts: web, epoch 2"}},
 		{"LostWrite", "", false, 0, []string{"FINAL: TestLostWrite: write 7 is lost"}},
 		{"PanicOfAProcess", "", false, 0, []string{"FINAL: TestPanicOfAProcess: ", "has crashed: panic: boom"}},
+		{"PanicIntoAFile", "", false, 0, []string{"has crashed: panic: boom"}},
 		{"PanicBesideTheRig", "", false, 0, []string{"FINAL: TestPanicBesideTheRig has printed a panic"}},
 	} {
 		t.Run(c.tests, func(t *testing.T) {

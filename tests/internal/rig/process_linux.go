@@ -114,8 +114,14 @@ func recording(t testing.TB) *os.File {
 func (p *Process) close() {
 	p.t.Helper()
 	promise.CheckOutput(p.t, p.String(), p.Stdout()+p.Stderr())
-	if elsewhere, ok := p.Cmd.Stderr.(fmt.Stringer); ok {
+	switch elsewhere := p.Cmd.Stderr.(type) {
+	case fmt.Stringer:
 		promise.CheckOutput(p.t, p.String(), elsewhere.String())
+	case *os.File:
+		if info, err := os.Lstat(elsewhere.Name()); err == nil && info.Mode().IsRegular() {
+			text, _ := os.ReadFile(elsewhere.Name())
+			promise.CheckOutput(p.t, p.String(), string(text))
+		}
 	}
 	_, _ = p.out.Close(), p.errOut.Close()
 }

@@ -86,6 +86,15 @@ func TestPanicOfAProcess(t *testing.T) {
 	}
 }
 
+func TestPanicIntoAFile(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	rig.Check(t, err)
+	cmd := exec.Command(os.Args[0], "crash")
+	if cmd.Stderr = log; try(t) == 1 {
+		rig.Run(t, cmd)
+	}
+}
+
 func TestPanicBesideTheRig(t *testing.T) {
 	if try(t) == 1 {
 		out, _ := exec.Command(os.Args[0], "crash").CombinedOutput()

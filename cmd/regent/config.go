@@ -164,7 +164,7 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 // checkSingleFile adds the warnings of one file, and the errors that would keep a node from starting.
 func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
 	for _, w := range cfg.Warnings {
-		c.add(file, !errors.Is(w, config.ErrNodeAddress), w)
+		c.add(file, !w.BarsReload(), w)
 	}
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 && !c.external {
 		c.add(file, false, err)

@@ -15,9 +15,7 @@ const composeNameMax = 50
 func composeFile(dst *string) field {
 	return bind(dst, "absolute path", quoteIfSet, func(d *decoder, v tree.Value, key string) string {
 		const expected = "the absolute path of a file, such as /srv/web/compose.yaml"
-		if !d.fitsKernel(v, key) {
-			return ""
-		}
+		d.checkLength(v, key)
 		file := d.text(v, expected)
 		if path.IsAbs(file) && !strings.HasSuffix(file, "/") && !strings.ContainsFunc(file, unicode.IsControl) {
 			return path.Clean(file)

@@ -50,6 +50,13 @@ func (d *decoder) warnf(at Position, format string, args ...any) *Diagnostic {
 	return d.warnings.add(at, fmt.Sprintf(format, args...))
 }
 
+// toleratef is for a fault with which a node of an earlier release has booted. See Diagnostic.BarsReload.
+func (d *decoder) toleratef(at Position, format string, args ...any) *Diagnostic {
+	w := d.warnf(at, format, args...)
+	d.warnings[len(d.warnings)-1].cause = errTolerated // that may be the line which stands for all further warnings
+	return w
+}
+
 func (d *decoder) expected(v tree.Value, what string) *Diagnostic {
 	e := d.errorf(v.At, "expected %s, found %v", what, v)
 	e.Hint = templateHint(v.Text)

@@ -34,6 +34,14 @@ func (d Diagnostic) Error() string {
 // Unwrap returns the cause, or nil.
 func (d Diagnostic) Unwrap() error { return d.cause }
 
+var errTolerated = errors.New("only a node that boots accepts this")
+
+// BarsReload reports whether "regent config check" and a reload treat a warning as an error. A node still boots with
+// such a file, because an earlier release did.
+func (d Diagnostic) BarsReload() bool {
+	return errors.Is(d, errTolerated) || errors.Is(d, ErrNodeAddress)
+}
+
 // Diagnostics are all errors of a configuration, in the order of the files.
 type Diagnostics []Diagnostic
 

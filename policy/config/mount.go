@@ -45,19 +45,16 @@ func shortText(dst *string, what string) field {
 	f := text(dst, what)
 	read := f.read
 	f.read = func(d *decoder, v tree.Value, key string) {
-		if d.fitsKernel(v, key) {
-			read(d, v, key)
-		}
+		d.checkLength(v, key)
+		read(d, v, key)
 	}
 	return f
 }
 
-func (d *decoder) fitsKernel(v tree.Value, key string) bool {
-	size := max(len(v.Text), len(v.Raw))
-	if size > pathBytesMax {
-		d.errorf(v.At, "%s has %d bytes", key, size).Hint = fmt.Sprintf("use at most %d", pathBytesMax)
+func (d *decoder) checkLength(v tree.Value, key string) {
+	if size := max(len(v.Text), len(v.Raw)); size > pathBytesMax {
+		d.toleratef(v.At, "%s has %d bytes", key, size).Hint = fmt.Sprintf("use at most %d", pathBytesMax)
 	}
-	return size <= pathBytesMax
 }
 
 func (m *Mount) keys() []key {
@@ -81,8 +78,7 @@ func mounts(dst *[]Mount) field {
 				items = d.list(v, what)
 			}
 			if len(items) > mountsMax {
-				d.errorf(v.At, "%s lists %d disks", what, len(items)).Hint = fmt.Sprintf("an app can have at most %d", mountsMax)
-				return nil
+				d.toleratef(v.At, "%s lists %d disks", what, len(items)).Hint = fmt.Sprintf("an app can have at most %d", mountsMax)
 			}
 			all := convert(items, func(item tree.Value) Mount { return d.mount(item, what) })
 			slices.SortStableFunc(all, func(a, b Mount) int { return cmp.Compare(a.Path, b.Path) }) // a disk comes before those inside it
@@ -136,7 +132,7 @@ func (d *decoder) mount(v tree.Value, what string) (m Mount) {
 	case option != nil:
 		d.errorf(v.At, "mount can't have the option %s", option[1]).Hint = "remove it. regent mounts only the device itself"
 	case m.skipsJournal() != "":
-		d.errorf(v.At, "mount can't have the option %s without ro", m.skipsJournal()).Hint = "remove it. After a failover, the file system is damaged unless its journal is replayed"
+		d.toleratef(v.At, "mount can't have the option %s without ro", m.skipsJournal()).Hint = "remove it. After a failover, the file system is damaged unless its journal is replayed"
 	case numberedDevice.MatchString(m.Device):
 		d.warnf(v.At, "mount: %s may be another disk on another machine, or after a reboot", tree.Clip(m.Device)).Hint = "use a name in /dev/disk/by-id, or UUID=…"
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -40,8 +41,6 @@ func TestBadMountsAreRefused(t *testing.T) {
 		"[{device: /b, path: /a}, {device: /b, path: /c}]":             "already mounts",
 		"[{device: /b, path: /a}, {device: /c, path: /a}]":             "already mounts",
 		"[{device: /b, path: /other-b}, {device: /c, path: /other/c}]": "already mounts",
-		"{device: /b, path: /a, options: noload}":                      "noload without ro",
-		"{device: /b, path: /a, options: 'ro,norecovery,rw'}":          "norecovery without ro",
 		"{device: /b, path: /other/a}":                                 "already mounts",
 	} {
 		text := "apps: {a: {mount: " + mount + "}, other: {mount: {device: /dev/other, path: /other}}}"
@@ -67,16 +66,49 @@ func TestOversizedDisksAndProjectsGetAShortRefusal(t *testing.T) {
 	long, equal := strings.Repeat("x", 100_000), "{device: /"+strings.Repeat("x", 4000)+", path: /a},"
 	for _, c := range []struct{ keys, want string }{
 		{"compose: /" + long, "compose has 100001 bytes"},
-		{"mount: {device: " + long + ", path: /a}", "mount.device has 100000 bytes"},
+		{"mount: {device: " + long + ", path: /a}", "is not a block device"},
+		{"mount: {device: /" + long + ", path: /a}", "mount.device has 100001 bytes"},
 		{"mount: {device: /b, path: /" + long + "}", "mount.path has 100001 bytes"},
 		{"mount: {device: /b, path: /a, type: " + long + "}", "mount.type has 100000 bytes"},
 		{"mount: {device: /b, path: /a, options: " + long + "}", "mount.options has 100000 bytes"},
-		{"mount: [" + strings.Repeat("{device: /b, path: /a},", 5000) + "]", "mount lists 5000 disks"},
+		{"mount: [" + disks(5000, "/dev/disk/by-id/x") + "]", "mount lists 5000 disks"},
 		{"mount: [" + strings.Repeat(equal, 200) + "]", "already mounts"},
 	} {
-		_, err := Load(files{"c": "apps: {a: {" + c.keys + "}}"}.read, "c")
+		loaded, err := Load(files{"c": "apps: {a: {" + c.keys + "}}"}.read, "c")
+		if err == nil {
+			err = barsToReload(loaded)
+		}
 		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || len(text) > 50_000 {
 			t.Errorf("want %q, got %d bytes: %.300s", c.want, len(text), text)
+		}
+	}
+}
+
+func disks(count int, device string) string {
+	var all []string
+	for i := range count {
+		all = append(all, fmt.Sprintf("{device: %s%d, path: /a/%[2]d}", device, i))
+	}
+	return strings.Join(all, ",")
+}
+
+func barsToReload(c *Config) Diagnostics {
+	return slices.DeleteFunc(slices.Clone(c.Warnings), func(w Diagnostic) bool { return !w.BarsReload() })
+}
+
+func TestANodeBootsWithMountsThatAReloadRefuses(t *testing.T) {
+	const skipping = "{device: /b, path: /b, options: noload}"
+	for mount, want := range map[string]string{
+		skipping: "noload without ro",
+		"{device: /b, path: /a, options: 'ro,norecovery,rw'}":                  "norecovery without ro",
+		"{device: /b, path: /a, options: x-" + strings.Repeat("x", 5000) + "}": "has 5002 bytes",
+		disks(257, "/dev/disk/by-id/x"):                                        "lists 257 disks",
+		disks(200, "/dev/sdb") + "," + skipping:                                "there are more problems",
+		"{device: /dev/sdb, path: /a}":                                         "",
+	} {
+		c := yamlConfig(t, "apps: {a: {mount: ["+mount+"]}}")
+		if got := barsToReload(c).Error(); !strings.Contains(got, want) || (got == "") != (want == "") || len(c.Apps[0].Mounts) != strings.Count(mount, "device") {
+			t.Errorf("%.80s: got %d disks and %q, want %q", mount, len(c.Apps[0].Mounts), got, want)
 		}
 	}
 }

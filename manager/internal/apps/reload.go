@@ -86,7 +86,7 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 		return config.Reload{}, fmt.Errorf("%w: no configuration", ErrConfig)
 	}
 	for _, w := range c.Warnings {
-		if errors.Is(w, config.ErrNodeAddress) {
+		if w.BarsReload() {
 			return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, w)
 		}
 	}

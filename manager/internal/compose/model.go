@@ -33,6 +33,8 @@ type resource struct {
 	Name, File string
 	External   bool
 	backing    // of a volume
+
+	outdated bool // Docker has made the volume with other settings than the files have now
 }
 
 type service struct {

@@ -21,7 +21,3 @@ func Interruption(string) string { return "" }
 func Kept() []string { return nil }
 
 func Release(context.Context, string) error { return systemd.CheckMachine() }
-
-type share struct{}
-
-func (*share) dir(context.Context, backing) (string, error) { return "", systemd.CheckMachine() }

@@ -27,9 +27,8 @@ type backingKind int
 const (
 	inDocker backingKind = iota // a directory of the daemon
 	bound                       // the directory Options.Device
-	onServer                    // a share that many machines may mount at once
 	inMemory
-	opaque // a plugin, or a disk that only one machine may mount
+	opaque // a plugin, or a share or a disk that Docker mounts only while a container runs
 )
 
 func (b backing) kind() backingKind {
@@ -42,8 +41,6 @@ func (b backing) kind() backingKind {
 		return inDocker
 	case b.Options.Type == "tmpfs" || b.Options.Type == "ramfs":
 		return inMemory
-	case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3"}, b.Options.Type):
-		return onServer
 	}
 	return opaque
 }
@@ -59,6 +56,7 @@ type store struct {
 	backing
 	dir      string // "" if the files don't tell
 	writable bool
+	outdated bool // see resource
 }
 
 // stores returns the volumes and bind mounts of the active services, sorted by name. root is the daemon's directory.
@@ -75,7 +73,7 @@ func (m Model) stores(root string) []store {
 			case v.Source == "":
 				s = store{name: config.Storage(name + ":" + path.Clean(v.Target))}
 			default:
-				s = store{name: config.Storage(v.Source), dockerName: r.Name, backing: r.backing}
+				s = store{name: config.Storage(v.Source), dockerName: r.Name, backing: r.backing, outdated: r.outdated}
 				if s.kind() == bound {
 					s.dir = path.Clean(r.Options.Device)
 				} else if s.kind() == inDocker {
@@ -159,7 +157,7 @@ func (b backing) refuseStamp(name config.Storage) error {
 	case b.kind() == inMemory:
 		return fmt.Errorf("data names the volume %s, which is only in memory. Remove it from data", name)
 	case b.kind() == opaque:
-		return fmt.Errorf("data names the volume %s, but regent can't look into its driver or device. Use a bind mount, or list the volume in disposable", name)
+		return fmt.Errorf("data names the volume %s, but regent can't look into its driver, share or device. Mount that on the machine and use a bind mount, or list the volume in disposable", name)
 	}
 	return nil
 }
@@ -192,6 +190,7 @@ func within(file, dir string) bool {
 type Gaps struct {
 	unnamed []string // describes the stores that nothing covers
 	unknown []string // describes the entries that match no store
+	remake  []string // Docker's names of the unnamed volumes that are outdated
 	lines   []string // the keys that would cover all stores
 }
 
@@ -204,6 +203,7 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 	}
 	covered := map[config.Storage]bool{}
 	// cover reports whether the entry has to do with any store. A directory inside a store covers nothing.
+	// A directory of the system, such as /, covers only itself.
 	cover := func(entry config.Storage) (matches bool) {
 		if entry.IsVolume() {
 			s, found := findVolume(all, entry)
@@ -211,9 +211,11 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 			return found
 		}
 		dir := look(string(entry)).real
+		ofSystem := config.Mount{Path: dir}.HidesSystem()
 		for name, at := range places {
-			covered[name] = covered[name] || within(at.real, dir)
-			matches = matches || within(at.real, dir) || within(dir, at.real)
+			covers := at.real == dir || !ofSystem && within(at.real, dir)
+			covered[name] = covered[name] || covers
+			matches = matches || covers || within(dir, at.real)
 		}
 		return matches
 	}
@@ -236,6 +238,9 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 			continue
 		}
 		g.unnamed = append(g.unnamed, s.describe(places[s.name]))
+		if s.outdated {
+			g.remake = append(g.remake, s.dockerName)
+		}
 		if s.kind() == opaque || s.dir != "" && (config.Mount{Path: s.dir}).HidesSystem() { // "data" would be refused
 			moreDisposable = append(moreDisposable, s.name)
 		} else {
@@ -278,7 +283,10 @@ func line(key string, old, added []config.Storage) []string {
 
 // Text names the gaps and the way out. It is empty if there are none.
 func (g Gaps) Text() string {
-	if len(g.unnamed) > 0 {
+	if len(g.remake) > 0 {
+		return fmt.Sprintf("Docker keeps the volume %s with its old driver and driver_opts, so a move could leave data behind. "+
+			"Stop the app, copy the data to its new place, remove the volume's containers, and run: docker volume rm %[1]s", g.remake[0])
+	} else if len(g.unnamed) > 0 {
 		return g.cause(3) + ". List what may be lost in disposable. To keep the rest, give the app: " + strings.Join(g.lines, " and ")
 	} else if len(g.unknown) > 0 {
 		return g.cause(len(g.unknown)) + ". Correct or remove that"

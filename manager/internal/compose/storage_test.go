@@ -18,6 +18,18 @@ func declare(t *testing.T, keys string) Declared {
 	return Declared{Data: c.Apps[0].Data, Disposable: c.Apps[0].Disposable, Mounts: []string{"/disk"}, Moves: true}
 }
 
+// withLines replaces those keys for which there is a line.
+func withLines(t *testing.T, keys string, lines []string) Declared {
+	d, added := declare(t, keys), declare(t, strings.Join(lines, ", "))
+	if len(added.Data) > 0 {
+		d.Data = added.Data
+	}
+	if len(added.Disposable) > 0 {
+		d.Disposable = added.Disposable
+	}
+	return d
+}
+
 // storesOf takes words such as "db", "/srv/a:ro" and "" for the mounts of one service.
 func storesOf(t *testing.T, sources ...string) []store {
 	m := Model{resolved: decode[resolved](t, `{"services": {"s": {}}, "volumes": {
@@ -43,13 +55,14 @@ func lookAtExample(path string) place {
 
 func TestWhichStoresNeedAPlace(t *testing.T) {
 	for _, test := range []struct{ sources, keys, line, unknown string }{
-		{"db|ext|nfs|bound||/srv/a/", "", `data: [/srv/a, bound, db, ext, nfs, "s:/t4"]`, ""},
+		{"db|ext|nfs|bound||/srv/a/", "", `data: [/srv/a, bound, db, ext, "s:/t4"] and disposable: [nfs]`, ""},
 		{"db:ro|/srv/a:ro|media|ram|/srv/site.conf|/srv/app.sock", "", "", ""},
 		{"/var/run/docker.sock|/etc/localtime|/etc/timezone|/run/dbus|/dev|/dev/shm|/sys/fs/cgroup|/proc|/lib/modules", "", "", ""},
 		{"/running|/run/media/usb|/etc/letsencrypt|/srv/new", "", "data: [/etc/letsencrypt, /run/media/usb, /running, /srv/new]", ""},
 		{"db|db:ro", "", "data: [db]", ""},
 		{`/srv/my files|/srv/a, "b": #c|/srv/$ü|no|1`, "", `data: ["/srv/$ü", "/srv/a, \"b\": #c", "/srv/my files", "1", "no"]`, ""},
 		{"/|/tmp|plugin|block|db", "", "data: [db] and disposable: [/, /tmp, block, plugin]", ""},
+		{"/|/tmp|/tmp/a|/srv/a|db", "disposable: [/, /tmp]", "data: [/srv/a, /tmp/a, db]", ""},
 		{"/disk|/disk/a|ondisk|/srv/todisk|/disk2", "", "data: [/disk2]", ""},
 		{"db|ext|bound|", `data: [web_db, my.ext, /srv/bound], disposable: "s:/t3"`, "", ""},
 		{"db", "data: /var/lib/docker/volumes/web_db/_data", "", ""},
@@ -68,7 +81,7 @@ func TestWhichStoresNeedAPlace(t *testing.T) {
 			t.Errorf("%+v: the text is %q", test, text)
 		}
 		if test.line != "" {
-			if left := declare(t, strings.Join(g.lines, ", ")).gaps(all, lookAtExample).Text(); left != "" {
+			if left := withLines(t, test.keys, g.lines).gaps(all, lookAtExample).Text(); left != "" {
 				t.Errorf("%+v: with the line, %s", test, left)
 			}
 		}
@@ -107,8 +120,8 @@ func TestARemarkNeverHasHalfALine(t *testing.T) {
 func TestWhichVolumesCanGetAStamp(t *testing.T) {
 	all := storesOf(t, "", "db", "nfs", "bound", "ram", "plugin", "block")
 	for name, want := range map[config.Storage]string{
-		"s:/t0": "<nil>", "db": "<nil>", "web_db": "<nil>", "nfs": "<nil>", "bound": "<nil>",
-		"ram": "only in memory", "plugin": "can't look into", "block": "can't look into", "ext": "the volumes are: block, bound, db,",
+		"s:/t0": "<nil>", "db": "<nil>", "web_db": "<nil>", "bound": "<nil>",
+		"nfs": "use a bind mount", "ram": "only in memory", "plugin": "can't look into", "block": "can't look into", "ext": "the volumes are: block, bound, db,",
 	} {
 		if _, err := stampable(all, name); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", name, err, want)

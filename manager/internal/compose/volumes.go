@@ -40,12 +40,16 @@ func (p Project) inventory(ctx context.Context) (in inventory, err error) {
 		return in, err
 	}
 	for key, r := range in.model.Volumes {
-		if r.External { // the files don't have its options
-			if r.backing, _, err = in.daemon.volume(ctx, r.Name); err != nil && !errors.Is(err, ErrNotFound) {
-				return in, err
-			}
-			in.model.Volumes[key] = r
+		made, _, err := in.daemon.volume(ctx, r.Name)
+		if errors.Is(err, ErrNotFound) {
+			continue
+		} else if err != nil {
+			return in, err
 		}
+		// Compose keeps a volume that exists, whatever the files say. They don't have the options of an external one.
+		r.outdated = !r.External && (made.kind() != r.kind() || made.Options != r.Options)
+		r.backing = made
+		in.model.Volumes[key] = r
 	}
 	in.stores = in.model.stores(info.DockerRootDir)
 	return in, nil
@@ -123,10 +127,8 @@ type Volume struct {
 	seen   inventory
 	read   time.Time // of seen; zero before the first answer
 	dir    string
-	from   backing // of dir
 	err    error
 	failed time.Time // when err came
-	share  share
 }
 
 // Volume returns a finder. A fixed one reads the files only once, as an instance does.
@@ -142,7 +144,7 @@ func (v *Volume) Dir(ctx context.Context) (string, error) {
 	if !v.fixed && v.err != nil && time.Since(v.failed) < askMax {
 		return "", v.err
 	}
-	known := v.from.kind() == onServer || v.dir != "" && !disk.Missing(v.dir)
+	known := v.dir != "" && !disk.Missing(v.dir)
 	due := v.read.IsZero() || !v.fixed && time.Since(v.read) > rereadEvery
 	if due || !known {
 		limit := systemd.WorkMax
@@ -154,12 +156,9 @@ func (v *Volume) Dir(ctx context.Context) (string, error) {
 		if err := v.find(asking, due); err != nil && known && (errors.Is(err, ErrSilent) || asking.Err() != nil) {
 			v.read = time.Now()
 		} else if err != nil {
-			v.dir, v.from, v.err, v.failed = "", backing{}, err, time.Now()
+			v.dir, v.err, v.failed = "", err, time.Now()
 			return "", err
 		}
-	}
-	if v.from.kind() == onServer {
-		return v.share.dir(ctx, v.from)
 	}
 	return v.dir, nil
 }
@@ -178,7 +177,7 @@ func (v *Volume) find(ctx context.Context, reread bool) error {
 	}
 	from, dir, err := v.seen.locate(ctx, s)
 	if err = cmp.Or(err, from.refuseStamp(v.name)); err == nil {
-		v.from, v.dir = from, dir
+		v.dir = dir
 	}
 	return err
 }

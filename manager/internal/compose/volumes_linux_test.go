@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,12 +37,14 @@ func TestLinksAreFollowedAlsoToWhatIsMissing(t *testing.T) {
 func TestTheDirectoryOfAVolume(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	const model = `{"name": "web", "services": {"s": {"image": "i", "volumes": [{"type": "volume", "source": "db"}, {"type": "volume", "source": "new"},
-		{"type": "volume", "source": "bound"}, {"type": "volume", "source": "ext"}]}}, "volumes": {"db": {"name": "web_db"}, "new": {"name": "web_new"},
+		{"type": "volume", "source": "bound"}, {"type": "volume", "source": "ext"}, {"type": "volume", "source": "moved"}]}},
+		"volumes": {"moved": {"name": "web_moved", "driver_opts": {"type": "none", "o": "bind", "device": "/shared/ledger"}}, "db": {"name": "web_db"}, "new": {"name": "web_new"},
 		"bound": {"name": "web_bound", "driver_opts": {"o": "bind", "device": "/srv/bound"}}, "ext": {"name": "ext", "external": true}}}`
 	must(t, err, os.WriteFile(dir+"/compose.yaml", []byte(model), 0o600), os.WriteFile(dir+"/docker", []byte("#!/bin/sh\nexec /bin/cat compose.yaml\n"), 0o700))
 	answers := map[string]string{
 		"/info": "{}", "/images/i/json": "{}", "/volumes/web_db": fmt.Sprintf(`{"Driver": "local", "Mountpoint": %q, "Options": null}`, dir),
-		"/volumes/ext": `{"Driver": "local", "Mountpoint": "/unmounted", "Options": {"type": "none", "o": "bind", "device": "/srv/ext"}}`,
+		"/volumes/web_moved": `{"Driver": "local", "Mountpoint": "/old", "Options": null}`,
+		"/volumes/ext":       `{"Driver": "local", "Mountpoint": "/unmounted", "Options": {"type": "none", "o": "bind", "device": "/srv/ext"}}`,
 	}
 	socket := fmt.Sprintf("@regent-test-%d", os.Getpid())
 	l, err := net.Listen("unix", socket)
@@ -64,6 +67,15 @@ func TestTheDirectoryOfAVolume(t *testing.T) {
 		}
 	}
 
+	declared := Declared{Data: []config.Storage{"db", "new", "bound", "ext"}, Mounts: []string{"/shared"}, Moves: true}
+	if g, err := app.Gaps(declared); err != nil || !strings.HasSuffix(g.Remark(), "docker volume rm web_moved") {
+		t.Errorf("a volume that only the files have moved to the disk: got %q, %v", g.Remark(), err)
+	}
+	declared.Data = append(declared.Data, "moved")
+	if g, err := app.Gaps(declared); err != nil || g.Text() != "" {
+		t.Errorf("with that volume in data: got %q, %v", g.Text(), err)
+	}
+
 	must(t, daemon.Close())
 	volumes["db"].read = time.Now().Add(-2 * rereadEvery)
 	if got, err := volumes["db"].Dir(t.Context()); got != dir || err != nil {
@@ -72,33 +84,6 @@ func TestTheDirectoryOfAVolume(t *testing.T) {
 	for _, v := range []*Volume{volumes["new"], app.Volume("db", false)} {
 		if got, err := v.Dir(t.Context()); !errors.Is(err, ErrSilent) {
 			t.Errorf("%s is unknown without Docker, but got %q, %v", v.name, got, err)
-		}
-	}
-}
-
-// tmpfs stands for NFS, which needs a server.
-func TestAShareIsMountedOnceAndAgainWithNewOptions(t *testing.T) {
-	var s share
-	var from backing
-	from.Options.Type, from.Options.Device, from.Options.O = "tmpfs", "none", "rw,noatime,nosuid,mode=750"
-	dir, err := s.dir(t.Context(), from)
-	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	must(t, err)
-	defer func() { s.idle.Reset(0) }()
-	must(t, os.WriteFile(dir+"/x", nil, 0o600))
-	for _, test := range []struct {
-		options string
-		mode    os.FileMode
-		files   int
-	}{{from.Options.O, 0o750, 1}, {"mode=700", 0o700, 0}} {
-		from.Options.O = test.options
-		dir, err := s.dir(t.Context(), from)
-		info, statErr := os.Stat(dir)
-		files, readErr := os.ReadDir(dir)
-		if must(t, err, statErr, readErr); info.Mode().Perm() != test.mode || len(files) != test.files {
-			t.Errorf("%+v: got %v and %d files", test, info.Mode(), len(files))
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -45,6 +47,18 @@ func TestDisksInTrouble(t *testing.T) {
 	m.asRoot(t, "test ! -e /run/ran; regent trigger backup")
 	m.awaits(t, "test -e /run/ran", "")
 
+	t.Log("a busy device without a file system is not the app's disk")
+	swap := m.attach(t, newImage(t, "mkswap"), "swap")
+	var swapper *os.File
+	wait.For(t, "the test has the swap space", func() bool { swapper, _ = os.OpenFile("/dev/"+swap.name, os.O_EXCL, 0); return swapper != nil })
+	defer func() { _ = swapper.Close() }()
+	m.asRoot(t, "cd /dev/disk/by-id; mv backup right; mv swap backup; sleep 3") // the node looks once a second
+	if out, _ := m.try(check); strings.Contains(out, "not by regent") {
+		t.Error(out)
+	}
+	m.asRoot(t, "cd /dev/disk/by-id; mv right backup")
+	m.awaits(t, check, "all is well")
+
 	t.Log("a full disk fails the check, and the app stays")
 	first := disk.mount("ext4")
 	for fill, text := range map[string]string{
@@ -70,6 +84,19 @@ func TestDisksInTrouble(t *testing.T) {
 		until test -S /srv/db/agent; do sleep 0.05; done; rm /srv/db/agent`)
 	mountsAnewAfter(func() { m.run(t, "sudo regent restart db") })
 	equal(t, "the bystander, the copy, and the two users", m.asRoot(t, "mountpoint -q /srv/source/inner; echo $(systemctl is-active bystander copy below agent)"), "active active inactive inactive")
+	m.awaits(t, "sudo journalctl -u regent", "removed the mount of none on /srv/db/tmp")
+
+	t.Log("nor does an image on the disk that is mounted below it")
+	m.asRoot(t, "mkdir /srv/db/inner; mkfs.ext4 -q /srv/db/inner.img 8M")
+	inner := onHost(t, "losetup", "--find", "--show", "/proc/"+m.pid+"/root/srv/db/inner.img")
+	func() {
+		defer onHost(t, "losetup", "--detach", inner) // the device then ends with its mount, as after mount -o loop
+		var st unix.Stat_t
+		rig.Check(t, unix.Stat(inner, &st))
+		rig.Check(t, unix.Mknod("/proc/"+m.pid+"/root/dev/inner", unix.S_IFBLK|0o600, int(st.Rdev)))
+		m.asRoot(t, "mount /dev/inner /srv/db/inner")
+	}()
+	mountsAnewAfter(func() { m.run(t, "sudo regent restart db") })
 
 	t.Log("ext4 stops after an error, in the way of this kernel, and in the way of Linux 6.12")
 	mountsAnewAfter(func() { rig.Check(t, os.WriteFile("/sys/fs/ext4/"+disk.name+"/trigger_fs_error", []byte("test"), 0)) })
@@ -91,11 +118,13 @@ func TestARecoveryGetsTheTimeOfItsUnit(t *testing.T) {
 	t.Parallel()
 	m := alone(t, `db: {unit: db.service, ready: {exec: [test, -e, /run/recovered], interval: 1s}}
 		short: {unit: short.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}
-		given: {unit: given.service, ready: {exec: ["false"]}, start_timeout: 1s}`,
+		given: {unit: given.service, ready: {exec: ["false"]}, start_timeout: 1s}
+		once: {unit: once.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}`,
+		"once.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true",
 		"db.service\n"+sleeper+"TimeoutStartSec=infinity", "short.service\n"+sleeper+"TimeoutStartSec=33", "given.service\n"+sleeper+"TimeoutStartSec=infinity")
 	m.asRoot(t, "systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")
-	m.asRoot(t, "regent start db >/dev/null 2>&1 &")
+	m.asRoot(t, "regent start db >/dev/null 2>&1 & regent start once >/dev/null 2>&1 &")
 	m.awaits(t, "sudo systemctl is-active db", "active")
 	const process = "sudo systemctl show --value -p MainPID db"
 	first := m.run(t, process)
@@ -103,6 +132,7 @@ func TestARecoveryGetsTheTimeOfItsUnit(t *testing.T) {
 	if out, _ := m.try("sudo regent start short --timeout 5m"); !strings.Contains(out, "not complete after") || strings.Contains(out, "after 30s") {
 		t.Errorf("want a failure after the unit's 33 s, got: %s", out)
 	}
+	m.awaits(t, "sudo regent events | grep once", "not complete after") // although a oneshot has no limit of its own
 	m.says(t, "sudo regent apps | grep ^db", "starting")
 	m.asRoot(t, "touch /run/recovered")
 	m.awaits(t, "sudo regent apps | grep ^db", "running")

@@ -224,9 +224,6 @@ func (d *disk) unmount() (err error) {
 			return err
 		}
 	}
-	if err := d.detachLower(); err != nil {
-		return err
-	}
 	mounts := d.mounts()
 	d.close()
 	for _, e := range slices.Backward(mounts) {

@@ -1,6 +1,8 @@
 package mount
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -18,7 +21,32 @@ import (
 type Lookout struct {
 	table    string
 	searched time.Time
-	tagged   map[string]string // the files of devices that are named by a tag. A search may read all disks of the machine
+	tagged   map[string]*question[string] // the files of devices that are named by a tag. A search may read all disks of the machine
+	bare     map[string]*question[bool]   // by the file of a device: it has no file system
+}
+
+// question is asked of disks, which may hang. Only one thread blocks then, and the last answer holds.
+type question[T any] struct {
+	asked   time.Time
+	last    T
+	pending chan T
+}
+
+// ask calls find unless it has done so after the given time. It waits for at most a second, and only once for each call.
+func ask[T any](all map[string]*question[T], key string, after time.Time, find func() T) T {
+	q := cmp.Or(all[key], new(question[T]))
+	all[key] = q
+	if q.pending == nil && !q.asked.After(after) {
+		answer := make(chan T, 1)
+		q.asked, q.pending = time.Now(), answer
+		async.ReceiveWithin(context.Background(), async.Go(func() { answer <- find() }), time.Second)
+	}
+	select {
+	case q.last = <-q.pending:
+		q.pending = nil
+	default:
+	}
+	return q.last
 }
 
 // searchEvery is how long the file of a tag is trusted while nothing is mounted or unmounted.
@@ -29,10 +57,14 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 	if len(disks) == 0 {
 		return nil
 	}
-	if table := readText(self().file("mountinfo")); table != l.table || time.Since(l.searched) > searchEvery {
-		*l = Lookout{table, time.Now(), map[string]string{}}
+	if l.tagged == nil {
+		l.tagged, l.bare = map[string]*question[string]{}, map[string]*question[bool]{}
 	}
-	found, table, before := map[policy.App]string{}, self().mounts(), records(anyRecord)
+	if table := readText(self().file("mountinfo")); table != l.table || time.Since(l.searched) > searchEvery {
+		l.table, l.searched = table, time.Now()
+	}
+	before := records(anyRecord) // before the table, or the mount of a helper that ends meanwhile would have no record
+	found, table := map[policy.App]string{}, self().mounts()
 	for app, mounts := range disks {
 		// An exclusive open could make the mount of the app's own helper fail.
 		mayOpen := !slices.ContainsFunc(before, func(r record) bool { return r.App == app && r.Failure == "" })
@@ -41,8 +73,8 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 			if v.Number = numberOf(v.File); v.Number == 0 || v.isAmong(before) {
 				continue
 			}
-			if use := v.use(table, mayOpen); use != "" && !v.isAmong(records(anyRecord)) { // a helper may have begun meanwhile
-				found[app] = fmt.Sprintf("%s is %s, but not by regent, so no node starts the app. %s, or correct mount.device and reload", m.Device, use, cureFor(use))
+			if use := v.use(table, mayOpen); use != "" && !l.isBare(v) && !v.isAmong(records(anyRecord)) { // a helper may have begun meanwhile
+				found[app] = fmt.Sprintf("%s is %s, but not by regent, so no node mounts that disk. %s, or correct mount.device and reload", m.Device, use, cureFor(use))
 			}
 		}
 	}
@@ -50,13 +82,23 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 }
 
 func (l *Lookout) locate(device string) string {
-	file, known := l.tagged[device]
-	if !known {
-		if file, _ = locate(device); !filepath.IsAbs(device) {
-			l.tagged[device] = file
-		}
+	find := func() string { file, _ := locate(device); return file }
+	if filepath.IsAbs(device) {
+		return find()
 	}
-	return file
+	return ask(l.tagged, device, l.searched, find)
+}
+
+// isBare reports whether a device is known to hold something other than a file system, such as swap space or a physical volume
+// of LVM. Such a device is not the app's disk.
+func (l *Lookout) isBare(v volume) bool {
+	return !isDRBD(v.Number) && ask(l.bare, v.File, time.Now(), func() bool {
+		if _, err := readHead(v.File); err != nil {
+			return false
+		}
+		usage, err := blkid("-p", "-o", "value", "-s", "USAGE", v.File)
+		return err == nil && usage != "" && usage != "filesystem"
+	})
 }
 
 func (v volume) isAmong(all []record) bool {

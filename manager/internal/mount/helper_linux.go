@@ -331,8 +331,14 @@ func (h *helper) unmount(d *disk) error {
 			}
 		}
 		var err error
+		if len(users) == 0 {
+			if !h.mayWrite() {
+				h.fence()
+			}
+			err = d.detachLower() // first, because a mounted image keeps its file open for writing
+		}
 		if h.mayWrite() && (len(users) == 0 || busyFor > busyMax) {
-			err = d.save()
+			err = cmp.Or(err, d.save())
 		}
 		if len(users) > 0 {
 			err = fmt.Errorf("it is busy: %v still uses it", users[0])

@@ -65,13 +65,17 @@ func detach(e entry, lower []entry) error {
 	if id := self().mountIDOf(name); !slices.ContainsFunc(lower, func(l entry) bool { return l.id == id && l.path == e.path }) {
 		return nil
 	}
-	return e.seenBy.inNamespace(self().file("fd"), func() error {
+	err = e.seenBy.inNamespace(self().file("fd"), func() error {
 		// Without this, the unmount of a recursive bind mount of /dev would also remove the real /dev/pts.
 		if err := unix.Mount("", name, "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 			return err
 		}
 		return unix.Unmount(name, unix.MNT_DETACH)
 	})
+	if err == nil {
+		tell(noted, fmt.Sprintf("removed the mount of %s on %s, which lay below the disk. regent does not bring it back", e.source, e.path))
+	}
+	return err
 }
 
 // socketsOn returns the sockets that are bound to a file on one of the mounts, in the form of their links in /proc.

@@ -68,6 +68,9 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 // know that, so its heartbeats carry the result.
 func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	noData, whyNoData := m.lacksData(a)
+	if why := m.wrongDisk(a); why != "" {
+		noData, whyNoData = status.StandingNoData, why
+	}
 	switch {
 	case !a.permitted:
 		return status.StandingDenied, ""

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -9,8 +10,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Do all nodes of an app see the same disk? The answer is only a warning in the status. It forbids no start, because
-// an operator may have replaced the disk.
+// Do all nodes of an app see the same disk? The stamp has the last word, but a node reads it only after a mount, which writes.
+// So a node does not claim an app if it sees the disk of another app, nor while the app runs elsewhere on another disk.
+// A disk that is merely new forbids no start of a free app, because an operator may have replaced the old one.
 
 // FileSystem is what a node reads on the device of a mount.
 type FileSystem struct {
@@ -29,6 +31,7 @@ func (in FileSystemsRead) apply(m *Machine) {
 	m.fileSystems = in[:min(len(in), FileSystemsMax)]
 	m.markChanged()
 	m.touchNode(m.self)
+	m.touchAll()
 }
 
 func (m *Machine) fileSystemsOn(n node.Name) []FileSystem {
@@ -71,4 +74,128 @@ func (m *Machine) leadingUUID(mount FileSystem) (by node.Name, uuid string) {
 		}
 	}
 	return "", ""
+}
+
+// lastRead is like fileSystemsOn, but also has what a node said before it went down.
+func (m *Machine) lastRead(n node.Name) []FileSystem {
+	if mb := m.memberOf[n]; mb != nil && n != m.cfg.Self {
+		return mb.heartbeat.FileSystems
+	}
+	return m.fileSystemsOn(n)
+}
+
+func (f FileSystem) isSameMount(other FileSystem) bool {
+	return f.App == other.App && f.Path == other.Path
+}
+
+// uuidOn returns what node n has last read on the same mount, or "".
+func (m *Machine) uuidOn(n node.Name, mount FileSystem) string {
+	all := m.lastRead(n)
+	if i := slices.IndexFunc(all, mount.isSameMount); i >= 0 {
+		return all[i].UUID
+	}
+	return ""
+}
+
+// diskHome returns the node that has the app's disks, or has had them until a move that is under way. It may be empty.
+func (m *Machine) diskHome(name policy.App) node.Name {
+	a := m.findApp(name)
+	switch {
+	case a == nil || a.rec == nil:
+		return ""
+	case !a.rec.Owner.Empty():
+		return a.rec.Owner.Node
+	case a.rec.Error != "": // that node may have the wrong disk
+		return ""
+	}
+	return a.home()
+}
+
+// wrongDisk returns why a disk keeps this node from claiming the app, or "".
+func (m *Machine) wrongDisk(a *app) string {
+	if len(m.fileSystems) == 0 || !a.listed(m.cfg.Self) || m.head(a).claim != nil {
+		return ""
+	}
+	for _, own := range m.fileSystems {
+		if own.App != a.App {
+			continue
+		}
+		if other := m.otherAppOn(own); other != "" && !m.isConfirmed(a, own) {
+			return fmt.Sprintf("its disk for %s has the UUID of a disk of %s, and not even regent accept mounts that. Correct mount.device, or give a clone a new UUID", own.Path, other)
+		}
+		owner := m.liveOwner(a)
+		if uuid := m.uuidOn(owner, own); uuid != "" && uuid != own.UUID && a.rec.Phase != policy.PhaseStarting {
+			return fmt.Sprintf("its disk for %s is not that of %s", own.Path, owner)
+		}
+	}
+	return ""
+}
+
+// otherAppOn returns another app that uses a file system with the same UUID, or "".
+func (m *Machine) otherAppOn(own FileSystem) policy.App {
+	for n, f := range m.allRead() {
+		if f.UUID == own.UUID && f.App != own.App && m.diskHome(f.App) == n {
+			return f.App
+		}
+	}
+	return ""
+}
+
+// isConfirmed reports whether another node reads the same UUID on the app's device. The disks of two apps may be clones of one
+// image. If the app's home has told what it reads, only that counts.
+func (m *Machine) isConfirmed(a *app, own FileSystem) bool {
+	if home := m.diskHome(a.App); home != m.cfg.Self && m.uuidOn(home, own) != "" {
+		return m.uuidOn(home, own) == own.UUID
+	}
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return n != m.cfg.Self && m.uuidOn(n, own) == own.UUID })
+}
+
+// allRead yields what each node has last read.
+func (m *Machine) allRead() iter.Seq2[node.Name, FileSystem] {
+	return func(yield func(node.Name, FileSystem) bool) {
+		more := true
+		from := func(n node.Name) {
+			for _, f := range m.lastRead(n) {
+				more = more && yield(n, f)
+			}
+		}
+		from(m.cfg.Self)
+		for _, mb := range m.members {
+			from(mb.name)
+		}
+	}
+}
+
+// diskDependsOnPeers reports whether wrongDisk may change when an app moves, or when a node comes or goes.
+func (m *Machine) diskDependsOnPeers(a *app) bool {
+	for _, own := range m.fileSystems {
+		if own.App != a.App {
+			continue
+		}
+		for _, f := range m.allRead() {
+			if f.isSameMount(own) != (f.UUID == own.UUID) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// seesOnlyOtherDisks reports whether node n has other file systems behind all devices of the app than this node. What n holds is
+// then none of the disks that this node would mount. A node that is not in the app's list judges for the app's home.
+func (m *Machine) seesOnlyOtherDisks(n node.Name, name policy.App) (differs bool) {
+	judge := m.cfg.Self
+	if a := m.findApp(name); a != nil && !a.listed(judge) {
+		judge = m.diskHome(name)
+	}
+	for _, own := range m.lastRead(judge) {
+		if own.App != name {
+			continue
+		}
+		if uuid := m.uuidOn(n, own); uuid == "" || uuid == own.UUID {
+			return false
+		}
+		differs = true
+	}
+	return differs
 }

@@ -120,6 +120,9 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		!slices.Equal(old.Remarks, b.Remarks) || !slices.Equal(old.FileSystems, b.FileSystems) {
 		m.touchNode(mb)
 	}
+	if len(m.fileSystems) > 0 && !slices.Equal(old.FileSystems, b.FileSystems) {
+		m.touchAll()
+	}
 	if b.Full {
 		mb.doubted = false
 		m.replaceReports(mb, b.Apps)
@@ -259,7 +262,7 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 		mb.former = appendLimited(mb.former, mb.process, formerMax)
 	}
 	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
-	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{Remarks: mb.heartbeat.Remarks}, 0, 0 // see earlierCopy
+	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{Remarks: mb.heartbeat.Remarks, FileSystems: mb.heartbeat.FileSystems}, 0, 0 // see earlierCopy and lastRead
 	m.replaceReports(mb, nil)
 	m.touchNode(mb)
 	if b.Edition == 0 || mb == m.self { // tell the new process about this node soon

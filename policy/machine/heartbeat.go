@@ -66,7 +66,7 @@ type Heartbeat struct {
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
-	FileSystems []FileSystem   `json:"file_systems,omitempty"` // only for display
+	FileSystems []FileSystem   `json:"file_systems,omitempty"`
 
 	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files

@@ -69,7 +69,8 @@ func (m *Machine) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, te
 		return m.cfg.Self, m.remarks[i].Text
 	}
 	for _, mb := range m.members {
-		if i := slices.IndexFunc(mb.heartbeat.Remarks, isForeign); i >= 0 && mb.isUp() {
+		counts := func(r status.Remark) bool { return isForeign(r) && !m.seesOnlyOtherDisks(mb.name, r.App) }
+		if i := slices.IndexFunc(mb.heartbeat.Remarks, counts); i >= 0 && mb.isUp() {
 			return mb.name, mb.heartbeat.Remarks[i].Text
 		}
 	}

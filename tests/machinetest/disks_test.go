@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -61,7 +62,7 @@ func TestForeignMountBarsTheRunsOfAJob(t *testing.T) {
 	}
 }
 
-func TestAnotherFileSystemWarnsButForbidsNothing(t *testing.T) {
+func TestNoAppIsStoppedForAnotherFileSystemButAFreeOneMayTryIt(t *testing.T) {
 	aloneAndInGroup(t, restarting, func(c *checked) {
 		reads := func(uuids ...string) {
 			for i, n := range c.nodes {
@@ -85,8 +86,20 @@ func TestAnotherFileSystemWarnsButForbidsNothing(t *testing.T) {
 		reads("old", "new", "old")
 		wantVerdict(status.Degraded, "myapp on n2@", "not that of n1@", "the UUID new, not old")
 		c.wantWhy("n3", "the UUID new, not old")
-		c.wantReply("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "")
-		c.wantStarts("n1 n2", "n2")
+		c.wantReply("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "is not that of n1@")
+		reads("old", "new", "newer")
+		c.wantReply("n1", machine.Command{Verb: machine.VerbDrain, Node: c.node("n1").name}, "no other node can run")
+		if f := c.node("n3").document().Forecast(c.node("n1").name); f[0].Fate != status.FateHomeless {
+			t.Errorf("the forecast is %+v", f)
+		}
+		c.wantStarts("n1", "n1")
+		c.node("n1").kill() // the stamp decides now, and an operator may have accepted the disk
+		c.run(time.Minute)
+		c.wantStarts("n2", "n2")
+		c.node("n1").boot()
+		reads("old", "new", "new")
+		c.run(time.Minute)
+		c.wantStarts("", "n2")
 		wantVerdict(status.Degraded, "myapp on n1@", "not that of n2@")
 		reads("new", "new", "new")
 		wantVerdict(status.AllWell)
@@ -107,4 +120,65 @@ func TestFailedUnmountIsNotCalledACleanup(t *testing.T) {
 			t.Error(text)
 		}
 	})
+}
+
+// twoDisks runs myapp on n1, and the app "other" on the first of its nodes. uuids has what each node reads for the two.
+func twoDisks(t *testing.T, otherOn []string, uuids ...[2]string) *checked {
+	other := specOf("other")
+	other.Groups = nil
+	for _, n := range otherOn {
+		other.Groups = append(other.Groups, []node.Name{node.Name(n + "@h")})
+	}
+	c := &checked{cluster: clusterWith(t, startedAtBoot(distributedApp(myappSpec)), startedAtBoot(distributedApp(other)))}
+	restarting(&c.apps[0])
+	c.see = func(s Seen) {
+		if s.What == SeenStarted && s.App == "myapp" {
+			c.starts = append(c.starts, s.Node.Base())
+		}
+	}
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(10 * time.Second)
+	for i, n := range c.nodes {
+		n.step(machine.FileSystemsRead{{App: "myapp", Path: "/a", UUID: uuids[i][0]}, {App: "other", Path: "/b", UUID: uuids[i][1]}})
+	}
+	c.run(10 * time.Second)
+	c.wantStarts("n1", "n1")
+	return c
+}
+
+func TestNoNodeMountsTheDiskOfAnotherApp(t *testing.T) {
+	for _, otherOn := range [][]string{{"n3"}, {"n1", "n3"}} { // the other app stays, or fails over at the same time
+		c := twoDisks(t, otherOn, [2]string{"1", "2"}, [2]string{"2", "1"}, [2]string{"2", "2"})
+		c.node("n1").kill()
+		c.run(10 * time.Minute)
+		c.wantStarts("", "")
+		c.wantWhy("n3", "the UUID of a disk of other")
+		if c.node("n2").document().FindApp("other").Node.Base() != "n3" {
+			c.failWithTrace("the other app does not run on n3")
+		}
+		c.node("n2").step(machine.FileSystemsRead{{App: "myapp", Path: "/a", UUID: "a new disk"}})
+		c.run(time.Minute)
+		c.wantStarts("n2", "n2")
+	}
+}
+
+func TestClonesOfOneImageFailOver(t *testing.T) {
+	same := [2]string{"1", "1"}
+	c := twoDisks(t, []string{"n3"}, same, same, same)
+	c.node("n1").kill()
+	c.run(time.Minute)
+	c.wantStarts("n2", "n2")
+}
+
+func TestForeignMountOfAnotherFileSystemDelaysNoRestart(t *testing.T) {
+	for uuid, want := range map[string]string{"1": "", "backup": "n1"} {
+		c := twoDisks(t, []string{"n2"}, [2]string{"1", "2"}, [2]string{"1", "2"}, [2]string{uuid, "2"})
+		c.node("n3").step(mounted("it is mounted"))
+		c.run(time.Second)
+		c.node("n1").crash("myapp", false)
+		c.run(time.Minute)
+		c.wantStarts(want, want)
+	}
 }

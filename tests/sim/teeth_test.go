@@ -438,6 +438,15 @@ var packageTeeth = []tooth{
 	{name: "an app restarts while somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountDelaysARestart", edits: []edit{
 		{inMachine + "run.go", `case m.mountBar(a) != "":`, "case false:"},
 	}},
+	{name: "a node mounts the disk of another app", pkg: "tests/machinetest", by: "TestNoNodeMountsTheDiskOfAnotherApp", edits: []edit{
+		{inMachine + "filesystems.go", `other != "" && !m.isConfirmed(a, own)`, `other != "" && false`},
+	}},
+	{name: "an app is stopped for a node that has another disk", pkg: "tests/machinetest", by: "TestNoAppIsStoppedForAnotherFileSystemButAFreeOneMayTryIt", edits: []edit{
+		{inMachine + "filesystems.go", `uuid != "" && uuid != own.UUID &&`, `uuid != "" && false &&`},
+	}},
+	{name: "a foreign mount of the app's own file system is ignored", pkg: "tests/machinetest", by: "TestForeignMountOfAnotherFileSystemDelaysNoRestart", edits: []edit{
+		{inMachine + "filesystems.go", `uuid == "" || uuid == own.UUID {`, `uuid == "" {`},
+	}},
 	{name: "a job does not learn that somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountBarsTheRunsOfAJob", edits: []edit{
 		{inMachine + "agenda.go", " || m.followsMountBar(a)", ""},
 	}},

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -133,12 +132,9 @@ func (m *Machine) wrongDisk(a *app) string {
 
 // otherAppOn returns another app that uses a file system with the same UUID, or "".
 func (m *Machine) otherAppOn(own FileSystem) policy.App {
-	for n, f := range m.allRead() {
-		if f.UUID == own.UUID && f.App != own.App && m.diskHome(f.App) == n {
-			return f.App
-		}
-	}
-	return ""
+	return m.findRead(func(n node.Name, f FileSystem) bool {
+		return f.UUID == own.UUID && f.App != own.App && m.diskHome(f.App) == n
+	})
 }
 
 // isConfirmed reports whether another node reads the same UUID on the app's device. The disks of two apps may be clones of one
@@ -150,35 +146,28 @@ func (m *Machine) isConfirmed(a *app, own FileSystem) bool {
 	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return n != m.cfg.Self && m.uuidOn(n, own) == own.UUID })
 }
 
-// allRead yields what each node has last read.
-func (m *Machine) allRead() iter.Seq2[node.Name, FileSystem] {
-	return func(yield func(node.Name, FileSystem) bool) {
-		more := true
-		from := func(n node.Name) {
-			for _, f := range m.lastRead(n) {
-				more = more && yield(n, f)
+// findRead returns the app of the first file system that any node has last read, and that fits. It may be empty.
+func (m *Machine) findRead(fits func(node.Name, FileSystem) bool) policy.App {
+	on := func(n node.Name) policy.App {
+		for _, f := range m.lastRead(n) {
+			if fits(n, f) {
+				return f.App
 			}
 		}
-		from(m.cfg.Self)
-		for _, mb := range m.members {
-			from(mb.name)
-		}
+		return ""
 	}
+	found := on(m.cfg.Self)
+	for i := 0; found == "" && i < len(m.members); i++ {
+		found = on(m.members[i].name)
+	}
+	return found
 }
 
 // diskDependsOnPeers reports whether wrongDisk may change when an app moves, or when a node comes or goes.
 func (m *Machine) diskDependsOnPeers(a *app) bool {
-	for _, own := range m.fileSystems {
-		if own.App != a.App {
-			continue
-		}
-		for _, f := range m.allRead() {
-			if f.isSameMount(own) != (f.UUID == own.UUID) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.fileSystems, func(own FileSystem) bool {
+		return own.App == a.App && m.findRead(func(_ node.Name, f FileSystem) bool { return f.isSameMount(own) != (f.UUID == own.UUID) }) != ""
+	})
 }
 
 // seesOnlyOtherDisks reports whether node n has other file systems behind all devices of the app than this node. What n holds is

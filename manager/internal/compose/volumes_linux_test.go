@@ -38,7 +38,7 @@ func TestTheDirectoryOfAVolume(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	const model = `{"name": "web", "services": {"s": {"image": "i", "volumes": [{"type": "volume", "source": "db"}, {"type": "volume", "source": "new"},
 		{"type": "volume", "source": "bound"}, {"type": "volume", "source": "ext"}, {"type": "volume", "source": "moved"}]}},
-		"volumes": {"moved": {"name": "web_moved", "driver_opts": {"type": "none", "o": "bind", "device": "/shared/ledger"}}, "db": {"name": "web_db"}, "new": {"name": "web_new"},
+		"volumes": {"moved": {"name": "web_moved", "driver_opts": {"type": "none", "o": "bind", "device": "/disk/ledger"}}, "db": {"name": "web_db"}, "new": {"name": "web_new"},
 		"bound": {"name": "web_bound", "driver_opts": {"o": "bind", "device": "/srv/bound"}}, "ext": {"name": "ext", "external": true}}}`
 	must(t, err, os.WriteFile(dir+"/compose.yaml", []byte(model), 0o600), os.WriteFile(dir+"/docker", []byte("#!/bin/sh\nexec /bin/cat compose.yaml\n"), 0o700))
 	answers := map[string]string{
@@ -67,7 +67,7 @@ func TestTheDirectoryOfAVolume(t *testing.T) {
 		}
 	}
 
-	declared := Declared{Data: []config.Storage{"db", "new", "bound", "ext"}, Mounts: []string{"/shared"}, Moves: true}
+	declared := Declared{Data: []config.Storage{"db", "new", "bound", "ext"}, Mounts: []string{"/disk"}, Moves: true}
 	if g, err := app.Gaps(declared); err != nil || !strings.HasSuffix(g.Remark(), "docker volume rm web_moved") {
 		t.Errorf("a volume that only the files have moved to the disk: got %q, %v", g.Remark(), err)
 	}

@@ -120,7 +120,7 @@ func TestARecoveryGetsTheTimeOfItsUnit(t *testing.T) {
 		short: {unit: short.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}
 		given: {unit: given.service, ready: {exec: ["false"]}, start_timeout: 1s}
 		once: {unit: once.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}`,
-		"once.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\nExecStop=/bin/true",
+		"once.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/touch /run/once\nExecStop=/bin/rm -f /run/once",
 		"db.service\n"+sleeper+"TimeoutStartSec=infinity", "short.service\n"+sleeper+"TimeoutStartSec=33", "given.service\n"+sleeper+"TimeoutStartSec=infinity")
 	m.asRoot(t, "systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")

@@ -13,7 +13,7 @@ import (
 )
 
 // newStamps connects the stamps of the apps' data to the node's other parts.
-func (n *Node) newStamps() *stamps.Keeper {
+func (n *Node) newStamps() *stamps.Stamper {
 	return stamps.New(stamps.Settings{
 		Self: n.Name(), Open: func() (stamps.Store, error) { return n.store.Bucket() }, Log: n.log,
 		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },

@@ -18,7 +18,7 @@ import (
 
 // owner is one app that this node has started.
 type owner struct {
-	*Keeper
+	*Stamper
 	app  policy.App
 	turn chan struct{} // has a value while somebody works on the directories
 

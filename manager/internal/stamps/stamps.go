@@ -24,7 +24,7 @@ type Store interface {
 	WriteStamps(ctx context.Context, r stamp.Record, expect policy.Revision) (policy.Revision, error)
 }
 
-// Settings are what a Keeper needs from its node. All fields are required.
+// Settings are what a Stamper needs from its node. All fields are required.
 type Settings struct {
 	Self     node.Name
 	Open     func() (Store, error)
@@ -34,18 +34,18 @@ type Settings struct {
 	Log      *slog.Logger
 }
 
-// Keeper has the stamps of one node. Its methods may be called from any goroutine.
-type Keeper struct {
+// Stamper has the stamps of one node. Its methods may be called from any goroutine.
+type Stamper struct {
 	Settings
 	born   time.Time
 	owners sync.Map // policy.App → *owner
 }
 
-// New returns a node's Keeper.
-func New(s Settings) *Keeper { return &Keeper{Settings: s, born: time.Now()} }
+// New returns a node's Stamper.
+func New(s Settings) *Stamper { return &Stamper{Settings: s, born: time.Now()} }
 
 // now is the date, but does not jump when somebody sets the clock.
-func (k *Keeper) now() policy.Time { return policy.TimeOf(k.born).Add(time.Since(k.born)) }
+func (st *Stamper) now() policy.Time { return policy.TimeOf(st.born).Add(time.Since(st.born)) }
 
 const (
 	stampEvery = time.Minute
@@ -73,15 +73,15 @@ type refusal struct{ error }
 func (refusal) Is(target error) bool { return target == stamp.ErrRefused }
 
 // Take judges and stamps the directories before a start, and stamps them again until release is called.
-func (k *Keeper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
+func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
 	if len(dirs) == 0 {
-		k.forget(s)
+		st.forget(s)
 		return nil, nil
 	}
 	if s.Session == "" {
 		return nil, errors.New("an app with data must be distributed. Add it to the key distributed")
 	}
-	found, _ := k.owners.LoadOrStore(s.App, &owner{Keeper: k, app: s.App, turn: make(chan struct{}, 1)})
+	found, _ := st.owners.LoadOrStore(s.App, &owner{Stamper: st, app: s.App, turn: make(chan struct{}, 1)})
 	o := found.(*owner)
 	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
 		return nil, refusal{err}
@@ -96,30 +96,30 @@ func (k *Keeper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() 
 			_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, ended) })
 		}
 		o.runs.Store(false)
-		k.Remark(s.App, "")
+		st.Remark(s.App, "")
 		return nil
 	}), nil
 }
 
 // forget empties the record of an app that no longer has data. If the key returns later, the record would be outdated.
-func (k *Keeper) forget(s run.Start) {
-	if stored, err := k.Watched(s.App); err == nil && s.Session != "" && (len(stored.Dirs) > 0 || stored.Accepted != "") {
-		go func() { _, _ = k.write(context.Background(), stamp.Record{App: s.App}, stored.Rev) }()
+func (st *Stamper) forget(s run.Start) {
+	if stored, err := st.Watched(s.App); err == nil && s.Session != "" && (len(stored.Dirs) > 0 || stored.Accepted != "") {
+		go func() { _, _ = st.write(context.Background(), stamp.Record{App: s.App}, stored.Rev) }()
 	}
 }
 
 // KeepIdle stamps the directories of a job between its runs, if that is due. Otherwise each run would
 // leave all copies behind by the whole pause. Call it only on the job's owner.
-func (k *Keeper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
-	if found, ok := k.owners.Load(app); ok && !found.(*owner).runs.Load() {
+func (st *Stamper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
+	if found, ok := st.owners.Load(app); ok && !found.(*owner).runs.Load() {
 		o := found.(*owner)
 		_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, idle) })
 	}
 }
 
 // Watched returns the app's record as the node has seen it last.
-func (k *Keeper) Watched(app policy.App) (stamp.Stored, error) {
-	store, err := k.Open()
+func (st *Stamper) Watched(app policy.App) (stamp.Stored, error) {
+	store, err := st.Open()
 	if err != nil {
 		return stamp.Stored{}, err
 	}
@@ -128,7 +128,7 @@ func (k *Keeper) Watched(app policy.App) (stamp.Stored, error) {
 
 // Look judges the directories without a change. Get the record first: a directory that all nodes share is never behind it.
 // Look may hang.
-func (k *Keeper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Report {
+func (st *Stamper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Report {
 	var found []stamp.Found
 	for _, d := range dirs {
 		o := d.open(ctx, r.App)
@@ -136,17 +136,17 @@ func (k *Keeper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.Rep
 			found = append(found, o.Found)
 		}
 	}
-	report := r.Report(k.Self, found)
+	report := r.Report(st.Self, found)
 	report.IsCopy = report.IsCopy && len(found) == len(dirs)
 	return report
 }
 
 // Accept lets the app's next start use the data of this node, and no other.
-func (k *Keeper) Accept(ctx context.Context, app policy.App) error {
-	stored, err := k.read(ctx, app)
+func (st *Stamper) Accept(ctx context.Context, app policy.App) error {
+	stored, err := st.read(ctx, app)
 	if err == nil {
-		stored.Accepted = k.Self
-		_, err = k.write(ctx, stored.Record, stored.Rev)
+		stored.Accepted = st.Self
+		_, err = st.write(ctx, stored.Record, stored.Rev)
 	}
 	return err
 }
@@ -154,16 +154,16 @@ func (k *Keeper) Accept(ctx context.Context, app policy.App) error {
 // errStore is wrapped if a request may succeed when it is repeated.
 var errStore = errors.New("the store has not taken the stamp")
 
-func (k *Keeper) read(ctx context.Context, app policy.App) (stored stamp.Stored, err error) {
-	err = k.ask(ctx, func(ctx context.Context, s Store) (err error) {
+func (st *Stamper) read(ctx context.Context, app policy.App) (stored stamp.Stored, err error) {
+	err = st.ask(ctx, func(ctx context.Context, s Store) (err error) {
 		stored, err = s.ReadStamps(ctx, app)
 		return err
 	})
 	return stored, err
 }
 
-func (k *Keeper) write(ctx context.Context, r stamp.Record, expect policy.Revision) (rev policy.Revision, err error) {
-	err = k.ask(ctx, func(ctx context.Context, s Store) (err error) {
+func (st *Stamper) write(ctx context.Context, r stamp.Record, expect policy.Revision) (rev policy.Revision, err error) {
+	err = st.ask(ctx, func(ctx context.Context, s Store) (err error) {
 		if rev, err = s.WriteStamps(ctx, r, expect); rev == 0 && err == nil {
 			return errors.New("another node has changed the record")
 		}
@@ -172,10 +172,10 @@ func (k *Keeper) write(ctx context.Context, r stamp.Record, expect policy.Revisi
 	return rev, err
 }
 
-func (k *Keeper) ask(ctx context.Context, request func(context.Context, Store) error) error {
+func (st *Stamper) ask(ctx context.Context, request func(context.Context, Store) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	store, err := k.Open()
+	store, err := st.Open()
 	if err == nil {
 		err = request(ctx, store)
 	}

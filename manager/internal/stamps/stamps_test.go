@@ -76,7 +76,7 @@ func (s *site) WriteStamps(_ context.Context, r stamp.Record, expect policy.Revi
 
 // host is a node with one directory, which has a file.
 type host struct {
-	*Keeper
+	*Stamper
 	site *site
 	path string
 	dirs []Dir
@@ -85,7 +85,7 @@ type host struct {
 func (s *site) host(name node.Name) *host {
 	h := &host{site: s, path: s.t.TempDir()}
 	h.dirs = []Dir{{Name: "/srv/db", MaxLag: 15 * time.Minute, Locate: func(context.Context) (string, error) { return h.path, nil }}}
-	h.Keeper = New(Settings{
+	h.Stamper = New(Settings{
 		Self: name, Open: func() (Store, error) { return s, nil }, HasLease: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Highest: func(policy.App) policy.Epoch { return 0 },
 		Remark: func(_ policy.App, text string) {

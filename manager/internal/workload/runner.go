@@ -25,7 +25,7 @@ type Host struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers run.Handovers
-	Stamps    *stamps.Keeper
+	Stamps    *stamps.Stamper
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)

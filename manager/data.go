@@ -35,17 +35,22 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	} else if why := a.WhyNotAccept(n.Name()); why != "" {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
-	accepted := false
+	var members []policy.App
 	for _, member := range doc.Apps {
 		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) {
 			continue
 		}
-		if err := n.runners.Stamps.Accept(ctx, member.Name); err != nil {
+		if err := n.reloader.CheckAcceptance(ctx, member.Name); err != nil {
+			return service.Errorf(service.CodeRefused, "%v", err)
+		}
+		members = append(members, member.Name)
+	}
+	for _, member := range members {
+		if err := n.runners.Stamps.Accept(ctx, member); err != nil {
 			return service.Errorf(service.CodeUnavailable, "%v", err)
 		}
-		accepted = true
 	}
-	if !accepted {
+	if len(members) == 0 {
 		return service.Errorf(service.CodeRefused, "%s has no data and no mount with a stamp on %s", name, n.Name())
 	}
 	return nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 type copies struct {
 	*story
 	root, keys string
+	failsOn    string // the node on which web does not start
 }
 
 // tellOfCopies boots no node. The keys follow the data of web, and may define the app db. A minute has five stamps.
@@ -45,6 +47,9 @@ func (s *copies) boot(names ...string) {
 		config, err := manager.LoadConfig(file)
 		s.check(err)
 		s.Boot(name, func(o *manager.Options) {
+			if name == s.failsOn {
+				o.Apps["web"] = func() manager.Application { return neverStarts{} }
+			}
 			if o.Config = config; len(config.Apps) > 1 {
 				o.Apps["db"] = func() manager.Application {
 					return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })
@@ -54,6 +59,10 @@ func (s *copies) boot(names ...string) {
 	}
 	time.Sleep(10 * time.Second)
 }
+
+type neverStarts struct{ manager.Application }
+
+func (neverStarts) Start(context.Context, manager.Start) error { return errors.New("a bad setting") }
 
 func (s *copies) fill(node string) {
 	s.check(os.MkdirAll(s.dir(node), 0o755))
@@ -169,11 +178,55 @@ func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
 		s.check(os.WriteFile(s.dir("n1@h"), nil, 0o644))
 		s.does("restart web", 1)
 		s.runs("web", "n2@h")
+		s.does("stop web", 0)
+		s.does("accept web --on n1@h --yes", 1, "can't read", "read and write that directory")
+		s.does("start web", 0)
 		if out := s.does("nodes", 0); strings.Count(out, " up ") != 3 {
 			s.t.Fatal(out)
 		}
 		s.copy("n2@h", "n1@h", "n3@h")
 		s.does("status --check", 0, "all is well")
+	})
+}
+
+func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		file := s.dir("n1@h") + ".yaml"
+		text, err := os.ReadFile(file)
+		s.check(err)
+		s.check(os.WriteFile(file, []byte(strings.Replace(string(text), s.dir("n1@h"), s.root, 1)), 0o600))
+		wider, err := manager.LoadConfig(file)
+		s.check(err)
+		reload := func(applies bool, words string) {
+			s.t.Helper()
+			changes, err := s.Nodes["n1@h"].Reload(s.Context(), wider)
+			if err != nil || len(changes) != 1 || changes[0].Effect.Applies() != applies || !strings.Contains(changes[0].Advice, words) {
+				s.t.Fatalf("got %+v, %v", changes, err)
+			}
+			time.Sleep(10 * time.Second)
+			s.runs("web", "n1@h")
+		}
+		reload(false, "the file .regent-stamp-web there first")
+		stamp, err := os.ReadFile(s.dir("n1@h") + "/.regent-stamp-web")
+		s.check(err)
+		s.check(os.WriteFile(s.root+"/.regent-stamp-web", stamp, 0o644))
+		reload(true, "")
+	})
+}
+
+func TestTheWayBackFromANodeWhoseStartHasFailed(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.failsOn = "n2@h"
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.copy("n1@h", "n2@h")
+		s.does("takeover web --to n2@h", 1)
+		time.Sleep(10 * time.Second)
+		s.does("why web", 0, "regent accept web --on n1@h")
+		s.does("accept web --on n1@h --yes", 0)
+		s.runs("web", "n1@h")
 	})
 }
 

@@ -31,6 +31,8 @@ const (
 
 var volumeName = regexp.MustCompile(`^(\w[\w.-]*|[\w.-]+:/\PC*)$`)
 
+var notOnePath = regexp.MustCompile(`[*?$]|[, ]/`)
+
 // storages returns the field for one Storage or a list. It sorts them.
 func storages(dst *[]Storage) field {
 	return bind(dst, "path or volume, or a list", quoteListIfSet, func(d *decoder, v tree.Value, what string) []Storage {
@@ -84,6 +86,9 @@ func (d *decoder) checkData(c *Config) {
 			c.Apps[i].MaxLag = defaultMaxLag
 		}
 		for _, s := range a.Data {
+			if notOnePath.MatchString(string(s)) {
+				d.warnf(at, "the data %q of %s is taken as the name of one directory. Patterns and variables are not expanded, and a list needs brackets: [/srv/a, /srv/b]", s, a.Name)
+			}
 			mounts := func(other App) bool {
 				return slices.ContainsFunc(other.Mounts, func(m Mount) bool { return m.Contains(string(s)) })
 			}

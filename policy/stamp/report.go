@@ -20,6 +20,7 @@ type Report struct {
 	Age     policy.Duration `json:"age,omitempty"`   // the highest in the stamps
 	MaxLag  policy.Duration `json:"-"`               // 0: the node has looked at no directory
 	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
+	Late    bool            `json:"-"`               // a start may bring those, so the node waits for no node that is down
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -37,6 +38,13 @@ func (r Record) Report(self node.Name, found []Found) Report {
 	r = r.For(found)
 	report := Report{State: Fit, IsCopy: true}
 	for _, f := range found {
+		if _, known := r.Dirs[f.Name]; !known && (f.IsBlank() || f.hasLostItsFiles()) && r.Accepted == "" {
+			report.Blank, report.Late = report.Blank+1, f.Late && f.IsBlank()
+		}
+		if f.Late && f.IsBlank() { // only the start can judge it
+			report.IsCopy = false
+			continue
+		}
 		if why := r.refusal(self, f); why != "" && report.State == Fit {
 			report.State, report.Problem = Unfit, why
 		}
@@ -44,9 +52,6 @@ func (r Record) Report(self node.Name, found []Found) Report {
 		report.IsCopy, report.Lag = report.IsCopy && isCopy, max(report.Lag, policy.Duration(lag))
 		report.Since, report.Start = max(report.Since, f.Stamp.Since), max(report.Start, f.Stamp.Start)
 		report.Age, report.MaxLag = max(report.Age, f.Stamp.Age), policy.Duration(f.MaxLag)
-		if _, known := r.Dirs[f.Name]; !known && f.IsBlank() && r.Accepted == "" {
-			report.Blank++
-		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
 		if last := r.Dirs[name]; report.State == Fit {
@@ -88,7 +93,7 @@ func (r Report) Among(peers []Peer) (State, string) {
 		case r.Blank == 0, p.State == Fit:
 		case p.State == Pending:
 			state = Pending
-		default:
+		case !r.Late:
 			return Unfit, fmt.Sprintf("its directory is empty, and %s can't tell whether it has data", p.Node)
 		}
 	}

@@ -25,3 +25,21 @@ func TestANodeYieldsToDataThatTheRecordLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestADirectoryThatAStartMayBringCountsAtTheFirstStart(t *testing.T) {
+	blank := Record{}.Report("b@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true, Empty: true}})
+	filled := Record{}.Report("c@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true}})
+	for name, c := range map[string]struct {
+		other Report
+		want  State
+	}{
+		"has data":       {filled, Unfit},
+		"is empty too":   {blank, Fit},
+		"has not looked": {Report{State: Pending}, Pending},
+		"is down":        {Report{}, Fit},
+	} {
+		if got, why := blank.Among([]Peer{{"c@h", c.other}}); got != c.want {
+			t.Errorf("the other node %s: got %s (%s), want %s", name, got, why, c.want)
+		}
+	}
+}

@@ -17,6 +17,7 @@ type Found struct {
 	Name   string
 	Mount  bool          // the directory is a disk of the key "mount"
 	MaxLag time.Duration // 0 for a mount
+	Late   bool          // an earlier app of the group may bring it, so a standby may find it blank
 
 	Stamp      Stamp
 	Empty      bool   // it is missing, or has nothing but stamps
@@ -50,14 +51,20 @@ func (r Record) For(found []Found) Record {
 	return r
 }
 
-// lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that data.
+// lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that owner's data.
 func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID != last.ID {
-		return 0, known && last.Empty && f.Stamp == Stamp{} && f.Unreadable == ""
+	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && f.Stamp.Since <= last.Start || f.hasLostItsFiles() {
+		return 0, false
 	}
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
 }
+
+// These words are part of a refusal. The advice for the operator depends on them.
+const (
+	UnwritableWords = "can't write a stamp into"
+	WrongDataWords  = "The current data was last on"
+)
 
 // refusal returns why the app must not start on a directory, or "".
 func (r Record) refusal(self node.Name, f Found) string {
@@ -66,19 +73,23 @@ func (r Record) refusal(self node.Name, f Found) string {
 	case f.Unreadable != "" && (known || !f.Mount):
 		return fmt.Sprintf("can't read %s: %s", f.Name, f.Unreadable)
 	case f.Unwritable != "" && r.NeedsStamp(self, f):
-		return fmt.Sprintf("can't write a stamp into %s: %s", f.Name, f.Unwritable)
+		return fmt.Sprintf(UnwritableWords+" %s: %s", f.Name, f.Unwritable)
 	case r.Accepted == self:
 		return ""
 	case r.Accepted != "":
 		return fmt.Sprintf("an operator has accepted the data of %s, so the next start is there", r.Accepted)
-	case !known:
-		return ""
 	}
-	if flaw := r.flaw(f); flaw != "" {
-		return fmt.Sprintf("%s %s. The current data was last on %s", f.Name, flaw, last.Node)
+	if flaw := r.flaw(f); known && flaw != "" {
+		return fmt.Sprintf("%s %s. "+WrongDataWords+" %s", f.Name, flaw, last.Node)
+	}
+	if owner := cmp.Or(last.Node, f.Stamp.Node); f.hasLostItsFiles() && (owner != self || f.Stamp.Node != self) {
+		return fmt.Sprintf("%s has lost its files, and has only the stamp. "+WrongDataWords+" %s", f.Name, owner)
 	}
 	return ""
 }
+
+// hasLostItsFiles reports whether a copy was emptied after its stamp. On the last owner, and on a mount, the app may have done that.
+func (f Found) hasLostItsFiles() bool { return f.Empty && !f.IsBlank() && !f.Stamp.Bare && !f.Mount }
 
 // flaw compares a directory with its entry.
 func (r Record) flaw(f Found) string {
@@ -117,12 +128,14 @@ type Start struct {
 	Above policy.Epoch // the highest start that other nodes have reported; a store that was lost may not know it
 	Now   policy.Time
 	NewID func() string
+
+	Unstamped time.Duration // the longest time that the app can have run after its last stamp; a stop is no lag
 }
 
 // Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
 func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
 	r = r.For(found)
-	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1)
+	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1, min(r.Reserved, policy.EpochMax/2)+1)
 	for _, f := range found {
 		if why := r.refusal(s.Node, f); why != "" {
 			return nil, errors.New(why)
@@ -134,9 +147,11 @@ func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
 		if next.Node != s.Node || r.Accepted != "" {
 			next = Stamp{ID: cmp.Or(last.ID, next.ID, s.NewID()), Node: s.Node, Since: number, Age: next.Age, Time: s.Now}
 		}
-		next = next.Later(s.Now)
+		next = next.Later(min(s.Now, next.Time.Add(s.Unstamped)))
+		empty := f.IsBlank() || f.Empty && r.Accepted != ""
+		next.Time, next.Bare = s.Now, f.Empty
 		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
-		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: f.IsBlank()})
+		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: empty})
 	}
 	return entries, nil
 }

@@ -25,6 +25,8 @@ type Stamp struct {
 	Start policy.Epoch    `json:"start"` // its latest start
 	Age   policy.Duration `json:"age"`   // grows with each stamp; only differences have a meaning
 	Time  policy.Time     `json:"time"`  // by the owner's clock
+
+	Bare bool `json:"bare,omitempty"` // the directory had nothing but the stamp
 }
 
 // Valid reports whether a node could have written the stamp. The app itself may write the file.
@@ -50,6 +52,7 @@ type Record struct {
 	App      policy.App          `json:"app"`
 	Dirs     map[string]Entry    `json:"dirs,omitempty"`     // by the name in the configuration
 	Accepted node.Name           `json:"accepted,omitempty"` // the next start is on this node, with whatever data it has
+	Reserved policy.Epoch        `json:"reserved,omitempty"` // the number of a new owner, whose stamps may exist without their entries
 	Extra    policy.Extra        `json:"-"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/stamp"
 )
 
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing
@@ -85,7 +86,7 @@ func (d *Document) Explain(a *App) Why {
 		if c.LagWords() != "" {
 			text += "; its data is " + c.LagWords()
 		}
-		if command := standingWords[c.Standing].command; command != "" && a.State != AppStopped && a.Cause != CauseStore {
+		if command := c.advice(); command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
 		w.Candidates = append(w.Candidates, WhyNode{c, text})
@@ -430,6 +431,17 @@ type Candidate struct {
 
 // Sentence names the node and its standing.
 func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() }
+
+// advice says what an operator can do about the standing, or returns "".
+func (c Candidate) advice() string {
+	switch {
+	case c.Standing == StandingNoData && strings.Contains(c.Error, stamp.UnwritableWords):
+		return "Let the user of that node write to the directory"
+	case c.Standing == StandingFailed && strings.Contains(c.Error, stamp.WrongDataWords):
+		return "Put the data there, then run: regent reset {app}. To use what it has, run: regent accept {app} --on {node}"
+	}
+	return standingWords[c.Standing].command
+}
 
 func (c Candidate) words() string {
 	if c.Error == DataNotChecked {

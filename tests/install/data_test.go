@@ -91,6 +91,12 @@ func TestRsyncRecipe(t *testing.T) {
 	w.runsOn(b)
 	w.copies(b, a)
 
+	t.Log("the owner's file system vanishes")
+	b.asRoot(t, "mount -t tmpfs none /srv/wiki")
+	equal(t, "the copy", a.run(t, "sudo "+strings.TrimSpace(w.cron)+" 2>&1 || cat /srv/wiki/rows"), "the owner's /srv/wiki has no stamp\n"+strings.Join(w.rows, "\n"))
+	b.asRoot(t, "umount -l /srv/wiki")
+	w.copies(b, a)
+
 	cutA := func() { hub.asRoot(t, "ip link set to-a nomaster") }
 	waitsForA := func(why string) {
 		t.Helper()

@@ -2,12 +2,14 @@ package apps
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/internal/workload"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -109,6 +111,34 @@ func (w *dataWatch) look(ctx context.Context, r stamp.Record) stamp.Report {
 		w.Runners.Stamps.KeepIdle(ctx, w.app.Name, w.dirs)
 	}
 	return w.Runners.Stamps.Look(ctx, r, w.dirs)
+}
+
+// checkData returns why the owner of an app could not start it again on the directories that c names. It may hang.
+func (r *Reloader) checkData(c *config.Config, app config.App) error {
+	if len(app.Data) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), readFileMax)
+	defer cancel()
+	if err := r.Runners.Stamps.CheckChange(ctx, app.Name, workload.Of(r.Runners.definition(c, app)).VisibleData()); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrMachine, err)
+	}
+	return nil
+}
+
+// CheckAcceptance returns why the app could not start here even if its data were accepted.
+func (r *Reloader) CheckAcceptance(ctx context.Context, name policy.App) error {
+	c := r.Agent.Config()
+	app, ok := c.App(name)
+	if !ok {
+		return nil
+	}
+	return samehost.AwaitDisk(readFileMax, func() error {
+		if why := r.Runners.Stamps.WhyNotAccept(ctx, name, workload.Of(r.Runners.definition(c, *app)).VisibleData()); why != "" {
+			return fmt.Errorf("%s. Let the node's user read and write that directory first", why)
+		}
+		return nil
+	})
 }
 
 // HasStamps reports whether a start of the app judges any directory.

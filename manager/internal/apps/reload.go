@@ -125,6 +125,9 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 			if len(problems) > 0 && problems[0].Key == "limits" {
 				return fmt.Errorf("%w. If these are the node's first limits, restart the node", problems.Err())
 			}
+			if len(problems) == 0 && def.Runs {
+				return r.checkData(c, app)
+			}
 			return problems.Err()
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -28,7 +29,7 @@ type Dir struct {
 	Locate func(context.Context) (string, error) // returns its path on this machine, or "" if it has none yet
 	Mount  bool
 	MaxLag time.Duration
-	Late   bool // an earlier app of the group may bring it, so a standby may find it empty
+	Late   bool // see stamp.Found
 }
 
 // ErrLate is the answer of Dir.Locate if only a start can find the directory.
@@ -41,20 +42,20 @@ type opened struct {
 	root   *os.Root // nil: the directory is missing or unreadable
 	info   fs.FileInfo
 	file   string
-	device uint64
-	late   bool // see ErrLate
+	device uint64 // of a missing directory: that of its nearest parent
+	late   bool   // see ErrLate
 }
 
 // open reads the directory. Close the result.
 func (d Dir) open(ctx context.Context, app policy.App) *opened {
-	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag}, file: filePrefix + string(app)}
+	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late}, file: filePrefix + string(app)}
 	path, err := d.Locate(ctx)
 	if err != nil {
 		o.Unreadable, o.late = err.Error(), errors.Is(err, ErrLate)
 		return o
 	}
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		o.Empty = true
+		o.Empty, o.device = true, deviceAbove(path)
 	} else if err == nil && !o.info.IsDir() {
 		o.Unreadable = syscall.ENOTDIR.Error()
 	} else if err == nil {
@@ -64,6 +65,16 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 		o.Unreadable = cause(err)
 	}
 	return o
+}
+
+func deviceAbove(path string) uint64 {
+	parent := filepath.Dir(path)
+	if info, err := os.Stat(parent); err == nil {
+		return deviceOf(info)
+	} else if parent == path {
+		return 0
+	}
+	return deviceAbove(parent)
 }
 
 func (o *opened) close() {
@@ -146,6 +157,11 @@ func (o *opened) write(s stamp.Stamp) error {
 		}
 		return syncDir(o.root)
 	})
+}
+
+// removeStamp returns when the removal is safely on the disk.
+func (o *opened) removeStamp() error {
+	return orAsOwner(o.info, func() error { return cmp.Or(o.root.Remove(o.file), syncDir(o.root)) })
 }
 
 // cause returns an error without its path, or "".

@@ -12,6 +12,23 @@ import (
 
 func deviceOf(dir fs.FileInfo) uint64 { return dir.Sys().(*syscall.Stat_t).Dev }
 
+// pin opens the directory once more, for hasMoved. It may return nil.
+func (o *opened) pin() (f *os.File) {
+	if o.root != nil {
+		_ = orAsOwner(o.info, func() (err error) {
+			f, err = o.root.OpenFile(".", unix.O_PATH, 0)
+			return err
+		})
+	}
+	return f
+}
+
+// hasMoved reports whether the pinned directory still exists, but no longer has this path.
+func (o *opened) hasMoved(pin *os.File) bool {
+	old, err := pin.Stat()
+	return err == nil && old.Sys().(*syscall.Stat_t).Nlink > 0 && (o.root == nil || !os.SameFile(old, o.info))
+}
+
 // giveToOwner does nothing unless the node runs as root.
 func giveToOwner(f *os.File, dir fs.FileInfo) {
 	owner := dir.Sys().(*syscall.Stat_t)

@@ -9,6 +9,10 @@ import (
 
 func deviceOf(fs.FileInfo) uint64 { return 0 }
 
+func (*opened) pin() *os.File { return nil }
+
+func (*opened) hasMoved(*os.File) bool { return false }
+
 func giveToOwner(*os.File, fs.FileInfo) {}
 
 func orAsOwner(_ fs.FileInfo, access func() error) error { return access() }

@@ -1,17 +1,21 @@
 package stamps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/stamp"
 )
@@ -23,12 +27,14 @@ type owner struct {
 	turn chan struct{} // has a value while somebody works on the directories
 
 	runs atomic.Bool // an instance has the directories
+	pins sync.Map    // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
 
 	// The turn guards the rest.
 	epoch    policy.Epoch           // of the last start that the store has confirmed
 	held     map[string]held        // by Dir.Name
 	written  map[string]stamp.Entry // what the record should say
 	unsaved  bool                   // the store lacks a part of that
+	began    time.Time              // of the last start
 	last     time.Time              // when all directories were stamped
 	troubled error                  // why the last stamp has failed
 }
@@ -36,7 +42,8 @@ type owner struct {
 // held is a directory on which the app has started.
 type held struct {
 	stamp.Entry
-	device uint64
+	device     uint64
+	wasMissing bool // at the start, so the app may remove it again
 }
 
 var (
@@ -89,22 +96,30 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}
-	entries, err := stored.Begin(stamp.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString}, found)
+	start := stamp.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString, Unstamped: interval(dirs)}
+	if o.troubled != nil { // the app has run on without stamps
+		start.Unstamped = time.Since(o.born)
+	}
+	entries, err := stored.Begin(start, found)
 	if err != nil {
 		return err
 	}
 	// A new owner's stamp would make old data look current, and only a write proves that the record was.
 	if !restart && slices.ContainsFunc(entries, func(e stamp.Entry) bool { return e.Since == e.Start }) {
+		stored.Reserved = entries[0].Start // after a crash, the next start must outdate this one
 		if stored.Rev, err = o.write(ctx, stored.Record, stored.Rev); err != nil {
 			return err
 		}
 	}
 	stored.Record = stored.For(found)
 	o.epoch, o.held, o.written, o.last, o.troubled = 0, map[string]held{}, map[string]stamp.Entry{}, time.Now(), nil
+	o.began = o.last
 	for i, dir := range all {
+		o.repin(dir)
 		if last, known := stored.Dirs[dir.Name]; known && stored.Accepted == "" {
 			o.written[dir.Name] = last
 		}
+		o.held[dir.Name] = held{wasMissing: dir.root == nil}
 		if err := o.stamp(ctx, dir, entries[i]); err != nil && stored.NeedsStamp(o.Self, dir.Found) {
 			return err
 		}
@@ -120,10 +135,12 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 
 // stamp writes an entry into its directory, and notes it for the record.
 func (o *owner) stamp(ctx context.Context, dir *opened, e stamp.Entry) error {
-	o.held[dir.Name] = held{e, dir.device}
+	o.held[dir.Name] = held{e, dir.device, o.held[dir.Name].wasMissing}
 	err := o.mayWrite(ctx)
 	if err == nil && !e.Empty {
 		err = dir.write(e.Stamp)
+	} else if err == nil && !dir.IsBlank() {
+		err = dir.removeStamp()
 	}
 	if err != nil {
 		o.troubled = fmt.Errorf("can't write a stamp into %s: %s", dir.Name, cause(err))
@@ -131,6 +148,26 @@ func (o *owner) stamp(ctx context.Context, dir *opened, e stamp.Entry) error {
 	}
 	o.written[dir.Name], o.unsaved = e, true
 	return nil
+}
+
+// repin leaves out mounts: their root can't move, and an open directory would keep the disk busy.
+func (o *owner) repin(dir *opened) {
+	if dir.Mount {
+		return
+	}
+	pin := dir.pin()
+	if old, ok := o.pins.Swap(dir.Name, pin); ok {
+		_ = old.(*os.File).Close()
+	}
+	if !o.runs.Load() { // between the runs of a job, or after a disk has hung
+		o.unpin()
+	}
+}
+
+func (o *owner) unpin() {
+	for _, pin := range o.pins.Range {
+		_ = pin.(*os.File).Close()
+	}
 }
 
 func (o *owner) mayWrite(ctx context.Context) error {
@@ -145,7 +182,7 @@ func (o *owner) save(ctx context.Context, old stamp.Stored) error {
 	if err := o.mayWrite(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
-	_, err := o.write(ctx, stamp.Record{App: o.app, Dirs: maps.Clone(o.written), Extra: old.Extra}, old.Rev)
+	_, err := o.write(ctx, stamp.Record{App: o.app, Dirs: maps.Clone(o.written), Reserved: old.Reserved, Extra: old.Extra}, old.Rev)
 	o.unsaved = err != nil
 	return err
 }
@@ -173,8 +210,8 @@ func (o *owner) keepStamping(ctx context.Context, dirs []Dir) {
 type occasion int
 
 const (
-	running occasion = iota // stamp all directories if that is due, and those that the app has filled
-	ended                   // stamp only the directories that lack their stamp
+	running occasion = iota // stamp all directories if that is due, and those whose stamp is missing or wrong
+	ended                   // stamp only the directories whose stamp is missing or wrong
 	idle                    // stamp a job's directories if that is due, and if they and the record are as its last run has left them
 )
 
@@ -187,10 +224,11 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 	if due {
 		o.last, o.troubled = time.Now(), nil
 	}
+	var unusable error
 	for _, d := range dirs {
-		if h, ok := o.held[d.Name]; ok && (due || h.Empty || why == ended) {
+		if h, ok := o.held[d.Name]; ok {
 			dir := d.open(ctx, o.app)
-			o.renew(ctx, dir, h, due, why)
+			unusable = cmp.Or(unusable, o.renew(ctx, dir, h, due, why))
 			dir.close()
 		}
 	}
@@ -203,7 +241,7 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 			o.Log.Debug("the store has not taken a stamp", "app", string(o.app), "cause", err)
 		}
 	}
-	return o.troubled
+	return cmp.Or(unusable, o.troubled)
 }
 
 func (o *owner) isLastOwner(ctx context.Context) bool {
@@ -211,20 +249,68 @@ func (o *owner) isLastOwner(ctx context.Context) bool {
 	return err == nil && o.epoch != 0 && maps.EqualFunc(stored.Dirs, o.written, func(a, b stamp.Entry) bool { return a.SameOwner(b.Stamp) })
 }
 
-// renew stamps one directory again. The app may remove its stamp. But if the stamp has vanished with a file system, the
-// directory below that mount must not pass for the data.
-func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why occasion) {
-	intact := dir.Stamp.SameOwner(h.Stamp)
+// renew stamps one directory again, or returns why that is not the app's directory. The app may remove its stamp, or
+// the whole directory. But if the data has been moved away, or has vanished with a file system, what is in its place must not pass for it.
+func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why occasion) error {
+	last := o.written[dir.Name]
+	intact := dir.Stamp.SameOwner(h.Stamp) && dir.Stamp.Age >= last.Age
+	emptied := dir.Empty && !dir.Stamp.Bare && !dir.Mount // other nodes would refuse it
+	pin, pinned := o.pins.Load(dir.Name)
+	gone := dir.device != h.device || dir.root == nil && !h.wasMissing || pinned && dir.hasMoved(pin.(*os.File))
 	switch {
 	case dir.Unreadable != "":
-		o.troubled = fmt.Errorf("can't read %s: %s", dir.Name, dir.Unreadable)
-	case intact && !due, !intact && why == idle, h.Empty && dir.Empty:
-	case !intact && dir.device != h.device && (dir.Mount || !h.Empty):
-		o.troubled = fmt.Errorf("%s is gone, or is no longer on the file system on which the app has started", dir.Name)
+		return fmt.Errorf("can't read %s: %s", dir.Name, dir.Unreadable)
+	case why == idle && (!intact || emptied), intact && !due && !emptied, last.Empty && dir.IsBlank() && !due:
+	case !intact && gone && (dir.Mount || !h.Empty):
+		return fmt.Errorf("%s is gone, has been replaced, or is no longer on the file system on which the app has started", dir.Name)
 	default:
-		next := stamp.Entry{Stamp: h.Later(o.now()), Mount: h.Mount}
-		if err := o.stamp(ctx, dir, next); err != nil && h.Empty && !dir.Mount {
+		next := stamp.Entry{Stamp: h.Later(o.now()), Mount: h.Mount, Empty: dir.IsBlank()}
+		next.Bare = dir.Empty
+		o.repin(dir)
+		if err := o.stamp(ctx, dir, next); err != nil && h.Empty && !next.Empty && !dir.Mount {
 			o.written[dir.Name], o.unsaved = next, true // otherwise an empty node could take the app
 		}
 	}
+	if dir.root == nil && time.Since(o.began) > createMax {
+		return fmt.Errorf("%s does not exist, so it has no stamp. Correct the key data, or create the directory", dir.Name)
+	}
+	return nil
+}
+
+// release ends the work on the directories. A write that is under way keeps its disk busy, and the unmount would fail.
+// So with a mount, release waits for as long as the node has the right to the disk.
+func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
+	hasMount := slices.ContainsFunc(dirs, func(d Dir) bool { return d.Mount })
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if !hasMount {
+		defer time.AfterFunc(releaseMax, cancel).Stop()
+	}
+	i.OnKill(func(cause error) {
+		if errors.Is(cause, run.ErrFenced) {
+			cancel()
+		}
+	})
+	go func() { // OnKill tells only of the first kill
+		for o.HasLease() && async.Sleep(ctx, leaseEvery) {
+		}
+		cancel()
+	}()
+	if hasBegun && ctx.Err() == nil { // the app may have removed its stamp, or has just filled or emptied its directory
+		_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, ended) })
+	}
+	if hasMount {
+		free := async.Go(func() {
+			if async.Send(ctx, o.turn, struct{}{}) {
+				<-o.turn
+			}
+		})
+		if !async.ReceiveWithin(context.Background(), free, releaseMax) {
+			o.Remark(o.app, "the unmount waits, because "+errHangs.Error())
+			<-free
+		}
+	}
+	o.runs.Store(false)
+	o.unpin()
+	o.Remark(o.app, "")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,10 +50,12 @@ func (st *Stamper) now() policy.Time { return policy.TimeOf(st.born).Add(time.Si
 
 const (
 	stampEvery = time.Minute
-	lookEvery  = time.Second     // how often the owner looks whether the app has filled an empty directory
-	answerMax  = time.Minute     // for the disks and the store together
-	requestMax = 2 * time.Second // for the store
-	releaseMax = 2 * time.Second // how long the end of an instance waits for its stamps
+	lookEvery  = time.Second           // how often the owner looks whether its stamps are still right
+	createMax  = 5 * time.Second       // how long an app may take to create a directory, before the status complains
+	answerMax  = time.Minute           // for the disks and the store together
+	requestMax = 2 * time.Second       // for the store
+	releaseMax = 2 * time.Second       // how long the end of an instance waits for its stamps, unless it has a mount
+	leaseEvery = 20 * time.Millisecond // how often it looks at the lease meanwhile
 	retryPause = 200 * time.Millisecond
 )
 
@@ -73,6 +76,7 @@ type refusal struct{ error }
 func (refusal) Is(target error) bool { return target == stamp.ErrRefused }
 
 // Take judges and stamps the directories before a start, and stamps them again until release is called.
+// The caller must call release, if there is one, also after an error.
 func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
 	if len(dirs) == 0 {
 		st.forget(s)
@@ -83,20 +87,14 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 	}
 	found, _ := st.owners.LoadOrStore(s.App, &owner{Stamper: st, app: s.App, turn: make(chan struct{}, 1)})
 	o := found.(*owner)
-	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
-		return nil, refusal{err}
-	}
 	o.runs.Store(true)
+	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
+		return sync.OnceValue(func() error { o.release(i, dirs, false); return nil }), refusal{err}
+	}
 	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, dirs) })
 	return sync.OnceValue(func() error {
-		if stop(); i.Killed() == nil { // the app may have removed its stamp, or has just filled its directory
-			ctx, cancel := context.WithTimeout(context.Background(), releaseMax)
-			defer cancel()
-			i.OnKill(func(error) { cancel() })
-			_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, ended) })
-		}
-		o.runs.Store(false)
-		st.Remark(s.App, "")
+		stop()
+		o.release(i, dirs, true)
 		return nil
 	}), nil
 }
@@ -132,13 +130,44 @@ func (st *Stamper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.R
 	var found []stamp.Found
 	for _, d := range dirs {
 		o := d.open(ctx, r.App)
-		if o.close(); !o.late && (!d.Late || !o.IsBlank()) {
+		if o.close(); !o.late {
 			found = append(found, o.Found)
 		}
 	}
 	report := r.Report(st.Self, found)
 	report.IsCopy = report.IsCopy && len(found) == len(dirs)
 	return report
+}
+
+// CheckChange returns why a start on these directories would be refused. The owner asks before a reload stops the app. CheckChange may hang.
+func (st *Stamper) CheckChange(ctx context.Context, app policy.App, dirs []Dir) error {
+	stored, err := st.Watched(app)
+	if err != nil {
+		return nil // the start has the last word
+	}
+	report := st.Look(ctx, stored.Record, dirs)
+	if report.State != stamp.Unfit {
+		return nil
+	} else if !strings.Contains(report.Problem, stamp.WrongDataWords) {
+		return errors.New(report.Problem)
+	}
+	return fmt.Errorf("%s. If the new directory replaces another one, put the app's data and the file %s%s there first", report.Problem, filePrefix, app)
+}
+
+// IsLastOwner reports whether the record names no other node, as far as this node has seen it.
+func (st *Stamper) IsLastOwner(app policy.App) bool {
+	stored, err := st.Watched(app)
+	for _, e := range stored.Dirs {
+		if e.Node != st.Self {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// WhyNotAccept returns what would keep the app from starting on these directories even after Accept, or "". It may hang.
+func (st *Stamper) WhyNotAccept(ctx context.Context, app policy.App, dirs []Dir) string {
+	return st.Look(ctx, stamp.Record{App: app, Accepted: st.Self}, dirs).Problem
 }
 
 // Accept lets the app's next start use the data of this node, and no other.

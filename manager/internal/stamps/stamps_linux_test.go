@@ -96,3 +96,26 @@ func TestTheDirectoryBelowAVanishedMountGetsNoStamp(t *testing.T) {
 		})
 	})
 }
+
+func TestADirectoryThatWasMovedAwayIsNotReplaced(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.host("a@h")
+		stop := a.start()
+		s.check(os.RemoveAll(a.path)) // the app may make its directory anew
+		s.check(os.MkdirAll(a.path+"/rows", 0o755))
+		tick()
+		_, err := os.Stat(a.file())
+		s.check(err)
+
+		s.check(os.Rename(a.path, t.TempDir()+"/gone"))
+		s.check(os.MkdirAll(a.path+"/rows", 0o755))
+		time.Sleep(2 * stampEvery)
+		s.locked(func() {
+			if !strings.Contains(s.trouble, "has been replaced") {
+				t.Errorf("the remark is %q", s.trouble)
+			}
+		})
+		stop()
+		a.refuses("has no stamp")
+	})
+}

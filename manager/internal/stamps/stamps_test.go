@@ -1,6 +1,7 @@
 package stamps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -80,6 +81,8 @@ type host struct {
 	site *site
 	path string
 	dirs []Dir
+
+	instance *run.Instance // the latest
 }
 
 func (s *site) host(name node.Name) *host {
@@ -113,11 +116,14 @@ func (h *host) restart() (stop func(), err error) {
 	i := run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
 		release, err := h.Take(i, run.Start{App: "db", Session: "s", Epoch: h.site.epoch}, h.dirs)
 		if taken <- err; release != nil {
-			<-i.Ending().Done()
-			err = release()
+			if err == nil {
+				<-i.Ending().Done()
+			}
+			err = cmp.Or(err, release())
 		}
 		return run.Result{}, err
 	})
+	h.instance = i
 	stop = func() { i.Stop(); <-i.Done() }
 	h.site.t.Cleanup(stop)
 	return stop, <-taken
@@ -143,6 +149,13 @@ func (h *host) refuses(words string) {
 func (h *host) copyFrom(other *host) {
 	h.site.check(os.RemoveAll(h.path))
 	h.site.check(os.CopyFS(h.path, os.DirFS(other.path)))
+}
+
+func (h *host) isBlank() {
+	h.site.t.Helper()
+	if files, _ := os.ReadDir(h.path); len(files) > 0 {
+		h.site.t.Errorf("the directory has %v", files)
+	}
 }
 
 func TestAnOldAnswerOfTheStoreStampsNothing(t *testing.T) {
@@ -273,13 +286,12 @@ func TestAnAcceptedEmptyDirectoryStaysEmpty(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		a, b := s.host("a@h"), s.host("b@h")
 		a.start()()
-		b.path = t.TempDir()
+		b.copyFrom(a)
+		s.check(os.Remove(b.path + "/rows"))
 		s.check(b.Accept(t.Context(), "db"))
 		a.refuses("has accepted the data of b@h")
 		b.start()()
-		if files, _ := os.ReadDir(b.path); len(files) > 0 {
-			t.Errorf("the directory has %v", files)
-		}
+		b.isBlank()
 		a.refuses("from before the last owner")
 	})
 }

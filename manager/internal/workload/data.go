@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/config"
@@ -48,8 +49,22 @@ func (d data) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if err := d.checkProject(i.Ending()); err != nil {
 		return nil, err
 	}
+	if len(d.Data) > 0 && !h.Stamps.IsLastOwner(s.App) {
+		if err := d.checkStart(i.Ending()); err != nil {
+			return nil, err
+		}
+	}
 	d.Runs = true
 	return h.Stamps.Take(i, s, d.stamped())
+}
+
+// checkStart comes before the stamps of a new owner. A node that can't run the app must not outdate the data of one that can.
+func (d data) checkStart(ctx context.Context) error {
+	var err error
+	if !async.Receive(ctx, async.Go(func() { err = Of(d.Definition).Problems().Err() })) { // a disk may hang
+		return context.Cause(ctx)
+	}
+	return err
 }
 
 // VisibleData returns the directories that a node can judge without a start.

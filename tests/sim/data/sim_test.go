@@ -96,7 +96,9 @@ func (w *world) step() {
 	case n < 13 && m != w.holder:
 		w.copy(w.any(), m)
 	case n == 13 && m != w.holder:
-		m.dir = directory{}
+		if m.dir.tenure = 0; w.isMount || w.IntN(2) == 0 { // "rm -r *" leaves the stamp
+			m.dir = directory{}
+		}
 		w.note("wiped", m)
 	case n == 14 && m != w.holder && w.record.Dirs != nil:
 		m.dir = directory{stamp: stamp.Stamp{ID: "other", Node: m.name, Since: w.epoch + 9, Start: w.epoch + 9, Age: 1}, tenure: -1}
@@ -151,12 +153,22 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 	}
 	w.epoch++
 	w.now = w.now.Add(time.Duration(w.IntN(30)) * time.Second)
-	entries, err := w.record.Begin(stamp.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }}, w.found(m))
+	if w.IntN(10) == 0 {
+		w.now = w.now.Add(time.Hour) // the app was stopped
+	}
+	start := stamp.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }, Unstamped: time.Minute}
+	entries, err := w.record.Begin(start, w.found(m))
 	if err != nil {
 		w.fail("%s has reported that it is fit, but: %v", m.name, err)
 	}
 	if current := w.holder.dir.tenure; w.record.Accepted == "" && (m.dir.tenure != current || w.recorded-m.dir.minutes > w.maxLag) {
 		w.fail("%s starts on %+v, but the app has had %d owners and %d minutes", m.name, m.dir, current, w.recorded)
+	}
+	if lag := time.Duration(entries[0].Age - max(m.dir.stamp.Age, w.record.For(w.found(m)).Dirs[w.found(m)[0].Name].Age)); lag > time.Minute {
+		w.fail("the start on %s leaves all copies %v further behind", m.name, lag)
+	}
+	if entries[0].Since == entries[0].Start {
+		w.record.Reserved = entries[0].Start
 	}
 	if m.dir.stamp = entries[0].Stamp; crashes {
 		m.dir.claimed = m
@@ -166,13 +178,13 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 	if m.dir.stamp.Since != w.holder.dir.stamp.Since || m != w.holder {
 		w.tenures++
 		for _, other := range w.machines {
-			if other == m || other.dir.claimed == m && other.dir.stamp.Since == m.dir.stamp.Since {
+			if other == m || other.dir.claimed == m && other.dir.tenure != 0 && other.dir.stamp.Since == m.dir.stamp.Since {
 				other.dir.tenure, other.dir.claimed = w.tenures, nil
 			}
 		}
 		w.counts["start on a copy"]++
 	}
-	w.holder, m.dir.claimed = m, nil
+	w.holder, m.dir.claimed, m.dir.stamp.Bare = m, nil, false // the app fills an empty directory at once
 	w.note("start", m)
 	for save := true; save; {
 		w.record, w.recorded = stamp.Record{Dirs: map[string]stamp.Entry{w.found(m)[0].Name: {Stamp: m.dir.stamp, Mount: w.isMount}}}, m.dir.minutes
@@ -206,7 +218,7 @@ func (w *world) accept(m *machine) {
 // are up, none has foreign data or the stamp of a start that has crashed, and each sees the same disk of a mount.
 func (w *world) loseStore(restores bool) {
 	for _, m := range w.machines {
-		if m.dir.stamp.ID != w.holder.dir.stamp.ID && m.dir.tenure != 0 || m.dir.claimed != nil || w.isMount {
+		if m.dir.stamp.ID != w.holder.dir.stamp.ID && m.dir != (directory{}) || m.dir.claimed != nil || w.isMount {
 			w.copy(w.holder, m)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -62,7 +63,19 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	if err := c.ask(ctx, next, r, nil); err != nil {
 		return err
 	}
-	return printf(c.command, "%s taken over by %s\n", a.Name, next)
+	return printf(c.command, "%s taken over by %s%s\n", a.Name, next, lagText(a, next))
+}
+
+// lagText continues a sentence about the move of an app to node n. The app is as it was before the move, or nil.
+func lagText(before *status.App, n node.Name) string {
+	if before != nil {
+		for _, c := range before.Candidates {
+			if c.Node == n && c.Lag() > 0 {
+				return ", whose data was " + status.Behind(c.Lag())
+			}
+		}
+	}
+	return ""
 }
 
 // notRunningError returns the error of a command that needs a running app. The hint says why the app does

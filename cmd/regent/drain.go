@@ -80,7 +80,7 @@ func drainedText(before, after *status.Document, n node.Name) string {
 		case now.Node == "":
 			fmt.Fprintf(&text, "%s has left %s, and runs nowhere. See: regent why %[1]s\n", was.Name, n)
 		default:
-			fmt.Fprintf(&text, "%s has moved to %s\n", was.Name, now.Node)
+			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(&was, now.Node))
 		}
 	}
 	state := "it runs no app"

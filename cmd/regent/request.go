@@ -38,13 +38,18 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 		if f.node, err = c.nodeOrLocal(f.node); err != nil {
 			return err
 		}
-		if r.Verb == service.VerbStart {
+		var lag string
+		switch r.Verb {
+		case service.VerbStart:
 			c.warnIfUnlisted(ctx, f.node, r.App)
+		case service.VerbTakeover:
+			doc, _ := c.remote().FirstStatus(ctx, []node.Name{f.node}, service.AskMax)
+			lag = lagText(doc.FindApp(r.App), f.node)
 		}
 		if err := c.ask(ctx, f.node, r, nil); err != nil {
 			return err
 		}
-		return printf(f.command, "%s %s\n", doneText, f.node)
+		return printf(f.command, "%s %s%s\n", doneText, f.node, lag)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/regent/regent/policy"
@@ -106,6 +107,9 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 		s[appKey(a.Name)] = texts[i]
 		if len(a.FloatingIPs) > 0 { // without the interfaces, whose names may differ
 			s[appKey(a.Name)+".floating_ip"] = join(union(convert(a.FloatingIPs, func(ip FloatingIP) string { return ip.Address.Addr().String() })), plain)
+		}
+		if len(a.Data) > 0 { // the paths may differ
+			s[appKey(a.Name)+".data"] = strconv.Itoa(len(a.Data))
 		}
 	}
 	return s

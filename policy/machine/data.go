@@ -50,8 +50,11 @@ func (m *Machine) dataOn(a *app, n node.Name) stamp.Report {
 
 // lacksData returns why the data keeps this node from claiming the app, or "".
 func (m *Machine) lacksData(a *app) (status.Standing, string) {
-	if !a.HasData || !a.listed(m.cfg.Self) || m.head(a).claim != nil {
+	switch {
+	case !a.HasData && !m.othersNameData(a), !a.listed(m.cfg.Self), m.head(a).claim != nil:
 		return "", ""
+	case !a.HasData:
+		return status.StandingNoData, status.DataNotNamed
 	}
 	var peers []stamp.Peer
 	for _, n := range a.Spec.Nodes() {
@@ -68,8 +71,13 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	return "", ""
 }
 
+// othersNameData reports whether a node that is up has the key "data" for the app.
+func (m *Machine) othersNameData(a *app) bool {
+	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool { return ab.Data.State != "" && mb.isUp() })
+}
+
 // dataDependsOnPeers reports whether lacksData may change when a node comes or goes.
 func (m *Machine) dataDependsOnPeers(a *app) bool {
 	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
-	return a.data.State == stamp.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
+	return !a.HasData && m.othersNameData(a) || a.data.State == stamp.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
 }

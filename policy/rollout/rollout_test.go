@@ -86,6 +86,7 @@ func TestDecide(t *testing.T) {
 		"joins a running app":       {edits{all("unit:", "with: [db], unit:")}, "-db c@h b@h a@h +db", "start db, web"},
 		"typo in a value":           {edits{on(0, "0.9", "0.8")}, refused, "a@h differ from those of b@h, c@h in apps.web.floating_ip"},
 		"typo that was reloaded":    {edits{on(1, "0.9", "0.8"), reloaded}, refused, "apps.web.floating_ip"},
+		"data in one file":          {edits{on(1, "unit:", "data: /srv/web, unit:"), reloaded}, refused, "apps.web.data"},
 		"typo in a list":            {edits{on(1, "c@h", "cc@h")}, refused, "cc@h"},
 		"typo in the lease":         {edits{on(1, "apps:", "lease: 50s\napps:")}, refused, "in lease"},
 		"file not copied":           {edits{on(2, withWeb, onlyDB)}, refused, "c@h differ"},

@@ -12,6 +12,9 @@ import (
 // DataNotChecked is the error of a candidate with StandingUnchecked that can't tell yet whether it has the app's data.
 const DataNotChecked = "the nodes have not looked at the app's data yet"
 
+// DataNotNamed is the error of a candidate with StandingNoData that could not check the app's data.
+const DataNotNamed = "its file lacks the key data, which other nodes have. Copy their file there, and run: regent reload --all"
+
 const dataWords = "waits for its data. On "
 
 // WaitsForData is the error of an app that no node can run. The candidate has StandingNoData.

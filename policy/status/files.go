@@ -62,14 +62,14 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 	holders := map[setting][]node.Name{}
 	for _, n := range nodes {
 		for _, key := range slices.Sorted(maps.Keys(files[n].Hashes)) {
-			if s := (setting{key, files[n].Cookie}); uses(n, appOfAddresses(key)) {
+			if s := (setting{key, files[n].Cookie}); uses(n, appOfSharedKey(key)) {
 				holders[s] = append(holders[s], n)
 			}
 		}
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(holders), func(a, b setting) int { return strings.Compare(a.key+a.cookie, b.key+b.cookie) }) {
-		app, reporting := setting{appOfAddresses(s.key), s.cookie}, holders[s]
-		for _, n := range nodes { // a file may lack the address; an older node reports none, but has the same hash of the app
+		app, reporting := setting{appOfSharedKey(s.key), s.cookie}, holders[s]
+		for _, n := range nodes { // a file may lack the key; an older node reports none, but has the same hash of the app
 			sameApp := func(other node.Name) bool { return files[other].Hashes[app.key] == files[n].Hashes[app.key] }
 			if app != s && slices.Contains(holders[app], n) && !slices.ContainsFunc(reporting, sameApp) {
 				holders[s] = append(holders[s], n)
@@ -100,17 +100,18 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 	return problems
 }
 
-// appOfAddresses turns "apps.APP.floating_ip" into "apps.APP", and leaves other keys as they are.
-func appOfAddresses(key string) string {
+// appOfSharedKey turns "apps.APP.floating_ip" and "apps.APP.data" into "apps.APP", and leaves other keys as they are.
+func appOfSharedKey(key string) string {
 	if strings.Count(key, ".") < 2 {
 		return key
 	}
-	return strings.TrimSuffix(key, ".floating_ip")
+	return strings.TrimSuffix(strings.TrimSuffix(key, ".floating_ip"), ".data")
 }
 
-// isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node.
+// isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node,
+// and nothing protects a directory that only some nodes name.
 func (p FileProblem) isMistake() bool {
-	return p.RestartFails || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfAddresses(key) != key })
+	return p.RestartFails || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
 }
 
 // FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings

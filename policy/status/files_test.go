@@ -44,3 +44,11 @@ func TestCheckNamesAnAddressThatDiffers(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesAFileThatLacksTheData(t *testing.T) {
+	files := map[node.Name]*policy.Files{"a@h": {Hashes: map[string]string{"apps.web": "1", "apps.web.data": "1"}}, "b@h": {Hashes: map[string]string{"apps.web": "2"}}}
+	d := Document{Quorum: Quorum{OK: true}, Files: CompareFiles(files, func(_ node.Name, key string) bool { return key == "apps.web" })}
+	if reasons := strings.Join(d.Check().Reasons, "\n"); !strings.Contains(reasons, "b@h differs") || !strings.Contains(reasons, "apps.web.data") {
+		t.Errorf("%q", reasons)
+	}
+}

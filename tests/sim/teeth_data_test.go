@@ -19,6 +19,9 @@ var dataTeeth = []tooth{
 	{name: "data: a start ignores the reserved number", by: "TestTheNextStartOutdatesAStampWithoutARecord", pkg: "manager/internal/stamps", edits: []edit{
 		{"policy/stamp/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
 	}},
+	{name: "data: a node without the key takes the app", by: "TestAllNodesOrNoneNameTheData", pkg: "cmd/regent", edits: []edit{
+		{inMachine + "data.go", "case !a.HasData && !m.othersNameData(a),", "case !a.HasData,"},
+	}},
 	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/stamps", edits: []edit{
 		{"manager/internal/stamps/owner.go", "return e.Since == e.Start", "return false"},
 	}},

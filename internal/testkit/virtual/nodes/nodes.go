@@ -85,8 +85,9 @@ func (c *Cluster) Boot(name string, change ...func(*manager.Options)) *Node {
 	o := manager.Options{
 		Name: name, Config: config, Cookie: c.cookie, NATS: manager.Access{Server: c.url, User: "anybody", Password: "any", InProcess: n.Link},
 		DataDir: n.dataDir, Shared: true, NewCluster: true, Apps: map[string]func() manager.Application{},
-		Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", name),
-		Abort:  func(reason string) { c.t.Errorf("%s would end its process: %s", name, reason) },
+		ReadConfig: func() (*manager.Config, error) { return manager.LoadConfig(n.File) },
+		Logger:     slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", name),
+		Abort:      func(reason string) { c.t.Errorf("%s would end its process: %s", name, reason) },
 	}
 	for _, spec := range config.Specs {
 		o.Apps[string(spec.App)] = func() manager.Application { return idle{c, spec.App, name} }

@@ -3,19 +3,53 @@
 package upgrade
 
 import (
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
+
+func knowsJobs(r rig.Released) bool { return slices.Index(rig.Releases, r) >= 3 }
+
+func TestResultsOfJobsOutlastAnUpgrade(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r rig.Released) {
+		if !knowsJobs(r) {
+			t.Skip("it has no jobs")
+		}
+		s := newSite(t, rig.Release(t, r.Commit), 1, 0)
+		s.Configure("cluster.yaml", "distributed: [{app: web, nodes: [node1@lxw]}]\napps: {web: {schedule: '0 0 29 2 *', command: [lone, 'true']}}", s.names...)
+		runs := func(n int) []job.Result {
+			s.boot()
+			defer s.halt()
+			ask := func() (status.Document, error) { return s.Status() }
+			rig.AwaitStatus(t, "the job has an owner", ask, rig.IsReady(1, "web"))
+			s.do("trigger", "web")
+			return rig.AwaitStatus(t, "the run has ended", ask, func(d status.Document) bool {
+				j := d.Apps[0].Job
+				return j != nil && len(j.Results) >= n
+			}).Apps[0].Job.Results
+		}
+		before := runs(1)
+		s.upgrade()
+		if after := runs(2); !reflect.DeepEqual(after[:1], before) {
+			promise.Broken(t, "the results were %+v, and are %+v", before, after)
+		}
+	})
+}
 
 // The older node is the first in the list, and its file has the job as an ordinary app that starts at boot.
 func TestReleaseNeverRunsAJobAsAnOrdinaryApp(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r rig.Released) {
 		if r == first {
 			t.Skip("its nodes can't talk to later ones")
+		} else if knowsJobs(r) {
+			t.Skip("it knows jobs")
 		}
 		const newer, older = "node1@lxw", "node2@lxw"
 		s := newSite(t, rig.Regent(t), 1, 1)

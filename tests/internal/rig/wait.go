@@ -22,7 +22,7 @@ var slowNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl
 func WithoutSlowNotices(output string) string { return slowNotice.ReplaceAllString(output, "") }
 
 // unavailable matches the refusals of a cluster that boots, elects a leader, or is too busy to answer.
-var unavailable = regexp.MustCompile(`no cluster|no quorum|no answer|does not answer|no such node is running|no responders|temporarily unavailable|deadline exceeded`)
+var unavailable = regexp.MustCompile(`no cluster|bucket does not exist|no quorum|no answer|does not answer|no such node is running|no responders|temporarily unavailable|deadline exceeded`)
 
 // IsUnavailable reports whether a command has failed only because the cluster does not answer yet. A test may then repeat it.
 func IsUnavailable(output string) bool { return unavailable.MatchString(output) }

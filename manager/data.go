@@ -37,7 +37,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	}
 	var members []policy.App
 	for _, member := range doc.Apps {
-		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) {
+		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) && n.runners.Stamps.WhyNotUnnamed(member.Name, 0) == "" {
 			continue
 		}
 		if err := n.reloader.CheckAcceptance(ctx, member.Name); err != nil {

@@ -50,6 +50,7 @@ func (s *copies) boot(names ...string) {
 			if name == s.failsOn {
 				o.Apps["web"] = func() manager.Application { return neverStarts{} }
 			}
+			o.ReadConfig = func() (*manager.Config, error) { return manager.LoadConfig(file) }
 			if o.Config = config; len(config.Apps) > 1 {
 				o.Apps["db"] = func() manager.Application {
 					return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })

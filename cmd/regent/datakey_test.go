@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -19,31 +21,56 @@ func TestAPlannedMoveSaysWhatItHasLost(t *testing.T) {
 	})
 }
 
+// nameData rewrites the files of some nodes, with or without the key data. All nodes share one directory that has a file.
+func (s *story) nameData(named bool, nodes ...string) {
+	s.t.Helper()
+	app := "start_timeout: 1m"
+	if named {
+		app = "data: '" + filepath.Dir(s.Nodes["n1@h"].File) + "'"
+	}
+	for _, name := range nodes {
+		old, errRead := os.ReadFile(s.Nodes[name].File)
+		lists, _, _ := strings.Cut(string(old), "apps:")
+		if err := errors.Join(errRead, os.WriteFile(s.Nodes[name].File, []byte(lists+"apps: {web: {"+app+"}}"), 0o600)); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
 func TestAllNodesOrNoneNameTheData(t *testing.T) {
 	tell(t, webOnThree, func(s *story) {
-		dir := filepath.Dir(s.Nodes["n1@h"].File) // any directory with a file
-		plain, err := os.ReadFile(s.Nodes["n1@h"].File)
-		write := func(apps string, names ...string) {
-			for _, name := range names {
-				if err != nil || os.WriteFile(s.Nodes[name].File, []byte(string(plain)+apps), 0o600) != nil {
-					s.t.Fatal("can't edit the file of ", name)
-				}
-			}
-		}
-		with, without := "apps: {web: {data: '"+dir+"'}}", "apps: {web: {start_timeout: 1m}}"
-		write(with, "n1@h", "n2@h", "n3@h")
-		s.does("apply --yes", 0)
-		s.runs("web", "n1@h")
+		s.nameData(true, "n2@h")
+		s.does("reload --all --yes", 0)
+		s.does("stop web", 0)
+		s.does("start web", 0)
+		s.runs("web", "n1@h") // before the first stamp, the key bars nobody
 
-		write(without, "n2@h")
+		s.nameData(true, "n1@h", "n3@h")
+		s.does("apply --yes", 0)
+		s.nameData(false, "n2@h")
 		s.does("reload --all --yes", 0)
 		s.does("status --check", 1, "its file lacks the key data")
 		s.does("takeover web --to n2@h", 1, "its file lacks the key data")
 
-		write(with, "n2@h")
+		s.nameData(true, "n2@h")
 		s.does("reload --all --yes", 0)
-		write(without, "n1@h", "n2@h", "n3@h")
+		s.nameData(false, "n1@h", "n2@h", "n3@h")
 		s.does("apply --yes", 0)
 		s.does("status --check", 0)
+		s.does("takeover web --to n2@h", 0)
+	})
+}
+
+func TestNoFailoverToANodeThatDoesNotNameTheData(t *testing.T) {
+	tell(t, webOnThree, func(s *story) {
+		s.nameData(true, "n1@h")
+		s.does("reload --all --yes", 0)
+		s.Nodes["n1@h"].Link.Cut()
+		time.Sleep(time.Minute)
+		s.runs("web", "")
+		s.does("why web", 0, "lacks the key data", "last on n1@h", "regent accept web")
+		s.does("accept web --on n3@h --yes", 0)
+		time.Sleep(10 * time.Second)
+		s.runs("web", "n3@h")
 	})
 }

@@ -71,9 +71,9 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	return "", ""
 }
 
-// othersNameData reports whether a node that is up has the key "data" for the app.
+// othersNameData reports whether a node that is up has the key "data" for the app, and knows of a stamp.
 func (m *Machine) othersNameData(a *app) bool {
-	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool { return ab.Data.State != "" && mb.isUp() })
+	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool { return ab.Data.Start > 0 && mb.isUp() })
 }
 
 // dataDependsOnPeers reports whether lacksData may change when a node comes or goes.

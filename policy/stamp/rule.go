@@ -115,6 +115,20 @@ func (r Record) flaw(f Found) string {
 	return ""
 }
 
+// WhyNotUnnamed returns why a node whose file lacks the key "data" must not start the app, or "". Only the last owner may
+// give up the protection of the directories, because no other node knows that it has them. A mount may stand for one.
+func (r Record) WhyNotUnnamed(self node.Name, mounts int) string {
+	if mounts >= len(r.Dirs) {
+		return ""
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
+		if last := r.Dirs[name]; !last.Mount && last.Node != self && r.Accepted != self {
+			return fmt.Sprintf("the file of this node lacks the key data, so it can't check %s. %s %s", name, WrongDataWords, last.Node)
+		}
+	}
+	return ""
+}
+
 // NeedsStamp reports whether the start must fail if the directory takes no stamp. A new owner of a copy must outdate
 // the other copies. Otherwise the old stamp is still true, and a full disk must not keep the app down.
 func (r Record) NeedsStamp(self node.Name, f Found) bool {

@@ -22,6 +22,9 @@ var dataTeeth = []tooth{
 	{name: "data: a node without the key takes the app", by: "TestAllNodesOrNoneNameTheData", pkg: "cmd/regent", edits: []edit{
 		{inMachine + "data.go", "case !a.HasData && !m.othersNameData(a),", "case !a.HasData,"},
 	}},
+	{name: "data: a node without the key starts after a failover", by: "TestNoFailoverToANodeThatDoesNotNameTheData", pkg: "cmd/regent", edits: []edit{
+		{"policy/stamp/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
+	}},
 	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/stamps", edits: []edit{
 		{"manager/internal/stamps/owner.go", "return e.Since == e.Start", "return false"},
 	}},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -78,6 +79,9 @@ func (refusal) Is(target error) bool { return target == stamp.ErrRefused }
 // Take judges and stamps the directories before a start, and stamps them again until release is called.
 // The caller must call release, if there is one, also after an error.
 func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
+	if why := st.WhyNotUnnamed(s.App, len(dirs)); why != "" && s.Session != "" && !slices.ContainsFunc(dirs, func(d Dir) bool { return !d.Mount }) {
+		return nil, refusal{errors.New(why)}
+	}
 	if len(dirs) == 0 {
 		st.forget(s)
 		return nil, nil
@@ -97,6 +101,12 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 		o.release(i, dirs, true)
 		return nil
 	}), nil
+}
+
+// WhyNotUnnamed judges the record as the node has seen it last. Package stamp explains the method.
+func (st *Stamper) WhyNotUnnamed(app policy.App, mounts int) string {
+	stored, _ := st.Watched(app)
+	return stored.WhyNotUnnamed(st.Self, mounts)
 }
 
 // forget empties the record of an app that no longer has data. If the key returns later, the record would be outdated.
@@ -154,7 +164,7 @@ func (st *Stamper) CheckChange(ctx context.Context, app policy.App, dirs []Dir) 
 	return fmt.Errorf("%s. If the new directory replaces another one, put the app's data and the file %s%s there first", report.Problem, filePrefix, app)
 }
 
-// IsLastOwner reports whether the record names no other node, as far as this node has seen it.
+// IsLastOwner reports whether the record names this node and no other, as far as this node has seen it.
 func (st *Stamper) IsLastOwner(app policy.App) bool {
 	stored, err := st.Watched(app)
 	for _, e := range stored.Dirs {
@@ -162,7 +172,7 @@ func (st *Stamper) IsLastOwner(app policy.App) bool {
 			return false
 		}
 	}
-	return err == nil
+	return err == nil && len(stored.Dirs) > 0
 }
 
 // WhyNotAccept returns what would keep the app from starting on these directories even after Accept, or "". It may hang.

@@ -258,13 +258,14 @@ func TestDataThatHangsEndsOnlyAStart(t *testing.T) {
 	})
 }
 
-func TestAnAppWithoutDataEmptiesItsRecord(t *testing.T) {
+func TestOnlyTheLastOwnerEmptiesTheRecordOfAnAppWithoutData(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		a, b := s.host("a@h"), s.host("b@h")
 		a.start()()
 		dirs := b.dirs
-		b.dirs = nil
-		b.start()()
+		a.dirs, b.dirs = nil, nil
+		b.refuses("lacks the key data")
+		a.start()()
 		b.dirs = dirs
 		b.start()
 	})

@@ -102,9 +102,6 @@ func nodeWrite(n node.Name, seq uint64, expect policy.Revision) policy.Write {
 	}
 }
 
-// pace is the pause between two attempts while the store does not answer.
-const pace = 10 * time.Millisecond
-
 // mustCAS retries the write until its outcome is known, and fails the test
 // unless the write succeeded.
 func mustCAS(t *testing.T, s Store, w policy.Write) policy.Revision {

@@ -280,7 +280,7 @@ type Applied = service.ConfigReply
 // (OTP: a changed kernel parameter distributed). It returns when every node that is up uses the new
 // specification. ApplyConfig moves no running app. The new lists of nodes apply to the next start,
 // failover or command, and when a better node returns. Afterwards, a node that starts with another
-// specification exits with code 6.
+// specification uses the applied one, and warns. Under Erlang's rules it exits with code 6.
 //
 // Errors: ErrVoters if c lists other voters under servers, ErrInUse if an app that is started would no longer be
 // distributed, ErrOvertaken, ErrConfig, and those of Call.

@@ -18,6 +18,7 @@ type Files struct {
 	State     FileState         `json:"state,omitempty"`
 	OtherSpec bool              `json:"other_spec,omitempty"` // the files have another specification than the cluster
 	NewSpec   bool              `json:"new_spec,omitempty"`   // the cluster never had that specification, so the node would exit at a restart
+	Unapplied bool              `json:"unapplied,omitempty"`  // like NewSpec, but the node would stay up
 	Cookie    string            `json:"cookie,omitempty"`     // fingerprint of the cookie that is the key of the hashes
 	Hashes    map[string]string `json:"hashes,omitempty"`     // of the settings in use, by key
 }
@@ -27,5 +28,5 @@ func (f *Files) Equal(g *Files) bool {
 	if f == nil || g == nil {
 		return f == g
 	}
-	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
+	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Unapplied == g.Unapplied && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
 }

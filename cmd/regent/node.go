@@ -45,7 +45,7 @@ Exit codes:
   2  a flag or the configuration is wrong
   3  a mandatory node did not start in time (sync.mandatory)
   4  the other nodes have a different cookie
-  6  the other nodes are configured with different apps or lists of nodes
+  6  the other nodes have different apps or lists of nodes; only with Erlang's rules
   7  another running node has the same name
   8  a permanent app ended`,
 		Example: `  regent node --sname regent@a --config cluster.yaml --start myapp

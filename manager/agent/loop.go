@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -338,6 +339,10 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	if app, ok := l.files.App(a.App); ok && app.Schedule.IsSet() && !a.Schedule.IsSet() {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. List it under distributed, and run: regent apply"})
+		return
+	}
+	if a.Session != "" && !slices.Equal(a.Together, l.files.Together(a.App)) { // the order of cleanups and mounts comes from the files
+		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}
 	s := run.Start{

@@ -19,6 +19,8 @@ type positions struct {
 	hosts       map[string]Position
 	files       []string
 	erlangFiles []string
+
+	unlistedJobs []policy.App // the jobs that the files leave out of distributed, sorted
 }
 
 // listPositions says where a list and each of its nodes are.

@@ -59,6 +59,8 @@ type Running struct {
 	Started []policy.App  // the apps that this node runs, or is a standby for
 	Runs    []policy.App
 	Check   func(App) error // returns why the app could not start on this node
+
+	FirstVoters []node.Name // the voters of the cluster's first boot
 }
 
 // ErrMachine marks an error of Running.Check that quotes no command, so other machines may see it.
@@ -82,7 +84,7 @@ func PlanReload(node Running, files *Config) Reload {
 		r = node.plan(files, true)
 	}
 	if len(files.Specs) > 0 {
-		for _, d := range CompareSpecs(node.Specs, files.Specs) {
+		for _, d := range CompareSpecs(node.Specs, files.SpecsBeside(node.Specs, node.FirstVoters)) {
 			r.Changes = append(r.Changes, Change{Key: "distributed", Effect: NotApplied, Advice: "The files change " + d.Change() + ". Run: regent config apply FILE"})
 		}
 	}
@@ -112,7 +114,7 @@ func (c *Config) cleanupsFit(l policy.Lease) bool {
 func (node Running) plan(files *Config, keepCleanups bool) Reload {
 	next := *node.Config
 	next.Rules, next.Specs, next.Env, next.Apps = files.Rules, files.Specs, files.Env, nil
-	next.Permissions, next.at.files = maps.Clone(next.Permissions), files.at.files
+	next.Permissions, next.at.files, next.at.unlistedJobs = maps.Clone(next.Permissions), files.at.files, files.at.unlistedJobs
 	r := Reload{Config: &next}
 	names := convert(slices.Concat(node.Config.Apps, files.Apps), func(a App) policy.App { return a.Name })
 	for _, name := range union(names) {

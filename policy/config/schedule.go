@@ -89,7 +89,41 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 			d.warnAboutLocalApp(c, a.Name, withoutCommand)
 		}
 		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
+		c.at.unlistedJobs = append(c.at.unlistedJobs, a.Name)
 	}
+}
+
+// SpecsBeside returns Specs for a cluster that already has the given specification. There an edit of servers changes no list:
+// a job without an entry in distributed keeps the list that it got from the voters of the first boot, for as long as the
+// entries name the same nodes. Any other list may be from an entry that was removed, so it follows the files.
+func (c *Config) SpecsBeside(cluster []policy.Spec, firstVoters []node.Name) []policy.Spec {
+	if len(c.at.unlistedJobs) == 0 || len(firstVoters) == 0 {
+		return c.Specs
+	}
+	listed := func(specs []policy.Spec) []node.Name {
+		var groups [][]node.Name
+		for _, s := range specs {
+			if _, unlisted := slices.BinarySearch(c.at.unlistedJobs, s.App); !unlisted {
+				groups = append(groups, s.Groups...)
+			}
+		}
+		return union(groups...)
+	}
+	nodes := listed(c.Specs)
+	if !slices.Equal(nodes, listed(cluster)) {
+		return c.Specs
+	}
+	specs, arbiter := slices.Clone(c.Specs), []node.Name{c.Arbiter} // the arbiter is a voter, but gets no jobs
+	for _, job := range c.at.unlistedJobs {
+		own, old := policy.FindSpec(specs, job), policy.FindSpec(cluster, job)
+		if own == nil || old == nil || !old.Schedule.IsSet() || len(old.Groups) != 1 {
+			continue
+		}
+		if slices.Equal(union(old.Groups[0], arbiter), union(nodes, firstVoters, arbiter)) {
+			own.Groups = old.Groups
+		}
+	}
+	return specs
 }
 
 // WithOwnJobs returns the configuration of a node with the embedded NATS. If the files have neither distributed nor servers,

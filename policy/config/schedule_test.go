@@ -108,3 +108,24 @@ func TestReloadNoticesThatAnAppBecomesAJob(t *testing.T) {
 		t.Errorf("changes %v, renewed %v", r.Changes, r.Renewed)
 	}
 }
+
+func TestEditOfServersChangesNoListOfAJob(t *testing.T) {
+	const db, old, edited = "distributed: [{app: db, nodes: [n@a]}]\n", "servers: [n@a, n@b, n@c]\n", "servers: [n@a, n@b, n@d]\n"
+	const job, entry = "apps: {job: {command: [x], schedule: '@daily'}}", "distributed: [{app: db, nodes: [n@a]}, {app: job, nodes: [n@b]}]\n"
+	for _, c := range []struct{ name, cluster, files, want string }{
+		{"only servers", old + db, edited + db, "[[n@a n@b n@c]]"},
+		{"no other app", old, edited, "[[n@a n@b n@c]]"},
+		{"another node in distributed", old + db, edited + strings.Replace(db, "n@a", "n@e", 1), "[[n@a n@b n@d n@e]]"},
+		{"a new entry", old + db, edited + entry, "[[n@b]]"},
+		{"a removed entry", old + entry, old + db, "[[n@a n@b n@c]]"},
+		{"the only entry is removed", old + "distributed: [{app: job, nodes: [n@a]}]\n", old, "[[n@a n@b n@c]]"},
+		{"a removed entry had the nodes of the others", old + strings.Replace(entry, "n@b", "n@a", 1), old + db, "[[n@a n@b n@c]]"},
+		{"an arbiter", "servers: [n@a, n@b]\narbiter: n@c\n", "servers: [n@a, n@d]\narbiter: n@c\n", "[[n@a n@b]]"},
+	} {
+		first := yamlConfig(t, c.cluster+job)
+		specs := yamlConfig(t, c.files+job).SpecsBeside(first.Specs, first.listedVoters())
+		if got := fmt.Sprint(specs[len(specs)-1].Groups); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}

@@ -157,10 +157,10 @@ func TestDuplicateName(t *testing.T) {
 	})
 }
 
-// A joining node is refused if its specification differs. The running nodes are unaffected (B-10).
+// Under Erlang's rules, a joining node is refused if its specification differs. The running nodes are unaffected (B-10).
 func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 	differs := func(r *rig) {
-		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another"}})
+		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another", Specs: []policy.Spec{{App: "myapp", Rules: policy.ErlangRules}}}})
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})
 	}
 	t.Run("the joining node ends with 6", func(t *testing.T) {

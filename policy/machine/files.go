@@ -8,7 +8,7 @@ import (
 
 // FilesRead describes this node's configuration files. It is only for display.
 type FilesRead struct {
-	Files policy.Files  // without OtherSpec and NewSpec, which the machine sets
+	Files policy.Files  // without OtherSpec, NewSpec and Unapplied, which the machine sets
 	Specs []policy.Spec // as in the files on disk; empty: the files leave this to the cluster
 }
 
@@ -32,7 +32,9 @@ func (m *Machine) filesReport() *policy.Files {
 	}
 	if m.spec.settled() && f.comparedWith != current.Digest {
 		f.Files.OtherSpec, f.comparedWith = len(f.Specs) > 0 && !policy.SameSpecs(f.Specs, current.Specs), current.Digest
-		f.Files.NewSpec = f.Files.OtherSpec && !(current.Applied && slices.Contains(current.Before, policy.Digest(m.cfg.Cluster, current.Voters, f.Specs)))
+		isNew := f.Files.OtherSpec && !(current.Applied && slices.Contains(current.Before, policy.Digest(m.cfg.Cluster, current.Voters, f.Specs)))
+		exits := m.exitsIfFilesDiffer(f.Specs)
+		f.Files.NewSpec, f.Files.Unapplied = isNew && exits, isNew && !exits
 	}
 	return new(f.Files)
 }

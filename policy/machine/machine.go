@@ -75,6 +75,8 @@ type Config struct {
 	Specification *policy.SpecRecord // what this node's files say; required
 	TakesSpec     bool               // the files list no distributed apps: the node uses whatever the cluster has
 
+	SpecsBeside func(cluster []policy.Spec, firstVoters []node.Name) []policy.Spec // what the files say in a cluster with these specs; nil: always Specification
+
 	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time
 	NewCluster bool        // the operator says that no other node runs
 	Memory     Memory      // read from disk

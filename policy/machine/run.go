@@ -158,7 +158,11 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	}
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
-	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a)) > 0})
+	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a)) > 0}
+	if a.Spec != nil {
+		start.Together = a.Spec.Together
+	}
+	m.do(start)
 }
 
 // supervise stops an instance that has lost its right or its reason to run.

@@ -60,6 +60,9 @@ func (m *Machine) learnSpec(c policy.Record) {
 		s.current, m.heartbeat.changed = s.current.WithVoters(m.cfg.Cluster, rec.Voters), true
 		s.files = m.cfg.Specification.WithVoters(m.cfg.Cluster, rec.Voters).Digest
 	}
+	if beside := m.cfg.SpecsBeside; beside != nil && !s.settled() && rec.Digest != s.current.Digest && policy.SameSpecs(beside(rec.Specs, rec.Voters), rec.Specs) {
+		s.current.Specs, s.files = rec.Specs, rec.Digest // nor do they change the list of a job
+	}
 	if rec.Digest != s.current.Digest && rec.Same(&s.current) {
 		s.current.Digest, m.heartbeat.changed = rec.Digest, true // same content, another digest: use the record's digest
 	}
@@ -68,7 +71,7 @@ func (m *Machine) learnSpec(c policy.Record) {
 
 // decideSpec makes all nodes use one specification:
 //   - The first node writes the specification from its files.
-//   - A node that joins with another one exits, unless joinApplied lets it in.
+//   - A node that joins with another one uses the cluster's, and warns. Under Erlang's rules it exits, unless joinApplied lets it in.
 //   - A node that has joined adopts whatever is applied.
 func (m *Machine) decideSpec() {
 	if m.decideDigest(); m.phase == PhaseLeft {
@@ -102,7 +105,15 @@ func (m *Machine) decideSpec() {
 
 const digestHint = "to compare files, run: regent config check FILE...; to change the cluster while its nodes run: regent config apply FILE..."
 
-// decideDigest makes this node exit if it has no session yet and other nodes use another specification.
+// exitsIfFilesDiffer reports whether the cluster or this node's files have Erlang's rules. Any other node stays up:
+// its supervisor would restart it again and again, and each boot could give the others a quorum for a moment.
+func (m *Machine) exitsIfFilesDiffer(files []policy.Spec) bool {
+	erlang := func(specs []policy.Spec) bool { return len(specs) > 0 && specs[0].Rules == policy.ErlangRules } // all apps have the same rules
+	rec := m.spec.stored()
+	return erlang(files) || rec != nil && erlang(rec.Specs)
+}
+
+// decideDigest makes a node with Erlang's rules exit if it has no session yet and other nodes use another specification.
 func (m *Machine) decideDigest() {
 	s, rec := &m.spec, m.spec.stored()
 	// Ignore nodes whose digest is not the stored one: another version may compute another
@@ -111,6 +122,7 @@ func (m *Machine) decideDigest() {
 	switch {
 	case m.lease.Session() != "" || m.cfg.Hidden || m.phase == PhaseClosing:
 	case rec == nil: // the cluster's specification is not read yet
+	case !m.exitsIfFilesDiffer(s.current.Specs):
 	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
 	case rec.Applied && s.adopted > 0: // this node will adopt the stored specification
 	case !rec.Applied && m.mustWithdraw(): // decideOwnSpec ends this node when it has a session
@@ -126,10 +138,12 @@ func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 }
 
 // decideOwnSpec replaces the stored specification with this node's own, if no live node uses the stored
-// one. If a live node uses it, this node exits.
+// one. If a live node uses it, this node adopts it or exits.
 func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 	used, unheard := m.liveNodeUses(rec)
 	switch why := "the specification differs from that of " + string(rec.Node); {
+	case !m.exitsIfFilesDiffer(m.spec.current.Specs) && (used || m.anyMember(func(mb *member) bool { return mb.hasAdopted(rec) })):
+		m.adoptDespiteFiles(rec)
 	case used && m.mustWithdraw():
 		m.beginClose(exitDigest, why)
 		m.closing.hint = digestHint
@@ -138,6 +152,12 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 	case !unheard:
 		m.writeOwnSpec()
 	}
+}
+
+// hasAdopted reports whether a node is up and uses the record. It may lack a session, as when the quorum has just returned.
+func (mb *member) hasAdopted(rec *policy.SpecRecord) bool {
+	b := &mb.heartbeat
+	return mb.isUp() && b.Phase == PhaseUp && !b.Hidden && b.Spec > 0 && b.Digest == rec.Digest
 }
 
 // othersRememberSpec reports whether this node should let other nodes rewrite a lost specification. They
@@ -201,20 +221,29 @@ func (m *Machine) filesDisagree() bool {
 		!m.spec.joined && !m.cfg.Hidden
 }
 
-// joinApplied handles a node whose files differ from the applied specification. It adopts the
-// applied one if the cluster knows its files, or if no other node is up: after a power failure, one
-// forgotten file must not keep the cluster down. Otherwise it exits.
+// joinApplied handles a node whose files differ from the applied specification. It adopts the applied one.
+// Under Erlang's rules it does so only if the cluster knows its files, or if no other node is up: after a power failure,
+// one forgotten file must not keep the cluster down. Otherwise it exits.
 func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	used, unheard := m.liveNodeUses(rec)
 	switch {
-	case m.knownFiles() || !used && !unheard:
-		detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
-			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
-		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
-		m.adopt(rec)
+	case !m.exitsIfFilesDiffer(m.spec.current.Specs) || m.knownFiles() || !used && !unheard:
+		m.adoptDespiteFiles(rec)
 	case !used: // wait, because a node that was not heard yet may use this specification
 	default:
 		m.exit(exitDigest, "the specification differs from the one applied by "+string(rec.Node), digestHint)
+	}
+}
+
+// adoptDespiteFiles adopts a specification that this node's files don't have, and warns.
+func (m *Machine) adoptDespiteFiles(rec *policy.SpecRecord) {
+	detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
+		". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
+	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
+	newFiles := !m.spec.settled() && !slices.Contains(rec.Before, m.spec.current.Digest)
+	m.adopt(rec)
+	for _, a := range m.apps {
+		a.awaitsApply = a.awaitsApply || newFiles && a.dropped && a.Spec != nil
 	}
 }
 

@@ -19,6 +19,7 @@ type FileProblem struct {
 	Hint  string      `json:"hint"`
 
 	RestartFails bool `json:"restart_fails,omitempty"` // after a restart, the nodes or one of their apps could not start
+	Unapplied    bool `json:"unapplied,omitempty"`     // the cluster never had these lists, and the nodes don't use them
 }
 
 // The kinds of FileProblem that compare a node's files with something else.
@@ -38,11 +39,12 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent reload --all"},
 		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent reload --all --dry-run"},
 		{Kind: DiffersFromCluster, RestartFails: true, Text: "differ from the cluster in lists, timeouts or rules: a restart of the node would fail", Hint: hintApply},
+		{Kind: DiffersFromCluster, Unapplied: true, Text: "differ from the cluster in lists, timeouts or rules: the change is not applied", Hint: "If the change is right, copy the file to each machine, and run: regent apply"},
 		{Kind: DiffersFromCluster, Text: "differ from the cluster in lists, timeouts or rules", Hint: hintApply},
 	} {
 		p.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node.Name) bool {
 			if f := files[n]; p.Kind == DiffersFromCluster {
-				return !f.OtherSpec || f.NewSpec != p.RestartFails
+				return !f.OtherSpec || f.NewSpec != p.RestartFails || f.Unapplied != p.Unapplied
 			}
 			return string(files[n].State) != p.Kind
 		})
@@ -111,7 +113,7 @@ func appOfSharedKey(key string) string {
 // isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node,
 // and nothing protects a directory that only some nodes name.
 func (p FileProblem) isMistake() bool {
-	return p.RestartFails || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
+	return p.RestartFails || p.Unapplied || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
 }
 
 // FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings

@@ -27,7 +27,7 @@ func (m *host) threeWith(file string, args ...string) map[string]*rig.Process {
 // TestConfigApply: "config apply" changes the running cluster, but moves no app
 // . A node with the old file uses the new specification from its next
 // start. A node with a configuration that the cluster has never used is refused
-// (B-10).
+// if it has Erlang's rules (B-10).
 func TestConfigApply(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -80,7 +80,7 @@ func TestConfigApply(t *testing.T) {
 	// The failover uses the new node list and failover timeout.
 	nodes["node1@lxw"].Kill()
 	m.Until("myapp runs on node3", client, rig.RunsOn("myapp", "node3@lxw"))
-	m.Write("never.yaml", strings.Replace(swapped, "timeout: 500ms", "timeout: 9s", 1))
+	m.Write("never.yaml", strings.Replace(swapped, "timeout: 500ms", "timeout: 9s", 1)+"rules: erlang\n")
 	m.Fails(6, []string{"myapp: ", "timeout differs: 500ms and 9s (first the cluster's value, then this node's)", "\nhint: "},
 		"node", "--sname", "node1@lxw", "--config", "never.yaml", "--data", "node1@lxw")
 	back := m.Begin("node", "--sname", "node1@lxw", "--config", "old.yaml", "--data", "node1@lxw")

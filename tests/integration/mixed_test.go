@@ -228,7 +228,7 @@ func (m *mixed) otherSpecification(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Replace(string(raw), "app: myapp, timeout: 2s", "app: myapp, timeout: 9s", 1)
+	text := strings.Replace(string(raw), "app: myapp, timeout: 2s", "app: myapp, timeout: 9s", 1) + "\nrules: erlang\n"
 	if err := os.WriteFile(other, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func TestReload(t *testing.T) {
 
 	edit("timeout: 2s", "timeout: 3s")
 	wait.For(t, "the check warns", func() bool {
-		return strings.Contains(m.Run("status", "--check").Out, "a restart of the node would fail")
+		return strings.Contains(m.Run("status", "--check").Out, "the change is not applied")
 	})
 	edit("timeout: 3s", "timeout: 2s")
 

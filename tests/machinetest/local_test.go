@@ -11,8 +11,10 @@ import (
 
 // refiledWithoutN3 makes myapp distributed by changing the config files, while n3 runs it and is cut
 // off.
-func refiledWithoutN3(t *testing.T) *cluster {
-	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+func refiledWithoutN3(t *testing.T, rules policy.Rules) *cluster {
+	base := baseSpec
+	base.Rules = rules
+	c := clusterWith(t, distributedApp(base), startedAtBoot(localApp))
 	c.bootAll()
 	c.node("n3").disconnect()
 	c.node("n1").kill()
@@ -27,15 +29,21 @@ func refiledWithoutN3(t *testing.T) *cluster {
 
 func TestNewFilesWaitForALocalCopy(t *testing.T) {
 	t.Run("until its node is back", func(t *testing.T) {
-		c := refiledWithoutN3(t)
+		c := refiledWithoutN3(t, policy.ErlangRules)
 		c.node("n3").reconnect()
 		c.wantInTrace("n3 exit 6")
 		c.runsOn(t, "n1")
 		c.supervise(time.Minute)
 		c.runsOn(t, "n1")
 	})
+	t.Run("until its node is back, and stays up", func(t *testing.T) {
+		c := refiledWithoutN3(t, policy.RegentRules)
+		c.node("n3").reconnect()
+		c.wantTracedTimes(0, "exit")
+		c.runsOn(t, "n1")
+	})
 	t.Run("until its node is back, and hears the others before it has a session", func(t *testing.T) {
-		c := refiledWithoutN3(t)
+		c := refiledWithoutN3(t, policy.ErlangRules)
 		n3 := c.node("n3")
 		n3.cut, n3.serverIsolated, n3.readsNothing = false, true, true
 		c.run(5 * time.Second)
@@ -46,7 +54,7 @@ func TestNewFilesWaitForALocalCopy(t *testing.T) {
 		c.runsOn(t, "n1")
 	})
 	t.Run("until its node is back with an empty and full disk", func(t *testing.T) {
-		c := refiledWithoutN3(t)
+		c := refiledWithoutN3(t, policy.ErlangRules)
 		n3 := c.node("n3")
 		n3.kill()
 		n3.memory, n3.diskFull = machine.Memory{}, true
@@ -55,7 +63,7 @@ func TestNewFilesWaitForALocalCopy(t *testing.T) {
 		c.runsOn(t, "n1")
 	})
 	t.Run("until the operator removes its session record", func(t *testing.T) {
-		c := refiledWithoutN3(t)
+		c := refiledWithoutN3(t, policy.ErlangRules)
 		c.node("n3").kill()
 		c.damage(policy.NodeKey("n3@h"))
 		c.run(time.Minute)

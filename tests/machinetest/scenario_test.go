@@ -70,6 +70,8 @@ func scenarioCluster(t *testing.T, d *datadriven.TestData) *cluster {
 			c.sync = policy.Sync{Mandatory: names, Timeout: policy.Timeout(duration(t, v)), Defined: true}
 		case "classic":
 			c.spec.FullStart = false
+		case "rules":
+			c.spec.Rules = policy.Rules(v)
 		default:
 			t.Fatalf("unknown argument %s", arg.Key)
 		}

@@ -662,6 +662,12 @@ var packageTeeth = []tooth{
 	{name: "after a cut: a node without a session exits before it withdraws", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
 		{inMachine + "spec.go", "!rec.Applied && m.mustWithdraw()", "false"},
 	}},
+	{name: "other files: they end the node", pkg: "tests/machinetest", by: "TestNodeWithOtherFilesStaysUp", edits: []edit{
+		{inMachine + "spec.go", "return erlang(files) ||", "return true || erlang(files) ||"},
+	}},
+	{name: "other files: they replace the lists of a node without a session", pkg: "tests/machinetest", by: "TestOtherFilesDoNotWinWhenTheQuorumReturns", edits: []edit{
+		{inMachine + "spec.go", "return mb.hasAdopted(rec)", "return false"},
+	}},
 	{name: "after a cut: an old mirror answers an apply", pkg: "tests/machinetest", by: "TestRollbackAtACutOffNodeIsGivenUp", edits: []edit{
 		{inMachine + "specchange.go", " && connected && m.bucket.lost == \"\"", ""},
 	}},

@@ -103,7 +103,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 	}
 	r.files.Store(c)
 	async.Offer(r.planned, struct{}{})
-	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, Voters: r.Roster.Get().Target(), Runs: st.Instances}
+	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, FirstVoters: st.FirstVoters, Voters: r.Roster.Get().Target(), Runs: st.Instances}
 	for _, a := range st.Apps {
 		if slices.Contains(a.StartedOn, self) {
 			running.Started = append(running.Started, a.Name)
@@ -344,7 +344,8 @@ func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
 	if files != nil && err == nil && r.ReadConfig != nil {
 		var plan config.Reload
 		plan, err = r.plan(files)
-		d.Files.State, d.Specs = plan.FileState(), files.Specs
+		st := r.Agent.Status()
+		d.Files.State, d.Specs = plan.FileState(), files.SpecsBeside(st.Specs, st.FirstVoters)
 	}
 	if err != nil {
 		d.Files.State = policy.FilesBroken

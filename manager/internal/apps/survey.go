@@ -20,7 +20,9 @@ import (
 
 func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Survey {
 	s := plan.Survey(r.Agent.Config(), files, func(app policy.App) bool { return r.Runners.defs.InGo[string(app)] != nil })
-	s.ClusterSpecs, s.Hashes = r.Agent.Status().Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
+	st := r.Agent.Status()
+	s.ClusterSpecs, s.Hashes = st.Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
+	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	<-storage

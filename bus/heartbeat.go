@@ -133,6 +133,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	b = in
 	b.Digest, b.Files = labelOrEmpty(b.Digest, labelMax), labelOrEmpty(b.Files, labelMax)
 	b.Version, b.Identity = labelOrEmpty(b.Version, labelMax), labelOrEmpty(b.Identity, labelMax)
+	b.CopyOf = labelOrEmpty(b.CopyOf, idMax)
 	if b.Disk = labelOrEmpty(b.Disk, idMax); strings.Contains(string(b.Disk), " ") { // it goes into a list
 		b.Disk = ""
 	}

@@ -36,6 +36,35 @@ func (s *Store) WriteRoster(ctx context.Context, r voters.Roster, expect policy.
 	return s.writeJSON(ctx, RosterKey, r, r.Extra, expect)
 }
 
+// ShortenLeases writes the records of voters.Roster.ShortenLeases. It belongs to a recovery, before FenceLostWrites. It may be repeated.
+func (s *Store) ShortenLeases(ctx context.Context, r voters.Roster) error {
+	entries, err := s.Entries(ctx)
+	if err != nil {
+		return err
+	}
+	var sessions []policy.SessionRecord
+	entryOf := map[policy.Key]Entry{}
+	for _, e := range entries {
+		if key, isRecord := keyOf(e.Key); isRecord && key.Kind == policy.KeyNode {
+			if rec := decode(key, e.Revision, e.Value).Node; rec != nil && policy.NodeKey(rec.Node) == key {
+				sessions, entryOf[key] = append(sessions, *rec), e
+			}
+		}
+	}
+	for _, rec := range r.ShortenLeases(sessions) {
+		key := policy.NodeKey(rec.Node)
+		value, err := encode(policy.Record{Key: key, Node: &rec})
+		if err == nil {
+			_, outcome, failure := s.CASKey(ctx, entryOf[key].Key, value, entryOf[key].Revision, "")
+			err = mustWrite(outcome, failure)
+		}
+		if err != nil {
+			return wrap(err, "shorten the lease of %s", rec.Node)
+		}
+	}
+	return nil
+}
+
 // FenceLostWrites makes a bucket safe to use that may lack its last writes. It raises all epochs above any
 // that a lost write can have given out, also those of records that don't exist. It gives the bucket a new identity,
 // so that each node waits until all old leases have ended. No node may write during the call. It may be repeated.

@@ -56,6 +56,7 @@ type Heartbeat struct {
 	Jobs     bool            `json:"jobs,omitempty"`     // the same for Spec.Schedule
 	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
 	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID; older versions don't
+	CopyOf   policy.DiskID   `json:"copy_of,omitempty"`  // see Config.CopyOf
 	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
 	Answers  bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
@@ -252,7 +253,7 @@ func (m *Machine) details() Heartbeat {
 		Edition: m.heartbeat.told.Edition, Together: true, Jobs: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
-		Disk: m.cfg.Disk, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
+		Disk: m.cfg.Disk, CopyOf: m.cfg.CopyOf, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(),
 	}

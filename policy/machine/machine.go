@@ -67,6 +67,7 @@ type Config struct {
 	Groups  string // file on this host that lists the process groups of the apps
 
 	Disk   policy.DiskID // empty: this node has no witnesses, and is none
+	CopyOf policy.DiskID // what Disk was before the data directory was copied; empty: it is no copy
 	Voters []node.Name   // empty on an external NATS; see VotersChanged
 
 	Lease         policy.Lease

@@ -34,6 +34,11 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	m.showUnclean(a, &st)
 	m.addData(a, &st)
 	m.addSince(a, &st)
+	if st.Cause == status.CauseProof || st.Cause == status.CauseDamaged {
+		if at := m.graceEnds(a); at > m.now {
+			st.WaitEnds = m.wallAt(at)
+		}
+	}
 	st.PID = m.reportOf(a, st.Node).PID
 	if a.awaitsApply {
 		st.Error = notAppliedYet

@@ -207,7 +207,7 @@ func (m *Machine) addGroups(all []status.App) {
 		case s.Cause == status.CauseEnded && head.State == status.AppStopped:
 			s.State = head.State
 		case head.Node == "":
-			s.State, s.Cause, s.Error = head.State, head.Cause, head.Error
+			s.State, s.Cause, s.Error, s.WaitEnds = head.State, head.Cause, head.Error, head.WaitEnds
 			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
 		case !a.isStopped():
 			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0

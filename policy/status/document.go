@@ -313,6 +313,8 @@ type App struct {
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
+	WaitEnds policy.Time `json:"wait_ends,omitempty"` // the latest end of a wait for an old copy, if too few witnesses are up to end it early
+
 	// BlocksDrain has the nodes whose drain would be refused because of this app. The value is the cause: this app, or one that it needs.
 	BlocksDrain map[node.Name]policy.App `json:"blocks_drain,omitempty"`
 

@@ -329,6 +329,8 @@ func (a *App) rule(d *Document) string {
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + d.TimeText(a.FailoverAt)
+	case a.WaitEnds != 0 && (a.Cause == CauseProof || a.Cause == CauseDamaged):
+		words += ". Too few witnesses of the old lease are up, so the wait can last until " + d.TimeText(a.WaitEnds)
 	case a.Cause == CauseProof:
 		words += fmt.Sprintf(" (about %v after its last sign of life)", d.lease(cmp.Or(a.Node, d.Node)))
 	}

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -65,6 +67,25 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	r.Era, r.Recovering, r.Want, r.Replicas = r.Era+1, true, plan.Voters, max(r.Replicas, len(plan.Voters))
 	r.Abandoned, r.GivenUp = removed, slices.Concat(without(r.GivenUp, lostSeats), lostSeats)
 	return r, plan, nil
+}
+
+// ShortenLeases returns new records for the live sessions that have a lost voter as a witness. The operator has switched
+// that voter off, and a pulse needs the answers of all witnesses. So any node may expire these sessions after the usual lease.
+func (r Roster) ShortenLeases(sessions []policy.SessionRecord) (changed []policy.SessionRecord) {
+	lost := among(r.Abandoned, r.GivenUp) // a voter without data is abandoned too, but it runs
+	var off []policy.DiskID
+	for _, s := range sessions {
+		if own, _, _ := strings.Cut(s.Witnesses, " "); slices.Contains(lost, s.Node) { // a node names itself first
+			off = append(off, policy.DiskID(own))
+		}
+	}
+	for _, s := range sessions {
+		if s.State == policy.SessionLive && slices.ContainsFunc(off, s.HasWitness) {
+			s.TTL, s.Witnesses, s.Quiet, s.Pair = policy.Duration(s.Lease()), "", 0, 0
+			changed = append(changed, s)
+		}
+	}
+	return changed
 }
 
 // Removed returns the voters that the recovery removes.

@@ -189,3 +189,19 @@ func TestWaitAfterUnseenLoss(t *testing.T) {
 	breaks(t, loss(longGrace.TTL+2, false))
 	breaks(t, loss(longGrace.TTL, true))
 }
+
+// No app runs after its session is expired because its witnesses are lost, or have moved to copies.
+func TestGoneWitnesses(t *testing.T) {
+	gone := func(voters witness.Set, flaw witness.Flaw) *witness.Gone {
+		return &witness.Gone{Lease: longGrace, Nodes: n1 | n2 | n3 | n4, Voters: voters, Flaw: flaw}
+	}
+	for _, voters := range []witness.Set{n1, n2, n1 | n2 | n3, n2 | n3 | n4} {
+		t.Run(fmt.Sprint("voters ", voters), func(t *testing.T) { holds(t, gone(voters, witness.NoFlaw)) })
+	}
+	m := gone(n1|n2|n3, witness.NoFlaw)
+	reaches(t, "a recovery ends the wait", m, func(s *witness.GoneState) bool { return s.Expired && s.Copied == 0 })
+	reaches(t, "copies end the wait", m, func(s *witness.GoneState) bool { return s.Expired && s.Lost == 0 })
+	for _, flaw := range []witness.Flaw{witness.GoneAtOnce, witness.AnyLostVoter, witness.AnyCopy, witness.FewCopies, witness.LostVoterRuns, witness.SecondCluster} {
+		t.Run(string(flaw), func(t *testing.T) { breaks(t, gone(n1|n2|n3, flaw)) })
+	}
+}

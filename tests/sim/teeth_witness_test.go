@@ -41,6 +41,18 @@ var witnessTeeth = []tooth{
 	{name: "pulse: nobody waits from the first doubt on", pkg: "tests/machinetest", by: "TestLostClaimWaitsForUnheardPulses", edits: []edit{
 		{inMachine + "epoch.go", "!m.outlived(a.doubtedAt, a.rev)", "!m.outlived(a.since, a.rev)"},
 	}},
+	{name: "gone: one copy ends the wait", pkg: "tests/machinetest", by: "TestCopyOfOneWitnessEndsNoWait", edits: []edit{
+		{inParts + "lease/witness.go", "2*moved <= voters", "moved == 0"},
+	}},
+	{name: "gone: the copy of any voter counts", pkg: "tests/machinetest", by: "TestCopyOfOneWitnessEndsNoWait", edits: []edit{
+		{inParts + "lease/witness.go", "rec.HasWitness(c.Of)", "true"},
+	}},
+	{name: "gone: copies need no lease", pkg: "tests/machinetest", by: "TestCopiesOfMostVotersEndTheWait", edits: []edit{
+		{inParts + "lease/witness.go", "return since.Add(l.Of(rec))", "return since"},
+	}},
+	{name: "gone: a recovery shortens every lease", pkg: "tests/machinetest", by: "TestRecoveryKeepsTheWaitForOtherWitnesses", edits: []edit{
+		{"policy/voters/recover.go", "slices.Contains(lost, s.Node)", "len(lost) > 0"},
+	}},
 	{name: "rest: a pulse counts as a renewal", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/deadline.go", "s.renewAt = s.rest.postpone(", "s.acked = sent\n\ts.renewAt = s.rest.postpone("},
 	}},

@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/policy"
 )
 
-const fileName = "witness"
+const (
+	fileName    = "witness"
+	lineageFile = "witness.ids" // the node's name, its ID, and the ID of the original if the directory is a copy
+)
 
 // Of returns the ID of a directory that this process has locked. A copy of the directory has another ID, unless its
 // whole disk and the node's name were cloned. If the ID can't be kept, each process has a new one. That is safe, but slow after a power cut.
@@ -25,4 +29,22 @@ func Of(dir, node string) policy.DiskID {
 	}
 	sum := sha256.Sum256(fmt.Append(seed, disk.Inode(path), node))
 	return policy.DiskID(fmt.Sprintf("%x", sum[:6]))
+}
+
+// Original returns the ID that the same node had in the directory of which dir is a copy, or "". id is the result of Of.
+// The node must call Original at each boot, because the call leaves the note that a later copy needs.
+func Original(dir, node string, id policy.DiskID) (original policy.DiskID) {
+	path := filepath.Join(dir, lineageFile)
+	text, _ := os.ReadFile(path)
+	switch last := strings.Fields(string(text)); {
+	case len(last) < 2 || last[0] != node:
+	case last[1] != string(id):
+		original = policy.DiskID(last[1])
+	case len(last) > 2:
+		return policy.DiskID(last[2])
+	default:
+		return ""
+	}
+	_ = disk.WriteSynced(path, fmt.Appendln(nil, node, id, original)) // without the note, a copy only waits longer
+	return original
 }

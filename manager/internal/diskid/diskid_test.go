@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/regent/regent/policy"
 )
 
 func TestIDStaysWithItsDirectory(t *testing.T) {
@@ -27,4 +29,30 @@ func TestIDStaysWithItsDirectory(t *testing.T) {
 	if first := Of(missing, "n1@a"); Of(missing, "n1@a") == first {
 		t.Error("two processes share an ID that no file keeps")
 	}
+}
+
+func TestCopyKnowsItsOriginal(t *testing.T) {
+	copyOf := func(dir string) string {
+		copied := filepath.Join(t.TempDir(), "copy")
+		if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		return copied
+	}
+	boots := func(dir, node string, want policy.DiskID) policy.DiskID {
+		t.Helper()
+		id := Of(dir, node)
+		for range 2 {
+			if got := Original(dir, node, id); got != want {
+				t.Errorf("the original is %q, want %q", got, want)
+			}
+		}
+		return id
+	}
+	first := t.TempDir()
+	id := boots(first, "n1@a", "")
+	second := copyOf(first)
+	id = boots(second, "n1@a", id)
+	boots(copyOf(second), "n1@a", id)
+	boots(copyOf(second), "n2@b", "")
 }

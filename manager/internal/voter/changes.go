@@ -197,6 +197,9 @@ func (v *Changes) work(ctx context.Context, server *embedded.Server) error {
 	case step.Action == voters.Rest, step.Action == voters.Wait:
 		return v.replace(ctx, r, rev, state, downFor)
 	case step.Action == voters.Fence:
+		if err := v.Store.Opened().ShortenLeases(ctx, r); err != nil {
+			return err
+		}
 		if err := v.Store.Opened().FenceLostWrites(ctx); err != nil {
 			return err
 		}

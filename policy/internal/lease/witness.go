@@ -24,6 +24,27 @@ func (l *State) ExpiresAt(rec *policy.SessionRecord, own policy.DiskID, since, a
 	return at, at
 }
 
+// Copy is a voter that runs on a copy of its data directory.
+type Copy struct {
+	Of    policy.DiskID
+	Since clock.Instant // its process has run at least since then
+}
+
+// ExpiresByCopies is like ExpiresAt for a session whose witnesses have moved to copies of their directories. It returns clock.Never
+// unless that is true of most voters. A pulse would need the answers of all their originals, and those would be a second cluster.
+func (l *State) ExpiresByCopies(rec *policy.SessionRecord, since clock.Instant, copies []Copy, voters int) clock.Instant {
+	moved := 0
+	for _, c := range copies {
+		if rec.HasWitness(c.Of) {
+			moved, since = moved+1, max(since, c.Since)
+		}
+	}
+	if 2*moved <= voters {
+		return clock.Never
+	}
+	return since.Add(l.Of(rec))
+}
+
 // SawLease notes the lease of some node, without Lease.Grace.
 func (l *State) SawLease(ttl time.Duration) { l.longest = max(l.longest, ttl) }
 

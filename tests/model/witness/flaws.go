@@ -58,6 +58,17 @@ const (
 	ReadsOld   Flaw = "a new process reads the data from before the loss"
 )
 
+// Flaws of [Gone]. Each must let the app run after its session is expired.
+const (
+	GoneAtOnce   Flaw = "the session is expired without the usual lease"
+	AnyLostVoter Flaw = "a lost voter counts although it is no witness"
+	AnyCopy      Flaw = "a copy counts although its original is no witness"
+	FewCopies    Flaw = "the copies need not be a majority of the voters"
+
+	LostVoterRuns Flaw = "a lost voter starts again with its data"
+	SecondCluster Flaw = "most voters run on both their originals and their copies"
+)
+
 // The models hold in spite of these flaws. Their conditions only matter in cases that the models leave out, such as a
 // clock that stands still.
 const (

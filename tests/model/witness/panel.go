@@ -1,6 +1,6 @@
-// Package witness has three models of the section "Witnesses" in docs/dev/protocol.md. [Model] has rules 1 to 5: it shows
+// Package witness has four models of the section "Witnesses" in docs/dev/protocol.md. [Model] has rules 1 to 5: it shows
 // why no app runs after its session is expired. [Loss] has rule 6: it shows why no app runs after the wait for
-// lost data. [Pair] has the short lease. See package model.
+// lost data. [Gone] has rules 7 and 8. [Pair] has the short lease. See package model.
 //
 // Node n1 owns the app. Fence is as long as TTL, which is the worst case. A pulse may be sent at any time, and no renewal
 // ever has to be. So the models include a node that rests on pulses.

@@ -59,16 +59,16 @@ func TestJobWhoseEntryIsRemovedMayRunAnywhere(t *testing.T) {
 	})
 }
 
-func TestNodeWithAnotherGroupDoesNotRunIt(t *testing.T) {
+func TestNodeWithAnotherGroupRunsThatOfTheCluster(t *testing.T) {
 	const both = "distributed: [{app: db, timeout: 0s, nodes: [n1@h, n2@h]}, {app: web, timeout: 0s, nodes: [n1@h, n2@h]}]\n"
 	tell(t, both+"apps: {db: {start_timeout: 1m}, web: {start_timeout: 1m, with: [db]}}\n", func(s *story) {
 		s.runs("web", "n1@h")
 		s.edits(", with: [db]", "")
 		s.reboots("n1@h")
-		s.does("takeover web --to n1@h", 1, "its group (with) in this node's files differs")
 		time.Sleep(time.Minute)
-		s.runs("db", "n2@h")
-		s.runs("web", "n2@h")
+		s.does("takeover web --to n2@h", 0)
+		s.does("takeover web --to n1@h", 0)
+		s.runs("db", "n1@h")
 		s.does("apply --yes", 0, "its group changes")
 		s.runs("web", "n1@h")
 	})

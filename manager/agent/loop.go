@@ -327,6 +327,16 @@ func (l *loop) prepareStart(ctx context.Context, app policy.App) {
 	}
 }
 
+// losesOrder reports whether the files lack a member of the app's group in the cluster, and that matters. The order of
+// cleanups and unmounts comes from the files.
+func losesOrder(files *config.Config, app policy.App, group []policy.App) bool {
+	lacks := slices.ContainsFunc(group, func(member policy.App) bool { return !slices.Contains(files.Together(app), member) })
+	return lacks && slices.ContainsFunc(group, func(member policy.App) bool {
+		a, _ := files.App(member)
+		return len(a.Mounts) > 0 || len(a.Cleanup.Command) > 0
+	})
+}
+
 func (l *loop) startApp(a machine.StartApp) {
 	runner, ok := l.Runners[a.App]
 	if !ok {
@@ -341,7 +351,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. List it under distributed, and run: regent apply"})
 		return
 	}
-	if a.Session != "" && !slices.Equal(a.Together, l.files.Together(a.App)) { // the order of cleanups and mounts comes from the files
+	if losesOrder(l.files, a.App, a.Together) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}

@@ -66,16 +66,17 @@ var (
 // TestDocumentedCommandsAreRunByTests: each command on a page must be run by a test, or have a
 // reason in notRun. Otherwise nobody would notice that a command no longer works.
 func TestDocumentedCommandsAreRunByTests(t *testing.T) {
-	ci := read(t, ".ci/run")
+	var ci strings.Builder
+	ci.WriteString(read(t, ".ci/run"))
 	for _, list := range regexp.MustCompile(`(?m)^NIGHT_\w+ *= (.*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
-		ci += "\nmake " + strings.Join(strings.Fields(list[1]), "\nmake ")
+		ci.WriteString("\nmake " + strings.Join(strings.Fields(list[1]), "\nmake "))
 	}
 	seen := 0
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			for _, l := range typedLine.FindAllStringSubmatch(m[3], -1) {
 				seen++
-				if why := unrun(name, l[1], ci); why != "" {
+				if why := unrun(name, l[1], ci.String()); why != "" {
 					t.Errorf("%s: %s: %s", name, l[1], why)
 				}
 			}

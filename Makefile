@@ -165,6 +165,7 @@ sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 	go test ./tests/sim/singleton -v -count=1 -timeout 0 -duration=$(SINGLETON_DURATION) -seeds=$(SEEDS) -from=$(FROM)
 	go test ./tests/sim/schedule -v -count=1 -timeout 0 -years=100
+	go test ./tests/sim/data -v -count=1 -timeout 0 -seeds=20000
 
 sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes ten minutes and needs 16 GB
 	GOGC=50 go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)

@@ -73,10 +73,12 @@ apps:
 	wait.For(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
 
-// startFails starts myapp, which runs into its start_timeout. The node may still be booting.
+// startFails starts myapp, which runs into its start_timeout. The node may still be booting, or may still
+// count as failed after the last start.
 func (m *host) startFails() {
 	m.T.Helper()
-	if r := m.Run("start", "myapp"); !rig.IsUnavailable(r.ErrOut) && !strings.Contains(r.ErrOut, "start_timeout") {
+	expected := regexp.MustCompile("start_timeout|runs as soon as a node can run it")
+	if r := m.Run("start", "myapp"); !rig.IsUnavailable(r.ErrOut) && !expected.MatchString(r.ErrOut) {
 		m.T.Fatalf("regent start: %+v", r)
 	}
 }

@@ -161,11 +161,7 @@ func TestInstall(t *testing.T) {
 	for _, m := range []*machine{a, b, c} {
 		m.run(t, "sudo sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/; /app:/s/regent@c/&, regent@d/' /etc/regent/cluster.yaml")
 	}
-	if out, err := d.try("sudo regent join", a.run(t, "sudo regent invite")); err == nil || !strings.Contains(out, "config apply") {
-		t.Fatalf("join before config apply: %v\n%s", err, out)
-	}
-	// systemd keeps starting the refused node. Each time, it can look up for a moment, and apply then refuses to begin.
-	d.run(t, "sudo systemctl stop regent")
+	contains(t, d.run(t, "sudo regent join", a.run(t, "sudo regent invite")), "the change is not applied", "regent apply")
 	a.awaits(t, "sudo regent apply --dry-run", "")
 	contains(t, p.follow(t, "How do I add a fourth machine?"), "as seen by regent@d, quorum ok")
 	a.awaits(t, "sudo regent apps", "regent@c > regent@d")

@@ -57,7 +57,7 @@ func TestExit(t *testing.T) {
 
 func TestSkipsLater(t *testing.T) {
 	if try(t) > 1 {
-		t.Skip()
+		t.Skip("on purpose: the gate must not take this skip for a pass")
 	}
 	t.Fail()
 }

@@ -11,7 +11,7 @@ import (
 
 // positions remembers where values are in the files. Checks that involve several keys report these places.
 type positions struct {
-	distributed, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort Position
+	distributed, all, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort Position
 
 	mandatory, optional, servers listPositions
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
@@ -67,6 +67,7 @@ func (d *decoder) finishApps(c *Config) {
 		appEntries(&apps).read(d, v, "apps")
 	}
 	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return apps[name] })
+	d.placeApps(c)
 	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
 	includedBy := d.checkIncluded(c)
 	groups := d.findGroups(c)

@@ -63,7 +63,7 @@ func (c *Config) keys() []key {
 				"How long a starting node waits. By default it does not wait."},
 		}), ""},
 		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
-			"The apps that run on one node at a time."},
+			"The apps that run on one node at a time. This is another place for the keys `nodes` and `failover_timeout` of an app."},
 		{"permissions", permissions(&c.Permissions),
 			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
@@ -179,6 +179,8 @@ type App struct {
 
 	StopTimeoutGiven bool // the app is a unit, and a file sets "stop.timeout"
 	RestartGiven     bool // the app has a health check, and a file sets "restart" to its defaults
+
+	entry ownEntry
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -255,6 +257,9 @@ func (a *App) keys() []key {
 // policy.Spec, which spec.go fills, prints and compares.
 func (a *App) specKeys() []key {
 	return []key{
+		{"nodes", a.entry.nodesField(),
+			"Where the app may run, best node first. Equal nodes form a nested list. `all` is [every machine of the file](#which-nodes-are-all) but an arbiter."},
+		{"failover_timeout", a.entry.timeoutField(), "How long a dead node may take to return before the app moves. By default the app moves at once."},
 		{"takeover", takeoverMode(a),
 			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays. `overlap` acts as `exclusive`, with a warning."},
 		{"failback", failback(&a.Failback), ""},

@@ -131,7 +131,6 @@ distributed:
   - {app: myapp, timeout: 5s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
   - app: other
     nodes: [node1@lxw]
-  - {app: never, timeout: infinity, nodes: [node2@lxw]}
 permissions: {myapp: true, other: false}
 net_ticktime: 1m
 hosts: {lxw: 127.0.0.1, other: "::1"}
@@ -167,7 +166,7 @@ apps:
   other:
     takeover: never
   job: {schedule: {cron: "@daily", zone: Asia/Tokyo, catch_up: 1m}}
-  never: {start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
+  never: {nodes: [node2@lxw], failover_timeout: infinity, start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
   web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev, disposable: true}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   secure: {compose: /srv/compose.yaml, data: [/srv/files, db], max_lag: 1h, disposable: cache, cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
   part: {start_phases: [{go: 1}]}

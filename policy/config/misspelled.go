@@ -40,7 +40,7 @@ func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand [
 		return
 	}
 	w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", name)
-	w.Hint = "if only one copy may run, add the app to distributed"
+	w.Hint = "if only one copy may run, give the app the key nodes, or add it to distributed"
 }
 
 // synonyms has the names that other tools use for a key, without capitals, - and _.
@@ -50,11 +50,17 @@ var synonyms = map[string][]string{
 	"dir":         {"cwd", "workdir", "workingdir", "workingdirectory", "directory"},
 	"env":         {"environment"},
 	"unit":        {"service", "systemd"},
+	"nodes":       {"hosts", "machines", "servers", "on"},
 	"health":      {"healthcheck"},
+
+	"failover_timeout": {"failover"},
 }
 
 func synonymHint(name string, keys []key) string {
 	name = strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name))
+	if name == "timeout" && findKey(keys, "failover_timeout") != nil {
+		return "did you mean failover_timeout, start_timeout, stop: {timeout: ...} or schedule: {timeout: ...}?"
+	}
 	for _, k := range keys {
 		if slices.Contains(synonyms[k.name], name) {
 			return "did you mean " + k.name + "?"

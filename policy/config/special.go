@@ -79,12 +79,15 @@ func nodeGroups(dst *[][]node.Name) field {
 		return quoteList(g)
 	}
 	format := func(groups [][]node.Name) string { return "[" + join(groups, group) + "]" }
-	return bind(dst, "list of nodes", format, (*decoder).nodeGroups)
+	return bind(dst, "list of nodes, `all`", format, (*decoder).nodeGroups)
 }
 
 // nodeGroups reads nodes in the order of priority. Equal nodes are a tuple in Erlang and a nested
 // list in YAML.
 func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
+	if v.IsText() && v.Text == "all" {
+		return d.allNodes(v)
+	}
 	before := len(d.errors)
 	if v.IsList() && len(v.Items) == 0 {
 		d.errorf(v.At, "the list of nodes is empty: the app could run nowhere")

@@ -169,8 +169,8 @@ func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionSta
 		Advertise:     o.ClusterAdvertise,
 		TLSConfig:     accounts.current.TLSConfig(leaf, admitRoute),
 		TLSTimeout:    so.TLSTimeout,
-		PingInterval:  time.Second, // a silent route closes within 2 s, before a lease can expire
-		MaxPingsOut:   1,
+		PingInterval:  time.Second,
+		MaxPingsOut:   3, // a route outlasts every pause that a lease outlasts. Elections don't wait for a silent route to close
 		WriteDeadline: writeDeadline,
 		PoolSize:      1, // apps and people share one connection; the system account has its own connection
 		// The cluster's account gets its own connection too: an app can make the server close the shared one.

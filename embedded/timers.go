@@ -67,9 +67,13 @@ var (
 	chosen     natsd.Timing
 )
 
+// redial is the pause before a voter dials a lost route again. Frozen apps wait for the routes after a pause of the network.
+const redial = 250 * time.Millisecond
+
 // chooseTiming sets the raft timers before the first server of this process starts, and returns them.
 func chooseTiming(t natsd.Timing, log *slog.Logger) natsd.Timing {
 	chooseOnce.Do(func() {
+		natsd.SetRedial(redial)
 		if chosen = t; !natsd.SetTiming(t) {
 			log.Warn("regent can't shorten the elections, because this program has changed the raft timers of nats-server: writes may stop for 4 to 9 s when a voter dies")
 		}

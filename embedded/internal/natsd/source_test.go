@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -131,6 +132,16 @@ func TestTimersAreSetOnlyIfAllAreStock(t *testing.T) {
 	Stock.apply()
 	if !SetTiming(wanted) || currentTiming() != wanted {
 		t.Errorf("%+v, expected %+v", currentTiming(), wanted)
+	}
+}
+
+func TestRedialIsSetOnlyIfItIsStock(t *testing.T) {
+	t.Cleanup(func() { routeConnectDelay, routeReconnectDelay = time.Second, time.Second })
+	if !SetRedial(time.Millisecond) {
+		t.Fatalf("nats-server %s has %v and %v", server.VERSION, routeConnectDelay, routeReconnectDelay)
+	}
+	if SetRedial(time.Minute) || routeConnectDelay != time.Millisecond || routeReconnectDelay != time.Millisecond {
+		t.Errorf("%v and %v", routeConnectDelay, routeReconnectDelay)
 	}
 }
 

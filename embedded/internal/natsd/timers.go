@@ -5,7 +5,7 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// The raft timers are package variables. If nats-server renames one, the link silently creates a new
+// The timers of raft and of the routes are package variables. If nats-server renames one, the link silently creates a new
 // variable with value zero.
 
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout
@@ -31,6 +31,22 @@ var lostQuorumCheck time.Duration
 
 //go:linkname peerRemoveTimeout github.com/nats-io/nats-server/v2/server.peerRemoveTimeout
 var peerRemoveTimeout time.Duration
+
+//go:linkname routeConnectDelay github.com/nats-io/nats-server/v2/server.routeConnectDelay
+var routeConnectDelay time.Duration
+
+//go:linkname routeReconnectDelay github.com/nats-io/nats-server/v2/server.routeReconnectDelay
+var routeReconnectDelay time.Duration
+
+// SetRedial sets how long every nats-server in this process waits before it dials a lost route, and between two attempts.
+// Like SetTiming, it changes only stock values.
+func SetRedial(pause time.Duration) (done bool) {
+	if routeConnectDelay != time.Second || routeReconnectDelay != time.Second {
+		return false
+	}
+	routeConnectDelay, routeReconnectDelay = pause, pause
+	return true
+}
 
 // Timing has a value for each raft timer.
 type Timing struct {

@@ -68,7 +68,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	b.Waiting = nil
 	for i := range b.Apps {
 		b.Apps[i].Error, b.Apps[i].Crashes = "", machine.CrashReport{}
-		b.Apps[i].Condition = policy.Condition{}
+		b.Apps[i].Condition, b.Apps[i].About = policy.Condition{}, machine.About{}
 	}
 	return marshalHeartbeat(b)
 }
@@ -196,6 +196,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Failback.Node, a.Failback.Setting = labelOrEmpty(a.Failback.Node, labelMax), labelOrEmpty(a.Failback.Setting, idMax)
 			a.Data.State, a.Data.Problem = labelOrEmpty(a.Data.State, idMax), truncateText(a.Data.Problem)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
+			a.About = sanitizeAbout(a.About)
 			apps = append(apps, a)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/stamp"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -35,6 +36,10 @@ func fullBeat() machine.Heartbeat {
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true, Stuck: 4242, Began: 1767366245123, PID: 4241},
+			{App: "said", About: machine.About{
+				What:         &standby.What{Kind: standby.Unit, Name: "db.service", Addresses: []string{"10.0.0.9"}, Disks: []standby.Disk{{Device: "/dev/sdb", Path: "/srv/db"}}, Data: []string{"/srv/wal"}},
+				Fingerprints: &standby.Fingerprints{{Name: "program", Sum: "5f0c1d527a3e4b86"}},
+			}},
 			{App: "second", Started: true, Returned: true, Stalled: true, Failback: status.Failback{Node: "node1@lxw", At: 1767366245123, Setting: "window"}},
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 			{App: "slow", Unready: true, Reach: policy.Reach{Answered: 2, Quiet: 1, Lost: 1, Down: 1, RouterAnswers: 1, RouterSilent: 1}, Condition: policy.Condition{StatusText: "loading", Check: "not ready"}},

@@ -37,6 +37,7 @@ type app struct {
 	attempt      attempt
 	fitness      fitness.State
 	data         stamp.Report // see DataChecked
+	about        About        // without What
 	local
 
 	silence    silence // how long the owner has been silent

@@ -222,6 +222,9 @@ func (m *Machine) setReport(mb *member, ab AppHeartbeat) {
 	i, found := mb.findSaid(ab.App)
 	empty, a := ab == AppHeartbeat{App: ab.App}, m.appOf[ab.App]
 	var said *AppHeartbeat
+	if found && ab.About.equal(mb.said[i].About) {
+		ab.About = mb.said[i].About // the comparison below sees only the pointers
+	}
 	switch {
 	case found && *mb.said[i] == ab, !found && (empty || a == nil && len(mb.said) >= m.reportsMax(mb, ab)):
 		return

@@ -105,6 +105,7 @@ type AppHeartbeat struct {
 	Reach    policy.Reach    `json:"reach,omitzero"`
 	Data     stamp.Report    `json:"data,omitzero"`
 	policy.Condition
+	About
 }
 
 // Echo identifies the latest heartbeat that the sender has received from another node's process.
@@ -292,7 +293,7 @@ func (m *Machine) fullHeartbeat(to []node.Name) Heartbeat {
 }
 
 func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
-	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry(), Reach: a.fitness.Reach(), Data: a.dataReport()}
+	ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.fitness.OffersRetry(), Reach: a.fitness.Reach(), Data: a.dataReport(), About: m.aboutOn(a, m.cfg.Self)}
 	if m.tellsEpoch(a) {
 		ab.Epoch = a.seen
 	}

@@ -49,6 +49,7 @@ import (
 	"github.com/regent/regent/policy/internal/disk"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -102,6 +103,8 @@ type AppConfig struct {
 	Start     bool         // started as soon as the node is up
 	Broken    string       // why the command could not have started when the node last checked it; empty: no reason is known
 	Rechecked bool         // ProgramsChecked tells when the cause in Broken is gone
+
+	What *standby.What // only for display; may be nil
 
 	OnCrashLoop     policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven  bool             // this node's files set on_crash_loop

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // Schema is the version of every document.
@@ -317,6 +318,9 @@ type App struct {
 
 	// BlocksDrain has the nodes whose drain would be refused because of this app. The value is the cause: this app, or one that it needs.
 	BlocksDrain map[node.Name]policy.App `json:"blocks_drain,omitempty"`
+
+	What        *standby.What `json:"what,omitempty"` // nil: no node has told
+	Differences []Difference  `json:"differences,omitempty"`
 
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -131,7 +132,9 @@ type Runners struct {
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
 
-	suspects suspects
+	suspects     suspects
+	sums         workload.FileSums
+	fingerprints sync.Map // policy.App → the standby.Fingerprints that the state machine has
 }
 
 // New makes a runner for each app, and starts the pool of idle processes.

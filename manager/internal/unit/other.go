@@ -34,3 +34,5 @@ func IsOneshot(string, time.Duration) bool { return false }
 func StartTime(context.Context, string) (time.Duration, bool) { return 0, false }
 
 func MayRun(string) bool { return false }
+
+func Program(string) string { return "" }

@@ -37,6 +37,10 @@ func commandsOf(all map[string]any, key string) (commands [][]string) {
 
 func (s service) state() (state, error) {
 	all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+	return s.stateFrom(all), err
+}
+
+func (s service) stateFrom(all map[string]any) state {
 	text := func(name string) string { return systemd.Property[string](all, name) }
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
 	st.cgroup, st.mainPID, st.status = systemd.CgroupRoot+text("ControlGroup"), int(systemd.Property[uint32](all, "MainPID")), int(systemd.Property[int32](all, "ExecMainStatus"))
@@ -55,7 +59,7 @@ func (s service) state() (state, error) {
 	if micro := systemd.Property[uint64](all, "TimeoutStopUSec"); micro < uint64(systemd.Forever/time.Microsecond) {
 		st.stopTime = time.Duration(micro) * time.Microsecond
 	}
-	return st, err
+	return st
 }
 
 func socketsOf(all map[string]any) []string {
@@ -116,16 +120,21 @@ func (s service) start(kind Kind) (state, error) {
 }
 
 // Check returns why the unit could not start now as an app of this kind. It changes nothing, and gives systemd this much time.
+// If the machine lacks several parts of the unit, the error joins one for each.
 func Check(name string, kind Kind, limit time.Duration) error {
 	if err := systemd.CheckMachine(); err != nil {
 		return err
 	}
 	return withService(context.Background(), name, limit, func(s service) error {
-		st, err := s.state()
+		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+		st := s.stateFrom(all)
 		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated && disk.Missing(emptyStartOf(name)) {
 			return cmp.Or(err, st.refusal(name, kind == Job), errNoGate(name))
 		}
-		return cmp.Or(err, st.refusal(name, kind == Job), st.mismatch(name, kind))
+		if err = cmp.Or(err, st.refusal(name, kind == Job), st.mismatch(name, kind)); err != nil {
+			return err
+		}
+		return s.missingParts(partsOf(all))
 	})
 }
 

@@ -94,7 +94,18 @@ func (b unit) refusal() error { return b.refuseUser() }
 
 func (b unit) problems() Problems {
 	fault, err := b.process().Examine(b.Hurry)
-	return problemIf(err, "unit", b.Unit, fault)
+	errs := []error{err}
+	if parts, ok := err.(interface{ Unwrap() []error }); ok { // some of them may lie on a disk of the app
+		errs = parts.Unwrap()
+	}
+	var found Problems
+	for _, err := range errs {
+		found = append(found, problemIf(err, "unit", b.Unit, fault)...)
+	}
+	if b.groupMayMount() {
+		return b.unlessMountedLater(found)
+	}
+	return found
 }
 
 func (b unit) runner(s *site) run.Runner { return s.withLogin(s.processRunner(b.process())) }

@@ -1,6 +1,7 @@
 package osproc
 
 import (
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
@@ -43,4 +44,10 @@ func (c Command) Examine(hurry bool) (checkup.Fault, error) {
 		return checkup.NoUser, err
 	}
 	return c.body().examine(id, hurry)
+}
+
+// Program returns the file that Args runs, or "" if there is none.
+func (c Command) Program() string {
+	call, _ := c.resolve(run.Start{}, NATS{}, identity{})
+	return call.Path
 }

@@ -1,0 +1,31 @@
+package bus
+
+import (
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/standby"
+)
+
+// sanitizeAbout returns a copy with short lists and short texts.
+func sanitizeAbout(in machine.About) (out machine.About) {
+	if w := in.What; w != nil {
+		out.What = &standby.What{
+			Kind: labelOrEmpty(w.Kind, idMax), Name: truncateText(w.Name), Addresses: sanitizeList(w.Addresses, truncateText), Data: sanitizeList(w.Data, truncateText),
+			Disks: sanitizeList(w.Disks, func(d standby.Disk) standby.Disk {
+				return standby.Disk{Device: truncateText(d.Device), Path: truncateText(d.Path)}
+			}),
+		}
+	}
+	if in.Fingerprints != nil && len(*in.Fingerprints) > 0 {
+		out.Fingerprints = new(sanitizeList(*in.Fingerprints, func(f standby.Fingerprint) standby.Fingerprint {
+			return standby.Fingerprint{Name: truncateText(f.Name), Sum: labelOrEmpty(f.Sum, labelMax)}
+		}))
+	}
+	return out
+}
+
+func sanitizeList[L ~[]T, T any](in L, sanitize func(T) T) (out L) {
+	for _, item := range in[:min(len(in), standby.ListMax)] {
+		out = append(out, sanitize(item))
+	}
+	return out
+}

@@ -1,0 +1,41 @@
+package apps
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager/internal/workload"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/standby"
+)
+
+// WatchFingerprints tells the state machine the fingerprints of each app that has this node and others in its list, until ctx ends.
+func (r *Reloader) WatchFingerprints(ctx context.Context) {
+	looks := slowLooks{}
+	for pause := 2 * suspectEvery; bus.SleepToBeat(ctx, pause); {
+		st, looked := r.Agent.Status(), 0
+		for _, a := range st.Apps {
+			if nodes := slices.Concat(a.Nodes...); len(nodes) > 1 && slices.Contains(nodes, st.Node) && ctx.Err() == nil {
+				looked++
+				looks.hangs(a.Name, func() { r.Fingerprint(a.Name) })
+			}
+		}
+		pause = standbyEvery * time.Duration(min(1+looked/100, 12))
+	}
+}
+
+// Fingerprint tells the state machine the present fingerprints of an app. It may hang.
+func (r *Reloader) Fingerprint(name policy.App) {
+	c := r.Agent.Config()
+	var all standby.Fingerprints
+	if app, ok := c.App(name); ok {
+		all = workload.Of(r.Runners.definition(c, *app)).Fingerprints(&r.Runners.sums)
+	}
+	old, _ := r.Runners.fingerprints.Swap(name, all)
+	if told, _ := old.(standby.Fingerprints); !slices.Equal(told, all) {
+		r.Agent.Post(machine.Fingerprinted{App: name, All: all})
+	}
+}

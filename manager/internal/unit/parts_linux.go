@@ -1,0 +1,91 @@
+package unit
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"os/user"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/regent/regent/manager/internal/systemd"
+)
+
+func partsOf(all map[string]any) parts {
+	p := parts{before: programsOf(all, "ExecStartPre"), start: programsOf(all, "ExecStart"), searchPath: systemd.Property[[]string](all, "ExecSearchPath")}
+	if len(p.searchPath) == 0 {
+		p.searchPath = defaultSearchPath
+	}
+	for _, key := range []string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "MountImages", "ExtensionImages", "ExtensionDirectories"} {
+		value := reflect.ValueOf(all[key])
+		p.ownRoot = p.ownRoot || (value.Kind() == reflect.String || value.Kind() == reflect.Slice) && value.Len() > 0
+	}
+	if !systemd.Property[bool](all, "DynamicUser") {
+		p.user, p.group = systemd.Property[string](all, "User"), systemd.Property[string](all, "Group")
+	}
+	for _, entry := range systemd.Property[[][]any](all, "EnvironmentFiles") {
+		if file, _ := entry[0].(string); entry[1] != true {
+			p.envFiles = append(p.envFiles, file)
+		}
+	}
+	for _, key := range []string{"Requires", "Wants", "BindsTo"} {
+		p.pulls = append(p.pulls, systemd.Property[[]string](all, key)...)
+	}
+	return p
+}
+
+func programsOf(all map[string]any, key string) (lines []program) {
+	for _, entry := range systemd.Property[[][]any](all, key) {
+		path, _ := entry[0].(string)
+		args, _ := entry[1].([]string)
+		lines = append(lines, program{path, args, entry[2] == true})
+	}
+	return lines
+}
+
+// missingParts joins the errors of parts.missing.
+func (s service) missingParts(p parts) error {
+	mountedLater := func(file string) bool {
+		return slices.ContainsFunc(p.pulls, func(name string) bool {
+			if !strings.HasSuffix(name, ".mount") {
+				return false
+			}
+			all, _ := s.GetAllPropertiesContext(s.Ctx, name)
+			return systemd.Property[string](all, "ActiveState") != "active" && strings.HasPrefix(file, systemd.Property[string](all, "Where")+"/")
+		})
+	}
+	return errors.Join(p.missing(s.Name, environment{func(database, name string) bool { return hasAccount(s.Ctx, database, name) }, mountedLater})...)
+}
+
+// hasAccount is false only if the account certainly does not exist. A program without cgo reads only the files in /etc, so getent
+// asks LDAP and the like.
+func hasAccount(ctx context.Context, database, name string) bool {
+	_, err := strconv.ParseUint(name, 10, 32)
+	if err != nil && database == "passwd" {
+		_, err = user.Lookup(name)
+	} else if err != nil {
+		_, err = user.LookupGroup(name)
+	}
+	if err == nil {
+		return true
+	}
+	const notFound = 2
+	exit, ran := errors.AsType[*exec.ExitError](exec.CommandContext(ctx, "getent", database, name).Run())
+	return !ran || exit.ExitCode() != notFound
+}
+
+// Program returns the file that the unit's ExecStart runs. It is empty if systemd does not tell.
+func Program(name string) string {
+	if systemd.CheckMachine() != nil {
+		return ""
+	}
+	var p parts
+	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error {
+		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+		p = partsOf(all)
+		return err
+	})
+	return p.mainProgram()
+}

@@ -1,0 +1,28 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/regent/regent/policy/status"
+)
+
+// addAbout adds to the status of an app what it is, and where its standbys differ from its owner. Files may differ between
+// nodes, so the words of a node that runs the app go first.
+func (m *Machine) addAbout(a *app, s *status.App) {
+	for _, n := range slices.Concat(s.Hosts(), slices.Concat(s.Nodes...), s.StartedOn) {
+		s.What = cmp.Or(s.What, m.aboutOn(a, n).What)
+	}
+	if a.Defined {
+		s.What = cmp.Or(s.What, a.What)
+	}
+	if s.Node == "" {
+		return
+	}
+	owners := m.aboutOn(a, s.Node).Fingerprints
+	for _, c := range s.Candidates {
+		for _, name := range m.aboutOn(a, c.Node).Fingerprints.Unlike(owners) {
+			s.Differences = append(s.Differences, status.Difference{Node: c.Node, Name: name})
+		}
+	}
+}

@@ -2,7 +2,9 @@ package manager
 
 import (
 	"github.com/regent/regent/manager/internal/jobs"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/job"
 )
 
 // newJobs connects the scheduled apps to the node's other parts.
@@ -12,5 +14,12 @@ func (n *Node) newJobs() *jobs.Jobs {
 		Post: n.agent.Post, Note: n.agent.Note, Problem: n.reloader.Problem, Log: n.log,
 		AllTold: func() bool { return n.agent.Stats().EventsWaiting == 0 },
 		InGroup: func(app policy.App) bool { return len(n.agent.Config().Together(app)) > 0 },
+		Mark:    func(s run.Start, stream, text string) { n.appLogs.Mark(s.App, s.Epoch, stream, text) },
+		Retry: func(name policy.App) job.Retry {
+			if app, ok := n.agent.Config().App(name); ok && app.RestartGiven {
+				return job.Retry{Max: app.Restart.Max, Backoff: app.Restart.Backoff}
+			}
+			return job.Retry{}
+		},
 	})
 }

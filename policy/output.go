@@ -12,12 +12,19 @@ type Line struct {
 	App    App       `json:"app"`
 	Node   node.Name `json:"node"`
 	Epoch  Epoch     `json:"epoch"`
-	Stream string    `json:"stream"` // "stdout", "stderr", or "regent" for a note about dropped lines
+	Stream string    `json:"stream"` // "stdout", "stderr", "regent" for a note about dropped lines, or the mark of a run
 	Text   string    `json:"line"`   // any bytes except a newline
 
 	// Deprecated: Use Stream. Stderr is set only for manager.Options.Output.
 	Stderr bool `json:"-"`
 }
+
+// The streams of the lines that mark the run of a job.
+const (
+	StreamBegin = "begin"
+	StreamRetry = "retry" // a try has failed, and another one follows
+	StreamEnd   = "end"
+)
 
 // LogQuery selects lines from the log that one node keeps for an app.
 type LogQuery struct {

@@ -134,6 +134,7 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 		}
 		c.checkSingleFile(file, cfg)
 		c.addJobs(cfg, now)
+		c.warnAboutJobs(file, cfg, now.In(time.Local))
 		c.compareOwn(files, loaded, file, cfg)
 		c.Rules, loaded[file] = cfg.Rules, cfg
 		if cfg.RulesGiven {

@@ -133,7 +133,7 @@ func newRestart() *cobra.Command {
 		Use:   "restart APP",
 		Short: "Stop an app and start it again on the same node",
 		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
-The epoch stays.
+The epoch stays. For a job, the command only ends the run that is under way.
 
 The copies of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp
@@ -153,7 +153,13 @@ func (c *client) restart(ctx context.Context, doc *status.Document, a *status.Ap
 		if err := c.ask(ctx, n, r, nil); err != nil {
 			return err
 		}
-		if err := printf(c.command, "%s restarted on %s\n", a.Name, n); err != nil {
+		text := "%s restarted on %s\n"
+		if a.InRun() && a.Together == nil {
+			text = "the run of %s on %s has ended. The job stays scheduled\n"
+		} else if a.Job != nil && a.Together == nil {
+			text = "%s has no run under way on %s. To start one, run: regent trigger %[1]s\n"
+		}
+		if err := printf(c.command, text, a.Name, n); err != nil {
 			return err
 		}
 	}

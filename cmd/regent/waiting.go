@@ -231,7 +231,7 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 		a := &doc.Apps[i]
 		inTransit := slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver}, a.State)
 		switch {
-		case a.InRun() && a.StatusText != "" && (a.Name == app || app == "" && len(moving) < appsMax || slices.Contains(a.Together, app)): // a move waits for the run
+		case a.InRun() && a.StatusText != "" && (a.Name == app || app == "" && len(moving) < appsMax || slices.Contains(a.Together, app) || app != "" && a.Follows == app): // a move waits for the run
 			moving = append(moving, fmt.Sprintf("%s on %s: %s. A move waits at most %v", a.Name, a.Node, status.OneLine(a.StatusText), cmp.Or(time.Duration(a.Job.Schedule.Timeout), time.Hour)))
 		case a.Name != app && (app != "" || !inTransit || len(moving) >= appsMax):
 		case a.State == status.AppStopping && a.StatusText != "":

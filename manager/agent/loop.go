@@ -55,7 +55,8 @@ type loop struct {
 	crashed func() bool
 
 	instances map[machine.InstanceID]*run.Instance // kept until the state machine learns that they ended
-	answers   map[chan error]error                 // replies to commands, by caller; sent after the next status is published
+	started   map[policy.App]started
+	answers   map[chan error]error // replies to commands, by caller; sent after the next status is published
 
 	workers  sync.WaitGroup
 	toDisk   chan machine.Remember // the newest state that waits to be saved
@@ -75,7 +76,7 @@ func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
 		Agent: a, Dependencies: deps, config: c, files: a.opts.Config, machine: machine.New(c, a.opts.Clock.Now()),
-		instances: map[machine.InstanceID]*run.Instance{}, answers: map[chan error]error{},
+		instances: map[machine.InstanceID]*run.Instance{}, started: map[policy.App]started{}, answers: map[chan error]error{},
 		toDisk: make(chan machine.Remember, 1), toStatus: make(chan snapshot, 1), outbox: make(chan func(), outboxMax),
 	}
 }
@@ -159,6 +160,7 @@ func (l *loop) step(ctx context.Context) {
 		switch in := in.(type) {
 		case reload:
 			l.files, l.Runners, l.Cleanups = in.Config, in.Runners, in.Cleanups
+			l.renewInstances()
 		case statusRequest:
 			l.answers[in.answer] = nil
 		case machine.StartFailed:
@@ -332,8 +334,8 @@ func (l *loop) prepareStart(ctx context.Context, app policy.App) {
 func losesOrder(files *config.Config, app policy.App, group []policy.App) bool {
 	lacks := slices.ContainsFunc(group, func(member policy.App) bool { return !slices.Contains(files.Together(app), member) })
 	return lacks && slices.ContainsFunc(group, func(member policy.App) bool {
-		a, _ := files.App(member)
-		return len(a.Mounts) > 0 || len(a.Cleanup.Command) > 0
+		a, ok := files.App(member)
+		return ok && (len(a.Mounts) > 0 || len(a.Cleanup.Command) > 0)
 	})
 }
 
@@ -366,21 +368,24 @@ func (l *loop) startApp(a machine.StartApp) {
 		s.Phases = l.files.Phases(a.App)
 	}
 	var i *run.Instance
+	var body *jobBody
 	if a.Schedule.IsSet() {
-		i = l.StartJob(a, runner, s, l.hasLease)
+		body = &jobBody{}
+		l.renewBody(a.App, body)
+		i = l.StartJob(a, body, s, l.hasLease)
 	} else {
 		i = runner.Start(s)
 	}
-	l.instances[a.Run] = i
+	l.instances[a.Run], l.started[a.App] = i, started{a.Run, body}
 	l.active.Store(a.App, func() bool {
 		return i.Ready() && (a.Session == "" || l.hasLease())
 	})
-	if a.HoldCleanup {
+	if a.HoldCleanup || body == nil && a.Session != "" && l.hasJobs(a.App) {
 		i.HoldCleanup()
 	}
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	l.workers.Go(func() { l.reportReplaced(a.App, i) })
-	if l.Cleanups[a.App] != nil {
+	if l.Cleanups[a.App] != nil || body != nil { // a reload may give a job a cleanup
 		l.workers.Go(func() {
 			<-i.Gone()
 			l.Post(machine.CleanupBegun{Run: a.Run})

@@ -61,6 +61,8 @@ func request(a status.Action, user string) service.Request {
 	switch a.Verb {
 	case service.VerbTakeover, service.VerbRestart:
 		r.User = ""
+	case "trigger":
+		r.Verb, r.Trigger, r.User = service.VerbRestart, true, ""
 	case service.VerbStart:
 		r.Cluster = true
 	case service.VerbStop:

@@ -62,7 +62,7 @@ type Result struct {
 	Cause status.ExitCause
 	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
 	Status int
-	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty.
+	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty, except in a job.
 	LastLines string
 	// CleanupErr says why the cleanup has failed.
 	CleanupErr error
@@ -86,6 +86,7 @@ type Instance struct {
 	stuck   chan int
 	exit    Result // valid when done is closed
 	pid     atomic.Int64
+	lines   atomic.Pointer[func() string]
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup
@@ -252,6 +253,17 @@ func (i *Instance) IsCommand() bool { return i.PID() != 0 && i.interruption.Load
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
 func (i *Instance) MarkStuck(pid int) { async.Offer(i.stuck, pid) }
+
+// SetLastLines says how to get the end of the output while the instance is alive.
+func (i *Instance) SetLastLines(get func() string) { i.lines.Store(&get) }
+
+// LastLines returns the end of the output so far, like Result.LastLines.
+func (i *Instance) LastLines() string {
+	if get := i.lines.Load(); get != nil {
+		return (*get)()
+	}
+	return ""
+}
 
 // MarkReplaced reports the path of a program that still runs, but has been replaced on disk, or "". It never blocks.
 func (i *Instance) MarkReplaced(path string) { async.Offer(i.replaced, path) }

@@ -110,6 +110,9 @@ func (v *appView) describe(p remote.Picture) {
 	v.Why = p.Explain(a)
 	if mayAct {
 		v.Offers = []Offer{offer(p, "Start", "start", a, ""), offer(p, "Restart", "restart", a, ""), offer(p, "Stop", "stop", a, ""), offer(p, "Pause", "pause", a, "")}
+		if a.Job != nil {
+			v.Offers = slices.Insert(v.Offers, 0, offer(p, "Run now", "trigger", a, ""))
+		}
 		if resume := offer(p, "Resume", "resume", a, ""); resume.Refusal == "" {
 			v.Offers = append(v.Offers, resume)
 		}

@@ -47,6 +47,9 @@ type Event struct {
 	Mono     time.Duration  `json:"mono,omitempty"`      // when the node learned of the event
 	Sent     time.Duration  `json:"sent,omitempty"`      // when the acknowledged request was sent
 
+	// Repeat says that a job has had such an event within the last hour, and has not worked since.
+	Repeat bool `json:"repeat,omitempty"`
+
 	// Singleton says that App is a name of "regent run". An app may have had that name earlier, with epochs of its own.
 	Singleton bool `json:"singleton,omitempty"`
 
@@ -133,6 +136,7 @@ const (
 	JobInterrupted EventType = "job_interrupted"  // a stop or the loss of its node has ended a run
 	JobMissed      EventType = "job_missed"       // one or more due times have passed without a run
 	JobOverdue     EventType = "job_overdue"      // an earlier run or a wrong clock holds up a job
+	JobRecovered   EventType = "job_recovered"    // a run has succeeded after bad results
 	Failover       EventType = "failover"         // an app has moved because its node went down, or it kept crashing there
 	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
 	Takeover       EventType = "takeover"         // an app has moved in an orderly way
@@ -155,7 +159,7 @@ const (
 // EventTypes lists the types that this version writes.
 var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
-	JobFailed, JobInterrupted, JobMissed, JobOverdue,
+	JobFailed, JobInterrupted, JobMissed, JobOverdue, JobRecovered,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
 	Config, Voters, Command, SingletonLost,
 }

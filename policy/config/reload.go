@@ -169,7 +169,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		}
 		if Advice(key) != "" && old.Defined() {
 			c.Effect, c.Advice = NotApplied, Advice(key)
-		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) {
+		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) && !old.Schedule.IsSet() { // a job's run goes on
 			c.Effect = Restarts
 			if s := policy.FindSpec(node.Specs, old.Name); s != nil {
 				c.Also = join(s.Together[slices.Index(s.Together, old.Name)+1:], plain)

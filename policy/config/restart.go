@@ -18,11 +18,29 @@ func (a App) MovesIfUnhealthy() bool {
 
 // restartLimit returns the field for restart. It prints no defaults where writing them would change their meaning.
 func restartLimit(a *App, keys []key) field {
-	f := inline(keys).before(func(*decoder, *tree.Value) { a.RestartGiven = true })
-	return f.printIfUnset(func() bool { return a.MovesIfUnhealthy() }, "")
+	f := inline(keys).before(func(d *decoder, v *tree.Value) {
+		a.RestartGiven = true
+		d.entryAt[entryID{"restart", string(a.Name)}] = v.At
+	})
+	for i, k := range keys {
+		keys[i].field = k.field.before(func(d *decoder, v *tree.Value) { d.entryAt[entryID{"restart." + k.name, string(a.Name)}] = v.At })
+	}
+	return f.printIfUnset(func() bool { return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven }, "")
 }
 
 // trimRestartGiven clears the flag where it makes no difference, so that such apps compare as equal.
+// For a job, checkRetries has set it.
 func (a *App) trimRestartGiven() {
-	a.RestartGiven = a.RestartGiven && a.Checks.Health.IsSet() && a.Restart == defaultRestart()
+	a.RestartGiven = a.RestartGiven && (a.Schedule.IsSet() || a.Checks.Health.IsSet() && a.Restart == defaultRestart())
+}
+
+// checkRetries leaves RestartGiven set only if a file says how often the failed run of a job is tried again.
+func (d *decoder) checkRetries(a *App) {
+	at, given := d.entryAt[entryID{"restart", string(a.Name)}]
+	if _, a.RestartGiven = d.entryAt[entryID{"restart.max", string(a.Name)}]; given && !a.RestartGiven {
+		d.warnf(at, "restart has no max, so a failed run of %s is not tried again", a.Name).Hint = "add max, such as restart: {max: 3, backoff: 1m}"
+	}
+	if at, given := d.entryAt[entryID{"restart.within", string(a.Name)}]; given && a.Restart.Within != defaultRestart().Within {
+		d.warnf(at, "restart.within has no effect on the runs of %s: max counts the tries of each run", a.Name).Hint = "remove within"
+	}
 }

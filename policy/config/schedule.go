@@ -17,9 +17,10 @@ import (
 // schedule returns the field for a mapping, or just a line of a crontab.
 func schedule(a *App) field {
 	s := &a.Schedule
+	noteZone := func(d *decoder, v *tree.Value) { d.entryAt[entryID{"zone", string(a.Name)}] = v.At }
 	f := inline([]key{
 		{"cron", bind(&s.Cron, "five fields, or a name such as `\"@daily\"`", quoteIfSet, (*decoder).cron), "The app is a [job](jobs.md), which runs at these times. Short form: `schedule: \"30 2 * * *\"`."},
-		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone), "The zone of these times, such as `Europe/Berlin`. By default it is UTC, not the zone of the machine."},
+		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone).before(noteZone), "The zone of these times, such as `Europe/Berlin`. By default it is UTC, not the zone of the machine."},
 		{"timeout", duration((*time.Duration)(&s.Timeout), time.Second), "A run that takes longer is stopped, and has failed. By default there is no limit."},
 		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute), "How late a run may start, as after an outage. The default is `1h`, and the least is `1m`."},
 	})
@@ -145,7 +146,7 @@ func (c *Config) WithOwnJobs(self node.Name) *Config {
 
 // checkJobs refuses the keys that need an app which runs all the time.
 func (d *decoder) checkJobs(c *Config) {
-	for _, a := range c.Apps {
+	for i, a := range c.Apps {
 		for _, other := range a.After {
 			if c.isJob(other) {
 				e := d.errorf(d.entryAt[reference(a.Name, "after", other)], "%s can't start after %s, which has a schedule", a.Name, other)
@@ -167,5 +168,20 @@ func (d *decoder) checkJobs(c *Config) {
 		refuse(len(a.FloatingIPs) > 0, "floating_ip", "give the address to another app, and name that app in the job's key with")
 		refuse(a.Type != policy.Temporary, "type: "+string(a.Type), "remove type. The end of a run never ends the node")
 		refuse(len(a.Mounts) > 0 && !a.HasProcesses(), "only a mount", "add the command or the unit that the job runs")
+		if a.Schedule.IsSet() {
+			d.checkRetries(&c.Apps[i])
+			d.warnAboutJob(c, a)
+		}
+	}
+}
+
+// warnAboutJob names what a job's keys mean, if that is probably not what the writer has meant.
+func (d *decoder) warnAboutJob(c *Config, a App) {
+	at := d.entryAt[entryID{"schedule", string(a.Name)}]
+	if slices.ContainsFunc(a.Command, func(word string) bool { return strings.Contains(word, `\%`) }) {
+		d.warnf(at, `the command of %s has \%%. Cron removes that backslash, and regent passes it on`, a.Name).Hint = `if the line comes from a crontab, write % without a backslash`
+	}
+	if len(a.With) > 0 && a.CrashLoopGiven && a.OnCrashLoop != policy.CrashNextNode && a.OnCrashLoop != newApp(a.Name, c.Rules).OnCrashLoop {
+		d.warnf(at, "on_crash_loop has no effect, because the job %s follows %s", a.Name, a.With[0]).Hint = "remove it"
 	}
 }

@@ -14,6 +14,7 @@ type Survey struct {
 	Specs        []policy.Spec `json:"specs,omitempty"`
 	ClusterSpecs []policy.Spec `json:"cluster_specs,omitempty"`
 	OtherLists   bool          `json:"other_lists,omitempty"` // the node has not reloaded Specs, which say whose units it takes
+	JobsFollow   bool          `json:"jobs_follow,omitempty"` // the node counts no job as a member of a group; version 0.3.0 does
 	Hashes       Settings      `json:"hashes"`                // of OwnSettings
 
 	Apps    []policy.App                `json:"apps,omitempty"` // the node could run these apps with the files
@@ -36,7 +37,7 @@ type RunningUnit struct {
 
 // Survey describes the files for which r was planned, without the hashes and without what only the machine knows.
 func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
-	s := Survey{Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
+	s := Survey{JobsFollow: true, Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
 	for _, a := range files.Apps {
 		if a.Defined() || inGo(a.Name) {
 			s.Apps = append(s.Apps, a.Name)

@@ -146,6 +146,9 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 			entries = append(entries, *s)
 		}
 		a, _ := c.App(member)
+		if a.Schedule.IsSet() && member != group[0] && (a.Takeover == policy.Never && takeover != policy.Never || cmp.Or(failback, a.Failback) != failback) {
+			d.warnf(at, "takeover or failback of the job %s also holds for %s", member, group[0]).Hint = "move that key to " + string(group[0]) + ", or remove it"
+		}
 		if a.Takeover == policy.Never {
 			takeover = policy.Never
 		}
@@ -169,7 +172,7 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 	for _, member := range group {
 		a, _ := c.App(member)
 		a.Takeover, a.Failback = takeover, failback
-		if permitted, set := c.Permissions[member]; set && !permitted {
+		if permitted, set := c.Permissions[member]; set && !permitted && !a.Schedule.IsSet() {
 			c.Permissions[group[0]] = false // the first app's permission applies to the whole group
 		}
 		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups})

@@ -3,7 +3,10 @@ package job
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -75,15 +78,58 @@ const resultsKept, resultsMax = 10, 100
 
 func (r *Record) add(result Result) {
 	if result.Outcome != Succeeded {
+		result.Repeat = !r.alert(result)
 		r.Trouble = result
 	} else if r.LastSuccess = result.Ended; result.Due > r.Trouble.Ended { // a run that catches up must not hide it
-		r.Trouble = Result{}
+		result.Recovers = len(r.Alerts) > 0
+		r.Trouble, r.Alerts = Result{}, nil
 	}
-	if result.Outcome != Succeeded || r.Untold > 0 {
+	if result.Outcome != Succeeded || result.Recovers || r.Untold > 0 {
 		r.Untold = min(r.Untold+1, resultsMax)
 	}
 	all := append(slices.Clip(r.Results), result) // a write may still have the old slice
 	r.Results = all[max(0, len(all)-max(resultsKept, r.Untold)):]
+}
+
+// remindAfter is how long people hear nothing more of a trouble that lasts.
+const remindAfter = time.Hour
+
+// isRecent reports whether people were told less than remindAfter ago. A clock that was ahead silences nothing.
+func isRecent(told, now policy.Time) bool { return told != 0 && now.Sub(told).Abs() < remindAfter }
+
+// alert reports whether people must hear of a bad result, and notes that they do.
+func (r *Record) alert(result Result) bool {
+	if isRecent(r.Alerts[result.Outcome], result.Ended) {
+		return false
+	}
+	alerts := map[Outcome]policy.Time{} // a write may still have the old map
+	maps.Copy(alerts, r.Alerts)
+	alerts[result.Outcome], r.Alerts = result.Ended, alerts
+	return true
+}
+
+// shrink makes the record smaller, and gives up what matters least. It reports whether it could.
+func (r *Record) shrink() bool {
+	const shortReason = 60
+	long := slices.IndexFunc(r.Results, func(e Result) bool { return len(e.Reason) > shortReason })
+	halve := func(text string) string { return strings.ToValidUTF8(text[:len(text)/2], "") + "…" }
+	switch {
+	case len(r.Results) > max(r.Untold, 1):
+		r.Results = r.Results[1:]
+	case long >= 0:
+		r.Results = slices.Clone(r.Results)
+		if r.Results[long] == r.Trouble {
+			r.Trouble.Reason = halve(r.Trouble.Reason)
+		}
+		r.Results[long].Reason = halve(r.Results[long].Reason)
+	case len(r.Trouble.Reason) > shortReason:
+		r.Trouble.Reason = halve(r.Trouble.Reason)
+	case len(r.Results) > 1:
+		r.Results, r.Untold = r.Results[1:], r.Untold-1
+	default:
+		return false
+	}
+	return true
 }
 
 // end gives the open run its result.

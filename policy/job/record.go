@@ -33,6 +33,8 @@ type Record struct {
 	LastSuccess policy.Time `json:"last_success,omitzero"` // when that run ended
 	Untold      int         `json:"untold,omitempty"`      // the history may lack the events of this many of the last Results
 
+	Alerts map[Outcome]policy.Time `json:"alerts,omitempty"` // when people were last told of each bad outcome, until Trouble ends
+
 	Extra policy.Extra `json:"-"`
 }
 
@@ -71,16 +73,26 @@ type Result struct {
 	Until   policy.Time `json:"until,omitzero"`   // all due times up to this time were missed
 	Status  int         `json:"status,omitempty"` // the exit status of a command
 	Reason  string      `json:"reason,omitempty"`
+	Tries   int         `json:"tries,omitempty"` // how often the run was started, if more than once
+
+	Repeat   bool `json:"repeat,omitempty"`   // people were told of such an outcome within the last hour
+	Recovers bool `json:"recovers,omitempty"` // a success that ends the trouble of which people were told
 }
 
 // String describes the result in a sentence, with times in UTC.
 func (r Result) String() string {
-	text := fmt.Sprintf("%s has %s", r.name(), r.Outcome)
+	text := fmt.Sprintf("%s has %s", r.Name(), r.Outcome)
 	switch {
 	case r.Until > r.Due:
 		text = fmt.Sprintf("the runs due from %s to %s were missed", stamp(r.Due), stamp(r.Until))
 	case r.Outcome == Missed || r.Outcome == Interrupted:
-		text = fmt.Sprintf("%s was %s", r.name(), r.Outcome)
+		text = fmt.Sprintf("%s was %s", r.Name(), r.Outcome)
+	}
+	if r.Tries > 1 {
+		text += fmt.Sprintf(" in try %d", r.Tries)
+	}
+	if r.Recovers {
+		text += ", so the job works again"
 	}
 	if r.Reason != "" {
 		text += ": " + r.Reason
@@ -88,7 +100,8 @@ func (r Result) String() string {
 	return text
 }
 
-func (r Run) name() string {
+// Name names the run in a sentence, with its time in UTC.
+func (r Run) Name() string {
 	if r.Triggered {
 		return "the run triggered at " + stamp(r.Due)
 	}

@@ -43,7 +43,8 @@ type (
 		From      node.Name
 		Phases    []policy.Phase  // for a distributed app, taken from the cluster's specification
 		Schedule  policy.Schedule // set for a job, also from there
-		Together  []policy.App    // the app's group in start order, also from there
+		Together  []policy.App    // the app's group in start order, also from there; for a job, its service and itself
+		Awaits    string          // see SteerJob
 
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}

@@ -50,6 +50,7 @@ type basis struct {
 	identity                                                    policy.Identity
 	spec, adopted                                               policy.Revision
 	valid, mayWrite, ready, lost, setBack, cannotRead, bad, new bool
+	olderGroups                                                 bool // see hasOlderGroups
 }
 
 // touch puts the app and its group on the agenda.
@@ -57,7 +58,7 @@ func (m *Machine) touch(a *app) {
 	m.markDirty()
 	m.agenda.stirred = true
 	m.enlist(a)
-	for _, b := range m.group(a) {
+	for _, b := range m.joined(a) {
 		m.enlist(b)
 	}
 }
@@ -90,6 +91,7 @@ func (m *Machine) decideAgenda() {
 	now := basis{
 		m.phase, m.lease.Session(), b.identity, m.spec.rev, m.spec.adopted,
 		m.lease.Valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", b.maybeSetBack, m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
+		m.hasOlderGroups(),
 	}
 	if now != g.basis {
 		m.heartbeat.changed = m.heartbeat.changed || now.setBack
@@ -145,8 +147,8 @@ func (m *Machine) closeAgenda() {
 			return false
 		}
 		m.noteDecided(a)
-		a.onAgenda = m.dirty || busy(a) || slices.ContainsFunc(m.group(a), busy)
-		if a.onAgenda && !m.dirty && !slices.ContainsFunc(m.groupOrSelf(a), notHeld) {
+		a.onAgenda = m.dirty || busy(a) || slices.ContainsFunc(m.joined(a), busy)
+		if a.onAgenda && !m.dirty && !notHeld(a) && !slices.ContainsFunc(m.joined(a), notHeld) {
 			a.onAgenda, m.agenda.held = false, append(m.agenda.held, a)
 		}
 		return !a.onAgenda
@@ -191,12 +193,14 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 		return false
 	case !rec.Next.Empty() || a.reported > rec.High || m.anyReport(a, runsToo):
 		return false
+	case a.run != nil && a.schedule().IsSet() && len(m.needs(a)) > 0: // see whyRunsWait
+		return false
 	case a.run != nil || a.claim != nil || m.owns(a):
 		return a.run.works() && m.ownsByClaim(a) && m.isRunning(a)
 	case !m.live(rec.Owner):
 		return a.isStopped() || !a.listed(m.cfg.Self) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
-	staysThere := !a.started || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
+	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
 	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)
 }
 

@@ -75,13 +75,18 @@ func (m *Machine) begin(c *call) *Refusal {
 		return refuse(RefuseNotLoaded, "unknown app %s", c.App)
 	case a.dropped:
 		return refuse(RefuseRemoved, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
+	}
+	if refusal, handled := m.commandJob(a, c); handled {
+		return refusal
+	}
+	switch {
 	case c.isPause() || c.Cluster && (c.Verb == VerbStart || c.Verb == VerbStop):
 		c.app = m.head(a)
 		return m.commandOrder(c)
 	case c.Verb == VerbStart && m.isOrderedToStop(a):
 		c.app = m.head(a)
 		return m.startDespiteStop(c.app, c)
-	case m.follows(a) && c.Verb != VerbReset:
+	case m.head(a) != a && c.Verb != VerbReset:
 		return m.commandFollower(a, c)
 	}
 	c.app, c.list = a, &a.callers

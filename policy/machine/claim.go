@@ -59,7 +59,7 @@ func (m *Machine) mayClaim(a *app) bool {
 	case rec.Want != policy.WantRun || !a.listed(m.cfg.Self) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
 	case m.follows(a):
-		return m.groupStopReason(a) == ""
+		return m.groupStopReason(a) == "" && (m.head(a) != a || m.candidate(a, m.cfg.Self))
 	case m.awaitedApp(a) != nil:
 		a.waited = waited{m.awaitedApp(a).App, a.rev}
 		return false

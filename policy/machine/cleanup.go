@@ -148,7 +148,7 @@ func (m *Machine) unclean(a *app) *app {
 // uncleanNote returns the note for a release of the app. Only a group's head gets one.
 func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 	for _, b := range m.groupOrSelf(a) {
-		if b.fitness.CleanupError() != "" && !note.Blocks && !m.follows(a) && a.rec != nil {
+		if b.fitness.CleanupError() != "" && !note.Blocks && m.head(a) == a && a.rec != nil {
 			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks}
 		}
 	}

@@ -21,7 +21,12 @@ import (
 // stop can't start the app. That node must read the app's record first, finds the serial, and waits (mayWant).
 
 // runOrder returns the latest start or stop of the app in the whole cluster, or nil.
-func (m *Machine) runOrder(a *app) *policy.Order { return m.groupOrder(a, policy.KeyRun) }
+func (m *Machine) runOrder(a *app) *policy.Order {
+	if service := m.serviceOf(a); service != nil && !m.isStoppedAlone(a) {
+		a = service[0]
+	}
+	return m.groupOrder(a, policy.KeyRun)
+}
 
 func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.OrderStop) }
 
@@ -260,6 +265,9 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 	if a.Spec == nil {
 		return m.localStartResult(a)
 	}
+	if service := m.serviceOf(a); service != nil {
+		return m.jobStartResult(a, service[0])
+	}
 	switch rec := a.rec; {
 	case a.newer:
 		return true, &Refusal{RefuseGivenUp, "the record was " + policy.ByNewer}
@@ -270,7 +278,7 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		return !m.live(rec.Owner), nil // the app has run and ended
 	case m.isRunning(a) && !a.startedAgain():
-		return m.liveOwner(a) != "" && !m.live(rec.Next) && !m.awaitsTakeover(a, c), nil
+		return m.liveOwner(a) != "" && !m.live(rec.Next) && !m.awaitsTakeover(a, c) && !m.awaitsJobStarts(a), nil
 	case rec != nil && m.failedEverywhere(a, c):
 		return true, &Refusal{RefuseFailed, rec.Error}
 	case m.liveOwner(a) != "":
@@ -324,6 +332,9 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 	if a.Spec == nil {
 		return len(m.nodesWhere(a, a.run != nil, func(ab AppHeartbeat) bool { return ab.Running })) == 0
 	}
+	if m.serviceOf(a) != nil {
+		return !m.inUse(a) && (a.rec == nil || a.isStopped())
+	}
 	if a.rec == nil {
 		return !m.neverRecorded(a) && a.missing != 0 && m.outlived(a.missing, a.rev) && !m.inUse(a)
 	}
@@ -331,5 +342,5 @@ func (m *Machine) isGoneEverywhere(a *app) bool {
 	if copyOn := m.memberOf[m.localCopy(a)]; copyOn.isUp() || m.earlierCopy(a) != "" { // the app has just become distributed
 		return false
 	}
-	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned)
+	return m.carriedOut(a) >= m.runOrder(a).Serial && a.isStopped() && !slices.ContainsFunc(m.groupOrSelf(a), owned) && !m.ownsJobs(a)
 }

@@ -57,7 +57,7 @@ func (m *Machine) hasNextNode(a *app) bool {
 	takes := func(n node.Name) bool {
 		return n != m.cfg.Self && m.isAble(head, n, status.StandingFailed) && (!m.failedOn(head, n) || m.retryIsDue(head, n))
 	}
-	return head.Spec != nil && m.pauseOf(head) == nil && slices.ContainsFunc(head.Spec.Nodes(), takes)
+	return head.Spec != nil && !m.follows(head) && m.pauseOf(head) == nil && slices.ContainsFunc(head.Spec.Nodes(), takes)
 }
 
 // jitter returns a function that lengthens a pause randomly, so that apps that crash together don't restart together.
@@ -83,6 +83,8 @@ func (a *app) onCrashLoop() policy.CrashLoop {
 		setting, given = a.Spec.OnCrashLoop, given || a.Spec.CrashLoopChanged()
 	}
 	switch {
+	case a.isListedAsFollower(): // it must not end the node of its service
+		return policy.CrashNextNode
 	case !given && (a.restartType == policy.Permanent || a.restartType == policy.Transient):
 		return policy.CrashEndNode
 	case a.Spec != nil && setting != policy.CrashStop && setting != policy.CrashEndNode:

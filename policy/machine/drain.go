@@ -23,7 +23,7 @@ func (m *Machine) isDrained(n node.Name) bool {
 
 // isDrainedFor reports whether a drain forbids node n to run the app.
 func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
-	if a = m.head(a); !m.isDrained(n) {
+	if a = m.placer(a); !m.isDrained(n) {
 		return false
 	}
 	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hasSettled(n) && m.canLeave(a, n)
@@ -157,7 +157,7 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	}
 	empty := m.hasSettled(n)
 	for _, a := range m.apps {
-		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.head(a).rec.Owner) || m.awaitedApp(m.head(a)) == nil) {
+		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.placer(a).rec.Owner) || m.awaitedApp(m.placer(a)) == nil) {
 			return true, refuse(RefuseNowhere, "%s stays on %s, or starts there again, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
 		}
 		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)

@@ -35,7 +35,7 @@ func (a *app) lacksPass() bool {
 
 // whyIneligible returns "" if the check passes, or if this node keeps the app all the same.
 func (m *Machine) whyIneligible(a *app) status.Standing {
-	if !a.lacksPass() || m.keepsIneligible(a) {
+	if !a.lacksPass() || m.serviceOf(a) != nil || m.keepsIneligible(a) { // such a job only holds its runs
 		return ""
 	}
 	return cmp.Or(a.fitness.ReachStanding(), a.fitness.CheckStanding())

@@ -102,7 +102,7 @@ func (m *Machine) movingDependant(dependency *app) *app {
 	if m.agenda.needed == nil {
 		m.agenda.needed = map[*app]*app{}
 		for _, a := range m.apps {
-			if len(a.After) > 0 && a.Spec != nil && m.isMoving(m.head(a)) {
+			if len(a.After) > 0 && a.Spec != nil && m.serviceOf(a) == nil && m.isMoving(m.head(a)) {
 				for _, b := range m.needs(a) {
 					m.agenda.needed[m.head(b)] = a
 				}

@@ -16,7 +16,7 @@ import (
 
 // failedHere marks the app's group as failed on this node.
 func (m *Machine) failedHere(a *app, f fitness.Failure) {
-	if f.App = a.App; m.follows(a) {
+	if f.App = a.App; m.head(a) != a {
 		a, f.Why = m.head(a), a.blame(f.Why)
 	}
 	if f.Kind == fitness.CrashLoop {

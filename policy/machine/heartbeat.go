@@ -43,27 +43,28 @@ type Heartbeat struct {
 	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
 
 	// The details.
-	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
-	Files    string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
-	Spec     policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
-	Version  string          `json:"version,omitempty"`
-	Since    policy.Time     `json:"since,omitempty"`    // when the process started; only for display
-	Apps     []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
-	Identity policy.Identity `json:"bucket,omitempty"`   // the bucket that the node sees
-	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
-	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
-	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
-	Jobs     bool            `json:"jobs,omitempty"`     // the same for Spec.Schedule
-	Orders   bool            `json:"orders,omitempty"`   // the node follows a policy.Order; older versions don't
-	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID; older versions don't
-	CopyOf   policy.DiskID   `json:"copy_of,omitempty"`  // see Config.CopyOf
-	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
-	Answers  bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
-	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
-	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
-	Held     []HeldMove      `json:"held,omitempty"`     // only for display
-	Config   *policy.Files   `json:"config,omitempty"`   // only for display
-	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
+	Digest     string          `json:"digest,omitempty"` // hash of what all nodes must agree on
+	Files      string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
+	Spec       policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
+	Version    string          `json:"version,omitempty"`
+	Since      policy.Time     `json:"since,omitempty"`       // when the process started; only for display
+	Apps       []AppHeartbeat  `json:"apps,omitempty"`        // sorted by name
+	Identity   policy.Identity `json:"bucket,omitempty"`      // the bucket that the node sees
+	Memory     bool            `json:"memory,omitempty"`      // the node has the identity of a bucket on disk
+	Vouches    bool            `json:"vouches,omitempty"`     // the node trusts this bucket, so others may too
+	Together   bool            `json:"together,omitempty"`    // the node knows Spec.Together; older versions don't
+	Jobs       bool            `json:"jobs,omitempty"`        // the same for Spec.Schedule
+	JobsFollow bool            `json:"jobs_follow,omitempty"` // the node counts no job as a member of a group; version 0.3.0 does
+	Orders     bool            `json:"orders,omitempty"`      // the node follows a policy.Order; older versions don't
+	Disk       policy.DiskID   `json:"disk,omitempty"`        // the node answers pulses under this ID; older versions don't
+	CopyOf     policy.DiskID   `json:"copy_of,omitempty"`     // see Config.CopyOf
+	Overdue    bool            `json:"overdue,omitempty"`     // the node has sent a pulse within the last lease
+	Answers    bool            `json:"answers,omitempty"`     // the node has answered a pulse within the last lease
+	Waiting    []string        `json:"waiting,omitempty"`     // what the node waits for; only for display
+	BadDisk    bool            `json:"bad_disk,omitempty"`    // the node can't write its state file; only for display
+	Held       []HeldMove      `json:"held,omitempty"`        // only for display
+	Config     *policy.Files   `json:"config,omitempty"`      // only for display
+	Heard      []Echo          `json:"heard,omitempty"`       // only while the node runs a distributed app
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
@@ -251,7 +252,7 @@ func (m *Machine) send(b Heartbeat, to []node.Name) {
 // details returns the details without the apps, under the number of the present edition.
 func (m *Machine) details() Heartbeat {
 	b := Heartbeat{
-		Edition: m.heartbeat.told.Edition, Together: true, Jobs: true, Orders: true,
+		Edition: m.heartbeat.told.Edition, Together: true, Jobs: true, JobsFollow: true, Orders: true,
 		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, CopyOf: m.cfg.CopyOf, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +20,9 @@ type (
 		Schedule policy.Schedule
 		Held     Instant // since when no new run may start; 0: runs may start
 		Bar      string  // why no run may mount the job's disks; empty: they are free
+		Awaits   string  // what else the runs wait for; empty: nothing
+		Stop     string  // why a StopApp follows
+		Kill     bool    // the run has had its time to stop
 	}
 
 	// JobIdle answers a SteerJob with Held, as soon as no run is under way.
@@ -32,10 +36,13 @@ func (SteerJob) action() {}
 
 // jobRun is what the instance of a job was told last. It is empty for other apps.
 type jobRun struct {
-	schedule policy.Schedule
-	held     Instant
-	idle     bool
-	bar      string
+	schedule    policy.Schedule
+	held        Instant
+	idle        bool
+	bar, awaits string
+	stop        string
+	stopped     Instant // when the node has ordered the stop
+	kill        bool
 }
 
 func (in JobIdle) apply(m *Machine) {
@@ -56,13 +63,39 @@ func (j *jobRun) steer(m *Machine, a *app, hold bool) {
 	switch {
 	case j.schedule.IsSet() != a.schedule().IsSet(): // the app was started during the change
 		a.run.restart = "it has got or lost its schedule"
-	case j.schedule.IsSet() && (j.schedule != a.schedule() || hold != (j.held != 0) || j.bar != m.mountBar(a)):
-		j.bar = m.mountBar(a)
+	case !j.schedule.IsSet():
+	case !j.kill && m.killsJobAt(a) != 0 && m.passed(m.killsJobAt(a)):
+		j.kill = true
+		j.tell(m, a)
+	case j.schedule != a.schedule() || hold != (j.held != 0) || j.bar != m.mountBar(a) || j.awaits != m.whyRunsWait(a):
+		j.bar, j.awaits = m.mountBar(a), m.whyRunsWait(a)
 		if j.schedule, j.held = a.schedule(), cmp.Or(j.held, m.now); !hold {
 			j.held, j.idle = 0, false
 		}
-		m.do(SteerJob{Run: a.run.id, App: a.App, Schedule: j.schedule, Held: j.held, Bar: j.bar})
+		j.tell(m, a)
 	}
+}
+
+func (j *jobRun) tell(m *Machine, a *app) {
+	m.do(SteerJob{Run: a.run.id, App: a.App, Schedule: j.schedule, Held: j.held, Bar: j.bar, Awaits: j.awaits, Stop: j.stop, Kill: j.kill})
+}
+
+// announceStop gives the instance of a job the reason for the result of its run.
+func (j *jobRun) announceStop(m *Machine, a *app, why string) {
+	if !j.schedule.IsSet() {
+		return
+	}
+	switch head := m.placer(a); {
+	case why == "stopped" && head != a && !m.isStoppedAlone(a):
+		why = fmt.Sprintf("%s was stopped", head.App)
+	case why == "stopped":
+		why = fmt.Sprintf("the job was stopped on %s", m.cfg.Self)
+	case j.held != 0 && !j.idle && !j.delaysMove(m):
+		why += ", and the move could wait no longer"
+	}
+	j.stop, j.stopped = why, m.now
+	j.tell(m, a)
+	m.markDirty() // the service may have to set a time for the kill
 }
 
 // finishMax is how long a move waits for the run of a job that has no timeout.
@@ -76,9 +109,9 @@ func (j *jobRun) delaysMove(m *Machine) bool {
 // awaitsJob reports whether the stop of an app waits for a run in its group. It never waits while a member is down,
 // because nothing starts that member before the move.
 func (m *Machine) awaitsJob(a *app) bool {
-	members := m.groupOrSelf(a)
+	members := slices.Concat(m.serviceOf(a), m.groupOrSelf(a))
 	hurries := func(b *app) bool { return !b.run.works() || m.urgentStopReason(b) != "" }
-	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(members, func(b *app) bool { return b.run.job.delaysMove(m) })
+	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.run.job.delaysMove(m) })
 }
 
 // refuseSchedule refuses a specification that turns an app in use into a job or back, or that an older node can't read.

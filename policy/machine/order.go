@@ -154,7 +154,7 @@ func (m *Machine) queueOrder(c *call, o policy.Order) {
 	if c.app == nil {
 		c.unwritten = []*orderRecord{m.orderRecord(o.Key())}
 	} else {
-		for _, b := range m.groupOrSelf(c.app) { // each member keeps the order if the group changes
+		for _, b := range m.orderScope(c.app, o.Key().Kind) { // each member keeps the order if the group changes
 			c.unwritten = append(c.unwritten, m.orderRecord(policy.Key{Kind: o.Key().Kind, Name: string(b.App)}))
 		}
 	}
@@ -277,7 +277,7 @@ func (m *Machine) nextSerial(a *app, kind policy.KeyKind) int64 {
 	if a == nil {
 		return serial
 	}
-	for _, b := range m.groupOrSelf(a) {
+	for _, b := range slices.Concat(m.serviceOf(a), m.orderScope(a, kind)) {
 		if last := orderAbout(m, kind, b.App); last != nil {
 			serial = max(serial, last.Serial+1)
 		}

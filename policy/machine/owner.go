@@ -136,7 +136,7 @@ func (m *Machine) passedOn(a *app) bool {
 //   - The app makes its node exit: that is a failover.
 func (m *Machine) endStops(a *app, end runEnd) bool {
 	switch {
-	case end.stopped(), end.followUp != noRestart:
+	case end.stopped(), end.followUp != noRestart, m.serviceOf(a) != nil:
 		return false
 	case end.couldNotStart():
 		inLoop := a.claim.progress == startCompleted && cmp.Or(end.of, a).Spec.OnCrashLoop == policy.CrashStop

@@ -44,7 +44,7 @@ func (m *Machine) commandPermit(a *app, c *call) {
 	if c.Permitted && !a.permitted {
 		a.noteOwnerDown()
 	}
-	for _, b := range m.groupOrSelf(a) { // each member keeps the permission if the group changes
+	for _, b := range m.orderScope(a, policy.KeyPermit) { // each member keeps the permission if the group changes
 		b.permitted, b.permitCalled = c.Permitted, true
 		if c.Persist {
 			b.persist = new(c.Permitted)
@@ -73,6 +73,8 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 		return false, nil
 	case !a.started, a.run == nil && !m.owns(a) && m.mayWaitForEver(a):
 		return true, nil
+	case m.serviceOf(a) != nil: // it moves nowhere
+		return a.permitted || a.run == nil, nil
 	case a.Spec == nil:
 		return (a.run != nil) == a.permitted || a.fitness.Failed() || m.isDrained(m.cfg.Self) && a.run == nil || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
@@ -89,11 +91,11 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 
 // unstoredPermit returns the app, or a member of its group, whose permission is not stored yet; or nil.
 func (m *Machine) unstoredPermit(a *app) *app {
-	return firstWhere(m.groupOrSelf(a), func(b *app) bool { return b.persist != nil })
+	return firstWhere(m.orderScope(a, policy.KeyPermit), func(b *app) bool { return b.persist != nil })
 }
 
 func (m *Machine) giveUpPersist(a *app) {
-	for _, b := range m.groupOrSelf(a) {
+	for _, b := range m.orderScope(a, policy.KeyPermit) {
 		b.persist = nil
 	}
 }

@@ -24,7 +24,7 @@ const (
 
 // onlyQueues reports whether the app's next decision depends on nothing but its queue. In doubt, it says no.
 func (m *Machine) onlyQueues(a *app) bool {
-	return a.queue.reason != notQueued && !a.waits && !m.hasCommands(a) && m.group(a) == nil && len(a.After) == 0 &&
+	return a.queue.reason != notQueued && !a.waits && !m.hasCommands(a) && m.joined(a) == nil && len(a.After) == 0 &&
 		(a.run == nil && a.claim == nil || a.run.works())
 }
 

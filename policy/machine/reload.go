@@ -34,7 +34,7 @@ func (m *Machine) commandReload(c *call) *Refusal {
 	}
 	for _, name := range c.Reload.Renewed {
 		if a := m.appOf[name]; a != nil {
-			if a.run != nil && !a.run.endsForGood() && a.run.goneAt == 0 {
+			if a.run != nil && !a.run.endsForGood() && a.run.goneAt == 0 && !a.run.job.schedule.IsSet() {
 				c.restarts = append(c.restarts, a)
 			}
 			m.renew(a)
@@ -118,7 +118,7 @@ func (m *Machine) renew(a *app) {
 	if a.claim != nil {
 		a.claim.restart = 0
 	}
-	if a.run != nil {
+	if a.run != nil && !a.run.job.schedule.IsSet() { // a job takes the new settings for its next run
 		a.run.restart = "its configuration was reloaded"
 	}
 }

@@ -24,7 +24,7 @@ func (in Remarked) apply(m *Machine) {
 // that unit has no lease, and no other copy may start beside it. It outlives its node, too. So do stray containers.
 func (m *Machine) earlierCopy(a *app) node.Name {
 	stops := func(r status.Remark) bool {
-		return (isAdopting(r) || r.Kind == status.RemarkStray) && isAboutGroup(r, a)
+		return (isAdopting(r) || r.Kind == status.RemarkStray) && m.isAboutGroup(r, a)
 	}
 	if slices.ContainsFunc(m.remarks, stops) {
 		return m.cfg.Self
@@ -46,7 +46,7 @@ func (m *Machine) heldByRemark(a *app) bool {
 // foreignMount returns a node on which somebody else has mounted a disk of the app's group, and its remark. The node
 // must be up: a mount ends with its machine, and a lost machine must not block the failover.
 func (m *Machine) foreignMount(a *app) (_ node.Name, text string) {
-	return m.foreignMountOf(func(r status.Remark) bool { return isAboutGroup(r, a) })
+	return m.foreignMountOf(func(r status.Remark) bool { return m.isAboutGroup(r, a) })
 }
 
 // mountBar returns why the app must not mount its disks now, or "". A restart and a job's run mount them without a new claim.
@@ -77,8 +77,8 @@ func (m *Machine) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, te
 	return "", ""
 }
 
-func isAboutGroup(r status.Remark, a *app) bool {
-	return r.App == a.App || a.Spec != nil && slices.Contains(a.Spec.Together, r.App)
+func (m *Machine) isAboutGroup(r status.Remark, a *app) bool {
+	return r.App == a.App || slices.ContainsFunc(m.group(a), func(b *app) bool { return b.App == r.App })
 }
 
 func isAdopting(r status.Remark) bool { return r.Kind == status.RemarkAdopting }

@@ -151,16 +151,19 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	a.crashes.Starting()
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
-	a.run.job.schedule = a.schedule()
+	if a.run.job.schedule = a.schedule(); a.schedule().IsSet() {
+		a.run.job.awaits = m.whyRunsWait(a)
+	}
 	m.runs[a.run.id] = a
 	if c.session != "" {
 		m.distributedRuns++
 	}
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
-	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a)) > 0}
-	if a.Spec != nil {
-		start.Together = a.Spec.Together
+	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a))+len(m.jobsOf(a)) > 0}
+	start.Together, start.Awaits = names(m.reliesOn(a)), a.run.job.awaits
+	if m.serviceOf(a) != nil {
+		start.Together = append(start.Together, a.App)
 	}
 	m.do(start)
 }
@@ -230,6 +233,7 @@ func (m *Machine) stop(a *app, why string) {
 	a.run.state = runStopping
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStopping, why)
+	a.run.job.announceStop(m, a, why)
 	m.do(StopApp{Run: a.run.id})
 }
 

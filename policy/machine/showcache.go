@@ -91,7 +91,7 @@ func (c *statusCache) update(m *Machine) {
 	for i, a := range m.apps {
 		timed := a.onAgenda || a.Spec != nil && a.rec != nil && !a.isStopped() && m.liveOwner(a) == "" || m.localCopy(a) != "" || m.heldByRemark(a)
 		next.timed = next.timed || timed
-		if c.from == nil || c.from[i] != a || timed || len(a.After) > 0 || m.group(a) != nil || dependsOnOtherApps(c.described[i]) {
+		if c.from == nil || c.from[i] != a || timed || len(a.After) > 0 || m.joined(a) != nil || dependsOnOtherApps(c.described[i]) {
 			next.described[i] = m.describe(a, next.load)
 		} else if next.described[i] = c.described[i]; !sameLoad && c.described[i] != nil && c.described[i].Candidates != nil {
 			next.described[i] = m.reweigh(a, c.described[i], next.load)

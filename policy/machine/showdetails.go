@@ -187,15 +187,19 @@ func (m *Machine) addOrders(a *app, s *status.App) {
 func (m *Machine) addGroups(all []status.App) {
 	for i := range all {
 		s, a := &all[i], m.findApp(all[i].Name)
-		if m.group(a) == nil {
+		if m.joined(a) == nil {
 			continue
 		}
-		s.Together = a.Spec.Together
-		at, found := slices.BinarySearchFunc(all, s.Together[0], func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
+		s.Together = names(m.group(a))
+		at, found := slices.BinarySearchFunc(all, m.placer(a).App, func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
 		if !found || at == i {
 			continue
 		}
 		head := &all[at]
+		if m.head(a) == a {
+			m.showFollowing(a, s, head)
+			continue
+		}
 		s.Candidates, s.Next = head.Candidates, head.Next
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)

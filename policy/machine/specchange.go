@@ -26,7 +26,7 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec), m.refuseSchedule(c.Spec))
 	}
 	for _, s := range c.Apply.Specs {
-		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s), m.refuseSchedule(&s)); refusal != nil {
+		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s, c.Apply.Specs), m.refuseSchedule(&s)); refusal != nil {
 			return refusal
 		}
 	}
@@ -55,7 +55,7 @@ func (m *Machine) refuseInUse(a *app, what string) *Refusal {
 
 func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 	a := m.appOf[s.App]
-	if a != nil && !a.dropped && m.group(a) != nil && a.Spec.Term() != s.Term() {
+	if a != nil && !a.dropped && m.joined(a) != nil && a.Spec.Term() != s.Term() {
 		return refuse(RefuseMismatch, "%s runs with other apps, which share its nodes. Change the file, then run: regent config apply FILE", s.App)
 	}
 	if a == nil || a.dropped || !m.inUse(a) || a.Spec != nil && a.Spec.Term() == s.Term() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/together"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -16,6 +17,8 @@ import (
 // The head stands for the group. It is placed like any app, gets all commands, and takes the blame for
 // a follower that fails. Its record says "running" only when all members run. The head's owner claims
 // the followers, and releases them before the head.
+//
+// Jobs are no members: see jobfollows.go.
 //
 // Each member has its own claim, so no rule in this file is needed to prevent two copies.
 
@@ -27,9 +30,16 @@ func (m *Machine) findApp(name policy.App) *app {
 	return nil
 }
 
-// group returns the members of the app's group in start order, or nil. A group exists only if the
-// specifications of all its members agree.
-func (m *Machine) group(a *app) (members []*app) {
+// group returns the members of the app's group in start order, or nil.
+func (m *Machine) group(a *app) []*app {
+	if service, _ := m.split(a); len(service) > 1 && slices.Contains(service, a) {
+		return service
+	}
+	return nil
+}
+
+// joined returns all apps that "with" joins to the app, also the jobs, or nil. Their specifications must agree.
+func (m *Machine) joined(a *app) (members []*app) {
 	if a.Spec == nil {
 		return nil
 	}
@@ -51,7 +61,8 @@ func (m *Machine) head(a *app) *app {
 	return a
 }
 
-func (m *Machine) follows(a *app) bool { return m.head(a) != a }
+// follows reports whether another app decides where this one runs.
+func (m *Machine) follows(a *app) bool { return m.placer(a) != a }
 
 // groupOrSelf returns the members of the app's group, or only the app if it has no group.
 func (m *Machine) groupOrSelf(a *app) []*app {
@@ -107,12 +118,16 @@ func (m *Machine) forbidGroup(a *app) {
 // followHead copies the state "started" and the permission from a group's first app, the head, to another
 // member. It orders a write of that member's record only on the node that runs the group.
 func (m *Machine) followHead(a *app) {
-	head := m.head(a)
+	head := m.placer(a)
 	if head != a && a.started && a.boot == bootHolds && head.boot != bootHolds {
 		a.boot = bootNone
 		m.startAsToldAtBoot(head)
 	}
 	if head == a || !m.spec.settled() { // the applied specification may lack the group
+		return
+	}
+	if m.head(a) == a {
+		m.followService(a, head)
 		return
 	}
 	if head.intent != nil {
@@ -133,9 +148,9 @@ func (m *Machine) followHead(a *app) {
 }
 
 // groupStopReason returns why this node should not run the app's group; empty: it should, or there is no
-// group. All members get the same answer, so none waits for another that does not stop.
+// group. All members get the same answer, so none waits for another that does not stop. A job gets the answer for its service.
 func (m *Machine) groupStopReason(a *app) string {
-	group := m.group(a)
+	group := m.reliesOn(a)
 	if group == nil {
 		return ""
 	}
@@ -159,16 +174,24 @@ func (m *Machine) groupStopReason(a *app) string {
 	return ""
 }
 
+// reliesOn returns the app's group, or the service of a job.
+func (m *Machine) reliesOn(a *app) []*app {
+	if service := m.serviceOf(a); service != nil {
+		return service
+	}
+	return m.group(a)
+}
+
 // turnToStart reports whether the group lets a member start. This node must own all members, so that
 // none still runs elsewhere. The earlier ones must be up, and the later ones gone.
 func (m *Machine) turnToStart(a *app) bool {
 	ownsAll := !slices.ContainsFunc(m.group(a), func(b *app) bool { return !m.ownsByClaim(b) })
-	return ownsAll && m.missingMember(a) == nil && m.turnToStop(a) && m.groupStopReason(a) == ""
+	return ownsAll && m.missingMember(a) == nil && m.laterAreGone(a) && m.groupStopReason(a) == ""
 }
 
 // missingMember returns an earlier member of the app's group that does not work, or nil.
 func (m *Machine) missingMember(a *app) *app {
-	if b := firstWhere(m.group(a), func(b *app) bool { return b == a || !b.run.works() }); b != a {
+	if b := firstWhere(m.reliesOn(a), func(b *app) bool { return b == a || !b.run.works() }); b != a {
 		return b
 	}
 	return nil
@@ -180,7 +203,7 @@ func (m *Machine) prepareRestart(a *app) {
 	switch missing := m.missingMember(a); {
 	case a.run.state != runActive || !m.turnToStop(a):
 	case missing != nil:
-		m.stop(a, fmt.Sprintf("%s has ended", missing.App))
+		m.stop(a, missing.whyMissing(a))
 		a.run.state = runPausing
 	case a.run.goneAt != 0:
 		a.run.state = runCleaning
@@ -191,9 +214,18 @@ func (m *Machine) prepareRestart(a *app) {
 	}
 }
 
-// turnToStop reports whether a member of a group may stop now. Members stop in reverse start order, so
-// all later ones must be gone.
-func (m *Machine) turnToStop(a *app) bool {
+// whyMissing says why an app that relies on this one stops.
+func (a *app) whyMissing(to *app) string {
+	if to.schedule().IsSet() && a.run != nil && a.run.restart != "" {
+		return fmt.Sprintf("%s restarts (%s)", a.App, a.run.restart)
+	}
+	return fmt.Sprintf("%s has ended", a.App)
+}
+
+// turnToStop reports whether a member of a group may stop now. Members stop in reverse start order, after their jobs.
+func (m *Machine) turnToStop(a *app) bool { return m.laterAreGone(a) && !m.awaitsJobStops(a) }
+
+func (m *Machine) laterAreGone(a *app) bool {
 	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil })
 }
 
@@ -231,8 +263,11 @@ func (a *app) blame(reason string) string {
 
 // refuseRegroup refuses a specification that changes the group of an app in use, or that has a group
 // which an older node would ignore.
-func (m *Machine) refuseRegroup(s *policy.Spec) *Refusal {
-	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && m.inUse(a) {
+func (m *Machine) refuseRegroup(s *policy.Spec, all []policy.Spec) *Refusal {
+	changes := func(a *app) bool { // jobs may come and go
+		return m.agenda.basis.olderGroups || !slices.Equal(together.Service(m.spec.current.Effective(), a.App), together.Service(all, a.App))
+	}
+	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && changes(a) && m.inUse(a) {
 		return m.refuseInUse(a, "can't change its group (with)")
 	}
 	for _, mb := range m.members {
@@ -241,4 +276,11 @@ func (m *Machine) refuseRegroup(s *policy.Spec) *Refusal {
 		}
 	}
 	return nil
+}
+
+func names(apps []*app) (all []policy.App) {
+	for _, a := range apps {
+		all = append(all, a.App)
+	}
+	return all
 }

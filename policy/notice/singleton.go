@@ -18,7 +18,7 @@ func NeedsRecords(e audit.Event) bool {
 // singleton_lost reports better. If wait is above 0, ask again after that time, with new records.
 func IsNeedless(e audit.Event, singletons []candidate.Stored) (needless bool, wait time.Duration) {
 	if !NeedsRecords(e) {
-		return e.End == audit.EndDone || e.End == audit.EndRequested, 0
+		return e.Repeat || e.End == audit.EndDone || e.End == audit.EndRequested, 0
 	}
 	switch s := RecordOf(e, singletons); {
 	case e.Type == audit.NodeDown:

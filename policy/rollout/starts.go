@@ -111,7 +111,11 @@ func (p *planner) obstacle(app policy.App) string {
 	case serving != nil && !p.hasKey(app, "mount") && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
 		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
-	for _, needed := range collect(p.nodes, func(n Node) []policy.App { return n.After[app] }) {
+	needs := collect(p.nodes, func(n Node) []policy.App { return n.After[app] })
+	if service := p.service(p.wanted, app); !slices.Contains(service, app) {
+		needs = append(needs, service[0])
+	}
+	for _, needed := range needs {
 		if obstacle := p.start(needed); obstacle != "" {
 			return fmt.Sprintf("it needs %s: %s", needed, obstacle)
 		}
@@ -152,6 +156,10 @@ func (p *planner) best(app policy.App) []node.Name {
 }
 
 func (p *planner) describeStart(group []policy.App) {
+	if head := p.service(p.wanted, group[0])[0]; head != group[0] {
+		p.effect("start %s on the node of %s", group[0], head)
+		return
+	}
 	hosts := p.hosts(group[0])
 	p.effect("start %s on %s", join(group), cmp.Or(status.Join(p.best(group[0]), " or "), join(hosts)))
 	for _, app := range group {

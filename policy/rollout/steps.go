@@ -70,7 +70,7 @@ func (p *planner) whyStop(a *status.App) string {
 		p.refuse(stopFirst, "%s runs as a local app, and the files make it distributed", a.Name)
 	case dropped, old != nil && wanted == nil:
 		return "the files no longer have it"
-	case old != nil && !slices.Equal(old.Together, wanted.Together):
+	case old != nil && !slices.Equal(p.service(p.old, a.Name), p.service(p.wanted, a.Name)):
 		return "its group changes"
 	case old != nil && old.Schedule.IsSet() != wanted.Schedule.IsSet():
 		return "it gets or loses a schedule"
@@ -128,7 +128,7 @@ func (p *planner) planReloads() {
 func (p *planner) planMoves() {
 	for _, s := range p.wanted {
 		a := p.status(s.App)
-		if a.Node == "" || !a.ShouldRun() || p.group(s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
+		if a.Node == "" || !a.ShouldRun() || p.service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
 			continue
 		}
 		to := cmp.Or(slices.DeleteFunc(p.hosts(s.App), func(n node.Name) bool { return !standsBy(a, n) })...)
@@ -196,7 +196,9 @@ func (p *planner) noteNodes() {
 
 // stops reports whether the plan stops an app, alone or with its group.
 func (p *planner) stops(app policy.App) bool {
-	return slices.ContainsFunc(p.Stop, func(s Stop) bool { return s.App == app || slices.Contains(p.status(app).Together, s.App) })
+	a := p.status(app)
+	return slices.ContainsFunc(p.Stop, func(s Stop) bool { return s.App == app || slices.Contains(a.Together, s.App) }) ||
+		a.Follows != "" && a.ShouldRun() && p.stops(a.Follows)
 }
 
 // absent returns the nodes of an app's new list that don't answer.

@@ -55,6 +55,10 @@ func (d *Document) Preview(action Action) Preview {
 		p.Refusal = fmt.Sprintf("there is no app %q", action.App)
 	case a != nil && a.Singleton:
 		p.Refusal = fmt.Sprintf("%s belongs to regent run, so the nodes don't control it", a.Name)
+	case a != nil && a.Follows != "" && (verb == "pause" || verb == "takeover"):
+		p.Refusal = fmt.Sprintf("%s is a job that follows %s, and moves only with it", a.Name, a.Follows)
+	case verb == "trigger":
+		d.previewTrigger(&p, a)
 	case verb == "pause", verb == "resume":
 		d.previewPause(&p, action, a)
 	case verb == "takeover":
@@ -75,6 +79,8 @@ func (a Action) title() string {
 	switch verb := strings.ToUpper(a.Verb[:min(len(a.Verb), 1)]) + a.Verb[min(len(a.Verb), 1):]; a.Verb {
 	case "takeover":
 		return fmt.Sprintf("Move %s to %s", a.App, a.Node)
+	case "trigger":
+		return fmt.Sprintf("Run %s now", a.App)
 	case "drain", "undrain":
 		return verb + " " + string(a.Node)
 	default:
@@ -127,6 +133,9 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
+		for _, job := range d.followersOf(a) {
+			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
+		}
 		for _, app := range slices.Backward(p.Apps) {
 			if a.Node != "" {
 				p.add("%s stops on %s", app, a.Node)
@@ -174,6 +183,9 @@ func (d *Document) previewStop(p *Preview, a *App) {
 		return
 	}
 	p.Apps = a.group()
+	for _, job := range d.followersOf(a) {
+		p.add("the job %s stops too", job.Name)
+	}
 	for _, app := range slices.Backward(p.Apps) {
 		if hosts := a.Hosts(); len(hosts) > 0 {
 			p.add("%s stops on %s", app, listOf(hosts))
@@ -197,6 +209,13 @@ func (d *Document) previewRestart(p *Preview, a *App) {
 		return
 	}
 	p.Apps = a.group()
+	if a.Job != nil && a.Together == nil {
+		p.add("a run of %s that is under way is interrupted. The job stays on %s", a.Name, a.Node)
+		return
+	}
+	for _, job := range d.followersOf(a) {
+		p.add("a run of %s that is under way is interrupted", job.Name)
+	}
 	for _, n := range p.Nodes {
 		for _, app := range p.Apps {
 			p.add("%s stops on %s, and starts there again. The app is down in between", app, n)

@@ -259,8 +259,11 @@ func (d *Document) index(name policy.App) int {
 	return slices.IndexFunc(d.Apps, func(a App) bool { return a.Name == name })
 }
 
-// head returns the first app of the app's group. An app without a group is its own head.
+// head returns the first app of the app's group. An app without a group is its own head, but a job has that of the app that it follows.
 func (d *Document) head(a *App) *App {
+	if i := d.index(a.Follows); a.Follows != "" && i >= 0 {
+		return &d.Apps[i]
+	}
 	if len(a.Together) > 0 && d.index(a.Together[0]) >= 0 {
 		return &d.Apps[d.index(a.Together[0])]
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/node"
 )
 
 // Job describes the runs of an app with a schedule. Between its runs, such an app has the state AppRunning too.
@@ -69,6 +70,8 @@ func (d *Document) JobProblems(a *App) (lines []string) {
 		lines = append(lines, fmt.Sprintf("nothing is due before %s: a clock was ahead, or that of %s is behind. Correct the clocks. To let the times until then run again, run: regent reset %s", d.TimeText(j.Next), d.Node, a.Name))
 	case j.Overdue && a.InRun():
 		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because the one before has not ended. To end it, run: regent restart %s", d.TimeText(j.Next), a.Name))
+	case j.Overdue && a.State == AppRunning && a.StatusText != "":
+		lines = append(lines, OneLine(fmt.Sprintf("the run due at %s is overdue: %s", d.TimeText(j.Next), a.StatusText)))
 	case j.Overdue && a.State == AppRunning:
 		lines = append(lines, fmt.Sprintf("the run due at %s is overdue. To check the store and the clock of %s, run: regent doctor", d.TimeText(j.Next), a.Node))
 	case j.Overdue:
@@ -121,6 +124,31 @@ func (d *Document) jobLines(a *App) []string {
 	return lines
 }
 
+// previewTrigger says what "run now" does.
+func (d *Document) previewTrigger(p *Preview, a *App) {
+	switch {
+	case a.Job == nil:
+		p.Refusal = fmt.Sprintf("%s has no schedule, so it is not a job", a.Name)
+	case a.State != AppRunning:
+		p.Refusal = a.sentence()
+	case a.InRun():
+		p.Refusal = d.runText(a.Job.Run) + " is still under way"
+	default:
+		p.Nodes, p.Apps = []node.Name{a.Node}, []policy.App{a.Name}
+		p.add("one run of %s starts on %s. The due times stay as they are", a.Name, a.Node)
+	}
+}
+
+// followersOf returns the jobs that follow the app's group, without those that are stopped.
+func (d *Document) followersOf(a *App) (jobs []*App) {
+	for i := range d.Apps {
+		if b := &d.Apps[i]; b.Follows != "" && b.Follows == a.group()[0] && b.State != AppStopped {
+			jobs = append(jobs, b)
+		}
+	}
+	return jobs
+}
+
 // ScheduleText returns the times and their zone.
 func (j *Job) ScheduleText() string {
 	return OneLine(fmt.Sprintf("%s (%s)", j.Schedule.Cron, cmp.Or(j.Schedule.Zone, "UTC")))
@@ -146,6 +174,9 @@ func (d *Document) resultText(r job.Result) string {
 		text += fmt.Sprint(" has failed on ", r.Node)
 	default:
 		text += fmt.Sprintf(" has %s on %s after %v", r.Outcome, r.Node, max(r.Ended.Sub(r.Began), 0).Round(time.Millisecond))
+	}
+	if r.Tries > 1 {
+		text += fmt.Sprint(", in try ", r.Tries)
 	}
 	if r.Reason != "" {
 		text += ": " + r.Reason

@@ -325,6 +325,10 @@ func (a *App) rule(d *Document) string {
 		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseCleanup && (strings.Contains(a.Error, StartsNowhere) || IsAboutUnmount(a.Error)):
 		return OneLine(a.Error)
+	case a.Follows != "" && a.Cause == CauseTogether && a.State == AppWaiting && a.Error != "":
+		return OneLine(fmt.Sprintf("the job follows %s, and can't run on its node: %s", a.Follows, a.Error))
+	case a.Follows != "" && a.Cause == CauseTogether:
+		return fmt.Sprintf("the job follows %s: it runs on that app's node, and only while that app runs. See: regent why %[1]s", a.Follows)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:

@@ -200,7 +200,7 @@ func (w *World) anyBehind() bool {
 func (w *World) checkBootStarts() {
 	for _, a := range w.nodes {
 		for i, s := range w.Knobs.Specs {
-			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[w.Knobs.headOf(s.App)] == 0
+			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.isJob(s.App) && !w.Knobs.lacks(a.name, i) && a.stops[w.Knobs.headOf(s.App)] == 0
 			if told && !w.everStopped[w.Knobs.headOf(s.App)] && a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp && !appHeartbeat(&a.heartbeat, s.App).Started {
 				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
 			}
@@ -256,7 +256,10 @@ func (w *World) checkCalls() {
 
 // nobodyRuns reports whether no node can run the app.
 func (w *World) nobodyRuns(app policy.App) bool {
-	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == w.Knobs.headOf(app) })
+	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == app })
+	if i >= 0 {
+		i = w.Knobs.head(i)
+	}
 	return i >= 0 && (len(w.standing(restStart, i).Candidates) == 0 || w.awaits(i))
 }
 
@@ -303,6 +306,9 @@ func (w *World) unsettled(how rest) string {
 }
 
 func (w *World) unsettledApp(how rest, i int, app policy.App) string {
+	if w.Knobs.isJob(app) {
+		return w.strayJob(how, i)
+	}
 	if w.Knobs.head(i) != i {
 		return w.apart(app)
 	}

@@ -37,7 +37,7 @@ func (w *World) wrongExplanation(how rest) string {
 		var head status.App
 		for _, said := range a.m.Status().Apps {
 			i, distributed := index[said.Name]
-			if !distributed {
+			if !distributed || w.Knobs.isJob(said.Name) {
 				continue // see checkSwitcher
 			}
 			why := wrongAboutFollower(&said, &head)

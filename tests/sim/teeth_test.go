@@ -263,7 +263,7 @@ var teeth = []tooth{
 		{inMachine + "run.go", " && m.turnToStop(a)", ""},
 	}},
 	{name: "a member restarts while later ones still run", by: `G1`, edits: []edit{
-		{inMachine + "together.go", " == nil && m.turnToStop(a)", " == nil"},
+		{inMachine + "together.go", " == nil && m.laterAreGone(a)", " == nil"},
 	}},
 	{name: "no self-fence", by: `machine|I4`, also: `why|rest`, edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
@@ -575,7 +575,7 @@ var packageTeeth = []tooth{
 		{inMachine + "failover.go", "a.silence.session, a.silence.atStart = \"\", \"\"", "a.silence.session = \"\""},
 	}},
 	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoopMovesOrStopsTheApp", edits: []edit{
-		{inMachine + "owner.go", "case end.stopped(), end.followUp != noRestart:", "case end.stopped():"},
+		{inMachine + "owner.go", "case end.stopped(), end.followUp != noRestart,", "case end.stopped(),"},
 	}},
 	{name: "crash loop: a start elsewhere resets the pause", pkg: "tests/machinetest", by: "TestPausesOfACrashLoopGrowAndGoBack", edits: []edit{
 		{inParts + "fitness/failure.go", " && !s.FailedBy(CrashLoop)", ""},

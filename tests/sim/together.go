@@ -40,7 +40,7 @@ func (k *Knobs) head(i int) int {
 
 // headOf returns the first app of the app's group, or the app itself if it is in no group.
 func (k *Knobs) headOf(app policy.App) policy.App {
-	if slices.Contains(k.Specs[0].Together, app) {
+	if slices.Contains(k.Specs[0].Together, app) && !k.isJob(app) {
 		return k.Specs[0].App
 	}
 	return app
@@ -49,7 +49,10 @@ func (k *Knobs) headOf(app policy.App) policy.App {
 // checkTurn checks the order within a group. An app must start after the earlier apps are up, and stop
 // after the later apps are gone.
 func (w *World) checkTurn(r *run, starts bool) {
-	group := w.Knobs.Specs[0].Together
+	group := slices.DeleteFunc(slices.Clone(w.Knobs.Specs[0].Together), w.Knobs.isJob)
+	if starts && w.Knobs.isJob(r.app) {
+		w.checkJobStart(r)
+	}
 	for _, other := range r.node.runs {
 		switch i, j := slices.Index(group, r.app), slices.Index(group, other.app); {
 		case i < 0 || j < 0 || other.pid != r.pid:
@@ -70,7 +73,7 @@ func (w *World) apart(app policy.App) string {
 	for _, r := range w.allRuns() {
 		on[r.app] = append(on[r.app], r.node.name)
 	}
-	if head := w.Knobs.headOf(app); !slices.Equal(on[app], on[head]) {
+	if head := w.Knobs.Specs[0].App; !slices.Equal(on[app], on[head]) {
 		return fmt.Sprintf("it runs on %v, but %s runs on %v", on[app], head, on[head])
 	}
 	return ""

@@ -404,6 +404,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.retryCleanup(a, act.App)
 	case machine.StopApp:
 		w.stopApp(a, act.Run)
+	case machine.SteerJob:
+		w.steerJob(a, act)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
 	case machine.SendHeartbeat:
@@ -416,6 +418,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.replied(a, act)
 	case machine.TookEffect: // simulated callers don't repeat their commands
 	case machine.Emit:
+		w.checkHarm(act.Event)
 		w.emitted(a, act.Event)
 	case machine.ExitNode:
 		w.exited(a, act)

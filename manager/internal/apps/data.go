@@ -33,11 +33,15 @@ func (r *Reloader) WatchData(ctx context.Context) {
 			if app := &c.Apps[i]; len(app.Data) > 0 && hadLease {
 				a := findApp(st, app.Name)
 				wanted[app] = slices.Contains(slices.Concat(a.Nodes...), st.Node)
+				if a.Node != st.Node {
+					r.Runners.Stamps.ForgetLack(app.Name)
+				}
 			}
 		}
 		for app, w := range watches {
 			if !wanted[app] { // after a reload or a new list
 				w.stop()
+				r.Runners.Stamps.ForgetLack(app.Name)
 				delete(watches, app)
 			}
 		}

@@ -1,12 +1,15 @@
 package jobs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
@@ -14,18 +17,21 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// attempt is one run of a job.
+// attempt is one try of a run.
 type attempt struct {
 	*run.Instance
 	verdict  atomic.Pointer[job.Result] // set if the node has stopped it
-	wasStuck atomic.Bool
+	stuckPID atomic.Int64               // of a process that has survived SIGKILL
 	steered  chan struct{}
 }
 
 // launch starts a run. Its timeout and a stop reach it even while the job waits for the store.
-func (j *instance) launch(r job.Run) {
+func (j *instance) launch(step job.Start) {
 	s := j.start
-	s.Due, s.StartType, s.From = r.Due.UTC(), policy.StartNormal, ""
+	s.Due, s.StartType, s.From = step.Run.Due.UTC(), policy.StartNormal, ""
+	if step.Try == 1 {
+		j.Mark(s, policy.StreamBegin, step.Run.Name()+" begins")
+	}
 	a := &attempt{Instance: j.body.Start(s), steered: make(chan struct{}, 1)}
 	j.current = a
 	j.last.Store(a)
@@ -39,7 +45,12 @@ func (j *instance) launch(r job.Run) {
 func (a *attempt) supervise(j *instance) {
 	for began, ending := time.Now(), j.ending.Done(); ; {
 		var timedOut <-chan time.Time
-		timeout := time.Duration(j.order.Load().Schedule.Timeout)
+		order := j.order.Load()
+		if order.Kill {
+			a.stop(job.Interrupted, j.whyStopped())
+			a.KillSlowStart(errors.New("its app can't wait for it"))
+		}
+		timeout := time.Duration(order.Schedule.Timeout)
 		if timeout > 0 && a.verdict.Load() == nil {
 			timedOut = time.After(timeout - time.Since(began))
 		}
@@ -48,15 +59,23 @@ func (a *attempt) supervise(j *instance) {
 		case <-a.Done():
 			return
 		case pid := <-a.Stuck():
-			a.wasStuck.Store(true)
+			a.stuckPID.Store(int64(pid))
 			j.self.MarkStuck(pid)
+			async.Offer(j.steered, struct{}{})
 		case <-timedOut:
 			a.stop(job.Failed, fmt.Sprintf("it has not ended within its timeout (%v)", timeout))
 		case <-ending:
 			ending = nil
-			a.stop(job.Interrupted, "the job was stopped on "+string(j.start.Node)+", or a move could not wait for it")
+			a.stop(job.Interrupted, j.whyStopped())
 		}
 	}
+}
+
+func (j *instance) whyStopped() string {
+	if cause := j.self.Killed(); cause != nil {
+		return "it was killed: " + cause.Error()
+	}
+	return cmp.Or(j.order.Load().Stop, "the job was stopped on "+string(j.start.Node))
 }
 
 func (a *attempt) stop(outcome job.Outcome, why string) {
@@ -70,7 +89,7 @@ const reasonMax = 512
 // judge returns the result of a run that is done. A run that the node has stopped is no success, whatever its exit status.
 func (a *attempt) judge() job.Result {
 	e := a.Result()
-	r := job.Result{Outcome: job.Failed, Status: e.Status, Reason: e.Text()}
+	r := job.Result{Outcome: job.Failed, Status: e.Status, Reason: e.Reason}
 	switch verdict, byItself := a.verdict.Load(), e.Cause.Kind != ""; {
 	case verdict != nil && !byItself:
 		r = *verdict
@@ -80,26 +99,66 @@ func (a *attempt) judge() job.Result {
 	case e.CleanupErr != nil:
 		r.Reason = "its cleanup has failed: " + e.CleanupErr.Error()
 	default:
-		r.Outcome, r.Reason = job.Succeeded, ""
+		return job.Result{Outcome: job.Succeeded}
 	}
-	r.Reason = strings.ToValidUTF8(r.Reason[:min(len(r.Reason), reasonMax)], "")
+	lines := run.Result{LastLines: e.LastLines}.Text()
+	r.Reason = strings.ToValidUTF8(r.Reason[:max(0, min(len(r.Reason), reasonMax-len(lines)))], "") + lines
 	return r
 }
 
-// conclude handles the end of a run. The job stays here, unless this machine is to blame: the rules for apps then move it.
-func (j *instance) conclude() {
-	a, e := j.current, j.current.Result()
-	j.current, j.result.CleanupErr = nil, e.CleanupErr
-	r := j.timer.Ended(policy.TimeOf(time.Now()), a.judge())
+// wasEnded reports whether somebody has asked the run to end, with SIGHUP, SIGINT or SIGTERM. Like systemd, the node does not repeat it then.
+func (a *attempt) wasEnded() bool {
+	return a.verdict.Load() == nil && slices.Contains([]int{128 + 1, 128 + 2, 128 + 15}, a.Result().Status)
+}
+
+// reportStuck gives a run that survives SIGKILL its result now, because its end may never come.
+func (j *instance) reportStuck() {
+	if j.current == nil || j.current.stuckPID.Load() == 0 {
+		return
+	}
+	r := *cmp.Or(j.current.verdict.Load(), &job.Result{Reason: "it had to be killed"})
+	r.Outcome = job.Failed
+	r.Reason += fmt.Sprintf(", and its process %d survives SIGKILL. A disk or a mount may hang. No run starts until that process has ended", j.current.stuckPID.Load())
+	r.Reason += run.Result{LastLines: j.current.LastLines()}.Text()
+	j.timer.Stuck(policy.TimeOf(time.Now()), r)
+}
+
+// finish notes the result of a run for people.
+func (j *instance) finish(r job.Result) {
 	if r.Outcome == job.Succeeded {
 		j.log.Info(r.String(), "took", r.Ended.Sub(r.Began))
 	}
+	r.Reason = withoutLines(r.Reason)
+	j.Mark(j.start, policy.StreamEnd, r.String())
+}
+
+// withoutLines shortens a reason for the app's log, which has the last lines already.
+func withoutLines(reason string) string {
+	reason, _, _ = strings.Cut(reason, "; last lines: ")
+	return reason
+}
+
+// conclude handles the end of a try. The job stays here, unless this machine is to blame: the rules for apps then move it.
+func (j *instance) conclude() {
+	a, e := j.current, j.current.Result()
+	j.current, j.result.CleanupErr = nil, e.CleanupErr
+	unfit := e.CleanupErr != nil || a.stuckPID.Load() != 0 || !e.Started && j.ending.Err() == nil && j.problem() != nil
+	wrongData := errors.Is(e.Err, stamp.ErrRefused) && !j.InGroup(j.start.App)
+	r := a.judge()
+	if !unfit && !wrongData && !a.wasEnded() {
+		if pause, ok := j.timer.TryAgain(j.facts(j.order.Load()), r); ok {
+			j.Mark(j.start, policy.StreamRetry, fmt.Sprintf("this try has failed, and the next one begins in %v: %s", pause, withoutLines(r.Reason)))
+			return
+		}
+	}
+	r = j.timer.Ended(policy.TimeOf(time.Now()), r)
+	j.finish(r)
 	if j.ending.Err() != nil {
 		j.result.StopErr = e.StopErr
-	} else if e.CleanupErr != nil || a.wasStuck.Load() || !e.Started && j.problem() != nil {
+	} else if unfit {
 		j.result.Normal, j.result.Status, j.result.Reason = false, e.Status, r.String()
 		j.quit()
-	} else if errors.Is(e.Err, stamp.ErrRefused) && !j.InGroup(j.start.App) {
+	} else if wrongData {
 		j.result.Normal, j.result.Err, j.result.Reason = false, e.Err, r.String()
 		j.quit()
 	}

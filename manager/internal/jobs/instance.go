@@ -46,6 +46,7 @@ type instance struct {
 	answer  chan<- answer   // of the command that waits for the store
 	idleFor machine.Instant // the hold that was last answered
 	written time.Time
+	failing time.Time       // since when the store has failed, or when that was last logged
 	ending  context.Context // ends with a stop, a kill or quit()
 	quit    context.CancelFunc
 	result  run.Result
@@ -101,6 +102,7 @@ func (j *instance) step(ctx context.Context) error {
 	if err := j.follow(order.Schedule); err != nil {
 		return err
 	}
+	j.reportStuck()
 	switch step := j.timer.Next(j.facts(order)).(type) {
 	case job.Read:
 		return j.ask(ctx, func(s Store) error {
@@ -113,20 +115,27 @@ func (j *instance) step(ctx context.Context) error {
 	case job.Write:
 		return j.ask(ctx, func(s Store) error {
 			rev, err := s.WriteJob(ctx, step.Record, step.Expect)
-			j.timer.Wrote(rev)
-			if j.written = time.Now(); rev != 0 && !async.Closed(j.self.Started()) {
+			if j.timer.Wrote(rev); errors.Is(err, kv.ErrTooLarge) && j.timer.TooLarge() {
+				return nil
+			}
+			if j.written = time.Now(); rev == 0 {
+				return err
+			}
+			if j.failing = (time.Time{}); !async.Closed(j.self.Started()) {
 				_ = j.self.MarkStarted() // fails after a stop, which holds the job
 			}
-			return err
+			return nil
 		})
 	case job.Start:
-		j.launch(step.Run)
+		j.launch(step)
 		j.reply(answer{started: step.Run})
+	case job.GaveUp:
+		j.finish(step.Result)
 	case job.Tell:
 		step.Event.Epoch = j.start.Epoch
 		j.Note(step.Event)
 	case job.Wait:
-		if step.Idle || j.current != nil {
+		if step.Saved {
 			j.reply(answer{})
 		}
 		if step.Idle && step.AllTold && j.ending.Err() != nil {
@@ -154,6 +163,7 @@ func (j *instance) follow(s policy.Schedule) error {
 func (j *instance) facts(order *machine.SteerJob) job.Facts {
 	return job.Facts{
 		Now: policy.TimeOf(time.Now()), Plan: j.plan, Held: order.Held != 0 || j.ending.Err() != nil, Bar: order.Bar,
+		Awaits: order.Awaits, Retry: j.Retry(j.start.App),
 		AllTold: j.AllTold(), HasLease: j.hasLease() && j.self.Killed() == nil,
 	}
 }
@@ -165,6 +175,12 @@ func (j *instance) ask(ctx context.Context, request func(Store) error) error {
 		return err
 	} else if err != nil {
 		j.log.Debug("a request about a job has failed", "cause", err)
+		if j.failing.IsZero() {
+			j.failing = time.Now()
+		} else if time.Since(j.failing) > job.Grace {
+			j.log.Warn("no run can start, because the store does not take the job's record", "cause", err)
+			j.failing = time.Now()
+		}
 		j.wait(ctx, retryPause)
 	}
 	return nil
@@ -210,6 +226,8 @@ func (j *instance) showHold(order *machine.SteerJob, idle bool) {
 	text := ""
 	if order.Held != 0 && j.current != nil && j.ending.Err() == nil {
 		text = "it moves when its present run has ended"
+	} else if order.Awaits != "" && idle {
+		text = "its runs wait, because " + order.Awaits
 	}
 	if j.self.ShowStatus(text); idle && order.Held != 0 && order.Held != j.idleFor {
 		j.idleFor = order.Held
@@ -228,6 +246,16 @@ func (j *instance) problem() error {
 		return nil
 	}
 	return err
+}
+
+// endTries gives a run whose last try is gone its result.
+func (j *instance) endTries(f job.Facts, last *attempt) {
+	if j.current != nil && j.current == last {
+		j.conclude()
+	}
+	if r, ok := j.timer.GiveUp(f.Now); ok {
+		j.finish(r)
+	}
 }
 
 // command changes the timer for somebody else. The answer comes when the store has the change.

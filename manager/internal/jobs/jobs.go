@@ -24,7 +24,7 @@ type Store interface {
 	WriteJob(ctx context.Context, r job.Record, expect policy.Revision) (policy.Revision, error)
 }
 
-// Settings are what the jobs need from their node. All fields are required.
+// Settings are what the jobs need from their node.
 type Settings struct {
 	Open    func() (Store, error)
 	Post    func(machine.Input)
@@ -32,6 +32,8 @@ type Settings struct {
 	AllTold func() bool            // the history has all events of Note
 	Problem func(policy.App) error // why the app could not start here; may hang
 	InGroup func(policy.App) bool
+	Retry   func(policy.App) job.Retry             // may be nil
+	Mark    func(_ run.Start, stream, text string) // adds a line to the app's log; may be nil
 	Log     *slog.Logger
 }
 
@@ -46,7 +48,15 @@ type Jobs struct {
 const parallelMax = 8
 
 // New returns a node's Jobs.
-func New(s Settings) *Jobs { return &Jobs{Settings: s, turns: make(chan struct{}, parallelMax)} }
+func New(s Settings) *Jobs {
+	if s.Retry == nil {
+		s.Retry = func(policy.App) job.Retry { return job.Retry{} }
+	}
+	if s.Mark == nil {
+		s.Mark = func(run.Start, string, string) {}
+	}
+	return &Jobs{Settings: s, turns: make(chan struct{}, parallelMax)}
+}
 
 // Start starts the instance of a job. Each run is an instance of body.
 func (all *Jobs) Start(a machine.StartApp, body run.Runner, s run.Start, hasLease func() bool) *run.Instance {
@@ -54,7 +64,7 @@ func (all *Jobs) Start(a machine.StartApp, body run.Runner, s run.Start, hasLeas
 		Jobs: all, body: body, start: s, hasLease: hasLease, timer: job.NewTimer(s.App, s.Node),
 		log: all.Log.With("app", string(s.App)), steered: make(chan struct{}, 1), commands: make(chan command), ended: make(chan struct{}),
 	}
-	j.order.Store(&machine.SteerJob{Run: a.Run, Schedule: a.Schedule})
+	j.order.Store(&machine.SteerJob{Run: a.Run, Schedule: a.Schedule, Awaits: a.Awaits})
 	all.instances.Store(s.App, j)
 	return run.Launch(math.MaxInt64, func(i *run.Instance) (run.Result, error) { // each run has its own stop timeout
 		defer close(j.ended)
@@ -74,6 +84,30 @@ func (all *Jobs) Steer(order machine.SteerJob) {
 	if j := all.find(order.App); j != nil {
 		j.steer(order)
 	}
+}
+
+// Owns reports whether the app is a job that has its instance on this node.
+func (all *Jobs) Owns(app policy.App) bool { return all.find(app) != nil }
+
+// EndRun interrupts the present run of a job, if there is one. It returns when that run is gone, and has its result.
+func (all *Jobs) EndRun(ctx context.Context, app policy.App, why string) error {
+	j := all.find(app)
+	if j == nil {
+		return errLeft
+	}
+	a := j.last.Load()
+	if a != nil { // at once, because a command waits for the store
+		a.stop(job.Interrupted, why)
+	}
+	for a != nil && !async.ReceiveWithin(ctx, a.Done(), retryPause) {
+		if pid := a.stuckPID.Load(); pid != 0 {
+			return fmt.Errorf("process %d of the run survives SIGKILL. See: regent why %s", pid, app)
+		} else if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	_, err := j.command(ctx, func(f job.Facts) error { j.endTries(f, a); return nil })
+	return err
 }
 
 // Trigger runs a job now. It returns when the run is recorded and has begun to start.

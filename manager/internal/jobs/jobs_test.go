@@ -133,7 +133,7 @@ func TestFailedRunsLeaveTheJobWhereItIs(t *testing.T) {
 		b.until("02:05", "run 02:00", `job_failed .*timeout \(5m0s\)`)
 		b.wantTrouble(job.Failed)
 		set(b, &b.takes, time.Minute)
-		b.until("03:05", "run 03:00")
+		b.until("03:05", "run 03:00", "job_recovered .*works again")
 		b.wantTrouble("")
 	})
 }

@@ -26,8 +26,10 @@ type owner struct {
 	app  policy.App
 	turn chan struct{} // has a value while somebody works on the directories
 
-	runs atomic.Bool // an instance has the directories
-	pins sync.Map    // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
+	runs  atomic.Bool // an instance has the directories
+	job   atomic.Bool
+	lacks atomic.Pointer[string] // of a job: the Dir.Name that its last run has not created
+	pins  sync.Map               // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
 
 	// The turn guards the rest.
 	epoch    policy.Epoch           // of the last start that the store has confirmed
@@ -272,9 +274,38 @@ func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why oc
 		}
 	}
 	if dir.root == nil && time.Since(o.began) > createMax {
-		return fmt.Errorf("%s does not exist, so it has no stamp. Correct the key data, or create the directory", dir.Name)
+		return errors.New(describeLack(dir.Name))
 	}
 	return nil
+}
+
+func describeLack(name string) string {
+	return name + " does not exist, so it has no stamp. Correct the key data, or create the directory"
+}
+
+// noteLack remembers a directory of a job that does not exist after a run. A run may be too short for createMax, and the
+// status must show the lack between the runs too. It needs the turn.
+func (o *owner) noteLack(ctx context.Context, dirs []Dir) {
+	for _, d := range dirs {
+		if _, ok := o.held[d.Name]; !ok {
+			continue
+		}
+		dir := d.open(ctx, o.app)
+		missing, old := dir.root == nil && dir.Unreadable == "", o.lacks.Load()
+		if dir.close(); missing && old == nil {
+			o.lacks.Store(&d.Name)
+		} else if !missing && old != nil && *old == d.Name {
+			o.lacks.Store(nil)
+		}
+	}
+}
+
+// lastingTrouble is the remark between two runs.
+func (o *owner) lastingTrouble() string {
+	if name := o.lacks.Load(); name != nil {
+		return describeLack(*name)
+	}
+	return ""
 }
 
 // release ends the work on the directories. A write that is under way keeps its disk busy, and the unmount would fail.
@@ -297,7 +328,12 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 		cancel()
 	}()
 	if hasBegun && ctx.Err() == nil { // the app may have removed its stamp, or has just filled or emptied its directory
-		_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, ended) })
+		_ = o.inTurn(ctx, func(ctx context.Context) error {
+			if o.job.Load() {
+				o.noteLack(ctx, dirs)
+			}
+			return o.refresh(ctx, dirs, ended)
+		})
 	}
 	if hasMount {
 		free := async.Go(func() {
@@ -312,5 +348,5 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 	}
 	o.runs.Store(false)
 	o.unpin()
-	o.Remark(o.app, "")
+	o.Remark(o.app, o.lastingTrouble())
 }

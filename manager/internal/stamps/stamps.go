@@ -92,6 +92,7 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 	found, _ := st.owners.LoadOrStore(s.App, &owner{Stamper: st, app: s.App, turn: make(chan struct{}, 1)})
 	o := found.(*owner)
 	o.runs.Store(true)
+	o.job.Store(!s.Due.IsZero())
 	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
 		return sync.OnceValue(func() error { o.release(i, dirs, false); return nil }), refusal{err}
 	}
@@ -121,7 +122,21 @@ func (st *Stamper) forget(s run.Start) {
 func (st *Stamper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
 	if found, ok := st.owners.Load(app); ok && !found.(*owner).runs.Load() {
 		o := found.(*owner)
-		_ = o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, idle) })
+		_ = o.inTurn(ctx, func(ctx context.Context) error {
+			before := o.lastingTrouble()
+			if o.noteLack(ctx, dirs); o.lastingTrouble() != before {
+				o.Remark(app, o.lastingTrouble())
+			}
+			return o.refresh(ctx, dirs, idle)
+		})
+	}
+}
+
+// ForgetLack withdraws the remark about a directory that the last run of a job has not created. Call it when the job has left
+// this node, or has new settings.
+func (st *Stamper) ForgetLack(app policy.App) {
+	if found, ok := st.owners.Load(app); ok && found.(*owner).lacks.Swap(nil) != nil {
+		st.Remark(app, "")
 	}
 }
 

@@ -36,6 +36,7 @@ type state struct {
 	busy                                                 bool // a job waits or runs
 	gated                                                bool // the drop-in is in effect
 	outdated                                             bool // its files have changed since systemd has read them
+	bySignal                                             bool // a signal has ended the main process, and status is its number
 	mainPID, status                                      int
 	stopTime                                             time.Duration // TimeoutStopSec
 	sockets                                              []string
@@ -202,14 +203,18 @@ type jobEnd struct {
 func (j jobEnd) failure(name string) error {
 	switch {
 	case !j.marked:
-		return fmt.Errorf("%s was stopped through systemd", name)
+		return fmt.Errorf("%s %w", name, errCutShort)
 	case j.active == "failed":
 		return j.ending(name)
 	case !j.ran:
 		return fmt.Errorf("systemd has skipped %s, because of a condition or a dependency. Run: systemctl status %[1]s", name)
+	case j.bySignal: // unless the type is oneshot, systemd calls SIGTERM and three other signals a clean end
+		return fmt.Errorf("signal %d has ended the main process of %s", j.status, name)
 	}
 	return nil
 }
+
+var errCutShort = errors.New("was stopped through systemd, or restarted")
 
 // ErrKilled means that a unit was killed while systemd stopped it.
 var ErrKilled = errors.New("the unit has not stopped within its TimeoutStopSec, or somebody has sent SIGKILL")
@@ -226,11 +231,15 @@ const (
 	exitWorkers    = 253
 )
 
+// exitCutShort is the exit code for a job that somebody has stopped. A shell has the same after SIGTERM.
+const exitCutShort = 128 + 15
+
 // outcome says how the work of a stand-in has ended.
 type outcome struct {
 	kind      Kind
 	signalled bool  // SIGTERM has ended it
 	status    int   // the exit status of the unit's main process, before the stop
+	bySignal  bool  // see state
 	err       error // after SIGTERM, why the stop has failed; otherwise why the unit has
 }
 
@@ -238,7 +247,11 @@ func (o outcome) exitCode() int {
 	switch {
 	case o.err == nil && !(o.signalled && o.kind == Job): // anybody may have sent the signal, so such a run is no success
 		return 0
-	case o.err == nil, !o.signalled:
+	case o.kind == Job && (o.err == nil || errors.Is(o.err, errCutShort)):
+		return exitCutShort
+	case !o.signalled && o.kind == Job && o.bySignal:
+		return 128 + o.status
+	case !o.signalled:
 		return cmp.Or(o.status, 1)
 	case errors.Is(o.err, ErrKilled):
 		return exitKilled

@@ -16,6 +16,9 @@ import (
 // onceFormat comes after the unit's own conditions. So the link is gone only if the unit has really started.
 const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode + "'\n"
 
+// markFormat lets the node follow the unit's processes into a login: see package leftover.
+const markFormat = "TimerSlackNSec=%d\n"
+
 // startJob does not wait, because the start of a oneshot unit is its whole work.
 func startJob(ctx context.Context, name string) (st state, err error) {
 	for done := (jobStart{}); err == nil; {
@@ -37,7 +40,8 @@ func startJob(ctx context.Context, name string) (st state, err error) {
 }
 
 // awaitJob returns nil if the unit has succeeded, or when ctx ends. While the unit has processes, systemd gets few questions.
-func awaitJob(ctx context.Context, name string, st *state) error {
+// seen is the stop marker of the start. A restart through systemd replaces it.
+func awaitJob(ctx context.Context, name string, st *state, seen os.FileInfo) error {
 	for ticks := 0; !st.atRest(); ticks++ {
 		if !async.Sleep(ctx, systemd.Tick) {
 			return nil
@@ -49,5 +53,5 @@ func awaitJob(ctx context.Context, name string, st *state) error {
 		}
 	}
 	_, noLink := os.Lstat(systemd.Condition.Of(name))
-	return jobEnd{state: *st, ran: noLink != nil, marked: markerOf(name) != nil}.failure(name)
+	return jobEnd{state: *st, ran: noLink != nil, marked: os.SameFile(seen, markerOf(name))}.failure(name)
 }

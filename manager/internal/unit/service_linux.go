@@ -35,6 +35,9 @@ func commandsOf(all map[string]any, key string) (commands [][]string) {
 	return commands
 }
 
+// Values of ExecMainCode: see waitid(2).
+const cldKilled, cldDumped = 2, 3
+
 func (s service) state() (state, error) {
 	all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
 	return s.stateFrom(all), err
@@ -52,6 +55,7 @@ func (s service) stateFrom(all map[string]any) state {
 	st.remains, st.refusesStop = systemd.Property[bool](all, "RemainAfterExit"), systemd.Property[bool](all, "RefuseManualStop")
 	st.fragment, st.wants = text("FragmentPath"), systemd.Property[[]string](all, "Wants")
 	st.parts = slices.DeleteFunc(systemd.Property[[]string](all, "ConsistsOf"), func(name string) bool { return !strings.HasSuffix(name, ".service") })
+	st.bySignal = slices.Contains([]int32{cldKilled, cldDumped}, systemd.Property[int32](all, "ExecMainCode"))
 	st.checksConditions = text("SubState") == "condition"
 	st.busy = systemd.HasJob(all)
 	st.gated = text("Slice") == systemd.SliceOf(s.Name) && text("Restart") == "no" && strings.Contains(fmt.Sprint(all["ExecCondition"]), systemd.Gate.Of(s.Name))

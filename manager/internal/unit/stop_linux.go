@@ -29,7 +29,7 @@ func (in StandIn) stop(signalled bool, last state, err error) outcome {
 	} else {
 		_ = withService(context.Background(), in.Name, in.StopTimeout, service.stop) // the seal ends the rest, but not what has left the slice
 	}
-	return outcome{kind: in.Kind, signalled: signalled, status: last.status, err: err}
+	return outcome{kind: in.Kind, signalled: signalled, status: last.status, bySignal: last.bySignal, err: err}
 }
 
 // stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.

@@ -19,7 +19,7 @@ import (
 // seen is the marker of the start.
 func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileInfo) error {
 	if kind == Job {
-		return awaitJob(ctx, name, st)
+		return awaitJob(ctx, name, st, seen)
 	}
 	for unit := samehost.Unit(name); async.Sleep(ctx, systemd.Tick); {
 		if os.SameFile(seen, markerOf(name)) && st.runsIn(unit.Processes()) {

@@ -109,15 +109,34 @@ const TimeFormat = "2006-01-02T15:04:05.000Z"
 func (l *Log) Add(text string, stderr bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); now.UnixMilli() != l.milli {
-		l.milli, l.prefix = now.UnixMilli(), fmt.Sprintf("%s %d ", now.UTC().Format(TimeFormat), l.epoch)
-	}
+	l.updatePrefix()
 	stream := "stdout "
 	if stderr {
 		stream = "stderr "
 	}
 	l.toFiles.add(l.prefix, stream, text)
 	l.toPrint.add(l.prefix, stream, text)
+}
+
+func (l *Log) updatePrefix() {
+	if now := time.Now(); now.UnixMilli() != l.milli {
+		l.milli, l.prefix = now.UnixMilli(), fmt.Sprintf("%s %d ", now.UTC().Format(TimeFormat), l.epoch)
+	}
+}
+
+// Mark adds a line of the node to the files of an app, if the app has any.
+func (all *Logs) Mark(app policy.App, epoch policy.Epoch, stream, text string) {
+	all.opening.Lock()
+	l := all.apps[app]
+	all.opening.Unlock()
+	if l == nil {
+		return
+	}
+	l.SetEpoch(epoch)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.updatePrefix()
+	l.toFiles.add(l.prefix, stream+" ", strings.ReplaceAll(text, "\n", " "))
 }
 
 // parse decodes log lines, and omits those older than the given time. It skips damaged lines, which a

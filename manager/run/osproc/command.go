@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/manager/internal/leftover"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -96,7 +97,8 @@ type execCall struct {
 	IDs  []int // of the user, the main group and further groups; empty: keep the node's user
 
 	Limits  helperLimits
-	StandIn standIn // if set, the helper runs it and no program
+	Mark    leftover.Mark // of a job
+	StandIn standIn       // if set, the helper runs it and no program
 }
 
 // resolve finds the program and builds the environment. It looks for common mistakes before a process

@@ -110,6 +110,9 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
 		})
 	}
+	if call.Mark != 0 {
+		call.Mark.Set()
+	}
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
 	err := syscall.Exec(call.Path, call.Args, call.Env)
 	_, _ = fmt.Fprintf(socket, "%d", err)

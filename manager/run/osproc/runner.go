@@ -111,6 +111,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := arrange(); err != nil {
 		return run.Result{}, err
 	}
+	call.Mark = r.Command.markOf(s)
 	c := p.helper
 	if p.helper = nil; c == nil {
 		c = r.Pool.takeSpare(i.Ending())
@@ -141,18 +142,20 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
+	i.SetLastLines(c.lastLines)
 	defer func() {
 		drain()
 		cause := context.Cause(i.Ending())
 		// Before the start is complete, a kill may mean that the start took too long.
 		ordered := errors.Is(cause, run.ErrStopped) || errors.Is(cause, run.ErrFenced) && async.Closed(i.Started())
-		if !ordered {
+		if !ordered || !s.Due.IsZero() {
 			exit.LastLines = c.lastLines()
 		}
 	}()
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
+	defer r.followLogins(i, s, c)()
 	began := time.Now()
 	if err := r.startBody(i, b, c, call); err != nil {
 		return run.Result{StopErr: b.stopError(c.killAndReap())}, err
@@ -160,17 +163,13 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	go watchProgram(i, b, c)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
-	if exited := time.Now(); !s.Due.IsZero() { // cron lets children finish, such as a logger behind a pipe
-		waitWhile(func() bool {
-			return i.Ending().Err() == nil && time.Since(exited) < r.Command.StopTimeout && b.leftProcesses(c)
-		})
-	}
+	onlyIdle := !s.Due.IsZero() && r.awaitLeftovers(i, s, c)
 	stopped := i.Ending().Err() != nil
 	if stopped {
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
 		<-c.exited
 	}
-	ran, left := time.Since(began), !stopped && b.leftProcesses(c)
+	ran, left := time.Since(began), !stopped && !onlyIdle && b.leftProcesses(c)
 	killed := i.Killed()
 	// The whole group got the stop signal, so every process may use the full stop timeout.
 	waitWhile(func() bool { return stopped && i.Killed() == nil && b.stillStops(c) })

@@ -25,6 +25,9 @@ func (c Command) Keep(ctx context.Context, k UnitKeeper) { c.body().keep(ctx, k)
 // MayRun reports whether the unit runs, or the Compose project runs without regent. It is also true if systemd or Docker does not tell.
 func (c Command) MayRun() bool { return c.body().mayRun() }
 
+// UnitRestart returns the setting Restart in the files of the unit, or "".
+func (c Command) UnitRestart() string { return unit.OwnRestart(c.Unit) }
+
 // Project returns the Compose project outside of an instance. Only a node needs it.
 func (c Command) Project() compose.App { return projectBody{viaStandIn{c}}.idle() }
 

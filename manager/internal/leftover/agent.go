@@ -1,0 +1,42 @@
+package leftover
+
+import "slices"
+
+// Process is one look at a process that a run has left.
+type Process struct {
+	PID, Parent, Group int
+	Asleep             bool
+	Listens            bool   // it has a Unix socket on which it waits for clients
+	Work               string // changes when it uses the processor, reads or writes
+}
+
+// Verdict says what a run has left.
+type Verdict int
+
+// The verdicts.
+const (
+	Work       Verdict = iota // something is not done yet
+	Sleepers                  // daemons that do nothing, but may wake up to work
+	IdleAgents                // daemons that only wait for clients, as those of gpg and ssh do
+)
+
+// Judge compares two looks. A process in the run's own group is no daemon, and one that has a child waits for it.
+func Judge(before, now []Process, group int) Verdict {
+	if len(now) == 0 || !slices.Equal(before, now) {
+		return Work
+	}
+	verdict := IdleAgents
+	for _, p := range now {
+		servesAgent := slices.ContainsFunc(now, func(o Process) bool { return o.PID == p.Parent && o.Listens }) // as scdaemon does
+		switch {
+		case p.Group == group, !p.Asleep:
+			return Work
+		case p.Listens, servesAgent:
+		case slices.ContainsFunc(now, func(o Process) bool { return o.Parent == p.PID }):
+			return Work
+		default:
+			verdict = Sleepers
+		}
+	}
+	return verdict
+}

@@ -1,0 +1,17 @@
+//go:build !linux
+
+package leftover
+
+import "context"
+
+// Fetch does nothing: this system has no cgroups.
+func (Mark) Fetch(string) error { return nil }
+
+// Follow does nothing.
+func (Mark) Follow(context.Context, string, func(error)) {}
+
+// End does nothing.
+func (Mark) End(func(pid int)) {}
+
+// Look finds nothing.
+func Look(string) []Process { return nil }

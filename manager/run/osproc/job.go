@@ -1,0 +1,73 @@
+package osproc
+
+// What differs for the run of a job? It may leave processes behind, and it may change its user with a login.
+
+import (
+	"context"
+	"path"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/leftover"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// markOf returns 0 unless the start is the run of a job.
+func (c Command) markOf(s run.Start) leftover.Mark {
+	switch {
+	case s.Due.IsZero():
+		return 0
+	case c.Unit != "":
+		return leftover.MarkOf(c.Unit)
+	}
+	return leftover.MarkOf(s.Cluster + " " + string(s.App))
+}
+
+// cgroupOf returns the cgroup of the run's work, or "".
+func (c Command) cgroupOf(child *child) string {
+	if c.Unit != "" {
+		return path.Join("/sys/fs/cgroup/regent.slice", samehost.Unit(c.Unit).Slice(), c.Unit)
+	}
+	return string(child.group.Cgroup)
+}
+
+// followLogins keeps the processes of a run in its cgroup. end() returns when none is left outside.
+func (r *Runner) followLogins(i *run.Instance, s run.Start, c *child) (end func()) {
+	mark := r.Command.markOf(s)
+	if mark == 0 {
+		return func() {}
+	}
+	warn := func(err error) {
+		if r.Output != nil {
+			r.Output("regent: warning: "+err.Error(), true)
+		}
+	}
+	cgroup := r.Command.cgroupOf(c)
+	stop := async.Start(context.Background(), func(ctx context.Context) { mark.Follow(ctx, cgroup, warn) })
+	return func() {
+		stop()
+		mark.End(i.MarkStuck)
+	}
+}
+
+// awaitLeftovers gives the processes that a run has left the stop timeout, as cron lets a logger behind a pipe finish.
+// It reports whether only idle daemons remain, which are no unfinished work.
+func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (idle bool) {
+	exited, cgroup := time.Now(), r.Command.cgroupOf(c)
+	every := min(time.Second, r.Command.StopTimeout/2)
+	_ = r.Command.markOf(s).Fetch(cgroup) // followLogins warns
+	verdict, looked := leftover.Work, time.Time{}
+	var before []leftover.Process
+	waitWhile(func() bool {
+		if i.Ending().Err() != nil || !r.Command.body().leftProcesses(c) {
+			return false
+		}
+		if time.Since(looked) >= every {
+			now := leftover.Look(cgroup)
+			verdict, before, looked = leftover.Judge(before, now, c.group.PGID), now, time.Now()
+		}
+		return verdict != leftover.IdleAgents && time.Since(exited) < r.Command.StopTimeout
+	})
+	return verdict != leftover.Work
+}

@@ -16,15 +16,19 @@ func sanitizeAbout(in machine.About) (out machine.About) {
 		}
 	}
 	if in.Fingerprints != nil && len(*in.Fingerprints) > 0 {
-		out.Fingerprints = new(sanitizeList(*in.Fingerprints, func(f standby.Fingerprint) standby.Fingerprint {
+		out.Fingerprints = new(sanitizeFirst(standby.FingerprintsMax, *in.Fingerprints, func(f standby.Fingerprint) standby.Fingerprint {
 			return standby.Fingerprint{Name: truncateText(f.Name), Sum: labelOrEmpty(f.Sum, labelMax)}
 		}))
 	}
 	return out
 }
 
-func sanitizeList[L ~[]T, T any](in L, sanitize func(T) T) (out L) {
-	for _, item := range in[:min(len(in), standby.ListMax)] {
+func sanitizeList[L ~[]T, T any](in L, sanitize func(T) T) L {
+	return sanitizeFirst(standby.ListMax, in, sanitize)
+}
+
+func sanitizeFirst[L ~[]T, T any](n int, in L, sanitize func(T) T) (out L) {
+	for _, item := range in[:min(len(in), n)] {
 		out = append(out, sanitize(item))
 	}
 	return out

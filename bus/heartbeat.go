@@ -26,6 +26,7 @@ const (
 	idMax            = 64        // IDs of session and process; a UUID has 36 bytes
 	labelMax         = 256       // digest, version, bucket
 	textMax          = 512       // one error, or one reason for waiting
+	servicesMax      = 4 << 10   // the states of the services of one Compose project
 	appTextsMax      = 128 << 10 // the texts of all apps together
 	waitMax          = 256       // number of reasons for waiting
 )
@@ -58,7 +59,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	var texts []*string
 	for i := range b.Apps {
 		a := &b.Apps[i]
-		texts = append(texts, &a.Error, &a.Crashes.Last.Reason, &a.StatusText, &a.Check)
+		texts = append(texts, &a.Error, &a.Crashes.Last.Reason, &a.StatusText, &a.Check, &a.Services)
 	}
 	policy.ShortenTexts(texts, appTextsMax)
 	data, err := marshalHeartbeat(b)
@@ -190,6 +191,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		inOrder := len(apps) == 0 || apps[len(apps)-1].App < a.App // senders sort, so this removes duplicates
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
 			a.StatusText, a.Check = truncateText(a.StatusText), truncateText(a.Check)
+			a.Services = truncateAt(servicesMax, a.Services)
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)
 			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", truncateText(a.Crashes.Last.Reason)
@@ -213,12 +215,14 @@ func labelOrEmpty[S ~string](s S, maxBytes int) S {
 }
 
 // truncateText shortens a text to textMax bytes without splitting a character, and makes it valid UTF-8.
-func truncateText[S ~string](s S) S {
+func truncateText[S ~string](s S) S { return truncateAt(textMax, s) }
+
+func truncateAt[S ~string](bytesMax int, s S) S {
 	s = S(strings.ToValidUTF8(string(s), "\uFFFD"))
-	if len(s) <= textMax {
+	if len(s) <= bytesMax {
 		return s
 	}
-	cut := textMax - len("…")
+	cut := bytesMax - len("…")
 	for !utf8.RuneStart(s[cut]) {
 		cut--
 	}

@@ -88,6 +88,7 @@ type Condition struct {
 	StatusText string `json:"status_text,omitempty"` // the app's last STATUS= message
 	Ineligible string `json:"ineligible,omitempty"`  // why the instance's node fails the check "eligible"
 	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
+	Services   string `json:"services,omitempty"`    // of a Compose project, such as "db: running, healthy; migrate: finished"
 
 	Interrupted bool `json:"interrupted,omitempty"` // somebody else has stopped the app for a while, as Check says
 }

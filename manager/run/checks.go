@@ -170,6 +170,11 @@ func (i *Instance) ShowStatus(text string) {
 	i.show(func(c *policy.Condition) { c.StatusText = shortLine(text) })
 }
 
+// ShowServices sets the states of the services of a Compose project.
+func (i *Instance) ShowServices(text string) {
+	i.show(func(c *policy.Condition) { c.Services = text })
+}
+
 func (i *Instance) showCheck(text string) {
 	why := i.interrupted()
 	i.show(func(c *policy.Condition) { c.Check, c.Interrupted = shortLine(cmp.Or(why, text)), why != "" })

@@ -24,5 +24,8 @@ func (m *Machine) addAbout(a *app, s *status.App) {
 		for _, name := range m.aboutOn(a, c.Node).Fingerprints.Unlike(owners) {
 			s.Differences = append(s.Differences, status.Difference{Node: c.Node, Name: name})
 		}
+		for _, name := range m.aboutOn(a, c.Node).Fingerprints.Lacking(owners) {
+			s.Differences = append(s.Differences, status.Difference{Node: c.Node, Name: name, Lacks: true})
+		}
 	}
 }

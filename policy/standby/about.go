@@ -37,8 +37,8 @@ type Disk struct {
 
 func (d Disk) String() string { return d.Device + " on " + d.Path }
 
-// ListMax limits each list that a heartbeat has about one app.
-const ListMax = 32
+// ListMax limits each list that a heartbeat has about one app. A Compose project needs more fingerprints.
+const ListMax, FingerprintsMax = 32, 128
 
 // Body returns words such as "unit nginx.service", or "". w may be nil.
 func (w *What) Body() string {
@@ -74,20 +74,33 @@ func (w *What) Parts() (parts []string) {
 // Fingerprint stands for something that should be the same on all nodes of an app.
 type Fingerprint struct {
 	Name string `json:"name"` // follows "the" in a sentence, such as "program". It is the same on all nodes, and quotes no secret
-	Sum  string `json:"sum"`  // a hash
+	Sum  string `json:"sum"`  // a hash; empty: the node can tell only when it runs the app
 }
 
 // Fingerprints are those of one app on one node. A node leaves out what it can't read.
 type Fingerprints []Fingerprint
 
-// Unlike returns the names whose sums differ. A name that only one side has is no difference. Both sides may be nil.
+// Unlike returns the names whose sums differ. For a name that only one side has, see Lacking. Both sides may be nil.
 func (all *Fingerprints) Unlike(others *Fingerprints) (names []string) {
 	if all == nil || others == nil {
 		return nil
 	}
 	for _, f := range *all {
-		if slices.ContainsFunc(*others, func(o Fingerprint) bool { return o.Name == f.Name && o.Sum != f.Sum }) {
+		if slices.ContainsFunc(*others, func(o Fingerprint) bool { return o.Name == f.Name && o.Sum != f.Sum && o.Sum != "" && f.Sum != "" }) {
 			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+// Lacking returns the names that only the owner has. A node that tells nothing, or can't tell all, lacks nothing.
+func (all *Fingerprints) Lacking(owners *Fingerprints) (names []string) {
+	if all == nil || owners == nil || len(*all) >= FingerprintsMax {
+		return nil
+	}
+	for _, o := range *owners {
+		if !slices.ContainsFunc(*all, func(f Fingerprint) bool { return f.Name == o.Name }) {
+			names = append(names, o.Name)
 		}
 	}
 	return names

@@ -143,7 +143,7 @@ func (d *Document) weaknesses() []string {
 		if a.State == AppRunning && a.Check+a.Ineligible != "" && !a.isInterrupted() {
 			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, a.ConditionLines()[0]))
 		}
-		for _, problem := range d.JobProblems(a) {
+		for _, problem := range slices.Concat(d.JobProblems(a), a.lackLines()) {
 			all = append(all, fmt.Sprintf("%s: %s", a.Name, problem))
 		}
 		if len(a.DownOn) > 0 && a.ShouldRun() {

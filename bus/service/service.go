@@ -342,6 +342,12 @@ func (s *Service) answer(verb string, to address, reply any, failure error) {
 	}
 	msg.Subject = to.subject
 	err := s.opts.Conn.PublishMsg(msg)
+	if errors.Is(err, nats.ErrMaxPayload) {
+		if brief := withLessOfJobs(reply); brief != nil {
+			s.answer(verb, to, brief, nil)
+			return
+		}
+	}
 	if errors.Is(err, nats.ErrMaxPayload) && Code(failure) != CodeTooLarge {
 		help := "Send the header " + headerAccepts + ": gzip"
 		if to.mayZip {

@@ -309,7 +309,7 @@ type App struct {
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
 	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
 	Together   []policy.App       `json:"together,omitempty"` // the app's group, in start order
-	Follows policy.App `json:"follows,omitempty"` // of a job: the app, or the first app of the group, on whose node it runs
+	Follows    policy.App         `json:"follows,omitempty"`  // of a job: the app, or the first app of the group, on whose node it runs
 	After      []policy.App       `json:"after,omitempty"`    // these apps must run before this app starts
 	Error      string             `json:"error"`
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run

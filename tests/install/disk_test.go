@@ -285,6 +285,9 @@ func TestPostgresOnXFS(t *testing.T) {
 func testPostgres(t *testing.T, fileSystem string, check ...string) {
 	t.Parallel()
 	d, image := newDatabase(t, fileSystem)
+	if fileSystem == "ext4" && !t.Run("a job", d.survivesItsJob) {
+		t.FailNow()
+	}
 	for n, event := range slices.Repeat(diskEvents, 3) {
 		if !t.Run(event.name, func(t *testing.T) {
 			if n >= 3 {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestUnitsAsJobs has Debian's dpkg-db-backup with its timer, and a unit whose timer elapses five times a second.
@@ -47,6 +49,15 @@ func TestUnitsAsJobs(t *testing.T) {
 		m.awaits(t, "pgrep -ax sleep", "777")
 		m.asRoot(t, "systemctl stop "+app+" || systemctl stop "+app+" || true") // the timer's start can cancel a stop
 		logs(app, "stopped through systemd")
+		for _, cut := range []string{"systemctl --no-block restart " + app, "kill $(systemctl show -P MainPID " + app + ")"} {
+			if app == "simple" { // systemd calls both ends of such a unit a success
+				trigger(app, "exec sleep 778")
+				m.awaits(t, "pgrep -ax sleep", "778")
+				m.asRoot(t, cut)
+				m.awaits(t, "sudo regent status | grep -c 'running for' || true", "0")
+				logs(app, "with status 143")
+			}
+		}
 		equal(t, "the runs of "+app, m.asRoot(t, "wc -l </run/runs."+app), "1")
 	}
 	trigger("slow", "")
@@ -66,4 +77,31 @@ func TestUnitsAsJobs(t *testing.T) {
 	m.asRoot(t, "echo true >/run/work")
 	m.despite(t, "work (is starting on|does not run)", "sudo regent trigger work") // the node reports the interruption while the job is still starting
 	logs("work", "has succeeded")
+}
+
+// TestRunsThatLogIn has scripts that change their user, which makes logind move their processes.
+func TestRunsThatLogIn(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	const rarely = "schedule: {cron: '0 0 29 2 *', timeout: 10s}"
+	m := alone(t, "script: {command: [sh, /run/work], stop: {timeout: 2s}, "+rarely+"}\nunit: {unit: work.service, "+rarely+"}",
+		"work.service\n[Service]\nType=oneshot\nExecStart=/bin/sh /run/work")
+	m.asRoot(t, "useradd -m dba; systemctl unmask systemd-logind; systemctl start systemd-logind; su - dba -c 'grep session- /proc/self/cgroup'")
+	m.startApps(t, "script", "unit")
+	for _, app := range []string{"script", "unit"} {
+		for script, result := range map[string]string{
+			`runuser -l dba -c "echo began; sleep 777 | gzip"`:           "within its timeout (10s); last lines: ",
+			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: map[string]string{"script": "regent: ", "unit": "has succeeded"}[app],
+		} {
+			m.asRoot(t, "echo '"+script+"' >/run/work")
+			m.says(t, "sudo regent trigger --wait "+app+" 2>&1 || true", result)
+			m.fails(t, "pgrep -u dba -x sleep", "")
+		}
+		m.asRoot(t, `echo 'su - dba -c "sleep 777"' >/run/work; regent trigger `+app)
+		m.awaits(t, "cat /proc/$(pgrep -u dba -x sleep)/cgroup", "regent")
+		m.asRoot(t, "kill -9 "+theNode)
+		m.awaits(t, "sudo regent why "+app, "was interrupted")
+		m.fails(t, "pgrep -u dba -x sleep", "")
+		m.awaits(t, "sudo regent apps | grep -c scheduled", "2")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -44,7 +45,7 @@ func (m *host) applyWithLeader(code int) (r rig.Result) {
 func TestRunsOfAJob(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+rarelyDue+"command: [sh, script], stop: {timeout: 1s}}\n", three...)
+	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {"+rarelyDue+"command: [sh, script], stop: {timeout: 1s}, env: {V: old}}\n", three...)
 	nodes := m.threeWith("c.yaml")
 	m.Ready(clients, "myapp")
 	m.UntilAll("node1 owns the job", clients, rig.RunsOn("myapp", "node1@lxw"))
@@ -58,6 +59,26 @@ func TestRunsOfAJob(t *testing.T) {
 
 	trigger("sleep 1000 &")
 	nodes["node1@lxw"].Says("job_failed", "left a child", strings.TrimSpace(m.Read("due")))
+
+	t.Log("an edit lets the run finish, and the next run has the new settings")
+	trigger("until test -e edited; do sleep 0.05; done; echo $V >edited")
+	m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), "V: old}", "V: new}, restart: {max: 1}", 1))
+	m.applyWithLeader(0)
+	m.Write("edited", "")
+	nodes["node1@lxw"].Says("job_recovered")
+	m.Write("script", "echo out $V; echo err >&2; exit 7")
+	var r rig.Result
+	wait.For(t, "the job takes a run", func() bool { r = m.Run("trigger", "myapp", "--wait"); return r.Code != 1 })
+	if r.Code != 7 || r.Out != "out new\nout new\n" || !strings.Contains(r.ErrOut, "in try 2") || m.Read("edited") != "old\n" {
+		t.Errorf("the edited run has written %q, and trigger --wait: %+v", m.Read("edited"), r)
+	}
+	if marks := regexp.MustCompile(`  (begin|retry|end)  `).FindAllString(m.Must("logs", "myapp"), -1); len(marks) != 7 {
+		t.Errorf("three runs and a retry have the marks %q", marks)
+	}
+
+	trigger("echo waiting; exec sleep 1000")
+	m.Must("restart", "myapp")
+	nodes["node1@lxw"].Says("job_interrupted", "regent restart")
 
 	trigger("until test -e done; do sleep 0.05; done")
 	drain := m.Begin("drain", "node1@lxw")

@@ -22,6 +22,22 @@ var jobTeeth = []tooth{
 	jobTooth("7: a result counts as told too early", "timer.go", "t.told > 0 && f.AllTold", "t.told > 0"),
 	jobTooth("8: a move does not wait for the run", "timer.go", "Idle: !t.running", "Idle: true"),
 	jobTooth("8: a move drops a recorded time", "timer.go", "if !r.Run.Triggered {", "if false {"),
+	jobTooth("9: after holds no run", "timer.go", ` && f.Awaits == "" }`, " }"),
+	jobTooth("9: a retry ignores after", "retry.go", "t.tries.isDue(f.Now) && f.allowRun()", "t.tries.isDue(f.Now)"),
+	jobTooth("10: an interrupted run is tried again", "retry.go", "result.Outcome != Failed", "result.Outcome == Succeeded"),
+	jobTooth("10: the tries are not counted", "retry.go", "return Start{t.record.Run, t.tries.begun}", "t.tries.begun = 1\n\t\treturn Start{t.record.Run, 2}"),
+	{name: "schedule follows: a job is a member of its group", by: "TestJobsFollow", pkg: "tests/sim", edits: []edit{
+		{inMachine + "jobfollows.go", "n < 0 || m.agenda.basis.olderGroups", "true"},
+	}},
+	{name: "schedule follows: a job starts before its service is up", by: "TestJobsFollow", pkg: "tests/sim", edits: []edit{
+		{inMachine + "together.go", "firstWhere(m.reliesOn(a),", "firstWhere(m.group(a),"},
+	}},
+	{name: "schedule follows: the service stops before its job", by: "TestAppWaitsOnlyALimitedTimeForItsJob", pkg: "tests/machinetest", edits: []edit{
+		{inMachine + "together.go", " && !m.awaitsJobStops(a)", ""},
+	}},
+	{name: "schedule follows: a node ignores the rule of 0.3.0 beside it", by: "TestJobIsAMemberBesideAnOlderNode", pkg: "tests/machinetest", edits: []edit{
+		{inMachine + "jobfollows.go", "n < 0 || m.agenda.basis.olderGroups", "n < 0"},
+	}},
 	{name: "schedule 8: the node stops a held job at once", by: "TestMoveWaitsForTheRunOfAJob", pkg: "tests/machinetest", edits: []edit{
 		{inMachine + "run.go", " && !m.awaitsJob(a)", ""},
 	}},

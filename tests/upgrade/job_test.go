@@ -82,3 +82,47 @@ func TestReleaseNeverRunsAJobAsAnOrdinaryApp(t *testing.T) {
 		}
 	})
 }
+
+// The nodes are upgraded one after the other, and the file stays.
+func TestJobFollowsItsAppAfterAnUpgrade(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r rig.Released) {
+		if !knowsJobs(r) {
+			t.Skip("it has no jobs")
+		}
+		const standby, best = "node1@lxw", "node2@lxw"
+		s := newSite(t, rig.Release(t, r.Commit), 1, 1)
+		s.Write("cluster.yaml", strings.Replace(s.Read("cluster.yaml"), "apps:\n", "apps:\n  dump: {schedule: '0 0 29 2 *', command: [lone, 'true'], with: [web]}\n", 1))
+		runs := 0
+		triggerOn := func(node string) {
+			t.Helper()
+			ask := func() (status.Document, error) { return s.Status() }
+			rig.AwaitStatus(t, "the job is on "+node, ask, func(d status.Document) bool {
+				a := d.FindApp("dump")
+				return a != nil && a.State == status.AppRunning && string(a.Node) == node && len(a.Job.Results) == runs && len(d.Files) == 0
+			})
+			s.do("trigger", "dump")
+			runs++
+			rig.AwaitStatus(t, "the run has ended", ask, func(d status.Document) bool { return len(d.FindApp("dump").Job.Results) == runs })
+		}
+		s.boot()
+		s.awaitRun(best, 0)
+		triggerOn(best)
+		s.halt(best)
+		s.upgrade()
+		s.boot(best)
+		triggerOn(best)
+		s.do("takeover", "web", "--to", standby)
+		triggerOn(standby)
+		s.do("stop", "dump") // by the old rule, that stops both
+		s.halt()
+		s.boot()
+		s.do("start", "web")
+		triggerOn(best)
+		before := s.awaitRun(best, 0)
+		s.do("stop", "dump")
+		s.do("start", "dump")
+		if triggerOn(best); s.epoch() != before {
+			t.Errorf("the stop of the job has restarted its app: %v", s.runs())
+		}
+	})
+}

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,8 @@ type bench struct {
 	takes                          time.Duration
 	runErr, problem, readErr, dirt error
 	hangs                          bool
+	retry                          job.Retry
+	payloadMax                     int // 0: none
 	stored                         job.Stored
 	seen                           []string
 }
@@ -42,7 +45,8 @@ func onBench(t *testing.T, test func(*bench)) {
 		b := &bench{t: t, schedule: policy.Schedule{Cron: "@hourly"}, takes: time.Minute, stored: job.Stored{Bucket: "b"}}
 		b.Jobs = New(Settings{
 			Open: func() (Store, error) { return b, nil }, Log: slog.New(slog.DiscardHandler),
-			Post: func(machine.Input) { b.see("idle") }, Note: func(e audit.Event) { b.see("%s %s", e.Type, e.Detail) },
+			Post: func(machine.Input) { b.see("idle") }, Note: func(e audit.Event) { b.see("%s%s %s", map[bool]string{true: "again "}[e.Repeat], e.Type, e.Detail) },
+			Retry:   func(policy.App) job.Retry { return get(b, &b.retry) },
 			AllTold: func() bool { return true }, InGroup: func(policy.App) bool { return false },
 			Problem: func(policy.App) error { return get(b, &b.problem) },
 		})
@@ -74,6 +78,9 @@ func (b *bench) ReadJob(context.Context, policy.App) (job.Stored, error) {
 }
 
 func (b *bench) WriteJob(ctx context.Context, r job.Record, expect policy.Revision) (policy.Revision, error) {
+	if value, _ := json.Marshal(r); b.payloadMax > 0 && len(value) > b.payloadMax {
+		return 0, kv.ErrTooLarge
+	}
 	if get(b, &b.hangs) || expect != get(b, &b.stored).Rev {
 		async.Sleep(ctx, 5*time.Second)
 		return 0, kv.ErrNoAnswer
@@ -281,6 +288,95 @@ func TestJobThatCannotStart(t *testing.T) {
 				t.Errorf("got %+v", e)
 			}
 			set(b, field, nil)
+		}
+	})
+}
+
+func TestFailedRunIsTriedAgain(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.retry, b.runErr = job.Retry{Max: 2, Backoff: 5 * time.Minute}, errors.New("no paper")
+		i := b.start()
+		b.until("01:16", "run 01:00", "run 01:00")
+		b.until("01:20", "run 01:00", "job_failed .*01:00:00Z has failed in try 3.*no paper")
+		b.until("02:03", "run 02:00")
+		set(b, &b.runErr, nil)
+		b.until("02:59", "run 02:00", "job_recovered .*02:00:00Z has succeeded in try 2.*")
+
+		b.until("03:00", "run 03:00")
+		if err := b.EndRun(b.t.Context(), "report", "enough"); err != nil {
+			t.Error(err)
+		}
+		b.until("03:59", "job_interrupted .*03:00:00Z.*enough")
+
+		set(b, &b.runErr, errors.New("no ink"))
+		b.until("04:03", "run 04:00")
+		i.Stop()
+		<-i.Done()
+		b.start()
+		b.until("04:59", "job_failed .*04:00:00Z has failed: .*no ink")
+	})
+}
+
+func TestRunWaitsForWhatItNeeds(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.schedule.CatchUp = policy.Duration(20 * time.Minute)
+		b.start()
+		awaits := func(what string) { b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule, Awaits: what}) }
+		awaits("db does not run")
+		b.until("01:00")
+		b.until("01:10", "job_overdue .*waits, because db does not run")
+		awaits("")
+		b.until("01:15", "run 01:00")
+		awaits("db does not run")
+		b.until("02:30", "job_overdue .*")
+		awaits("")
+		b.until("02:31", "job_missed .*02:00:00Z.*db does not run.*catch_up.*")
+	})
+}
+
+func TestLastingTroubleAlertsHourlyAndFitsASmallPayload(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.schedule.Cron, b.takes, b.payloadMax, b.runErr = "* * * * *", time.Second, 2000, errors.New(strings.Repeat("<long>", 100))
+		b.start()
+		time.Sleep(150*time.Minute + 30*time.Second)
+		set(b, &b.runErr, nil)
+		time.Sleep(2 * time.Minute)
+		count := map[string]int{}
+		for _, line := range get(b, &b.seen) {
+			count[strings.Fields(line)[0]]++
+		}
+		if fmt.Sprint(count) != "map[again:147 job_failed:3 job_recovered:1 run:152]" {
+			t.Error(count)
+		}
+	})
+}
+
+type runnerFunc func(run.Start) *run.Instance
+
+func (f runnerFunc) Start(s run.Start) *run.Instance { return f(s) }
+
+func TestRunThatCannotBeKilledIsReportedAtOnce(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.schedule.Timeout, b.retry.Max = policy.Duration(5*time.Minute), 3
+		freed := make(chan struct{})
+		hangs := runnerFunc(func(run.Start) *run.Instance {
+			b.see("run")
+			return run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
+				i.SetLastLines(func() string { return "copying" })
+				i.OnKill(func(error) { i.MarkStuck(7) })
+				<-freed
+				return run.Result{Started: true}, nil
+			})
+		})
+		i := b.Start(machine.StartApp{Schedule: b.schedule}, hangs, run.Start{App: "report"}, func() bool { return true })
+		b.until("01:05", "run", "job_failed .*timeout.*process 7 survives SIGKILL.*copying")
+		if _, err := b.Trigger(b.t.Context(), "report"); !strings.Contains(fmt.Sprint(err), "can't be killed") {
+			t.Errorf("the trigger got %v", err)
+		}
+		b.until("02:05", "job_overdue .*can't be killed.*")
+		close(freed)
+		if b.until("02:06"); i.Result().Normal || len(b.WatchedJob("").Results) != 1 {
+			t.Errorf("the job has ended with %+v, and has %v", i.Result(), b.WatchedJob("").Results)
 		}
 	})
 }

@@ -23,13 +23,21 @@ func newLedger(since policy.Time) ledger {
 	return ledger{since: since, starts: map[policy.Time]bool{}, successes: map[policy.Time]bool{}}
 }
 
-func (w *world) started(o *owner, r job.Run) {
+func (w *world) started(o *owner, s job.Start) {
+	r := s.Run
 	w.counts["runs"]++
 	switch late := w.facts(o).Now.Sub(r.Due); {
 	case o != w.owner || o.endsAt != 0:
 		w.fail("overlap", "%+v starts beside another run, or without a lease", r)
 	case o.held:
 		w.fail("move", "%+v starts while the job is held", r)
+	case o.awaits != "":
+		w.fail("after", "%+v starts although %s", r, o.awaits)
+	case s.Try > 1 && (r != o.run || o.failed != s.Try-1 || s.Try > retries+1):
+		w.fail("retry", "%+v gets try %d, and this owner has seen try %d of %+v fail", r, s.Try, o.failed, o.run)
+	case s.Try > 1:
+		w.counts["retries"]++
+		return
 	case r.Triggered:
 		return
 	case w.starts[r.Due]:
@@ -50,7 +58,7 @@ func (w *world) reported(e audit.Event) {
 		w.reports = append(w.reports, [2]policy.Time{w.since, w.restoredNext - 1})
 	}
 	m := dueTimes.FindStringSubmatch(e.Detail)
-	if m == nil || e.Type == audit.JobOverdue {
+	if m == nil || e.Type == audit.JobOverdue || e.Type == audit.JobRecovered {
 		return
 	}
 	from, _ := time.Parse(time.RFC3339, m[1])

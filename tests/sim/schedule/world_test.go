@@ -38,7 +38,10 @@ type owner struct {
 	*job.Timer
 	node   int
 	held   bool
+	awaits string // what the runs lack
+	failed int    // the number of the run's last try, if that has failed
 	run    job.Run
+	try    int
 	endsAt policy.Time // 0: no run is under way
 	events []audit.Event
 }
@@ -61,8 +64,11 @@ func (w *world) upTo(limit time.Duration) time.Duration {
 	return time.Millisecond + time.Duration(w.Int64N(int64(limit)))>>w.IntN(14)
 }
 
+const retries = 2
+
 func (w *world) facts(o *owner) job.Facts {
-	return job.Facts{Now: w.now.Add(w.skews[o.node]), Plan: w.plan, HasLease: o == w.owner, Held: o.held, AllTold: len(o.events) == 0}
+	return job.Facts{Now: w.now.Add(w.skews[o.node]), Plan: w.plan, HasLease: o == w.owner, Held: o.held, AllTold: len(o.events) == 0,
+		Awaits: o.awaits, Retry: job.Retry{Max: retries, Backoff: 10 * time.Second}}
 }
 
 // replaceOwner kills the run, and loses the events that the history does not have yet.
@@ -103,6 +109,10 @@ func (w *world) disturb() {
 		w.replaceOwner(w.upTo(6 * time.Hour))
 	case w.happens("a move begins or is called off", 60):
 		o.held = !o.held
+	case !w.stormy:
+		o.awaits = ""
+	case w.happens("an app in after stops or starts", 200), o.awaits != "" && w.happens("it starts", 10):
+		o.awaits = map[string]string{"": "db does not run"}[o.awaits]
 	case w.happens("a clock steps", 100):
 		w.skews[w.IntN(len(w.skews))] = w.upTo(6*time.Hour) - 3*time.Hour
 	case w.happens("a clock is years off", 20000):
@@ -128,7 +138,8 @@ func (w *world) step(o *owner) time.Duration {
 		w.counts["writes"]++
 		o.Wrote(w.write(s))
 	case job.Start:
-		w.started(o, s.Run)
+		w.started(o, s)
+		o.try, o.failed = s.Try, 0
 		if o.run, o.endsAt = s.Run, w.now.Add(w.upTo(30*time.Second)); w.happens("a long run", 10) {
 			o.endsAt = w.now.Add(w.upTo(5 * time.Hour))
 		}
@@ -148,13 +159,19 @@ func (w *world) step(o *owner) time.Duration {
 
 func (w *world) endRun(o *owner) {
 	outcome := job.Succeeded
-	if w.happens("a run fails", 10) {
+	if w.happens("a run fails", 10) || o.try > 1 && w.happens("it fails again", 2) {
 		outcome = job.Failed
+	} else if w.happens("a run is ended", 30) {
+		outcome = job.Interrupted
 	} else if !o.run.Triggered {
 		w.successes[o.run.Due] = true
 	}
-	o.endsAt = 0
-	o.Ended(w.facts(o).Now, job.Result{Outcome: outcome})
+	if o.endsAt = 0; outcome == job.Failed {
+		o.failed = o.try
+	}
+	if _, again := o.TryAgain(w.facts(o), job.Result{Outcome: outcome}); !again {
+		o.Ended(w.facts(o).Now, job.Result{Outcome: outcome})
+	}
 }
 
 func (w *world) stored() job.Stored { return w.versions[len(w.versions)-1] }

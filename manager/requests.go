@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/delivery"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -114,6 +115,14 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		return h.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbReload:
 		return h.node.reloader.Serve(ctx, r.Plan)
+	case service.VerbFile:
+		reply, err := r.AnswerDelivery(h.node.Name(), h.node.cookies.Authority.Get(), func(step delivery.Request) delivery.Answer {
+			return h.node.reloader.Receive(step, CheckSpecs)
+		})
+		if err != nil {
+			h.onForbidden()
+		}
+		return reply, err
 	case service.VerbRestart:
 		if r.Trigger {
 			started, err := h.node.jobs.Trigger(ctx, r.App)

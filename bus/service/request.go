@@ -39,6 +39,7 @@ const (
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
 	VerbReload     = "reload" // the reply is a ReloadReply
+	VerbFile       = "file"   // see Client.Deliver
 	VerbVoters     = "voters" // the reply is a voters.Report
 	VerbSetVoters  = "setvoters"
 	VerbRecover    = "recover" // the reply is a voters.Recovery
@@ -77,6 +78,7 @@ var verbs = map[string]struct {
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
+	VerbFile:       {[]string{"sealed"}, checkFile},
 	VerbVoters:     {nil, func(Request) error { return nil }},
 	VerbSetVoters:  {[]string{"voters", "lose_data"}, checkVoters},
 	VerbRecover:    {[]string{"lost"}, func(Request) error { return nil }},
@@ -115,6 +117,8 @@ type Request struct {
 	Plan     string      `json:"plan,omitempty"`      // reload: apply this plan; empty: only make a plan
 	LoseData bool        `json:"lose_data,omitempty"` // remove dead voters even if they have the only copy of a stream
 	Lost     []node.Name `json:"lost,omitempty"`      // the voters that a recovery gives up; empty: only say what would happen
+
+	Sealed []byte `json:"sealed,omitempty"`
 
 	Use  string `json:"use,omitempty"`  // fingerprint of the cookie that the node must present
 	Also string `json:"also,omitempty"` // fingerprint of a second cookie that the node must accept
@@ -181,7 +185,7 @@ func (r Request) action() string {
 		return fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
 	case r.Revoke != "":
 		return "revoke the logins of " + r.Revoke
-	case OnlyReads(r.Verb), r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "", r.Verb == VerbReload && r.Plan == "":
+	case OnlyReads(r.Verb), r.Verb == VerbLogin, r.Verb == VerbFile, r.Verb == VerbCookie && r.Use == "", r.Verb == VerbReload && r.Plan == "":
 		return ""
 	}
 	return cmp.Or(r.Command, r.Verb)

@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/rollout"
 	"github.com/regent/regent/policy/status"
 )
@@ -22,46 +25,75 @@ import (
 type applyFlags struct {
 	target
 	yes, dryRun bool
+	result      applyResult
+}
+
+// applyResult is the output of "apply --json".
+type applyResult struct {
+	Schema    int         `json:"schema"`
+	Changed   bool        `json:"changed"`   // the command has changed something, or has begun to
+	Differed  bool        `json:"differed"`  // there was something to apply
+	Installed []node.Name `json:"installed"` // these nodes got the file
+	Down      []node.Name `json:"down"`
+	Effects   []string    `json:"effects"`
+	Notes     []string    `json:"notes"`
 }
 
 func newApply() *cobra.Command {
 	var f applyFlags
 	cmd := &cobra.Command{
-		Use:         "apply",
+		Use:         "apply [FILE]",
 		Annotations: changes(access.Admin),
-		Short:       "Make the cluster match its configuration files",
-		Long: `Copy the changed file to all machines, and run this command on one of them. It checks that the
-files of the nodes agree, shows what will stop, restart and start, asks, and does it.
+		Short:       "Give the cluster a changed configuration file",
+		Long: `Lets each node check FILE on its machine, shows what will stop, restart and start, asks,
+installs FILE on all machines, and applies it. If one node refuses, no file changes. The old file
+stays beside the new one, as cluster.yaml.previous.
+That needs the cookie, and "remote_apply: true" in the present file of each node.
+
+Without FILE, the command applies the files that you have copied to the machines yourself.
+
   - A distributed app starts if nobody has ever started it. If its unit already runs, the unit
     stops on all its machines, and starts on one.
   - A changed app restarts if it needs to. A removed app stops.
   - An app moves only if its node is no longer in its list.
   - An app that somebody has stopped stays stopped. A failed app gets another try.
 The command restarts no node. It names the keys that need that, and the nodes that are down.
-If the command is interrupted, run it again.
+Run it again if it was interrupted, or when such a node is back. With --timeout, it waits for a quorum.
 
-Exit code 1: the files differ, you did not agree, a step has failed, or the settings of an app
-need a restart of the nodes. Exit code 2: a file has an error.`,
-		Example: `  regent apply --dry-run
-  regent apply
-  regent apply --yes`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage("apply", "the command takes no file, because each node reads its own").withHint("copy the file to all machines, and run: regent apply")
+Exit code 1: a node refuses, the files differ, you did not agree, a step has failed, or the settings
+of an app need a restart of the nodes. Exit code 2: a file has an error.`,
+		Example: `  regent apply cluster.yaml
+  regent apply cluster.yaml --dry-run
+  regent apply cluster.yaml --yes --json
+  regent apply`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			out := cmd.OutOrStdout()
+			if wantsJSON(cmd) {
+				cmd.SetOut(cmd.ErrOrStderr())
 			}
-			return nil
+			f.result = applyResult{Schema: status.Schema, Installed: []node.Name{}, Down: []node.Name{}, Effects: []string{}, Notes: []string{}}
+			if len(args) > 0 {
+				err = f.applyFile(args[0])
+			} else {
+				err = f.run(forRequests, f.apply)
+			}
+			if wantsJSON(cmd) {
+				err = cmp.Or(err, printJSON(out, f.result))
+			}
+			return err
 		},
-		RunE: func(*cobra.Command, []string) error { return f.runWithStatus(f.apply) },
 	}
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would happen")
+	cmd.Flags().Bool("json", false, "print JSON that says whether anything has changed; all other text goes to standard error")
 	f.bind(cmd)
 	return cmd
 }
 
-func (f *applyFlags) apply(ctx context.Context, c *client, doc *status.Document) error {
-	if !doc.Quorum.OK {
-		return failure("apply", "nothing was changed: %s", doc.Quorum.Problem())
+func (f *applyFlags) apply(ctx context.Context, c *client) error {
+	doc, err := f.statusWithQuorum(ctx, c)
+	if err != nil {
+		return err
 	}
 	reloads := c.planReloads(ctx, answeringNodes(doc))
 	if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
@@ -71,20 +103,53 @@ func (f *applyFlags) apply(ctx context.Context, c *client, doc *status.Document)
 	if err != nil {
 		return err
 	}
-	if err := printf(f.command, "%s%s", paragraph("This will:", plan.Effects), paragraph("Note:", plan.Notes)); err != nil {
+	if err := f.showPlan(doc, plan); err != nil {
 		return err
 	}
-	switch {
-	case f.dryRun:
-		return printf(f.command, "This is a dry run: nothing was changed.\n")
-	case plan.Empty():
-		return cmp.Or(unfinished(plan), printf(f.command, "There is nothing to apply.\n"))
-	case !f.yes:
+	if done, err := f.endsEarly(plan, false); done {
+		return err
+	}
+	if !f.yes {
 		if err := c.confirmPlan(ctx, plan); err != nil {
 			return err
 		}
 	}
+	f.result.Changed = true
 	return cmp.Or(c.carryOut(ctx, doc, plan, reloads), unfinished(plan))
+}
+
+// statusWithQuorum waits only with --timeout, as in a script that has just started the nodes.
+func (f *applyFlags) statusWithQuorum(ctx context.Context, c *client) (*status.Document, error) {
+	for {
+		doc, err := c.status(ctx)
+		if err != nil || doc.Quorum.OK {
+			return doc, err
+		}
+		if f.timeout <= 0 || !bus.Sleep(ctx, time.Second) {
+			return nil, failure("apply", "nothing was changed: %s", doc.Quorum.Problem())
+		}
+	}
+}
+
+func (f *applyFlags) showPlan(doc *status.Document, plan rollout.Plan) error {
+	r := &f.result
+	r.Effects, r.Notes, r.Down = append(r.Effects, plan.Effects...), append(r.Notes, plan.Notes...), append(r.Down, doc.MissingNodes()...)
+	return printf(f.command, "%s%s", paragraph("This will:", plan.Effects), paragraph("Note:", plan.Notes))
+}
+
+// endsEarly ends a dry run, and a command that has nothing to do.
+func (f *applyFlags) endsEarly(plan rollout.Plan, installs bool) (done bool, _ error) {
+	switch f.result.Differed = installs || !plan.Empty(); {
+	case f.dryRun:
+		return true, printf(f.command, "This is a dry run: nothing was changed.\n")
+	case !f.result.Differed:
+		return true, cmp.Or(unfinished(plan), printf(f.command, "There is nothing to apply.\n"))
+	}
+	return false, nil
+}
+
+func errChangedSinceQuestion() error {
+	return failure("apply", "nothing was changed: the cluster or its files have changed since the question").withHint("run the command again")
 }
 
 func unfinished(plan rollout.Plan) error {
@@ -168,7 +233,7 @@ func (c *client) confirmPlan(ctx context.Context, shown rollout.Plan) error {
 		return err
 	}
 	if now, err := decide(doc, c.planReloads(ctx, answeringNodes(doc))); err != nil || !slices.Equal(now.Effects, shown.Effects) {
-		return failure("apply", "nothing was changed: the cluster or its files have changed since the question").withHint("run the command again")
+		return errChangedSinceQuestion()
 	}
 	return nil
 }

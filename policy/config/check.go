@@ -11,7 +11,7 @@ import (
 
 // positions remembers where values are in the files. Checks that involve several keys report these places.
 type positions struct {
-	distributed, all, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort Position
+	distributed, all, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort, remoteApply Position
 
 	mandatory, optional, servers listPositions
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
@@ -19,6 +19,7 @@ type positions struct {
 	hosts       map[string]Position
 	files       []string
 	erlangFiles []string
+	origin      origin
 
 	unlistedJobs []policy.App // the jobs that the files leave out of distributed, sorted
 }

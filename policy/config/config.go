@@ -42,6 +42,11 @@ func union[T ~string](lists ...[]T) []T {
 }
 
 // OverrideHosts adds hosts from flags or the environment. They replace hosts with the same name.
-func (c *Config) OverrideHosts(hosts map[string]string) { maps.Copy(c.Hosts, hosts) }
+func (c *Config) OverrideHosts(hosts map[string]string) {
+	maps.Copy(c.Hosts, hosts)
+	for _, host := range sortedKeys(hosts) {
+		c.at.origin.hosts = put(c.at.origin.hosts, host, hosts[host])
+	}
+}
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -36,6 +36,7 @@ type Config struct {
 	Arbiter           node.Name
 	ReplaceVoterAfter policy.Timeout
 	AllowExec         bool
+	RemoteApply       bool
 	Cookies           map[node.Name]Foreign
 	Apps              []App                        // all apps that are defined or distributed, sorted
 	Env               map[string]map[string]string // JSON by application and key (OTP: application:get_env/2)
@@ -86,6 +87,8 @@ func (c *Config) keys() []key {
 			"A spare node [replaces a voter](maintenance.md#changing-voters) that is down for this long. `infinity` turns that off."},
 		{"allow_exec", boolean(&c.AllowExec),
 			"Whoever may send [messages](embed.md#how-do-nodes-send-messages) to this node may also run programs on it."},
+		{"remote_apply", boolean(&c.RemoteApply).at(&c.at.remoteApply),
+			"Whoever has the cookie may [replace this file](maintenance.md#add-change-or-remove-an-app) with `regent apply FILE`, and so run programs on this machine."},
 		{"cookies", cookies(&c.Cookies), ""},
 		{"apps", apps(&c.Apps), ""},
 		{"application_env", environments(c.Env),

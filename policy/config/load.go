@@ -42,6 +42,7 @@ func LoadWithZones(read Reader, zones func(string) (*time.Location, error), file
 		includedAt: map[policy.App][]Position{},
 		lastRules:  policy.RegentRules,
 	}}
+	l.config.at.origin = origin{files: slices.Clone(files), params: params}
 	for _, name := range files {
 		l.files = append(l.files, name)
 		if found, src, err := l.find(name); err != nil {

@@ -106,7 +106,7 @@ const rich = `
    {addresses, [{node4@other, [{client, "10.0.0.1:4222"}]}]},
    {lease, 3000}, {kv_outage, 900},
    {servers, [node1@lxw, node2@lxw]}, {arbiter, arb@lxw},
-   {allow_exec, true}, {replace_voter_after, 60000}, {watchdog, "/dev/watchdog"}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
+   {allow_exec, true}, {remote_apply, true}, {replace_voter_after, 60000}, {watchdog, "/dev/watchdog"}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
    {apps, [
      {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"}, {nats, false},
               {limits, [{memory, 1610612736}, {cpu, 1.5}, {files, 4096}, {tasks, 100}]},
@@ -141,6 +141,7 @@ kv_outage: 900ms
 servers: [node1@lxw, node2@lxw]
 arbiter: arb@lxw
 allow_exec: true
+remote_apply: true
 replace_voter_after: 1m
 watchdog: /dev/watchdog
 cookies: {near@by: {file: d, server: by}, far@away: {file: /c, server: "tls://away:4222", cluster: east}}

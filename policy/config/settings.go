@@ -49,10 +49,13 @@ func (c *Config) OwnSettings() Settings {
 	return s
 }
 
-// nodeSettings returns the keys that are neither a part of the specification nor of an app.
+// nodeSettings returns the keys that are neither a part of the specification nor of an app. It also leaves out remote_apply,
+// which a node reads from its disk each time.
 func (c *Config) nodeSettings() Settings {
 	s := Settings{}
-	s.add("", slices.DeleteFunc(c.keys(), func(k key) bool { return slices.Contains([]string{"rules", "distributed", "apps"}, k.name) }))
+	s.add("", slices.DeleteFunc(c.keys(), func(k key) bool {
+		return slices.Contains([]string{"rules", "distributed", "apps", "remote_apply"}, k.name)
+	}))
 	return s
 }
 

@@ -36,6 +36,9 @@ var messages = map[string]string{
 	"reply with an error":           "bus/service Error",
 	"reply to config":               "bus/service ConfigReply",
 	"reply to cookie":               "policy/access Cookies",
+	"reply to file":                 "bus/service sealedReply",
+	"request file, sealed":          "policy/delivery Request",
+	"reply to file, sealed":         "policy/delivery Answer",
 	"reply to login":                "bus/service LoginReply",
 	"reply to logs":                 "policy LogPage",
 	"reply to recover":              "policy/voters Recovery",
@@ -74,6 +77,7 @@ var messages = map[string]string{
 	"event":                "policy/audit Event",
 	"notification":         "policy/notice Notice",
 
+	"regent apply":            "cmd/regent applyResult",
 	"regent apps":             "policy/status AppList",
 	"regent backup":           "cmd/regent backup",
 	"regent config apply":     "cmd/regent applyConfig()",

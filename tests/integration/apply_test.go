@@ -44,7 +44,7 @@ func TestApply(t *testing.T) {
 		wait.For(t, "nothing to apply", func() bool { return strings.Contains(m.Run("apply").Out, "nothing to apply") })
 	}
 	started("node1@lxw first")
-	says(2, "apply c.yaml", "takes no file")
+	says(2, "apply nowhere.yaml", "no such file")
 
 	add("api", "after: [db], ")
 	add("db", "")

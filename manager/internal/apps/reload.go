@@ -58,6 +58,8 @@ type Reloader struct {
 
 	stopped []stoppedUnit // see remarkUnstarted
 
+	reception reception
+
 	files   atomic.Pointer[config.Config] // of the latest plan
 	planned chan struct{}                 // wakes watchForeignMounts
 }

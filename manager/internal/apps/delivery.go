@@ -1,0 +1,239 @@
+package apps
+
+// What does a node do with a file from "regent apply FILE"?
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/delivery"
+)
+
+// reception is a Reloader's state for deliveries.
+type reception struct {
+	mu   sync.Mutex
+	desk delivery.Desk
+
+	// writing is locked while the file changes. Another command can take the node meanwhile, but its check waits.
+	writing  sync.Mutex
+	replaced replacement
+}
+
+// replacement is a node's file with its present content, and the content that a command offers.
+type replacement struct {
+	configFile
+	command  string
+	old, new []byte
+}
+
+// Receive carries out one step. The caller has made sure that it comes from somebody with the cookie. checkSpecs() returns why
+// the cluster could not store the lists of a file.
+func (r *Reloader) Receive(step delivery.Request, checkSpecs func([]policy.Spec) error) (a delivery.Answer) {
+	a, done := r.reception.admit(step)
+	if done {
+		return a
+	}
+	r.reception.writing.Lock()
+	defer r.reception.writing.Unlock()
+	if step.Step != delivery.Check && !r.reception.holds(step.Command) {
+		return delivery.Answer{Busy: true}
+	}
+	switch step.Step {
+	case delivery.Check:
+		return r.check(step.File, checkSpecs)
+	case delivery.Install:
+		return r.install(step)
+	case delivery.Undo:
+		return r.undo(step.Command)
+	}
+	return delivery.Answer{Refusal: "this node does not know the step " + string(step.Step), Hint: "upgrade the node"}
+}
+
+// admit checks the ticket, and does the steps that need no disk.
+func (e *reception) admit(step delivery.Request) (a delivery.Answer, done bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch now := samehost.Boottime(); {
+	case step.Step == delivery.Greet:
+		a.Ticket = rand.Text()
+		e.desk.Issue(a.Ticket, now)
+	case !e.desk.Redeem(step.Ticket, now):
+		a.Refusal, a.Hint = "the request is too old, or the node has restarted", "run the command again"
+	case step.Step == delivery.Hold:
+		a.Busy = !e.desk.Hold(step.Command, now)
+	case step.Step == delivery.Release:
+		e.desk.Release(step.Command)
+	default:
+		return a, false
+	}
+	return a, true
+}
+
+func (e *reception) holds(command string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.desk.Holds(command)
+}
+
+// offer is what a node makes of a file. Without next, the answer is final.
+type offer struct {
+	replacement
+	name   string // of the file, as in the node's flags
+	next   *config.Config
+	answer delivery.Answer
+}
+
+// consider gives up if the disk hangs.
+func (r *Reloader) consider(file []byte) offer {
+	result := make(chan offer, 1)
+	if err := samehost.AwaitDisk(readFileMax, func() error { result <- r.read(file); return nil }); err != nil {
+		return offer{answer: delivery.Answer{Refusal: err.Error()}}
+	}
+	return <-result
+}
+
+// read loads the node's files with the new one in its place. It does not even parse a file that the node does not accept.
+func (r *Reloader) read(file []byte) (o offer) {
+	refuse := func(hint, format string, args ...any) offer {
+		return offer{answer: delivery.Answer{Refusal: fmt.Sprintf(format, args...), Hint: hint}}
+	}
+	used := r.Agent.Config()
+	if r.ReadConfig == nil || len(used.Files()) == 0 {
+		return o
+	}
+	contents, sums := map[string][]byte{}, map[string]string{}
+	present, err := used.LoadAgain(func(name string) (_ []byte, err error) {
+		contents[name], err = readRegular(name)
+		sums[name] = delivery.Sum(contents[name])
+		return contents[name], err
+	}, time.LoadLocation)
+	if err != nil {
+		_, messages := config.DescribeErrors(err)
+		return refuse("correct the file on that machine", "the present file has an error: %s", messages[0])
+	}
+	name, accepts := delivery.Target(present, sums, file)
+	if !accepts && r.Hidden { // such a node has files of its own
+		return o
+	} else if !accepts {
+		return refuse("add that line to the file on each machine, once. Or copy your file to all machines, and run regent apply without FILE", "the present file lacks remote_apply: true")
+	}
+	if o.configFile, err = findConfigFile(name); err != nil {
+		return refuse("", "%v", err)
+	}
+	o.name, o.old, o.new = name, contents[name], file
+	o.answer = delivery.Answer{Path: o.path, Present: sums[name]}
+	o.next, err = present.LoadAgain(func(other string) ([]byte, error) {
+		if other == name {
+			return file, nil
+		}
+		return readRegular(other)
+	}, time.LoadLocation)
+	if err != nil {
+		o.answer.Errors = aboutFile(err, name)
+	} else if err := o.tryIfNew(); err != nil {
+		return refuse("let the node's user own the file, and write to its directory", "the node can't replace %s: %v", o.path, err)
+	} else {
+		o.answer.Closes = present.RemoteApply && !o.next.RemoteApply
+		for _, w := range o.next.Warnings {
+			o.answer.Notes = append(o.answer.Notes, aboutFile(w, name)...)
+		}
+	}
+	return o
+}
+
+func (p replacement) tryIfNew() error {
+	if bytes.Equal(p.old, p.new) {
+		return nil
+	}
+	return p.try(p.new)
+}
+
+// aboutFile returns the messages of an error. They don't name the file that is replaced, because the user knows it by another name.
+func aboutFile(err error, name string) []string {
+	_, messages := config.DescribeErrors(err)
+	for i, m := range messages {
+		if rest, ok := strings.CutPrefix(m, name+":"); ok {
+			messages[i] = ":" + rest
+		}
+	}
+	return messages
+}
+
+// check says what a reload would do with the file. Unlike show(), it leaves no plan that somebody could confirm.
+func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) delivery.Answer {
+	o := r.consider(file)
+	a, c, keys := o.answer, o.next, r.Roster.Keys.Get()
+	if a.Cookie = keys.Fingerprint(); c == nil {
+		return a
+	}
+	plan, err := r.Plan(c)
+	if err = cmp.Or(err, checkSpecs(c.Specs), r.checkBoot(c)); err != nil {
+		a.Errors = aboutFile(err, o.name)
+		return a
+	}
+	a.Changes, a.Files = plan.Changes, r.survey(r.withOwnJobs(c), plan)
+	a.InUse = r.Agent.Config().OwnSettings().Hashed(keys.Hasher())
+	return a
+}
+
+// checkBoot finds what a reload ignores, and what would end the node at its next start.
+func (r *Reloader) checkBoot(c *config.Config) error {
+	if r.External || c.ClientOnly(r.Roster.Self) {
+		return nil
+	}
+	_, err := c.PortMap(r.Roster.Self, nil)
+	return err
+}
+
+func (r *Reloader) install(step delivery.Request) delivery.Answer {
+	o := r.consider(step.File)
+	switch {
+	case o.next == nil:
+		return delivery.Answer{Refusal: cmp.Or(o.answer.Refusal, "its files have changed since the check"), Hint: o.answer.Hint}
+	case bytes.Equal(o.old, o.new): // another node may share the file
+		return delivery.Answer{}
+	case o.answer.Present != step.Base:
+		return delivery.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}
+	}
+	o.command = step.Command
+	r.reception.replaced = o.replacement
+	err := o.put(delivery.BackupSuffix, o.old)
+	if err == nil {
+		err = o.put("", o.new)
+	}
+	return r.noteWrite(err, "installed a new configuration file")
+}
+
+func (r *Reloader) undo(command string) delivery.Answer {
+	p := r.reception.replaced
+	if p.command != command {
+		return delivery.Answer{}
+	}
+	if now, err := readRegular(p.path); err != nil || bytes.Equal(now, p.old) {
+		return r.noteWrite(err, "")
+	} else if !bytes.Equal(now, p.new) {
+		return r.noteWrite(errors.New("somebody has changed "+p.path+" meanwhile"), "")
+	}
+	return r.noteWrite(p.put("", p.old), "put the earlier configuration file back")
+}
+
+// noteWrite writes what has happened into the history, which also puts it into the log.
+func (r *Reloader) noteWrite(err error, done string) delivery.Answer {
+	if err != nil {
+		return delivery.Answer{Refusal: err.Error()}
+	}
+	if done != "" {
+		r.Agent.Note(audit.Event{Type: audit.Config, Node: r.Roster.Self, Detail: "regent apply has " + done})
+	}
+	return delivery.Answer{}
+}

@@ -131,6 +131,7 @@ const (
 	AppStopping    EventType = "app_stopping"     // a stop has begun
 	AppStopped     EventType = "app_stopped"      // a stop is complete
 	AppExited      EventType = "app_exited"       // an instance has ended by itself
+	ServiceDown    EventType = "service_down"     // a service of a running Compose project has ended, or was stopped
 	SingletonLost  EventType = "singleton_lost"   // "regent notify" has seen that a singleton has lost its owner, and that no standby has taken over
 	JobFailed      EventType = "job_failed"       // a run of a job could not start, has ended with an error, or has reached its timeout
 	JobInterrupted EventType = "job_interrupted"  // a stop or the loss of its node has ended a run
@@ -161,5 +162,5 @@ var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
 	JobFailed, JobInterrupted, JobMissed, JobOverdue, JobRecovered,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
-	Config, Voters, Command, SingletonLost,
+	Config, Voters, Command, SingletonLost, ServiceDown,
 }

@@ -12,8 +12,9 @@ func defaultRestart() policy.Restart {
 }
 
 // MovesIfUnhealthy reports whether failed health checks may move the app before it has used up its restarts.
+// A Compose project may have healthchecks of its own.
 func (a App) MovesIfUnhealthy() bool {
-	return a.Checks.Health.IsSet() && !a.RestartGiven && a.Restart == defaultRestart()
+	return (a.Checks.Health.IsSet() || a.Compose != "") && !a.RestartGiven && a.Restart == defaultRestart()
 }
 
 // restartLimit returns the field for restart. It prints no defaults where writing them would change their meaning.
@@ -25,7 +26,9 @@ func restartLimit(a *App, keys []key) field {
 	for i, k := range keys {
 		keys[i].field = k.field.before(func(d *decoder, v *tree.Value) { d.entryAt[entryID{"restart." + k.name, string(a.Name)}] = v.At })
 	}
-	return f.printIfUnset(func() bool { return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven }, "")
+	return f.printIfUnset(func() bool {
+		return a.Checks.Health.IsSet() && a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
+	}, "")
 }
 
 // trimRestartGiven clears the flag where it makes no difference, so that such apps compare as equal.

@@ -35,6 +35,8 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	limit := a.Restart
 	if a.crashes.GivesUp(m.now, limit, e.cause.Kind, func() bool { return a.onCrashLoop() == policy.CrashNextNode && m.hasNextNode(a) }) {
 		limit.Max = 0
+	} else if e.cause.CrashLoop { // a service of a Compose project has used up the restarts inside the instance
+		limit.Max = 0
 	}
 	switch at, ok := a.crashes.Count(m.now, limit, m.jitter(a)); {
 	case ok:

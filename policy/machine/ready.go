@@ -3,9 +3,11 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -78,6 +80,9 @@ type Checked struct {
 
 func (in Checked) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil && a.run.condition != in.Condition {
+		if c := in.Condition; c.Services != "" && c.Interrupted && !a.run.condition.Interrupted {
+			m.emitRun(a, a.run, audit.ServiceDown, strings.TrimPrefix(c.Check, "down: "))
+		}
 		a.run.condition = in.Condition
 		m.markChanged()
 	}

@@ -73,6 +73,7 @@ func (d *Document) Explain(a *App) Why {
 	if w.Condition = a.ConditionLines(); a.isFailedSingleton() && a.LastExit == nil || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
+	w.Condition = append(w.Condition, a.serviceLines()...)
 	w.Condition = append(w.Condition, d.jobLines(a)...)
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {

@@ -79,7 +79,7 @@ var libraries = map[string][]string{
 	"charm.land/bubbletea/v2":                  {"cmd/regent/top"},
 	"github.com/charmbracelet/x/ansi":          {"cmd/regent/top"},
 	"github.com/adhocore/gronx":                {"internal/calendar"},
-	"go.yaml.in/yaml/v4":                       {"policy/config/tree"},
+	"go.yaml.in/yaml/v4":                       {"policy/config/tree", "manager/internal/compose"},
 	"github.com/coreos/go-systemd/v22/dbus":    {"manager/internal/systemd", "manager/internal/unit", "manager/internal/compose"},
 	"github.com/godbus/dbus/v5":                {"manager/internal/systemd"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
@@ -101,7 +101,7 @@ var libraries = map[string][]string{
 
 	"github.com/google/nftables/...": {"manager/internal/floatingip"},
 	"github.com/mdlayher/netlink":    {"manager/internal/floatingip"},
-	"github.com/vishvananda/netlink": {"manager/internal/carrier", "manager/internal/floatingip"},
+	"github.com/vishvananda/netlink": {"manager/internal/carrier", "manager/internal/compose", "manager/internal/floatingip"},
 
 	"github.com/google/go-containerregistry/...": {"packaging"},
 	"github.com/goreleaser/nfpm/v2/...":          {"packaging"},

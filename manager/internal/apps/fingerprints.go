@@ -33,6 +33,14 @@ func (r *Reloader) Fingerprint(name policy.App) {
 	var all standby.Fingerprints
 	if app, ok := c.App(name); ok {
 		all = workload.Of(r.Runners.definition(c, *app)).Fingerprints(&r.Runners.sums)
+		if app.Compose != "" { // viewers could otherwise guess the passwords of .env
+			keyed := r.Roster.Keys.Get().Hasher()
+			for i := range all {
+				if all[i].Sum != "" {
+					all[i].Sum = keyed(all[i].Sum)
+				}
+			}
+		}
 	}
 	old, _ := r.Runners.fingerprints.Swap(name, all)
 	if told, _ := old.(standby.Fingerprints); !slices.Equal(told, all) {

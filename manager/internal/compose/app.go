@@ -5,6 +5,8 @@
 //   - A slice that is already active would let a late container in. So a sentry waits in the slice for the end of the stand-in,
 //     and then seals it. That needs neither systemd nor a process of the node. The seal stays until the slice has stopped.
 //
+// Docker restarts nothing. The stand-in restarts a failed service, and that start passes the same gate as the first.
+//
 // The rules are in decide.go, which has no I/O. The other files read the facts, and carry out the steps.
 package compose
 
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -28,9 +31,9 @@ type App struct {
 	spec Project
 }
 
-// NewApp describes a project. env is the whole environment of compose.
-func NewApp(name, file string, env []string) App {
-	return App{name, Project{File: file, Slice: samehost.Unit(name).Slice(), Env: env}}
+// NewApp describes a project. env is the whole environment of compose, and volumeDir may be empty.
+func NewApp(name, file, volumeDir string, env []string) App {
+	return App{name, Project{File: file, Slice: samehost.Unit(name).Slice(), Env: env, VolumeDir: volumeDir, ledger: ledgerOf(name)}}
 }
 
 // Keeper says how the node stops the containers that run without regent.
@@ -43,9 +46,13 @@ type Keeper struct {
 
 // StandIn has the settings of the process that stands in for one instance of a project. The node sends them to that process.
 type StandIn struct {
-	Name, File  string
-	StopTimeout time.Duration
-	OwnTime     bool // see Keeper
+	Name, File, VolumeDir string
+	StopTimeout           time.Duration
+	OwnTime               bool // see Keeper
+
+	Restart             policy.Restart
+	StartTimeout        time.Duration // 0: not set
+	OwnReady, OwnHealth bool          // the app has these checks
 }
 
 // Stopping says for people what a stop in the project's own time waits for.

@@ -1,13 +1,16 @@
 package compose
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 func decode[T any](t *testing.T, text string) (v T) {
@@ -18,20 +21,90 @@ func decode[T any](t *testing.T, text string) (v T) {
 	return v
 }
 
+// modelOf takes what "compose config" prints.
+func modelOf(t *testing.T, printed string) Model {
+	t.Helper()
+	m := Model{Project: Project{File: "/srv/web/compose.yaml", Slice: "s"}, program: []string{"docker", "compose"}}
+	text := []byte(strings.ReplaceAll(printed, "\t", " "))
+	if err := cmp.Or(readPrinted(text, &m.resolved), readPrinted(text, &m.printed)); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
 func TestWhichServicesMayFinish(t *testing.T) {
-	m := Model{resolved: decode[resolved](t, `{"services": {
-		"cache": {}, "seed": {}, "plain": {"depends_on": {"cache": {}, "retried": {}}}, "retried": {"restart": "on-failure:3"}, "awaited": {"restart": "always"},
-		"always": {"restart": "always", "depends_on": {"awaited": {"condition": "service_completed_successfully"}}},
-		"deployed": {"deploy": {"restart_policy": {"condition": "any"}}}, "server": {"ports": [{}]}, "watched": {"healthcheck": {}}}}`)}
-	m.Services["cache"].imageServes, m.Services["seed"].imageServes = true, true
-	if got, want := slices.DeleteFunc(m.names(), m.MayFinish), []string{"always", "cache", "deployed", "server", "watched"}; !slices.Equal(got, want) {
-		t.Errorf("%v must keep running, want %v", got, want)
+	m := modelOf(t, `services: {
+		cache: {}, seed: {}, plain: {depends_on: {cache: {}, retried: {}}}, retried: {restart: "on-failure:3"}, awaited: {restart: always},
+		always: {restart: always, depends_on: {awaited: {condition: service_completed_successfully}}},
+		deployed: {deploy: {restart_policy: {condition: any}}}, server: {ports: [{}]}, watched: {healthcheck: {}},
+		shop: {}, migrate: {command: [migrate]}, unchecked: {healthcheck: {test: [NONE]}}}`)
+	for _, name := range []string{"cache", "seed", "shop", "migrate"} {
+		m.Services[name].image.Config.ExposedPorts = map[string]struct{}{"80/tcp": {}}
+	}
+	for _, name := range []string{"shop", "migrate", "unchecked"} {
+		m.Services[name].image.Config.Healthcheck.Test = []string{"CMD", "true"}
+	}
+	for ran, want := range map[time.Duration]string{time.Second: "always cache deployed server shop watched", time.Hour: "always cache deployed seed server shop watched"} {
+		if got := strings.Join(slices.DeleteFunc(m.names(), func(name string) bool { return m.purposeOf(name).mayFinish(ran) }), " "); got != want {
+			t.Errorf("after %v, %s must keep running, want %s", ran, got, want)
+		}
+	}
+	if (purpose{passed: true}).mayFinish(0) || (purpose{listens: true}).mayFinish(0) || !(purpose{listens: true, awaited: true}).mayFinish(0) {
+		t.Error("a service that has served must keep running, unless another waits for its completion")
+	}
+}
+
+func TestWhatComposePrintsIsRead(t *testing.T) {
+	m := modelOf(t, `name: web
+x-limits: {ratio: .inf}
+services:
+  shop:
+    build: {ssh: [deploy=./key]}
+    command: [echo, $$HOME]
+    devices: [/dev/old:/dev/a:rwm, {source: /dev/new, target: /dev/b}]
+    ports: [{published: "80"}, {published: 81}, {published: 8000-8010}, {}]
+    pre_start: [{command: [migrate]}]`)
+	s := m.Services["shop"]
+	if got := fmt.Sprint(s.Command, s.Devices, s.Ports[0].number(), s.Ports[1].number(), s.Ports[2].number(), s.Ports[3].number()); got != "[echo $HOME] [/dev/old /dev/new] 80 81 0 0" {
+		t.Errorf("got %s", got)
+	}
+	if err := m.refusal(); err == nil || !strings.Contains(err.Error(), "shop has pre_start") {
+		t.Errorf("a hook outside the slice: %v", err)
+	}
+}
+
+func TestComposeGetsTheUsersOwnFiles(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"compose.yaml", "compose.override.yaml", "stack.yml"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, test := range []struct{ file, chosen, want string }{
+		{"compose.yaml", "", "COMPOSE_FILE=D/compose.yaml D/compose.override.yaml added"},
+		{"compose.yaml", "a/x.yml:/y.yml", "COMPOSE_FILE=D/a/x.yml /y.yml added"},
+		{"stack.yml", "ignored.yml", "--file D/stack.yml --file added"},
+	} {
+		in := Input{Model: Model{Project: Project{File: filepath.Join(dir, test.file)}, chosen: choices{Files: test.chosen}}}
+		env, flags := in.call("added")
+		if got := strings.NewReplacer(dir, "D", "\n", " ").Replace(fmt.Sprint(env, flags)); !strings.Contains(got, test.want+"]") {
+			t.Errorf("%+v: got %s", test, got)
+		}
+	}
+}
+
+func TestAVolumeOfAnImageIsPassedOnDespiteItsSlash(t *testing.T) {
+	m := modelOf(t, `services: {db: {volumes: [{type: volume, source: named, target: /named}]}}`)
+	m.Services["db"].image.Config.Volumes = map[string]struct{}{"/data/": {}, "/clean": {}, "/named/": {}}
+	got := decode[struct{ Services map[string]settings }](t, string(m.overlay())).Services["db"].Volumes
+	if !slices.Equal(got, []volume{{Type: "volume", Target: "/data"}}) {
+		t.Errorf("regent adds %+v", got)
 	}
 }
 
 func TestTheOverlayKeepsTextAndAnOwnInit(t *testing.T) {
 	m := Model{Project: Project{Env: []string{"SECRET=x", `REGENT_ARGS="${HOME}"`}}}
-	m.Services = map[string]*service{"plain": {}, "without": {Init: new(false)}, "s6": {ownInit: true}}
+	m.Services = map[string]*service{"plain": {}, "without": {Init: new(false)}, "s6": {Entrypoint: []string{"/init"}}}
 	type settings struct {
 		Init        bool
 		Environment []string
@@ -63,29 +136,26 @@ func TestAnOldContainerMustKeepItsData(t *testing.T) {
 func TestATakeoverNeitherAddsNorDropsAnOverrideFile(t *testing.T) {
 	const one, both, onlyOne = "compose.yaml", "compose.yaml,compose.override.yaml", "COMPOSE_FILE=compose.yaml"
 	for _, test := range []struct {
-		files, env, dotEnv string
+		files, env, dotEnv string // dotEnv is the COMPOSE_FILE of .env
 		refused            bool
 	}{
-		{both, "", "", false}, {one, onlyOne, "", false}, {one, "", onlyOne, false},
-		{one, "", "", true}, {one, "", "# " + onlyOne, true}, {both, onlyOne, "", true},
-		{one + ",prod.yaml", "", onlyOne + ":prod.yaml", false}, {one, "", onlyOne + ":dev.yaml", true},
-		{both + ",prod.yaml", "", "# " + onlyOne + ":prod.yaml", true}, {one + ",prod.yaml", onlyOne, onlyOne + ":prod.yaml", true},
-		{one + ",prod.yaml", "", onlyOne + ":prod.yaml\n" + onlyOne + ":dev.yaml", true},
-		{one + ",prod.yaml", "", onlyOne + ":dev.yaml\n" + onlyOne + ":prod.yaml", false},
-		{one + ",prod/compose.yaml", "", onlyOne + ":dev/compose.yaml", true},
+		{both, "", "", false}, {one, onlyOne, "", false}, {one, "", one, false},
+		{one, "", "", true}, {both, onlyOne, "", true},
+		{one + ",prod.yaml", "", one + ":./prod.yaml", false}, {one, "", one + ":dev.yaml", true},
+		{both + ",prod.yaml", "", "", true}, {one + ",prod.yaml", onlyOne, one + ":prod.yaml", true},
+		{one + ",prod/compose.yaml", "", one + ":dev/compose.yaml", true},
 		{one + ",prod.yaml", onlyOne + ":preprod.yaml", "", true},
-		{one + ",prod.yaml", "", "COMPOSE_PATH_SEPARATOR=;\r\nexport COMPOSE_FILE=\"compose.yaml;./prod.yaml\" # both\r\n", false},
-		{both, "COMPOSE_ENV_FILES=prod.env", onlyOne + ":dev.yaml", false},
 		{one + ",compose.override.prod.yaml", "", "", true}, {one + ",prod.yaml", "COMPOSE_FILE=prod.yaml", "", true},
-		{one + ",dev.yaml,prod.yaml", "", onlyOne + ":prod.yaml:dev.yaml", true},
+		{one + ",dev.yaml,prod.yaml", "", one + ":prod.yaml:dev.yaml", true},
 	} {
 		dir := t.TempDir()
-		for name, text := range map[string]string{one: "", "compose.override.yaml": "", ".env": test.dotEnv} {
+		for name, text := range map[string]string{one: "", "compose.override.yaml": ""} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		m := Model{Project: Project{filepath.Join(dir, one), "s", []string{test.env}}, resolved: decode[resolved](t, `{"name": "web", "services": {"db": {}}}`)}
+		m := Model{Project: Project{File: filepath.Join(dir, one), Slice: "s", Env: []string{test.env}}, resolved: decode[resolved](t, `{"name": "web", "services": {"db": {}}}`)}
+		m.chosen.Files = cmp.Or(m.variable("COMPOSE_FILE"), test.dotEnv)
 		for _, madeIn := range []string{dir, dir + "-before-a-move"} {
 			var c Container
 			c.Labels.Project, c.Labels.Service, c.Labels.Dir, c.Labels.Files = "web", "db", madeIn, test.files
@@ -101,7 +171,7 @@ func TestATakeoverDropsNoFileOfVariables(t *testing.T) {
 	var c Container
 	c.Labels.Dir, c.Labels.EnvFiles = dir, dir+"/.env,"+dir+"/prod.env"
 	for list, lost := range map[string]bool{"": true, "prod.env": true, ".env,prod.env": false} {
-		m := Model{Project: Project{filepath.Join(dir, "compose.yaml"), "s", []string{"COMPOSE_ENV_FILES=" + list}}}
+		m := Model{Project: Project{File: filepath.Join(dir, "compose.yaml"), Slice: "s", Env: []string{"COMPOSE_ENV_FILES=" + list}}}
 		if got := m.lostFile(c); (got != "") != lost {
 			t.Errorf("%q: got %q", list, got)
 		}

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,17 +20,27 @@ type Container struct {
 		Running, OOMKilled    bool
 		Pid, ExitCode         int
 		StartedAt, FinishedAt time.Time
-		Health                struct{ Status string }
+		Health                struct {
+			Status        string
+			FailingStreak int
+		}
 	}
 	HostConfig struct {
-		CgroupParent  string
-		RestartPolicy struct{ Name string }
+		CgroupParent, NetworkMode string
+		RestartPolicy             struct{ Name string }
 	}
-	Mounts []struct {
-		Name, Source, Destination string
-		RW                        bool
+	NetworkSettings struct {
+		Ports    map[string][]struct{ HostIP, HostPort string } // by the container's port, such as 80/tcp
+		Networks map[string]struct{ NetworkID, IPAddress, GlobalIPv6Address string }
 	}
-	Config `json:"Config"`
+	Mounts  []mounted
+	Created time.Time
+	Config  `json:"Config"`
+}
+
+type mounted struct {
+	Name, Source, Destination string
+	RW                        bool
 }
 
 // Config is a part of a Container.
@@ -37,15 +48,39 @@ type Config struct {
 	Tty         bool
 	StopSignal  string
 	StopTimeout *int // seconds
+	Healthcheck healthcheck
 	Labels      struct {
 		Project   string `json:"com.docker.compose.project"`
 		Service   string `json:"com.docker.compose.service"`
+		Number    string `json:"com.docker.compose.container-number"`
 		OneOff    string `json:"com.docker.compose.oneoff"`
 		Dir       string `json:"com.docker.compose.project.working_dir"`
 		Files     string `json:"com.docker.compose.project.config_files"`
 		EnvFiles  string `json:"com.docker.compose.project.environment_file"`
 		DependsOn string `json:"com.docker.compose.depends_on"`
 	}
+}
+
+// healthcheck is that of a container or an image. Zero stands for Docker's default.
+type healthcheck struct {
+	Test                           []string
+	Interval, Timeout, StartPeriod time.Duration
+	Retries                        int
+}
+
+func (h healthcheck) isSet() bool { return len(h.Test) > 0 && h.Test[0] != "NONE" }
+
+func (h healthcheck) retries() int { return cmp.Or(h.Retries, 3) }
+
+// verdictMax returns how long Docker may take to call a new container healthy or unhealthy.
+func (h healthcheck) verdictMax() time.Duration {
+	const usual = 30 * time.Second
+	return h.StartPeriod + time.Duration(h.retries()+1)*(cmp.Or(h.Interval, usual)+cmp.Or(h.Timeout, usual))
+}
+
+// failsHealthcheck needs failed checks, because Docker also calls a container unhealthy from a pause until its next check.
+func (c Container) failsHealthcheck() bool {
+	return c.State.Status == "running" && c.State.Health.Status == "unhealthy" && c.State.Health.FailingStreak >= c.Healthcheck.retries()
 }
 
 // Grace returns how long the container may take to stop.
@@ -74,12 +109,13 @@ func (d Daemon) Inspect(ctx context.Context, id string) (c Container, _ error) {
 
 // Containers returns the containers of all Compose projects, also those that don't run. Those of other projects have
 // only their ID and labels, because a question about a stuck container hangs.
+// Like compose, it needs the label config-hash: any container inherits the project's name from an image that compose has built.
 func (d Daemon) Containers(ctx context.Context, m Model) (all []Container, _ error) {
 	var list []struct {
 		ID string
 		Config
 	}
-	if err := d.get(ctx, "/containers/json?all=1&filters="+url.QueryEscape(`{"label":["com.docker.compose.project"]}`), &list); err != nil {
+	if err := d.get(ctx, "/containers/json?all=1&filters="+url.QueryEscape(`{"label":["com.docker.compose.project","com.docker.compose.config-hash"]}`), &list); err != nil {
 		return nil, err
 	}
 	for _, entry := range list {
@@ -113,10 +149,10 @@ func (d Daemon) WasKilled(ctx context.Context, c Container) bool {
 	return now.State.ExitCode == 128+9
 }
 
-// WasSignalled reports whether somebody has stopped the container through Docker, or has sent it a signal.
-func (d Daemon) WasSignalled(ctx context.Context, c Container) bool {
+// WasSignalled reports whether somebody has stopped the container through Docker since then, or has sent it a signal.
+func (d Daemon) WasSignalled(ctx context.Context, c Container, since time.Time) bool {
 	now, filter := time.Now(), url.QueryEscape(`{"event":["kill"],"container":["`+c.ID+`"]}`)
-	return d.get(ctx, fmt.Sprintf("/events?since=1&until=%s&filters=%s", stamp(now), filter), &struct{}{}) == nil
+	return d.get(ctx, fmt.Sprintf("/events?since=%s&until=%s&filters=%s", stamp(since), stamp(now), filter), &struct{}{}) == nil
 }
 
 func stamp(t time.Time) string { return fmt.Sprintf("%d.%09d", t.Unix(), t.Nanosecond()) }

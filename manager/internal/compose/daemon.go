@@ -41,11 +41,15 @@ func (p Project) Connect(ctx context.Context) (Daemon, error) {
 }
 
 func (d Daemon) request(ctx context.Context, method, path, body string) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, strings.NewReader(body))
+	return d.send(ctx, method, path, "application/json", strings.NewReader(body))
+}
+
+func (d Daemon) send(ctx context.Context, method, path, contentType string, body io.Reader) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, body)
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", contentType)
 	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", d.socket)
 	}}
@@ -56,11 +60,10 @@ func (d Daemon) request(ctx context.Context, method, path, body string) (io.Read
 		return answer.Body, nil
 	}
 	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode == http.StatusNotFound {
-		return nil, ErrNotFound
-	}
 	var failure struct{ Message string }
-	_ = json.NewDecoder(answer.Body).Decode(&failure)
+	if _ = json.NewDecoder(answer.Body).Decode(&failure); answer.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("%w: %s", ErrNotFound, failure.Message)
+	}
 	return nil, fmt.Errorf("the Docker daemon answers %s: %s", answer.Status, failure.Message)
 }
 

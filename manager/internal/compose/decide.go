@@ -5,6 +5,7 @@ package compose
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -57,6 +58,25 @@ func (c oldContainer) obstacle() obstacle {
 	return noObstacle
 }
 
+// purpose has the facts that tell a server from a task, such as a migration. A task often uses the image of a server.
+type purpose struct {
+	awaited  bool // another service waits for its completion
+	needed   bool // another service depends on it
+	declared bool // the files give it ports, a healthcheck, or a restart after each exit
+
+	imageChecks  bool // it runs the default program of an image that has a healthcheck
+	imageExposes bool // it runs the default program of an image that exposes ports
+
+	passed  bool // its healthcheck has passed
+	listens bool // it has listened on a port that its image exposes, or on any port if it is needed
+}
+
+// mayFinish reports whether the exit code 0 means that the service has done its work.
+func (p purpose) mayFinish(ran time.Duration) bool {
+	serves := p.declared || p.imageChecks || p.passed || p.listens || p.imageExposes && (p.needed || ran > time.Minute)
+	return p.awaited || !serves
+}
+
 // containerEnd has the facts about a container of the running app that has no process any longer.
 type containerEnd struct {
 	outOfMemory bool
@@ -64,7 +84,7 @@ type containerEnd struct {
 	exited      bool // Docker has seen the end too
 	code        int
 	ran         time.Duration
-	mayFinish   bool // see Model.MayFinish
+	mayFinish   bool // see purpose
 	addedInit   bool // see Model.AddsInit
 }
 
@@ -85,10 +105,108 @@ func (e containerEnd) failure() error {
 	return nil
 }
 
+// restartRule is what the files say about the restarts of a service.
+type restartRule struct {
+	always, onFailure bool
+	attempts          int // 0: any number
+}
+
+// crashLimit is the app's key "restart".
+type crashLimit struct {
+	max             int
+	within, backoff time.Duration
+}
+
+// remedy is what follows the failure of a container.
+type remedy int
+
+const (
+	restartApp   remedy = iota // the node counts one crash, and restarts the whole project
+	restartAlone               // the other services keep running
+	giveUp                     // the app is in a crash loop
+)
+
+// crashes are the failures of one container. As for an app, their clock stands still while the container does not run.
+type crashes struct {
+	clock    time.Duration
+	recent   []time.Duration // on that clock
+	restarts int
+	inRow    int  // failures since the last steady run
+	waited   bool // at the last failure
+}
+
+// A pause doubles this often. It stays short for a service that waits, so that it comes up soon after its database.
+const doublingsMax, doublingsWhileWaiting = 6, 4
+
+// count notes a failure, and returns the remedy with the pause before it. A service that waits for another one may exceed
+// the limit, and so may the run that began during that wait.
+func (c *crashes) count(e containerEnd, rule restartRule, limit crashLimit, waits bool) (remedy, time.Duration) {
+	failed := e.code != 0 || e.signalled || e.outOfMemory
+	allowed := rule.always || rule.onFailure && failed && (rule.attempts == 0 || c.restarts < rule.attempts)
+	if !allowed || !e.exited || limit.max == 0 {
+		return restartApp, 0
+	}
+	if c.clock += e.ran; e.ran >= limit.within {
+		c.inRow = 0
+	}
+	c.recent = slices.DeleteFunc(c.recent, func(at time.Duration) bool { return c.clock-at > limit.within })
+	if len(c.recent) >= limit.max && !waits && !c.waited {
+		return giveUp, 0
+	}
+	doublings := min(c.inRow, doublingsMax)
+	if waits {
+		doublings = min(doublings, doublingsWhileWaiting)
+	}
+	c.recent, c.restarts, c.inRow, c.waited = append(c.recent, c.clock), c.restarts+1, c.inRow+1, waits
+	return restartAlone, limit.backoff << doublings
+}
+
+// sibling has the facts about another container, from the view of one that has just failed.
+type sibling struct {
+	age       time.Duration // since its last start
+	needed    bool          // the failed service depends on it
+	dependent bool          // it depends on the failed service
+	settled   bool          // it has not started, has finished, or is healthy
+	unsteady  bool          // it fails again and again itself
+	sufficed  bool          // since its start, the failed service has started and has run steadily
+}
+
+// How long a service may wait for another one by restarting, unless the app has a start_timeout.
+const waitForNeeded, waitForOther = 5 * time.Minute, time.Minute
+
+// mayBeAwaited reports whether the sibling may still be starting, and may so be the cause of the failure.
+func (s sibling) mayBeAwaited(startTimeout time.Duration) bool {
+	limit := waitForOther
+	if startTimeout > 0 {
+		limit = startTimeout
+	} else if s.needed {
+		limit = waitForNeeded
+	}
+	return s.age < limit && !s.dependent && !s.settled && !s.unsteady && !s.sufficed
+}
+
+// illness has the facts about a container that fails its healthcheck.
+type illness struct {
+	ownReady, ownHealth bool // the app has these checks
+	passed              bool // the healthcheck has passed in this instance
+	relapse             bool // a healthcheck has ended the instance before this one
+	lasted              time.Duration
+}
+
+// relapseMax is how long the restart of an unhealthy project may stay unhealthy. Other starts have their whole time,
+// because a database may need it for a recovery.
+const relapseMax = 30 * time.Second
+
+// endsApp reports whether the app counts as hung.
+func (i illness) endsApp() bool {
+	return !i.ownHealth && (i.passed || !i.ownReady && i.relapse && i.lasted > relapseMax)
+}
+
 // The exit codes of a stand-in.
 const (
 	exitFailed = 1
 	exitGrace  = 250
+	exitLoop   = 251
 )
 
 var errGrace = errors.New("a container has not stopped within its stop_grace_period")
@@ -96,6 +214,7 @@ var errGrace = errors.New("a container has not stopped within its stop_grace_per
 // outcome says how the work of a stand-in has ended.
 type outcome struct {
 	failed    bool // the project has ended before any SIGTERM
+	looped    bool // the cause was a service that has exceeded the limit on crashes
 	killed    bool // a container has not stopped by itself
 	signalled bool // SIGTERM has come, perhaps only while the containers of a failed project stopped
 }
@@ -104,6 +223,8 @@ func (o outcome) exitCode() int {
 	switch {
 	case o.killed && o.signalled:
 		return exitGrace
+	case o.failed && o.looped:
+		return exitLoop
 	case o.failed:
 		return exitFailed
 	}
@@ -117,3 +238,6 @@ func StopError(exitCode int) error {
 	}
 	return nil
 }
+
+// IsCrashLoop reports, from the exit code of a stand-in, whether a service has used up the app's restarts.
+func IsCrashLoop(exitCode int) bool { return exitCode == exitLoop }

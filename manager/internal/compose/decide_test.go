@@ -2,6 +2,7 @@ package compose
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -65,12 +66,49 @@ func TestExitCodeOfAStandIn(t *testing.T) {
 		{"a clean stop", outcome{signalled: true}, 0, nil},
 		{"a stop with a kill", outcome{signalled: true, killed: true}, 250, errGrace},
 		{"a crash", outcome{failed: true}, 1, nil},
+		{"a crash loop", outcome{failed: true, looped: true}, 251, nil},
 		{"a crash, and another container is killed", outcome{failed: true, killed: true}, 1, nil},
 		{"a stop just after a crash", outcome{failed: true, signalled: true}, 1, nil},
 		{"the same with a kill", outcome{failed: true, signalled: true, killed: true}, 250, errGrace},
 	} {
 		if code := c.exitCode(); code != c.code || StopError(code) != c.stopErr {
 			t.Errorf("%s: got %d (%v), want %d (%v)", c.name, code, StopError(code), c.code, c.stopErr)
+		}
+	}
+}
+
+func TestWhatFollowsTheFailuresOfAService(t *testing.T) {
+	always, usual := restartRule{always: true}, crashLimit{3, 5 * time.Second, 200 * time.Millisecond}
+	ends := map[rune]containerEnd{
+		'x': {exited: true, code: 1}, 'w': {exited: true, code: 1}, 'L': {exited: true, code: 1, ran: time.Minute},
+		'0': {exited: true}, 's': {exited: true, signalled: true}, '?': {},
+	}
+	for _, c := range []struct {
+		name  string
+		rule  restartRule
+		limit crashLimit
+		ends  string // "w" is a failure while the service may wait for another
+		want  string
+	}{
+		{"no policy", restartRule{}, usual, "x", "app"},
+		{"the app's limit", always, usual, "xxxx", "200ms 400ms 800ms loop"},
+		{"rare crashes", always, usual, "LLLLL", "200ms 200ms 200ms 200ms 200ms"},
+		{"an app without restarts", always, crashLimit{}, "w", "app"},
+		{"a wait for the database", always, usual, "wwwwwwxL", "200ms 400ms 800ms 1.6s 3.2s 3.2s 12.8s 200ms"},
+		{"a wait in vain", always, usual, "wwwxx", "200ms 400ms 800ms 1.6s loop"},
+		{"the attempts of on-failure", restartRule{onFailure: true, attempts: 2}, usual, "LsL", "200ms 400ms app"},
+		{"on-failure and a server's exit with 0", restartRule{onFailure: true}, usual, "0", "app"},
+		{"always and an exit with 0", always, usual, "0", "200ms"},
+		{"Docker has not seen the end", always, usual, "?", "app"},
+	} {
+		var history crashes
+		var got []string
+		for _, end := range c.ends {
+			next, pause := history.count(ends[end], c.rule, c.limit, end == 'w')
+			got = append(got, map[remedy]string{restartApp: "app", giveUp: "loop", restartAlone: pause.String()}[next])
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package compose
 
-// Would the app read the same files of settings as a container that somebody else has made?
+// Which files does compose read for the app? Are they those of a container that somebody else has made?
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,28 +35,41 @@ func (m Model) envFiles() []string {
 	return m.pathsIn(cmp.Or(m.variable("COMPOSE_ENV_FILES"), ".env"), ",")
 }
 
-var assignment = regexp.MustCompile(`(?m)^\x{feff}?\s*(?:export\s+)?(\w+)\s*[=:]([^#\n]*)`)
+// choices are the variables that choose the files and the names of a project.
+type choices struct {
+	Files         string `json:"COMPOSE_FILE"`
+	Separator     string `json:"COMPOSE_PATH_SEPARATOR"`
+	Compatibility string `json:"COMPOSE_COMPATIBILITY"`
+}
 
-// setting returns a variable of compose. The app's env comes first, and in the files the last line wins.
-// A reference to another variable stays as it is, and so matches no file.
-func (m Model) setting(name string) (value string) {
-	for _, file := range m.envFiles() {
-		text, _ := os.ReadFile(file)
-		for _, found := range assignment.FindAllStringSubmatch(string(text), -1) {
-			if found[1] == name {
-				value = strings.Trim(strings.TrimSpace(found[2]), `"'`)
-			}
-		}
+var mentionsChoice = regexp.MustCompile(`COMPOSE_(FILE|PATH_SEPARATOR|COMPATIBILITY)`)
+
+const printsChoices = `{name: x, services: {x: {image: x, environment: {COMPOSE_FILE: "${COMPOSE_FILE:-}",
+	COMPOSE_PATH_SEPARATOR: "${COMPOSE_PATH_SEPARATOR:-}", COMPOSE_COMPATIBILITY: "${COMPOSE_COMPATIBILITY:-}"}}}}`
+
+// readChoices leaves .env to compose, because its values may be quoted, and may use other variables.
+func (m Model) readChoices(ctx context.Context) (choices, error) {
+	if !slices.ContainsFunc(m.envFiles(), func(file string) bool { text, _ := os.ReadFile(file); return mentionsChoice.Match(text) }) {
+		return choices{m.variable("COMPOSE_FILE"), m.variable("COMPOSE_PATH_SEPARATOR"), m.variable("COMPOSE_COMPATIBILITY")}, nil
 	}
-	return cmp.Or(m.variable(name), value)
+	cmd := m.compose(ctx, "--file", "-", "config")
+	cmd.Stdin = strings.NewReader(strings.ReplaceAll(printsChoices, "\n\t", " "))
+	var printed struct {
+		Services map[string]struct{ Environment choices }
+	}
+	out, err := cmd.Output()
+	if err = cmp.Or(err, readPrinted(out, &printed)); err != nil {
+		return choices{}, fmt.Errorf("compose does not tell which files .env chooses (%w). Set COMPOSE_FILE in the app's env", err)
+	}
+	return printed.Services["x"].Environment, nil
 }
 
 // files returns the files that compose reads for the app, in their order.
 func (m Model) files() []string {
 	if m.fileFlags() != nil {
 		return []string{m.File}
-	} else if list := m.setting("COMPOSE_FILE"); list != "" {
-		return m.pathsIn(list, cmp.Or(m.setting("COMPOSE_PATH_SEPARATOR"), ":"))
+	} else if list := m.chosen.Files; list != "" {
+		return m.pathsIn(list, cmp.Or(m.chosen.Separator, ":"))
 	}
 	override := m.firstFile("compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
 	return append([]string{m.File}, m.pathsIn(override, ":")...)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	snapshot systemd.File    = ".d" // a directory: see Snapshot
+	inputDir systemd.File    = ".d" // see Input
 	sentry   systemd.AuxUnit = "sentry.service"
 
 	// With default dependencies, a shutdown would stop the slices, and send SIGTERM to all processes of the containers.
@@ -126,8 +126,8 @@ func Release(ctx context.Context, name string) error {
 		_ = systemd.With(ctx, systemd.DisksDelay.Of(name), systemd.WorkMax, systemd.Conn.Dismiss)
 	}
 	samehost.Unit(name).Unseal()
-	err = cmp.Or(os.RemoveAll(snapshot.Of(name)), os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
-	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.FilesDir} {
+	err = cmp.Or(os.RemoveAll(inputDir.Of(name)), os.RemoveAll(reportOf(name)), os.RemoveAll(string(ledgerOf(name))), os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
+	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.FilesDir, ledgersDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	if err != nil || !hasSystemd {

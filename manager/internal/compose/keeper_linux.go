@@ -130,7 +130,7 @@ func (k *keeping) round(ctx context.Context) {
 	}
 	k.loose = slices.DeleteFunc(k.loose, disk.Missing) // a stray that starts again has the same cgroup
 	if k.holdBackIfUnsure(err); err == nil {
-		k.unsure, err = false, k.replaceStrays(ctx)
+		k.unsure, err = false, cmp.Or(k.noteVolumes(ctx), k.replaceStrays(ctx))
 	}
 	if err != nil && err.Error() != k.logged && ctx.Err() == nil {
 		k.Log.Error("the node can't take the Compose project", "err", err)
@@ -236,6 +236,30 @@ func (k *keeping) replaceStrays(ctx context.Context) error {
 			}
 		}
 	}()
-	_, err = s.model.Create(ctx, s.daemon, snapshot.Of(k.name), k.Log)
+	if k.spec.VolumeDir != "" { // Docker makes no container while the disk of its volumes is elsewhere
+		_, err = s.model.clearWay(ctx, s.daemon, k.Log, s.isStray)
+	} else {
+		_, err = s.model.Create(ctx, s.daemon, inputDir.Of(k.name), k.Log)
+	}
 	return err
+}
+
+// noteVolumes gives a ledger to the containers that an older regent has made. Create keeps the ledger from then on.
+func (k *keeping) noteVolumes(ctx context.Context) error {
+	s := k.seen
+	if s.problem != nil || !disk.Missing(string(k.spec.ledger)) || !slices.ContainsFunc(s.all, s.model.isOwn) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, systemd.WorkMax)
+	defer cancel()
+	volumes, err := s.model.anonymousVolumes(ctx, s.daemon, s.where(s.model.isOwn))
+	if err != nil || len(volumes) == 0 {
+		return err
+	}
+	lock, err := systemd.Variables.Lock(k.name, unix.LOCK_EX)
+	if err != nil { // a stand-in writes the ledger
+		return nil
+	}
+	defer func() { _ = lock.Close() }()
+	return k.spec.ledger.write(s.model.Name, volumes)
 }

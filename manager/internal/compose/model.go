@@ -1,16 +1,14 @@
 package compose
 
 import (
-	"bytes"
 	"cmp"
-	"context"
+	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,6 +17,10 @@ type Model struct {
 	Project
 	resolved
 	program []string
+	chosen  choices
+
+	printed struct{ Services, Volumes map[string]json.RawMessage } // has the keys that resolved leaves out
+	digest  [sha256.Size]byte                                      // of the whole output
 }
 
 // resolved is a part of the output of "compose config".
@@ -34,26 +36,66 @@ type resource struct {
 	External   bool
 	backing    // of a volume
 
-	outdated bool // Docker has made the volume with other settings than the files have now
+	moved bool // Project.VolumeDir has given the volume its backing
 }
 
 type service struct {
 	Image, Restart      string
 	CgroupParent        string `json:"cgroup_parent"`
+	ContainerName       string `json:"container_name"`
+	NetworkMode         string `json:"network_mode"`
 	Init                *bool
+	Privileged          bool
 	Entrypoint, Command []string
-	Provider            *struct{}
-	Healthcheck         *struct{ Disable bool }
-	VolumesFrom         []string `json:"volumes_from"`
-	Ports, Expose       []json.RawMessage
-	Volumes             []volume
-	Tmpfs               []string
-	DependsOn           map[string]struct{ Condition string } `json:"depends_on"`
-	Deploy              deploy
+	Build, Provider     *struct{}
+	Healthcheck         *struct {
+		Disable bool
+		Test    []string
+	}
+	VolumesFrom []string   `json:"volumes_from"`
+	PreStart    []struct{} `json:"pre_start"`
+	PreStop     []struct{} `json:"pre_stop"`
+	Expose      []json.RawMessage
+	Ports       []port
+	Devices     []device
+	Volumes     []volume
+	Tmpfs       []string
+	DependsOn   map[string]struct{ Condition string } `json:"depends_on"`
+	Deploy      deploy
 
-	imageVolumes map[string]struct{}
-	imageServes  bool // it runs the default program of an image that exposes ports
-	ownInit      bool // its program must be the first process, as with s6 or systemd
+	image image
+}
+
+// image is what the daemon knows about an image. It leaves out the ID, which depends on the daemon's image store.
+type image struct {
+	RootFS struct{ Layers []string }
+	Config struct {
+		User, WorkingDir      string
+		Entrypoint, Cmd, Env  []string
+		Volumes, ExposedPorts map[string]struct{}
+		Healthcheck           healthcheck
+	}
+}
+
+type port struct {
+	HostIP    string `json:"host_ip"`
+	Protocol  string
+	Published json.RawMessage // a number or a range, with or without quotes
+}
+
+// device is the path of a device on the machine, or a name that a plugin of Docker knows.
+type device string
+
+// UnmarshalJSON also takes the short form, which older versions of compose print.
+func (d *device) UnmarshalJSON(text []byte) error {
+	var long struct{ Source string }
+	if json.Unmarshal(text, &long.Source) == nil {
+		long.Source, _, _ = strings.Cut(long.Source, ":")
+	} else if err := json.Unmarshal(text, &long); err != nil {
+		return err
+	}
+	*d = device(long.Source)
+	return nil
 }
 
 type deploy struct {
@@ -67,9 +109,12 @@ type restartPolicy struct {
 
 type volume struct {
 	Type     string `json:"type"`
-	Source   string `json:"source"`
+	Source   string `json:"source,omitempty"`
 	Target   string `json:"target"`
 	ReadOnly bool   `json:"read_only"`
+	Bind     struct {
+		CreateHostPath *bool `json:"create_host_path"`
+	} `json:"bind,omitzero"`
 }
 
 func (m Model) names() []string { return slices.Sorted(maps.Keys(m.Services)) }
@@ -83,100 +128,72 @@ func (m Model) refusal() error {
 			return fmt.Errorf("the service %s has cgroup_parent, so it would run outside the slice that regent can kill. Remove that key", name)
 		} else if s.Provider != nil {
 			return fmt.Errorf("the service %s has a provider, whose work regent could not kill. Move it to another project", name)
+		} else if len(s.PreStart) > 0 {
+			return fmt.Errorf("the service %s has pre_start, which compose runs outside the slice that regent can kill. "+
+				"Make the hook a service, and wait for it with the condition service_completed_successfully", name)
 		}
 	}
 	return nil
 }
 
-// findImages also notes what the images add to the services.
-func (m Model) findImages(ctx context.Context, d Daemon) error {
-	for _, name := range m.names() {
-		s, verb := m.Services[name], "pull"
-		if s.Image == "" {
-			verb = "build"
-		}
-		var found struct {
-			Config struct {
-				Entrypoint, Cmd       []string
-				Volumes, ExposedPorts map[string]struct{}
-			}
-		}
-		image := cmp.Or(s.Image, m.Name+"-"+name)
-		if err := d.get(ctx, "/images/"+image+"/json", &found); errors.Is(err, ErrNotFound) {
-			return fmt.Errorf("the image %s of the service %s is missing. To get it, %s", image, name, m.advice(verb))
-		} else if err != nil {
-			return err
-		}
-		first := path.Base(cmp.Or(slices.Concat(s.Entrypoint, found.Config.Entrypoint, s.Command, found.Config.Cmd)...))
-		s.imageVolumes, s.ownInit = found.Config.Volumes, strings.HasSuffix("-"+first, "-init") || first == "systemd"
-		s.imageServes = len(found.Config.ExposedPorts) > 0 && len(s.Entrypoint)+len(s.Command) == 0
+// imageOf returns the name of a service's image.
+func (m Model) imageOf(name string) string {
+	separator := "-"
+	if old, _ := strconv.ParseBool(m.chosen.Compatibility); old {
+		separator = "_"
 	}
-	return nil
+	return cmp.Or(m.Services[name].Image, m.Name+separator+name)
 }
 
-// findExternals looks for the things that compose does not make.
-func (m Model) findExternals(ctx context.Context, d Daemon) error {
-	kinds := map[string]map[string]resource{"volume": m.Volumes, "network": m.Networks, "secret": m.Secrets, "config": m.Configs}
-	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		for _, key := range slices.Sorted(maps.Keys(kinds[kind])) {
-			r := kinds[kind][key]
-			if _, err := os.Stat(r.File); r.File != "" && err != nil {
-				return fmt.Errorf("the %s %s: %w. Copy it to this machine", kind, key, err)
-			} else if r.External && errors.Is(d.get(ctx, "/"+kind+"s/"+r.Name, &struct{}{}), ErrNotFound) {
-				return fmt.Errorf("the external %s %s is missing. Run: docker %[1]s create %[2]s", kind, r.Name)
-			}
-		}
-	}
-	return nil
-}
-
-// AddsInit reports whether regent puts an init in front of the service's program.
+// AddsInit reports whether regent puts an init in front of the service's program. That of s6 or systemd must be the first process.
 func (m Model) AddsInit(name string) bool {
-	return m.Services[name].Init == nil && !m.Services[name].ownInit
-}
-
-// overlay returns the file that regent adds to the project.
-func (m Model) overlay() []byte {
-	type settings struct {
-		CgroupParent string   `json:"cgroup_parent"`
-		Restart      string   `json:"restart"`
-		PullPolicy   string   `json:"pull_policy"`
-		Init         bool     `json:"init,omitempty"` // the tether's signal can't kill the first process of a container
-		Environment  []string `json:"environment,omitempty"`
-		Volumes      []volume `json:"volumes,omitempty"`
-		Deploy       deploy   `json:"deploy,omitzero"`
-	}
-	common := settings{CgroupParent: m.Slice, Restart: "no", PullPolicy: "never"}
-	common.Environment = slices.DeleteFunc(slices.Clone(m.Env), func(v string) bool { return !strings.HasPrefix(v, "REGENT_") })
-	if login := m.variable("REGENT_NATS_CREDS"); login != "" && login != NoFile {
-		common.Volumes = []volume{{"bind", path.Dir(login), path.Dir(login), true}}
-	}
-	all := map[string]settings{}
-	for name, s := range m.Services {
-		own := common
-		if own.Init = m.AddsInit(name); s.Deploy.RestartPolicy != nil { // it would override "restart"
-			own.Deploy.RestartPolicy = &restartPolicy{Condition: "none"}
-		}
-		all[name] = own
-	}
-	text, _ := json.Marshal(map[string]map[string]settings{"services": all})
-	return bytes.ReplaceAll(text, []byte("$"), []byte("$$"))
-}
-
-// NoFile stands for the files of the NATS login while the app does not run.
-const NoFile = "/dev/null"
-
-// MayFinish reports whether the exit code 0 of a service means that it has done its work.
-func (m Model) MayFinish(name string) bool {
 	s := m.Services[name]
-	serves := len(s.Ports)+len(s.Expose) > 0 || s.Healthcheck != nil && !s.Healthcheck.Disable
+	first := path.Base(cmp.Or(slices.Concat(s.Entrypoint, s.image.Config.Entrypoint, s.Command, s.image.Config.Cmd)...))
+	return s.Init == nil && !strings.HasSuffix("-"+first, "-init") && first != "systemd"
+}
+
+// restartRule returns what the files say about the restarts of a service.
+func (m Model) restartRule(name string) restartRule {
+	s := m.Services[name]
+	condition, limit, _ := strings.Cut(s.Restart, ":")
+	attempts, _ := strconv.Atoi(limit)
+	if own := s.Deploy.RestartPolicy; own != nil {
+		condition, attempts = own.Condition, own.MaxAttempts
+	}
+	if condition == "on-failure" {
+		return restartRule{onFailure: true, attempts: attempts}
+	}
+	return restartRule{always: condition == "always" || condition == "unless-stopped" || condition == "any"}
+}
+
+// purposeOf returns what the files and the image say about the work of a service.
+func (m Model) purposeOf(name string) purpose {
+	s := m.Services[name]
+	check, ownProgram := s.Healthcheck, len(s.Entrypoint)+len(s.Command) > 0
+	unchecked := check != nil && (check.Disable || slices.Equal(check.Test, []string{"NONE"}))
+	p := purpose{
+		declared:     len(s.Ports)+len(s.Expose) > 0 || check != nil && !unchecked || m.restartRule(name).always,
+		imageChecks:  !ownProgram && !unchecked && s.image.Config.Healthcheck.isSet(),
+		imageExposes: !ownProgram && len(s.image.Config.ExposedPorts) > 0,
+	}
 	for _, other := range m.Services {
 		need, needed := other.DependsOn[name]
-		serves = serves || need.Condition == "service_healthy" || needed && s.imageServes
-		if need.Condition == "service_completed_successfully" {
-			return true
+		p.needed = p.needed || needed
+		p.declared = p.declared || need.Condition == "service_healthy"
+		p.awaited = p.awaited || need.Condition == "service_completed_successfully"
+	}
+	return p
+}
+
+// dependsOn reports whether a service needs another one, perhaps through a third. compose refuses cycles.
+func (m Model) dependsOn(name, other string) bool {
+	for next, seen := []string{name}, map[string]bool{}; len(next) > 0; next = next[1:] {
+		if s := m.Services[next[0]]; s != nil && !seen[next[0]] {
+			if _, needs := s.DependsOn[other]; needs {
+				return true
+			}
+			seen[next[0]], next = true, slices.AppendSeq(next, maps.Keys(s.DependsOn))
 		}
 	}
-	restart := cmp.Or(s.Deploy.RestartPolicy, &restartPolicy{Condition: s.Restart}).Condition
-	return !serves && !slices.Contains([]string{"always", "unless-stopped", "any"}, restart)
+	return false
 }

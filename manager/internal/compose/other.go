@@ -18,6 +18,8 @@ func (StandIn) Run([]string, func(int, string)) {}
 
 func Interruption(string) string { return "" }
 
+func reportOf(string) string { return "" }
+
 func Kept() []string { return nil }
 
 func Release(context.Context, string) error { return systemd.CheckMachine() }

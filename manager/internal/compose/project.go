@@ -1,16 +1,17 @@
 package compose
 
-// The installed program compose: only it reads the user's files, and it makes, starts and stops the containers.
+// The installed program compose: only it reads the user's files, and it makes and starts the containers. See also input.go.
 
 import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/regent/regent/internal/disk"
 )
@@ -27,6 +30,9 @@ type Project struct {
 	File  string
 	Slice string   // the parent cgroup of all its containers
 	Env   []string // of compose; a later entry wins
+
+	VolumeDir string // where the named volumes go; empty: they stay in Docker's directory
+	ledger    ledger
 }
 
 func (p Project) variable(name string) (value string) {
@@ -61,11 +67,16 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	if err = cmp.Or(refusal, err, m.refusal()); err != nil {
 		return m, err
 	}
+	sockets := listeners("/proc") // before the containers, and again after them: see findPorts
 	all, err := d.Containers(ctx, m)
 	if err != nil {
 		return m, err
 	}
-	return m, cmp.Or(m.findImages(ctx, d), m.conflict(all), m.findExternals(ctx, d))
+	if err := cmp.Or(m.findImages(ctx, d), m.conflict(all), m.checkVolumes(ctx, d), m.checkAnonymous(ctx, d, all), m.checkNetworks(ctx, d, all),
+		m.checkNames(ctx, d), m.findPorts(all, sockets), m.findDevices()); err != nil {
+		return m, err
+	}
+	return m, cmp.Or(m.checkInput(ctx), m.findExternals(ctx, d, m.findFiles()))
 }
 
 // firstFile returns the first of these names that exists in the project's directory, or "".
@@ -82,8 +93,9 @@ func (p Project) fileFlags() []string {
 }
 
 var (
-	missingFile = regexp.MustCompile(`(?:stat|open) (/[^:\n]+): no such file`)
-	version2    = regexp.MustCompile(`^v?([2-9]|\d\d+)\.`)
+	missingFile     = regexp.MustCompile(`(?:stat|open) (/[^:\n]+): no such file`)
+	missingVariable = regexp.MustCompile(`required variable "?(\w+)"? is missing a value`)
+	version1        = regexp.MustCompile(`^v?[01]\.`) // some builds of later versions call themselves "dev"
 )
 
 // load asks compose what the files mean. Its errors don't quote compose, which may quote a secret.
@@ -97,18 +109,23 @@ func (p Project) load(ctx context.Context, d Daemon) (Model, error) {
 		return m, fmt.Errorf("%s is not a file. Name the project's compose.yaml", p.File)
 	}
 	for _, m.program = range [][]string{{"docker", "compose"}, {"docker-compose"}} {
-		out, err := m.config(ctx, "--format=json")
+		out, err := m.compose(ctx, append(m.fileFlags(), "config")...).Output()
 		if err == nil {
-			return m, json.Unmarshal(bytes.ReplaceAll(out, []byte("$$"), []byte("$")), &m.resolved)
+			if err := m.read(ctx, out); err != nil || m.Name != "" { // version 1 prints no name
+				return m, err
+			}
+			continue
 		}
-		if version, _ := p.command(ctx, slices.Concat(m.program, []string{"version", "--short"})...).Output(); ctx.Err() != nil {
-			return m, fmt.Errorf("compose has not read %s in time. Try again when the machine is less busy", p.File)
-		} else if !version2.Match(version) {
+		if version, missing := m.compose(ctx, "version", "--short").Output(); ctx.Err() != nil {
+			return m, p.errSlow()
+		} else if missing != nil || version1.Match(version) {
 			continue
 		}
 		if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 			if file := missingFile.FindSubmatch(failed.Stderr); file != nil {
 				return m, fmt.Errorf("%w. Copy it to this machine", &fs.PathError{Op: "the project needs", Path: string(file[1]), Err: fs.ErrNotExist})
+			} else if name := missingVariable.FindSubmatch(failed.Stderr); name != nil {
+				return m, fmt.Errorf("the project needs the variable %s. Set it in %s", name[1], strings.Join(m.envFiles(), " or "))
 			}
 		}
 		return m, fmt.Errorf("compose refuses %s. To see why, %s", p.File, m.advice("config"))
@@ -116,50 +133,63 @@ func (p Project) load(ctx context.Context, d Daemon) (Model, error) {
 	return m, errors.New(`neither "docker compose" nor "docker-compose" is installed in version 2 or later. Install Docker's compose plugin`)
 }
 
+func (p Project) errSlow() error {
+	return fmt.Errorf("compose has not read %s in time. Try again when the machine is less busy", p.File)
+}
+
+// read fills the model from the output of "compose config".
+func (m *Model) read(ctx context.Context, out []byte) (err error) {
+	var found resolved
+	if err := cmp.Or(readPrinted(out, &found), readPrinted(out, &m.printed)); err != nil {
+		return fmt.Errorf("regent does not understand what compose makes of %s. To see that, %s", m.File, m.advice("config"))
+	}
+	if found.Name != "" {
+		if m.chosen, err = m.readChoices(ctx); err == nil {
+			m.resolved, m.digest = found, sha256.Sum256(out)
+			m.moveVolumes()
+		}
+	}
+	return err
+}
+
+// readPrinted decodes the output of "compose config". That is YAML, because compose can't print some valid files as JSON.
+func readPrinted(out []byte, into any) error {
+	var document map[string]any
+	if err := yaml.Unmarshal(bytes.ReplaceAll(out, []byte("$$"), []byte("$")), &document); err != nil {
+		return err
+	}
+	maps.DeleteFunc(document, func(key string, _ any) bool { return strings.HasPrefix(key, "x-") })
+	text, err := json.Marshal(document)
+	return cmp.Or(err, json.Unmarshal(text, into))
+}
+
+// advice returns a command that reads the project as the app does. It leaves out the variables that may be secret.
 func (m Model) advice(verb string) string {
-	if m.fileFlags() != nil {
-		verb = "--file '" + strings.ReplaceAll(filepath.Base(m.File), "'", `'\''`) + "' " + verb
+	var words []string
+	for _, name := range []string{"COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_ENV_FILES"} {
+		if value := m.variable(name); value != "" {
+			words = append(words, name+"="+quoted(value))
+		}
 	}
-	return fmt.Sprintf("run in %s: %s %s", filepath.Dir(m.File), strings.Join(m.program, " "), verb)
+	if words = append(words, m.program...); m.fileFlags() != nil {
+		words = append(words, "--file", quoted(filepath.Base(m.File)))
+	}
+	return fmt.Sprintf("run in %s: %s %s", filepath.Dir(m.File), strings.Join(words, " "), verb)
 }
 
-func (m Model) config(ctx context.Context, flags ...string) ([]byte, error) {
-	cmd := m.command(ctx, slices.Concat(m.program, m.fileFlags(), []string{"config"}, flags)...)
+var plainInShell = regexp.MustCompile(`^[\w./:,@+-]+$`)
+
+// quoted returns a word for a shell.
+func quoted(word string) string {
+	if plainInShell.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// compose runs in the project's directory, where it finds .env.
+func (m Model) compose(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := m.command(ctx, slices.Concat(m.program, args)...)
 	cmd.Dir = filepath.Dir(m.File)
-	return cmd.Output()
-}
-
-// Snapshot is a project with regent's settings. Later changes of the user's files don't affect it.
-type Snapshot struct {
-	Model
-	flags []string
-}
-
-// Create makes new containers in the slice, and does not start them. compose gives them the volumes of the old ones,
-// also the anonymous volumes. The files of the snapshot go into dir.
-func (m Model) Create(ctx context.Context, d Daemon, dir string, log *slog.Logger) (Snapshot, error) {
-	files := []string{filepath.Join(dir, "project.yaml"), filepath.Join(dir, "regent.yaml")}
-	s := Snapshot{m, []string{"--ansi=never", "--project-name", m.Name, "--project-directory", filepath.Dir(m.File), "--file", files[0], "--file", files[1]}}
-	text, err := m.config(ctx)
-	if err = cmp.Or(err, os.MkdirAll(dir, 0o700), os.WriteFile(files[0], text, 0o600), os.WriteFile(files[1], m.overlay(), 0o600), m.clearWay(ctx, d, log)); err != nil {
-		return s, err
-	}
-	return s, s.run(ctx, "up", "--no-start", "--no-build", "--force-recreate")
-}
-
-// Start starts the containers in the order of depends_on.
-func (s Snapshot) Start(ctx context.Context) error {
-	return s.run(ctx, "up", "--detach", "--no-build", "--no-recreate")
-}
-
-// Stop stops the containers in the reverse order, with their signals and grace periods.
-func (s Snapshot) Stop(ctx context.Context) error { return s.run(ctx, "stop") }
-
-func (s Snapshot) run(ctx context.Context, args ...string) error {
-	out, err := s.command(ctx, slices.Concat(s.program, s.flags, args)...).CombinedOutput()
-	if err == nil {
-		return nil
-	}
-	out = bytes.TrimSpace(out)
-	return fmt.Errorf("compose %s has failed (%w): %s", args[0], err, out[bytes.LastIndexByte(out, '\n')+1:])
+	return cmd
 }

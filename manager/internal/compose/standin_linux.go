@@ -27,29 +27,32 @@ import (
 type instance struct {
 	App
 	daemon     Daemon
-	snapshot   Snapshot
+	input      Input
 	containers []Container
 	locks      []*os.File // held until the process ends
 }
 
 // Run makes this process the stand-in of the project, and never returns. It makes new containers behind the gate, starts
-// them with Snapshot.Start, and calls started() with the reason why that has failed, if it has. SIGTERM stops the containers.
+// them with Input.Start, and calls started() with the reason why that has failed, if it has. SIGTERM stops the containers.
 func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	ctx := systemd.BecomeStandIn()
-	r := &instance{App: NewApp(in.Name, in.File, env)}
+	r := &instance{App: NewApp(in.Name, in.File, in.VolumeDir, env)}
 	if err := r.create(ctx, Keeper{StopTimeout: in.StopTimeout, OwnTime: in.OwnTime, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}); err != nil {
 		started(0, err.Error())
 		os.Exit(1)
 	}
 	go systemd.Tether(r.processes)
 	endLogs := r.followLogs()
-	err := r.start(ctx)
+	w := r.watch(ctx, in)
+	err := w.start(ctx)
 	hasStarted := err == nil
 	if hasStarted {
 		started(0, "")
-		err = r.watch(ctx)
+		<-w.over.Done()
+		err = context.Cause(w.over)
 	}
-	end, limit := outcome{failed: ctx.Err() == nil}, systemd.Forever // after a stop timeout, the node kills this process
+	r.containers = w.end()
+	end, limit := outcome{failed: ctx.Err() == nil, looped: errors.Is(err, errLoop)}, systemd.Forever // after a stop timeout, the node kills this process
 	if end.failed {
 		_ = os.Remove(systemd.Condition.Of(in.Name))
 		if !in.OwnTime {
@@ -61,17 +64,21 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	code := end.exitCode()
 	if endLogs(); !hasStarted {
 		started(0, err.Error())
-	} else if code == exitFailed {
+	} else if code == exitFailed || code == exitLoop {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	runtime.KeepAlive(r)
 	os.Exit(code)
 }
 
-// Interruption says for people that a started project has failed, while its other containers stop.
+func reportOf(name string) string { return systemd.File(".report").Of(name) }
+
+// Interruption says for people that a service of a started project is down, while it restarts or the other containers stop.
 func Interruption(name string) string {
 	if disk.Missing(systemd.Condition.Of(name)) {
 		return "down: a service has ended, and the node stops the others"
+	} else if down := ReadReport(name).Down; down != "" {
+		return "down: " + down
 	}
 	return ""
 }
@@ -101,7 +108,10 @@ func (r *instance) create(ctx context.Context, k Keeper) error {
 		err = r.take(ctx, k, s)
 	}
 	if err == nil {
-		r.snapshot, err = s.model.Create(ctx, s.daemon, snapshot.Of(r.name), k.Log)
+		r.input, err = s.model.Create(ctx, s.daemon, inputDir.Of(r.name), k.Log)
+	}
+	if err == nil {
+		err = r.input.writeRunScript()
 	}
 	if err == nil {
 		s.all, err = s.daemon.Containers(ctx, s.model)
@@ -118,8 +128,10 @@ func (r *instance) create(ctx context.Context, k Keeper) error {
 	return r.openGate(ctx)
 }
 
+var errEscape = errors.New("is outside the app's slice, so regent could not kill it. Use Docker's default runtime, and don't run compose up by hand")
+
 func errOutside(c Container) error {
-	return fmt.Errorf("the container %s is outside the app's slice, so regent could not kill it. Use Docker's default runtime, and don't run compose up by hand", c.Name)
+	return fmt.Errorf("the container %s %w", c.Name, errEscape)
 }
 
 // runs reports whether a container has a process in the slice. It needs no daemon.
@@ -143,71 +155,6 @@ func (r *instance) isForeign(pid int) bool {
 	return pid <= 0 || err == nil && !strings.Contains(string(cgroups), r.spec.Slice)
 }
 
-func (r *instance) start(ctx context.Context) error {
-	if err := r.snapshot.Start(ctx); err != nil {
-		return err
-	}
-	for i, c := range r.containers {
-		now, err := r.daemon.Inspect(ctx, c.ID)
-		if err != nil {
-			return fmt.Errorf("the container %s: %w", c.Name, err)
-		}
-		if r.containers[i] = now; now.State.Running && r.isForeign(now.State.Pid) {
-			_ = r.daemon.Stop(ctx, c, 0)
-			return errOutside(c)
-		}
-	}
-	return nil
-}
-
-// watch returns an error when a service fails. Docker gets a question only about a container without processes,
-// so the project survives a hang of the daemon.
-func (r *instance) watch(ctx context.Context) error {
-	for finished := map[string]bool{}; async.Sleep(ctx, systemd.Tick); {
-		if r.cgroup(sentry.Of(r.name)).Empty() {
-			return errors.New("somebody has ended " + sentry.Of(r.name))
-		}
-		for _, c := range r.containers {
-			if !finished[c.ID] && !r.runs(c) {
-				if err := r.ending(ctx, c); err != nil {
-					return fmt.Errorf("the service %s %w", c.Labels.Service, err)
-				}
-				finished[c.ID] = true
-			}
-		}
-		if len(finished) == len(r.containers) {
-			return errors.New("all services have ended")
-		}
-	}
-	return nil
-}
-
-// ending returns nil if a container without processes has done its work.
-func (r *instance) ending(ctx context.Context, c Container) error {
-	mayFinish, limit := r.snapshot.MayFinish(c.Labels.Service), systemd.AnswerMax
-	if mayFinish {
-		limit = systemd.WorkMax / 2
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	now, err := r.daemon.Inspect(ctx, c.ID)
-	for err == nil && now.State.Running && !r.runs(c) && async.Sleep(ctx, systemd.Tick/5) {
-		now, err = r.daemon.Inspect(ctx, c.ID)
-	}
-	if err != nil {
-		return fmt.Errorf("has ended, and %w", err)
-	}
-	return containerEnd{
-		outOfMemory: now.State.OOMKilled,
-		signalled:   !now.State.OOMKilled && r.daemon.WasSignalled(ctx, c),
-		exited:      now.State.Status == "exited",
-		code:        now.State.ExitCode,
-		ran:         now.State.FinishedAt.Sub(now.State.StartedAt),
-		mayFinish:   mayFinish,
-		addedInit:   r.snapshot.AddsInit(c.Labels.Service),
-	}.failure()
-}
-
 func (r *instance) running() []Container {
 	return slices.DeleteFunc(slices.Clone(r.containers), func(c Container) bool { return !r.runs(c) })
 }
@@ -229,7 +176,10 @@ func (r *instance) stopThroughDocker(ctx context.Context, running []Container) (
 	}
 	ctx, cancel = context.WithTimeout(ctx, stopTime(running))
 	defer cancel()
-	if err := r.snapshot.Stop(ctx); err != nil {
+	if err := r.input.StopWithHooks(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	if err := InStopOrder(r.running(), func(c Container) error { return r.daemon.Stop(ctx, c, c.Grace()) }); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	return slices.ContainsFunc(running, func(c Container) bool { return r.daemon.WasKilled(ctx, c) })

@@ -18,15 +18,15 @@ import (
 
 // backing is what is behind a named volume. The files and the daemon describe it in the same way.
 type backing struct {
-	Driver  string
-	Options struct{ Type, Device, O string } `json:"driver_opts"`
+	Driver  string            `json:"driver,omitempty"`
+	Options map[string]string `json:"driver_opts"`
 }
 
 type backingKind int
 
 const (
 	inDocker backingKind = iota // a directory of the daemon
-	bound                       // the directory Options.Device
+	bound                       // the directory in the option "device"
 	inMemory
 	opaque // a plugin, or a share or a disk that Docker mounts only while a container runs
 )
@@ -37,16 +37,21 @@ func (b backing) kind() backingKind {
 		return opaque
 	case b.hasOption("bind") || b.hasOption("rbind"):
 		return bound
-	case b.Options.Type == "":
+	case b.Options["type"] == "":
 		return inDocker
-	case b.Options.Type == "tmpfs" || b.Options.Type == "ramfs":
+	case b.Options["type"] == "tmpfs" || b.Options["type"] == "ramfs":
 		return inMemory
 	}
 	return opaque
 }
 
+func (b backing) equals(other backing) bool {
+	driver := func(b backing) string { return strings.TrimSuffix(cmp.Or(b.Driver, "local"), ":latest") }
+	return driver(b) == driver(other) && maps.Equal(b.Options, other.Options)
+}
+
 func (b backing) hasOption(name string) bool {
-	return slices.Contains(strings.Split(b.Options.O, ","), name)
+	return slices.Contains(strings.Split(b.Options["o"], ","), name)
 }
 
 // store is a volume or a bind mount.
@@ -56,7 +61,6 @@ type store struct {
 	backing
 	dir      string // "" if the files don't tell
 	writable bool
-	outdated bool // see resource
 }
 
 // stores returns the volumes and bind mounts of the active services, sorted by name. root is the daemon's directory.
@@ -73,9 +77,9 @@ func (m Model) stores(root string) []store {
 			case v.Source == "":
 				s = store{name: config.Storage(name + ":" + path.Clean(v.Target))}
 			default:
-				s = store{name: config.Storage(v.Source), dockerName: r.Name, backing: r.backing, outdated: r.outdated}
+				s = store{name: config.Storage(v.Source), dockerName: r.Name, backing: r.backing}
 				if s.kind() == bound {
-					s.dir = path.Clean(r.Options.Device)
+					s.dir = path.Clean(r.Options["device"])
 				} else if s.kind() == inDocker {
 					s.dir = path.Join(root, "volumes", r.Name, "_data")
 				}
@@ -91,7 +95,7 @@ func (m Model) stores(root string) []store {
 func (m Model) mountsOf(name string) []volume {
 	s := m.Services[name]
 	all, taken := slices.Clone(s.Volumes), m.targetsOf(name, map[string]bool{})
-	for target := range s.imageVolumes {
+	for target := range s.image.Config.Volumes {
 		if !slices.Contains(taken, path.Clean(target)) {
 			all = append(all, volume{Type: "volume", Target: target})
 		}
@@ -116,7 +120,7 @@ func (m Model) targetsOf(name string, seen map[string]bool) (all []string) {
 	for _, entry := range s.VolumesFrom {
 		from, _, _ := strings.Cut(entry, ":")
 		if all = append(all, m.targetsOf(from, seen)...); m.Services[from] != nil {
-			for target := range m.Services[from].imageVolumes {
+			for target := range m.Services[from].image.Config.Volumes {
 				all = append(all, path.Clean(target))
 			}
 		}
@@ -190,7 +194,6 @@ func within(file, dir string) bool {
 type Gaps struct {
 	unnamed []string // describes the stores that nothing covers
 	unknown []string // describes the entries that match no store
-	remake  []string // Docker's names of the unnamed volumes that are outdated
 	lines   []string // the keys that would cover all stores
 }
 
@@ -238,9 +241,6 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 			continue
 		}
 		g.unnamed = append(g.unnamed, s.describe(places[s.name]))
-		if s.outdated {
-			g.remake = append(g.remake, s.dockerName)
-		}
 		if s.kind() == opaque || s.dir != "" && (config.Mount{Path: s.dir}).HidesSystem() { // "data" would be refused
 			moreDisposable = append(moreDisposable, s.name)
 		} else {
@@ -283,10 +283,7 @@ func line(key string, old, added []config.Storage) []string {
 
 // Text names the gaps and the way out. It is empty if there are none.
 func (g Gaps) Text() string {
-	if len(g.remake) > 0 {
-		return fmt.Sprintf("Docker keeps the volume %s with its old driver and driver_opts, so a move could leave data behind. "+
-			"Stop the app, copy the data to its new place, remove the volume's containers, and run: docker volume rm %[1]s", g.remake[0])
-	} else if len(g.unnamed) > 0 {
+	if len(g.unnamed) > 0 {
 		return g.cause(3) + ". List what may be lost in disposable. To keep the rest, give the app: " + strings.Join(g.lines, " and ")
 	} else if len(g.unknown) > 0 {
 		return g.cause(len(g.unknown)) + ". Correct or remove that"

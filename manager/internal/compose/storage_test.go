@@ -99,8 +99,8 @@ func TestTheVolumesOfAnImageCountUnlessSomethingIsMountedThere(t *testing.T) {
 	m := Model{resolved: decode[resolved](t, `{"services": {
 		"a": {"volumes": [{"type": "bind", "source": "/x", "target": "/bound/", "read_only": true}, {"type": "tmpfs", "target": "/ram"}], "tmpfs": ["/tmp:size=1m"]},
 		"b": {"volumes_from": ["a:ro", "container:other"]}}}`)}
-	m.Services["a"].imageVolumes = map[string]struct{}{"/bound": {}, "/ram": {}, "/tmp": {}, "/data/": {}}
-	m.Services["b"].imageVolumes = map[string]struct{}{"/bound": {}, "/data": {}, "/own": {}}
+	m.Services["a"].image.Config.Volumes = map[string]struct{}{"/bound": {}, "/ram": {}, "/tmp": {}, "/data/": {}}
+	m.Services["b"].image.Config.Volumes = map[string]struct{}{"/bound": {}, "/data": {}, "/own": {}}
 	if got := declare(t, "").gaps(m.stores("/"), lookAtExample).lines; fmt.Sprint(got) != `[data: ["a:/data", "b:/own"]]` {
 		t.Errorf("got %s", got)
 	}

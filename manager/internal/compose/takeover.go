@@ -5,7 +5,10 @@ package compose
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -38,8 +41,9 @@ func (c Container) paths(label string) (all []string) {
 	return all
 }
 
+// isSourceOf reports whether somebody has made the container from the project's file. Other apps may use that file too.
 func (m Model) isSourceOf(c Container) bool {
-	return hasFile(c.paths(c.Labels.Files), m.File)
+	return !c.InSliceOfApp() && hasFile(c.paths(c.Labels.Files), m.File)
 }
 
 // sharesName reports whether compose would take the container for its own. If the project has no name, its file tells.
@@ -115,7 +119,7 @@ func (m Model) lostData(c Container) string {
 	for _, old := range c.Mounts {
 		source := cmp.Or(old.Name, old.Source)
 		kept := len(s.VolumesFrom) > 0
-		for target := range s.imageVolumes {
+		for target := range s.image.Config.Volumes {
 			kept = kept || filepath.Clean(target) == old.Destination && anonymous.MatchString(source)
 		}
 		for _, v := range s.Volumes {
@@ -134,9 +138,9 @@ func (m Model) lostData(c Container) string {
 // empty volumes, in place of the real one.
 const withoutProject = `{"Labels": {"com.docker.compose.project": "", "com.docker.compose.project.config_files": ""}}`
 
-// clearWay saves each container that has run without regent as an image, because it may have data outside of volumes.
+// saveStrays saves each container that has run without regent as an image, because it may have data outside of volumes.
 // It also removes the replacements that an interrupted Create has left beside the old containers. They have never run.
-func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger) error {
+func (m Model) saveStrays(ctx context.Context, d Daemon, log *slog.Logger) error {
 	all, err := d.Containers(ctx, m)
 	for _, c := range all {
 		tag := fmt.Sprintf("%.100s-%s", c.Name, c.State.StartedAt.Format("20060102-150405"))
@@ -149,13 +153,37 @@ func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger) error {
 				err = d.change(ctx, "DELETE", "/containers/"+c.ID, "")
 			}
 		case !c.InSliceOfApp() && d.get(ctx, "/images/regent-saved:"+tag+"/json", &struct{}{}) != nil:
-			answer, err := d.request(ctx, "POST", "/commit?repo=regent-saved&tag="+tag+"&container="+c.ID, withoutProject)
-			if err != nil {
+			if err := d.save(ctx, c, "repo=regent-saved&tag="+tag); err != nil {
 				return fmt.Errorf("can't save the container %s before it is replaced: %w", c.Name, err)
 			}
-			_ = answer.Close()
 			log.Warn("the node replaces a container. Its files outside of volumes are now in an image", "image", "regent-saved:"+tag)
 		}
 	}
 	return err
+}
+
+// save makes an image of a container. A commit needs the container's old image, which the containerd image store drops at
+// the next build or pull. The image then gets a copy of all files, and no settings.
+func (d Daemon) save(ctx context.Context, c Container, name string) error {
+	answer, refusal := d.request(ctx, "POST", "/commit?"+name+"&container="+c.ID, withoutProject)
+	if refusal == nil {
+		return answer.Close()
+	}
+	files, err := d.request(ctx, "GET", "/containers/"+c.ID+"/export", "")
+	if err != nil {
+		return fmt.Errorf("%w, and %w", refusal, err)
+	}
+	defer func() { _ = files.Close() }()
+	if answer, err = d.send(ctx, "POST", "/images/create?fromSrc=-&"+name, "application/x-tar", files); err != nil {
+		return err
+	}
+	defer func() { _ = answer.Close() }()
+	for progress := json.NewDecoder(answer); ; {
+		var step struct{ ErrorDetail struct{ Message string } }
+		if err := progress.Decode(&step); err == io.EOF {
+			return nil
+		} else if err != nil || step.ErrorDetail.Message != "" {
+			return cmp.Or(err, errors.New(step.ErrorDetail.Message))
+		}
+	}
 }

@@ -40,15 +40,12 @@ func (p Project) inventory(ctx context.Context) (in inventory, err error) {
 		return in, err
 	}
 	for key, r := range in.model.Volumes {
-		made, _, err := in.daemon.volume(ctx, r.Name)
-		if errors.Is(err, ErrNotFound) {
+		if !r.External { // Examine refuses other volumes that differ from the files
 			continue
-		} else if err != nil {
+		}
+		if r.backing, _, err = in.daemon.volume(ctx, r.Name); err != nil && !errors.Is(err, ErrNotFound) {
 			return in, err
 		}
-		// Compose keeps a volume that exists, whatever the files say. They don't have the options of an external one.
-		r.outdated = !r.External && (made.kind() != r.kind() || made.Options != r.Options)
-		r.backing = made
 		in.model.Volumes[key] = r
 	}
 	in.stores = in.model.stores(info.DockerRootDir)
@@ -58,7 +55,7 @@ func (p Project) inventory(ctx context.Context) (in inventory, err error) {
 func (d Daemon) volume(ctx context.Context, name string) (_ backing, mountpoint string, _ error) {
 	var v struct {
 		Driver, Mountpoint string
-		Options            struct{ Type, Device, O string }
+		Options            map[string]string
 	}
 	err := d.get(ctx, "/volumes/"+name, &v)
 	return backing{v.Driver, v.Options}, v.Mountpoint, err
@@ -182,32 +179,34 @@ func (v *Volume) find(ctx context.Context, reread bool) error {
 	return err
 }
 
-// locate believes the daemon more than the files, because compose keeps a volume that exists.
+// locate believes the daemon more than the files, because compose keeps a volume that exists. Only a start replaces one that VolumeDir moves.
 func (in inventory) locate(ctx context.Context, s store) (from backing, dir string, err error) {
 	if s.dockerName == "" {
 		dir, err = in.locateAnonymous(ctx, s.name)
 		return from, dir, err
 	}
-	if from, dir, err = in.daemon.volume(ctx, s.dockerName); errors.Is(err, ErrNotFound) {
+	if from, dir, err = in.daemon.volume(ctx, s.dockerName); errors.Is(err, ErrNotFound) || err == nil && in.model.Volumes[string(s.name)].moved {
 		from, err = s.backing, nil
 	}
 	if from.kind() == bound { // Docker mounts it only while a container runs
-		dir = withoutLinks(filepath.Clean(from.Options.Device), linksMax)
+		dir = withoutLinks(filepath.Clean(from.Options["device"]), linksMax)
 	}
 	return from, dir, err
 }
 
 func (in inventory) locateAnonymous(ctx context.Context, name config.Storage) (dir string, _ error) {
 	all, err := in.daemon.Containers(ctx, in.model)
-	for _, c := range all {
-		for _, mount := range c.Mounts {
-			if !in.model.Makes(c) || c.Labels.Service+":"+mount.Destination != string(name) {
-				continue
-			} else if dir != "" && dir != mount.Source {
-				return "", fmt.Errorf("each container of the service %s has its own volume. Give them a named volume", c.Labels.Service)
-			}
-			dir = mount.Source
+	if err != nil {
+		return "", err
+	}
+	volumes, err := in.model.anonymousVolumes(ctx, in.daemon, all)
+	for _, v := range volumes {
+		if v.Service+":"+v.Target != string(name) {
+			continue
+		} else if dir != "" {
+			return "", fmt.Errorf("each container of the service %s has its own volume. Give them a named volume", v.Service)
 		}
+		_, dir, err = in.daemon.volume(ctx, v.Name)
 	}
 	return dir, err
 }

@@ -46,6 +46,8 @@ func (w Workload) Fingerprints(sums *FileSums) standby.Fingerprints {
 		return w.def.fileFingerprint(sums, "program", w.def.process().Program())
 	case unit:
 		return w.def.fileFingerprint(sums, "program", systemdunit.Program(w.def.Unit))
+	case project:
+		return w.def.projectFingerprints()
 	}
 	return nil
 }

@@ -2,8 +2,10 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
@@ -115,6 +117,9 @@ type project struct{ unit }
 
 func (b project) problems() Problems {
 	fault, err := b.process().Examine(b.Hurry)
+	if lack, ok := errors.AsType[*compose.Lack](err); ok {
+		err = lack.Beside(b.neighbours(), b.Hurry)
+	}
 	found := problemIf(err, "compose", b.Compose, fault)
 	if b.groupMayMount() {
 		return b.unlessMountedLater(found)
@@ -142,6 +147,7 @@ func (b none) runner(s *site) run.Runner {
 func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Compose, c.Checks = d.Unit, d.Compose, d.Checks
+	c.Restart = d.Restart
 	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
 	if d.Schedule.IsSet() {
 		c.Kind = osproc.JobUnit

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/standby"
 )
 
 // volumeLocator finds a volume of the key "data". With d.Runs, it serves one instance. Otherwise the volume, or a file that
@@ -60,4 +61,20 @@ func (w Workload) StorageGaps() (compose.Gaps, error) {
 		declared.Mounts = append(declared.Mounts, m.Path)
 	}
 	return d.process().Project().Gaps(declared)
+}
+
+// neighbours returns the other Compose projects, which may make a network or a volume that this one uses.
+func (d Definition) neighbours() (all []compose.Neighbour) {
+	group := d.Config.Together(d.Name)
+	earlier := group[:max(slices.Index(group, d.Name), 0)]
+	for _, app := range d.Config.Apps {
+		if app.Compose != "" && app.Name != d.Name {
+			all = append(all, compose.Neighbour{Name: app.Name, Project: Definition{App: app}.process().Project(), StartsFirst: slices.Contains(earlier, app.Name)})
+		}
+	}
+	return all
+}
+
+func (d Definition) projectFingerprints() standby.Fingerprints {
+	return d.process().Project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") })
 }

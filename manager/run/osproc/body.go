@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/regent/regent/manager/internal/compose"
@@ -31,6 +29,8 @@ type body interface {
 
 	// call returns what the process needs for one start.
 	call(run.Start, NATS, identity) (execCall, error)
+	// checks may replace the probes of an instance, and add a ready check.
+	checks(ready, health run.Probe) (policy.Checks, run.Probe, run.Probe)
 	// allowsShortcuts reports whether the node may prepare a start in advance, or fork without an exec helper.
 	allowsShortcuts() bool
 	// sealed names the slice that is killed with the process, if any.
@@ -56,6 +56,11 @@ func (c Command) body() body {
 		return unitBody{viaStandIn{c}}
 	}
 	return programBody{c}
+}
+
+// checks is that of most bodies.
+func (c Command) checks(ready, health run.Probe) (policy.Checks, run.Probe, run.Probe) {
+	return c.Checks, ready, health
 }
 
 // programBody executes Command.Args.
@@ -176,42 +181,3 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 func (unitBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
 func (b unitBody) mayRun() bool                         { return unit.MayRun(b.Unit) }
 func (unitBody) stopError(end *os.ProcessState) error   { return unit.StopError(end.ExitCode()) }
-
-// projectBody lets Docker run Command.Compose.
-type projectBody struct{ viaStandIn }
-
-// env returns the environment of compose. The containers get all its variables REGENT_*, so it has none of the node's.
-func (b projectBody) env(s run.Start, login NATS) []string {
-	return b.environment(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_") }), s, login).list()
-}
-
-// idle returns the project outside of an instance. Its file may require the variables of one, so they get placeholders.
-func (b projectBody) idle() compose.App {
-	const none = "none"
-	app, _, _ := strings.Cut(b.Unit, ".")
-	s := run.Start{App: policy.App(app), Node: none, Cluster: none, Session: none, StartType: policy.StartNormal}
-	return compose.NewApp(b.Unit, b.Compose, b.env(s, NATS{none, none, compose.NoFile, compose.NoFile, compose.NoFile, compose.NoFile}))
-}
-
-func (b projectBody) examine(_ identity, hurry bool) (checkup.Fault, error) {
-	return badUnitIf(b.idle().Check(hurry))
-}
-
-func (b projectBody) call(s run.Start, login NATS, _ identity) (execCall, error) {
-	return execCall{
-		Env:     b.env(s, login),
-		StandIn: compose.StandIn{Name: b.Unit, File: b.Compose, StopTimeout: b.StopTimeout, OwnTime: b.OwnStopTime},
-	}, systemd.CheckMachine()
-}
-
-func (b projectBody) start(i *run.Instance, c *child, call execCall, detach func() bool) error {
-	detach()
-	return b.startStandIn(i, c, call, func() string { return compose.Stopping }, func() string { return compose.Interruption(b.Unit) })
-}
-
-func (b projectBody) keep(ctx context.Context, k UnitKeeper) {
-	b.idle().Keep(ctx, compose.Keeper{StopTimeout: k.StopTimeout, OwnTime: k.OwnTime, Log: k.Log, Remark: k.Remark})
-}
-
-func (b projectBody) mayRun() bool                       { return b.idle().MayRun() }
-func (projectBody) stopError(end *os.ProcessState) error { return compose.StopError(end.ExitCode()) }

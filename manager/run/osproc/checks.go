@@ -37,7 +37,7 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 		}
 		return commands.probeOf(c)
 	}
-	i.Watch(checks, probe(checks.Ready, messageReady), probe(checks.Health, messageAlive))
+	i.Watch(r.Command.body().checks(probe(checks.Ready, messageReady), probe(checks.Health, messageAlive)))
 	return func() {
 		i.EndChecks()
 		commands.awaitLast(i)

@@ -41,6 +41,9 @@ type Command struct {
 	Kind UnitKind
 	// Compose is the file of a Docker Compose project. Unit is then APP.compose.
 	Compose string
+	// VolumeDir and Restart are the app's keys volume_dir and restart. Only a Compose project needs them.
+	VolumeDir string
+	Restart   policy.Restart
 
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/status"
 )
@@ -25,6 +26,7 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 		e.Cause.Kind = status.ExitSignal
 		e.Status, how = 128+int(wait.Signal()), fmt.Sprintf("by signal %d (%v)", wait.Signal(), wait.Signal())
 	}
+	e.Cause.CrashLoop = compose.IsName(string(c.group.Unit)) && compose.IsCrashLoop(e.Status)
 	e.Reason = status.EndedAfter(ran) + " " + how
 	switch {
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause

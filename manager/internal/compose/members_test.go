@@ -1,0 +1,137 @@
+package compose
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// scene is an instance in virtual time, all of whose services have just started.
+type scene struct {
+	members
+	now time.Time
+}
+
+func newScene(t *testing.T, services string, in StandIn, last Report) *scene {
+	m, s := modelOf(t, "services: {"+services+"}"), &scene{now: time.Unix(1e9, 0)}
+	var all []Container
+	for _, name := range m.names() {
+		var c Container
+		if c.Labels.Service = name; m.Services[name].Healthcheck != nil {
+			c.Healthcheck.Test = []string{"CMD", "true"}
+		}
+		all = append(all, c)
+	}
+	in.Restart = policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
+	s.members = newMembers(in, m, all, last)
+	s.up = true
+	for _, m := range s.all {
+		s.start(m)
+	}
+	return s
+}
+
+func (s *scene) start(m *member) {
+	if m.phase, m.State.StartedAt = running, s.now; m.Healthcheck.isSet() {
+		m.State.Health.Status = "starting"
+	}
+}
+
+func (s *scene) run(m *member, d time.Duration) remedy {
+	s.now = s.now.Add(d)
+	next, pause := s.fail(m, containerEnd{exited: true, code: 1, ran: s.now.Sub(m.State.StartedAt)}, s.now)
+	s.now = s.now.Add(pause)
+	s.start(m)
+	return next
+}
+
+// loop lets the services crash in turn, and returns after how long the app gives up.
+func (s *scene) loop(all ...*member) time.Duration {
+	begin := s.now
+	for i := 0; s.run(all[i%len(all)], 10*time.Millisecond) == restartAlone && s.now.Sub(begin) < time.Hour; i++ {
+	}
+	return s.now.Sub(begin).Truncate(time.Minute)
+}
+
+func (s *scene) look() Report { return s.report(s.now, func(Container) bool { return true }) }
+
+func TestHowLongAServiceMayWaitByRestarting(t *testing.T) {
+	const needsB = "a: {restart: always, depends_on: {b: {}}}, b: {restart: always}"
+	for _, c := range []struct {
+		name, services string
+		in             StandIn
+		before         func(*scene)
+		want           time.Duration
+	}{
+		{name: "alone", services: "a: {restart: always}"},
+		{name: "for its database", services: needsB, want: 5 * time.Minute},
+		{name: "through a third service", services: needsB[:len(needsB)-1] + ", depends_on: {c: {}}}, c: {}", want: 5 * time.Minute,
+			before: func(s *scene) { s.all[1].State.Health.Status = "healthy" }},
+		{name: "with a start_timeout", services: needsB, in: StandIn{StartTimeout: 20 * time.Minute}, want: 20 * time.Minute},
+		{name: "without depends_on", services: "a: {restart: always}, b: {}", want: time.Minute},
+		{name: "not for its own client", services: "a: {restart: always}, b: {depends_on: {a: {}}}"},
+		{name: "not for a healthy database", services: needsB, before: func(s *scene) { s.all[1].State.Health.Status = "healthy" }},
+		{name: "not after it has worked", services: needsB, before: func(s *scene) { s.run(s.all[0], 0); s.now = s.now.Add(10 * time.Second) }},
+		{name: "again after a restart of the database", services: needsB, want: 5 * time.Minute,
+			before: func(s *scene) { s.run(s.all[0], 0); s.run(s.all[1], time.Hour) }},
+	} {
+		s := newScene(t, c.services, c.in, Report{})
+		if c.before != nil {
+			c.before(s)
+		}
+		if got := s.loop(s.all[0]); got != c.want {
+			t.Errorf("%s: the app gives up after %v, want %v", c.name, got, c.want)
+		}
+	}
+	s := newScene(t, "a: {restart: always}, b: {restart: always}", StandIn{}, Report{})
+	if got := s.loop(s.all...); got != 0 {
+		t.Errorf("two services that crash wait for each other for %v", got)
+	}
+}
+
+func TestTheReportFollowsTheServices(t *testing.T) {
+	s := newScene(t, "db: {healthcheck: {}, restart: always}, migrate: {}, shop: {restart: always}", StandIn{}, Report{})
+	db, migrate, shop := s.all[0], s.all[1], s.all[2]
+	expect := func(services, down string, ready bool) {
+		t.Helper()
+		if r := s.look(); r.Services != services || r.Down != down || (r.Unready() == nil) != ready {
+			t.Errorf("got %+v", r)
+		}
+	}
+	expect("db: starting; migrate: running; shop: running", "", false)
+	db.State.Health.Status, db.purpose.passed, migrate.phase = "healthy", true, finished
+	s.run(shop, 0)
+	expect("db: running, healthy; migrate: finished; shop: restarting, restarts: 1", "the service shop has ended with the exit code 1", false)
+	s.now = s.now.Add(settleTime)
+	expect("db: running, healthy; migrate: finished; shop: running, restarts: 1", "", true)
+	s.run(db, 0)
+	s.now = s.now.Add(settleTime)
+	expect("db: starting, restarts: 1; migrate: finished; shop: running, restarts: 1", "the service db has not passed its healthcheck since its restart", true)
+}
+
+func TestWhenAHealthcheckEndsTheApp(t *testing.T) {
+	wasIll := Report{Ready: true, Unhealthy: "db"}
+	for _, c := range []struct {
+		name         string
+		in           StandIn
+		last         Report
+		passed, ends bool
+	}{
+		{name: "it has passed before", passed: true, ends: true},
+		{name: "the app has its own ready", in: StandIn{OwnReady: true}, passed: true, ends: true},
+		{name: "the app has its own health", in: StandIn{OwnHealth: true}, passed: true},
+		{name: "a slow start"},
+		{name: "a restart has not cured it", last: wasIll, ends: true},
+		{name: "the start after that has its whole time again", last: Report{Unhealthy: "db"}},
+	} {
+		s := newScene(t, "db: {healthcheck: {}}", c.in, c.last)
+		s.all[0].purpose.passed, s.all[0].illSince = c.passed, s.now.Add(-time.Minute)
+		if got := s.look().Unhealthy; (got != "") != c.ends {
+			t.Errorf("%s: got %q", c.name, got)
+		}
+	}
+	if decode[Container](t, `{"State": {"Status": "running", "Health": {"Status": "unhealthy"}}}`).failsHealthcheck() {
+		t.Error("a container fails its healthcheck merely because it was paused")
+	}
+}

@@ -131,6 +131,13 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			}
 			return started, err
 		}
+		if h.node.jobs.Owns(r.App) {
+			err := h.node.jobs.EndRun(ctx, r.App, "it was ended with regent restart")
+			if err != nil && ctx.Err() == nil {
+				err = service.Errorf(service.CodeRefused, "%v", err)
+			}
+			return nil, err
+		}
 		if err := h.node.reloader.CheckRestart(r.App); err != nil {
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}

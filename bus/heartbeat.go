@@ -199,6 +199,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Data.State, a.Data.Problem = labelOrEmpty(a.Data.State, idMax), truncateText(a.Data.Problem)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			a.About = sanitizeAbout(a.About)
+			a.Survival.Killed = truncateText(a.Survival.Killed)
 			apps = append(apps, a)
 		}
 	}

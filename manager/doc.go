@@ -150,6 +150,7 @@ const (
 	AppFailingOver = status.AppFailingOver
 	AppFailed      = status.AppFailed
 	AppBackoff     = status.AppBackoff
+	AppFrozen      = status.AppFrozen
 	AppBlocked     = status.AppBlocked
 )
 

@@ -188,7 +188,7 @@ func urgencyOf(a machine.Action) chan<- struct{} {
 	switch a := a.(type) {
 	case machine.SendHeartbeat, machine.SendPulse:
 		return nil
-	case machine.StopApp, machine.KillApp:
+	case machine.StopApp, machine.KillApp, machine.FreezeApp:
 		return async.Rush
 	case machine.Write:
 		if a.Op == machine.OpRenew {
@@ -257,6 +257,14 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 			i.KillSlowStart(errors.New(a.Cause))
 		} else if i != nil {
 			i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause))
+		}
+	case machine.FreezeApp:
+		if i := l.instances[a.Run]; i != nil {
+			i.Freeze(func() { l.Post(machine.Frozen{Run: a.Run}) })
+		}
+	case machine.ThawApp:
+		if i := l.instances[a.Run]; i != nil {
+			i.Thaw()
 		}
 	case machine.SendHeartbeat:
 		if !trySend(l.outbox, func() { l.publish(a) }) { // safe to drop: the others notice a missed edition
@@ -479,7 +487,7 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 				l.Post(machine.Checked{Run: id, Condition: c})
 			default:
 			}
-			l.Post(machine.Started{Run: id, PID: i.PID()})
+			l.Post(machine.Started{Run: id, PID: i.PID(), Freezable: i.CanFreeze()})
 			started = nil
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})

@@ -50,7 +50,10 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 			return
 		}
 		if c.Health.IsSet() {
-			i.watchHealth(ctx, c, health)
+			i.WhileAwake(ctx, func(ctx context.Context) {
+				i.watchHealth(ctx, c, health)
+				c.StartTimeout, c.Ready = c.StartLimit(), policy.Check{} // after a thaw, the app gets the time of a start again
+			})
 		}
 	})
 }
@@ -59,9 +62,9 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 // a hang.
 func (i *Instance) EndChecks() { i.endChecks() }
 
-// Ready reports whether the start is complete, and the instance has not begun to end.
+// Ready reports whether the start is complete, and the instance is not frozen and has not begun to end.
 func (i *Instance) Ready() bool {
-	return async.Closed(i.started) && !async.Closed(i.gone) && i.ending.Err() == nil && i.interrupted() == ""
+	return async.Closed(i.started) && !async.Closed(i.gone) && i.ending.Err() == nil && i.interrupted() == "" && i.Awake().Err() == nil
 }
 
 func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) bool {

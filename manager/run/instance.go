@@ -118,6 +118,8 @@ type Instance struct {
 	startUntil, stopUntil atomic.Int64 // what the app has asked for, as durations since launched
 	startTime             atomic.Int64 // see AllowStartTime
 
+	frost frost
+
 	mu     sync.Mutex
 	killed error // the cause of the first kill
 	onKill func(cause error)

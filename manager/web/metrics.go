@@ -46,6 +46,7 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 			audit.AppStartFailed: counter("regent_start_failures_total", "Starts on this node that failed.", "app"),
 			audit.AppStopped:     counter("regent_stops_total", "Instances that this node stopped.", "app"),
 			audit.AppExited:      counter("regent_exits_total", "Instances on this node that ended by themselves.", "app"),
+			audit.AppFrozen:      counter("regent_freezes_total", "Instances that this node froze because its lease ran out.", "app"),
 			audit.Failover:       counter("regent_failovers_total", "Apps that this node took from an owner that had ended.", "app"),
 			audit.Takeover:       counter("regent_takeovers_total", "Apps that this node took from a running owner.", "app"),
 		},
@@ -67,6 +68,7 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 	}
 	for _, a := range apps {
 		m.byApp[audit.DoubleOwner].WithLabelValues(string(a.Name))
+		m.byApp[audit.AppFrozen].WithLabelValues(string(a.Name))
 	}
 	for _, r := range refusals {
 		m.refused.WithLabelValues(string(r))
@@ -185,7 +187,7 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	send("regent_build_info", labels{"version": v.Version, "cluster": v.Cluster, "node": string(st.Node)}, 1, "Always 1. The labels describe this node.")
 	send("regent_session", nil, boolToFloat(left > 0), "1 while this node has a valid session.")
-	send("regent_deadline_seconds", nil, left, "Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.")
+	send("regent_deadline_seconds", nil, left, "Seconds until this node must freeze or kill its apps, unless it renews its lease; 0 without a lease.")
 	send("regent_quorum", nil, boolToFloat(v.Quorum.OK), "1 while the store has a quorum, as far as this node knows.")
 	stall := cmp.Or(st.Stall, &status.Stall{})
 	send("regent_store_stall_seconds", nil, float64(stall.ForMS)/1000, "For how long the store has not answered this node's renewals, while its apps run on; otherwise 0.")

@@ -132,6 +132,8 @@ const (
 	AppStopped     EventType = "app_stopped"      // a stop is complete
 	AppExited      EventType = "app_exited"       // an instance has ended by itself
 	ServiceDown    EventType = "service_down"     // a service of a running Compose project has ended, or was stopped
+	AppFrozen      EventType = "app_frozen"       // a node without a lease has frozen an instance
+	AppThawed      EventType = "app_thawed"       // a frozen instance runs again
 	SingletonLost  EventType = "singleton_lost"   // "regent notify" has seen that a singleton has lost its owner, and that no standby has taken over
 	JobFailed      EventType = "job_failed"       // a run of a job could not start, has ended with an error, or has reached its timeout
 	JobInterrupted EventType = "job_interrupted"  // a stop or the loss of its node has ended a run
@@ -142,6 +144,7 @@ const (
 	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
 	Takeover       EventType = "takeover"         // an app has moved in an orderly way
 	Claimed        EventType = "claimed"          // a node has become the owner of an app
+	LeaseLapsed    EventType = "lease_lapsed"     // a node has lost its lease. It freezes the apps that allow it, and kills the others
 	Fenced         EventType = "fenced"           // a node has lost its lease, and has killed its apps
 	StoreStalled   EventType = "store_stalled"    // the store answers again after a stall that the apps have outlasted
 	Certified      EventType = "certified"        // a warden or a node has seen that the processes of a node are gone
@@ -162,5 +165,6 @@ var EventTypes = []EventType{
 	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
 	JobFailed, JobInterrupted, JobMissed, JobOverdue, JobRecovered,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
+	LeaseLapsed, AppFrozen, AppThawed,
 	Config, Voters, Command, SingletonLost, ServiceDown,
 }

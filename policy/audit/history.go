@@ -142,9 +142,13 @@ func (h *history) addInstances(w writer) {
 			a.instances = append(a.instances, byRun[e.Run])
 			h.report.Instances++
 		case in == nil: // the instance's start is not recorded
+		case e.Type == AppThawed:
+			in.alive, in.end = e, nil
+			h.checkAlive(e, "thawed")
+		case in.end != nil && in.end.Type == AppFrozen: // it has ended with its freeze, unless it thaws
 		case e.Type == AppStarted, e.Type == AppStopping:
 			in.alive = e
-		case e.Type == AppStopped, e.Type == AppExited, e.Type == AppStartFailed:
+		case e.Type == AppFrozen, e.Type == AppStopped, e.Type == AppExited, e.Type == AppStartFailed:
 			in.alive, in.end = e, e
 		}
 	}

@@ -111,6 +111,7 @@ func (d *decoder) finishApps(c *Config) {
 			d.warnAboutLocalApp(c, a.Name, withoutCommand)
 		}
 	}
+	d.checkFreeze(c)
 }
 
 var longOrShort = words("long", "short")

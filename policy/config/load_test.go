@@ -164,6 +164,7 @@ apps:
     start_phases: [init, {go: [1000]}]
     included_applications: [part]
     type: permanent
+    freeze: 2m
   other:
     takeover: never
   job: {schedule: {cron: "@daily", zone: Asia/Tokyo, catch_up: 1m}}

@@ -145,7 +145,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
 		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
-		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "nodes": "[n2@b]", "failover_timeout": "9s",
+		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "nodes": "[n2@b]", "failover_timeout": "9s", "freeze": "0s",
 	}
 	check := func(prefix, name, format string) {
 		t.Run(prefix+name, func(t *testing.T) {

@@ -74,7 +74,7 @@ type Reload struct {
 }
 
 // keysWithoutRestart are the keys of an app that don't affect an instance that runs.
-var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover", "eligible", "schedule", "max_lag", "disposable"}
+var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover", "eligible", "schedule", "max_lag", "disposable", "freeze"}
 
 // PlanReload compares a running node with its files. An app gets all its changes or none: a new command
 // may rely on its new cleanup.

@@ -124,6 +124,7 @@ const (
 	OpCreate    Op = "create"
 	OpClaim     Op = "claim"
 	OpRunning   Op = "running"
+	OpThaw      Op = "thaw"
 	OpRelease   Op = "release"
 	OpAsk       Op = "ask"
 	OpClearNext Op = "clear own next"

@@ -68,7 +68,7 @@ func (m *Machine) groupIsStoppingOn(a *app, n node.Name) bool {
 
 func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
-		return a.run != nil && a.run.stopping() || a.hasDoubtfulEnd()
+		return a.run != nil && a.run.stopping() || a.run.isFrozen() || a.hasDoubtfulEnd()
 	}
 	return m.reportOf(a, n).Ending
 }

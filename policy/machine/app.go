@@ -174,6 +174,8 @@ func (m *Machine) decideWrite(a *app) {
 	case !m.mayWriteApps():
 	case m.throttle.full() && !m.onlyWatches(a):
 		a.queue.reason = forRoom
+	case a.run != nil && a.run.frost.Holds():
+		m.proveClaim(a)
 	case m.orderIsDue(a):
 		m.carryOutOrder(a)
 	case rec == nil:
@@ -251,6 +253,11 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	case OpCreate, OpStartWant, OpStopWant, OpRecreate:
 		if stopped := value.App.Want == policy.WantStopped; stopped == (a.order == orderStop) { // otherwise a later command has changed the order
 			a.order = orderNone
+		}
+	case OpThaw:
+		if a.run != nil {
+			a.run.frost.Prove()
+			m.touch(a)
 		}
 	case OpReassert:
 		m.reasserted(a, r)

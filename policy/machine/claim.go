@@ -145,7 +145,7 @@ func (m *Machine) startType(a *app) (policy.StartType, node.Name) {
 	case head != a && head.tellsFailover() == a.tellsFailover():
 		return head.claim.startType, head.claim.from
 	case a.startedAgain():
-	case rec.Owner.Empty() || m.mine(rec.Owner):
+	case rec.Owner.Empty() || m.mine(rec.Owner) && !m.lease.LapsedSince(rec.Owner):
 		passedOn := rec.StartType == policy.StartTakeover || rec.StartType == policy.StartFailover
 		if passedOn && rec.StartFrom != m.cfg.Self {
 			return rec.StartType, rec.StartFrom

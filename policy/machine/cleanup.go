@@ -58,12 +58,6 @@ func (in CleanupDetached) apply(m *Machine) {
 	}
 }
 
-// onlyCleanupsLeft reports whether this node has lost its session, and waits only for detached cleanups.
-func (m *Machine) onlyCleanupsLeft() bool {
-	needsNode := func(a *app) bool { return a.Spec != nil && a.run != nil && !a.run.detached }
-	return m.lease.Session() == "" && !slices.ContainsFunc(m.apps, needsNode)
-}
-
 func (in CleanupFailed) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil && a.fitness.Cleanup() < fitness.Unclean {
 		m.failCleanup(a, in.Error)

@@ -62,7 +62,7 @@ func (m *Machine) watchOwner(a *app) {
 		return
 	}
 	if s := a.rec.Owner.Session; a.silence.session != s {
-		a.silence = silence{session: s, since: m.now, held: m.lease.Session() == "", atStart: a.silence.atStart}
+		a.silence = silence{session: s, since: m.now, held: m.lease.Holder() == "", atStart: a.silence.atStart}
 	}
 	m.noteHeldFailover(a)
 }
@@ -97,6 +97,7 @@ func (a *app) countsAsStart() bool {
 // decideLiveness suspects silent nodes, and ends the sessions of nodes whose lease has run out or
 // whose processes are gone.
 func (m *Machine) decideLiveness() {
+	m.noteContact()
 	for _, mb := range m.members {
 		if mb.isUp() && m.passed(max(mb.lastHeardAt, m.freeze.to).Add(m.cfg.Lease.Suspicion())) {
 			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt).Round(time.Millisecond)))
@@ -144,7 +145,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Process:
 		m.endSession(mb, rec.Session, *rec, OpCertify, policy.SessionDead)
-	case m.leaseIsOver(mb, rec):
+	case m.leaseIsOver(mb, rec) && !m.hasHeadStart(mb, rec):
 		m.endSession(mb, rec.Session, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)

@@ -93,10 +93,11 @@ type AppHeartbeat struct {
 	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest epoch that the node remembers
 	Run     policy.Epoch       `json:"run,omitempty"`     // epoch of the latest claim, while the node has a live instance
 	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
-	Ending  bool               `json:"ending,omitempty"`  // the node is stopping the instance
-	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
-	Began   policy.Time        `json:"began,omitempty"`   // when the live instance began to start; only for display
-	PID     int                `json:"pid,omitempty"`     // the process of the live instance; only for display
+	Ending  bool               `json:"ending,omitempty"`  // the node is stopping the instance, or has frozen it
+	Frozen  bool               `json:"frozen,omitempty"`
+	Stuck   int                `json:"stuck,omitempty"` // a process of the app that survives SIGKILL
+	Began   policy.Time        `json:"began,omitempty"` // when the live instance began to start; only for display
+	PID     int                `json:"pid,omitempty"`   // the process of the live instance; only for display
 
 	Crashes  CrashReport     `json:"crashes,omitzero"`
 	Failback status.Failback `json:"failback,omitzero"`  // the node waits before it asks for the app
@@ -105,6 +106,7 @@ type AppHeartbeat struct {
 	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
 	Reach    policy.Reach    `json:"reach,omitzero"`
 	Data     stamp.Report    `json:"data,omitzero"`
+	Survival status.Survival `json:"survives,omitzero"`
 	policy.Condition
 	About
 }
@@ -244,7 +246,7 @@ func (m *Machine) sendDirect(to []node.Name, ask bool) {
 
 func (m *Machine) send(b Heartbeat, to []node.Name) {
 	m.heartbeat.n++
-	b.Node, b.Process, b.Session, b.N = m.cfg.Self, m.cfg.Process, m.lease.Session(), m.heartbeat.n
+	b.Node, b.Process, b.Session, b.N = m.cfg.Self, m.cfg.Process, m.lease.Holder(), m.heartbeat.n
 	b.Phase, b.Hidden, b.Seq = m.phase, m.cfg.Hidden, m.bucket.seq
 	m.do(SendHeartbeat{Heartbeat: b, To: to})
 }
@@ -305,6 +307,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 	ab.Unready, ab.Condition = a.readiness()
 	ab.Ending = m.isStoppingOn(a, m.cfg.Self)
+	ab.Frozen, ab.Survival = a.run.isFrozen(), m.survival(a)
 	if r := a.run; r != nil { // a local app has no epoch
 		ab.Run, ab.Stuck, ab.Began, ab.PID = r.claimed, r.stuckPID, r.beganWall, r.pid
 		if r.epoch != r.claimed {

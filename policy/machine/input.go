@@ -81,6 +81,8 @@ type (
 	Started struct {
 		Run InstanceID
 		PID int // only for display; 0: the app has no process of its own
+
+		Freezable bool // the instance can follow a FreezeApp
 	}
 
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.

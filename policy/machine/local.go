@@ -122,7 +122,7 @@ func (m *Machine) anyBecomesDistributed() bool {
 // cutOff reports whether this node may have missed a change of the specification. Such a node refuses to
 // start a local app, but a start from its boot options waits instead.
 func (m *Machine) cutOff() bool {
-	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.lease.EverLost() && m.lease.Session() == "")
+	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.lease.Lapsed() || m.lease.EverLost() && m.lease.Session() == "")
 }
 
 // notAdmittedInTime reports whether a command has timed out waiting for a local app's first start.

@@ -14,8 +14,9 @@
 //   - The machine has no clock, goroutine, I/O or randomness of its own. The same inputs at the
 //     same instants give the same actions.
 //   - It starts a distributed app only after the store has acknowledged this node's latest claim.
-//   - It orders every instance to stop before any other node may treat the lease of its session as
+//   - It orders every instance to stop or to freeze before any other node may treat the lease of its session as
 //     over.
+//   - It thaws an instance only after the store has acknowledged a renewal, and then the instance's claim.
 //
 // What the caller must do:
 //
@@ -114,6 +115,8 @@ type AppConfig struct {
 	EligibleRetries int              // after this many failures of the check "eligible" in a row, the owner hands over; 0: there is no check
 	HasAddresses    bool             // ReachProbed will tell whether clients could reach them here
 	HasData         bool             // DataChecked will tell whether this node has the app's data
+
+	Freeze policy.Freeze
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is
@@ -335,7 +338,7 @@ func (m *Machine) checkApp(a *app) error {
 		return nil
 	case m.lease.Session() == "" && m.phase != PhaseLeft:
 		return errors.New("it runs without a session")
-	case m.phase != PhaseLeft && m.now >= m.lease.Deadline().At:
+	case m.phase != PhaseLeft && m.now >= m.lease.Deadline().At && !r.frost.Holds():
 		return errors.New("it runs past the deadline of its session")
 	case c == nil || c.nonce != r.nonce:
 		return errors.New("it runs without its claim")

@@ -62,7 +62,7 @@ func (m *Machine) decideOwned(a *app) {
 // acknowledged claim. Such a record gives no right to start the app. This node claims the app again
 // or releases it.
 func (m *Machine) claimAgainOrRelease(a *app) {
-	if a.run != nil {
+	if a.run != nil || m.doubtsLapsedClaim(a) {
 		return
 	}
 	a.claim = nil

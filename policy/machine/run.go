@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -31,6 +32,10 @@ type run struct {
 	beganWall policy.Time // began by the wall clock, for display
 	pid       int         // the command's process once the start is complete, for display
 
+	freezable  bool // see Started
+	frost      lease.Frost
+	frozenWall policy.Time // when the frost began, for display
+
 	extendedTo time.Duration // see Extended
 	job        jobRun
 }
@@ -53,7 +58,10 @@ func (r *run) stopping() bool { return r.state >= runPausing }
 func (r *run) endsForGood() bool { return r.state == runStopping || r.state == runKilled }
 
 // works reports whether there is an instance on which other apps can rely.
-func (r *run) works() bool {
+func (r *run) works() bool { return r.isIntact() && !r.frost.Holds() }
+
+// isIntact is like works, but the instance may be frozen.
+func (r *run) isIntact() bool {
 	return r != nil && r.up && r.goneAt == 0 && r.stuckPID == 0 && r.restart == "" && r.state == runActive
 }
 
@@ -174,6 +182,8 @@ func (m *Machine) supervise(a *app) {
 	case a.run == nil:
 	case c == nil || c.nonce != a.run.nonce:
 		m.kill(a, "this node has lost its claim")
+	case a.run.frost.Holds():
+		m.superviseFrozen(a)
 	case m.startOverdue(a):
 		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.rec == nil || m.ownsByClaim(a):
@@ -256,7 +266,7 @@ func (in Started) apply(m *Machine) {
 	if a == nil || a.run.up {
 		return
 	}
-	a.run.up, a.run.pid = true, in.PID
+	a.run.up, a.run.pid, a.run.freezable = true, in.PID, in.Freezable
 	a.endFailover()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop
@@ -311,6 +321,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		m.distributedRuns--
 	}
 	r := a.run
+	if r.frost.Holds() { // the claim may have a successor
+		m.dropClaim(a, "it has ended while it was frozen")
+	}
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)
 	if r.stopping() || groupStops || pauses { // a member may end before its turn to stop
@@ -362,7 +375,10 @@ func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
-	event.Warning = what == audit.AppExited && a.crashes.Summary().Last.Status != 0
+	event.Warning = what == audit.AppFrozen || what == audit.AppExited && a.crashes.Summary().Last.Status != 0
+	if what != audit.AppFrozen && r.frost.IsStill() && !m.lease.Valid(m.now) {
+		event.Run = 0 // "regent verify" of version 0.3.0 would take the event for a sign of life
+	}
 	if what == audit.AppStarting && a.claim != nil {
 		event.From = a.claim.from
 	}

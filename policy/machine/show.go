@@ -65,7 +65,7 @@ func (m *Machine) Status() Status {
 func (m *Machine) status(cache *statusCache) Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.lease.ViaOtherServer() || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
-		Session: m.lease.Session(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
+		Session: m.lease.Holder(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
 		Stall: m.lease.Stall(m.now, m.bucket.seq, m.hindrances()), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
 	s.Files, s.Specs, s.FirstVoters = m.fileProblems(), m.spec.current.Specs, m.spec.current.Voters
@@ -91,7 +91,7 @@ func (m *Machine) status(cache *statusCache) Status {
 func (m *Machine) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
-		Session: m.lease.Session(), Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
+		Session: m.lease.Holder(), Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
 		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(),
 	}

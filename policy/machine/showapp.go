@@ -45,6 +45,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 		st.Error = notAppliedYet
 	}
 	m.addOrders(a, &st)
+	m.addFrost(a, &st)
 	st.Wanted, st.Ended, st.BlocksDrain = m.isWanted(a, &st), m.hasEndedByItself(a, &st), m.drainObstacles(a)
 	return &st
 }

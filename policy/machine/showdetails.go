@@ -183,6 +183,25 @@ func (m *Machine) addOrders(a *app, s *status.App) {
 	}
 }
 
+// addFrost shows a frozen app, and which pause an app survives. The record of a frozen app still says that it runs.
+func (m *Machine) addFrost(a *app, s *status.App) {
+	if a.Spec == nil || a.rec == nil || !m.live(a.rec.Owner) {
+		return
+	}
+	owner := a.rec.Owner.Node
+	r := m.reportOf(a, owner)
+	if owner == m.cfg.Self {
+		r.Frozen, r.Survival = a.run.isFrozen(), m.survival(a)
+	}
+	if s.Survival = r.Survival; r.Frozen {
+		s.State, s.Cause, s.Node, s.PID = status.AppFrozen, status.CauseFrozen, owner, r.PID
+		s.Since, s.FailoverAt, s.WaitEnds, s.Error = 0, 0, 0, ""
+		if owner == m.cfg.Self {
+			s.Since = a.run.frozenWall
+		}
+	}
+}
+
 // addGroups completes the status of followers from that of their heads. The list is sorted by name.
 func (m *Machine) addGroups(all []status.App) {
 	for i := range all {
@@ -207,7 +226,7 @@ func (m *Machine) addGroups(all []status.App) {
 		switch owned := m.liveOwner(a) != ""; {
 		case s.State == status.AppRunning, s.State == status.AppStarting:
 			s.Cause = status.CauseTogether
-		case owned, a.newer:
+		case s.State == status.AppFrozen, owned, a.newer:
 		case s.Cause == status.CauseEnded && head.State == status.AppStopped:
 			s.State = head.State
 		case head.Node == "":

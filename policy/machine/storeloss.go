@@ -12,8 +12,8 @@ import (
 // What does a node do when its store is gone?
 //
 //   - The store does not answer: the apps run on, and the node repeats its renewal. Pulses move the deadline
-//     of its session for a while (pulse.go). At that deadline the node kills its distributed apps (fenceIfDue), before any other node may
-//     take them. Local apps go on. When the store is back, the node registers and claims again.
+//     of its session for a while (pulse.go). At that deadline the node freezes or kills its distributed apps (fenceIfDue), before any other
+//     node may take them. Local apps go on. When the store is back, the node thaws the apps (frost.go), or registers and claims again.
 //   - The node can renew but not read: it keeps its apps, but takes no others (cannotReadStore).
 //   - The store has lost its data, or was rolled back: the node forgets all revisions (newBucket), and
 //     its session ends at the deadline. It writes nothing until no old instance can run
@@ -28,15 +28,20 @@ func (m *Machine) FenceByWall() int64 { return m.lease.Deadline().Wall }
 // FenceByStore returns when the long lease would end without the pulses of a stall, or 0 if there is none.
 func (m *Machine) FenceByStore() Instant { return m.lease.DeadlineByStore() }
 
-// fenceIfDue gives up the session at its deadline, without asking anybody.
+// fenceIfDue gives up the lease at its deadline, without asking anybody.
 func (m *Machine) fenceIfDue() {
 	if m.now < m.lease.Ends(m.moment()) {
 		return
 	}
-	m.fence("the lease ran out", m.lease.RanOut(m.now, lease.Circumstances{
+	cause := m.lease.RanOut(m.now, lease.Circumstances{
 		Mirror: m.bucket.seq, MaybeSetBack: m.bucket.maybeSetBack, HearsOthers: m.anyMember((*member).isUp),
 		ThawedAt: m.freeze.to, FrozenFor: m.freeze.to.Sub(m.freeze.from), Shortage: m.cfg.Shortage,
-	}))
+	})
+	if m.mayLapse() {
+		m.lapse(cause)
+	} else {
+		m.fence(ranOut, cause)
+	}
 }
 
 // fence gives up the session: it kills the distributed apps and forgets all claims. Records may
@@ -57,17 +62,21 @@ func (m *Machine) fence(why string, causes ...string) {
 // dropClaims kills the distributed apps, and makes sure that a late acknowledgement starts nothing.
 func (m *Machine) dropClaims(why string) {
 	for _, a := range m.apps {
-		if a.Spec != nil {
-			a.claim, a.firstAttempt = nil, false
-			m.forgetRequest(&a.record)
-			m.kill(a, why)
-		}
+		m.dropClaim(a, why)
+	}
+}
+
+func (m *Machine) dropClaim(a *app, why string) {
+	if a.Spec != nil {
+		a.claim, a.firstAttempt = nil, false
+		m.forgetRequest(&a.record)
+		m.kill(a, why)
 	}
 }
 
 // KillDeadline returns when this process must be killed from outside if its distributed apps still run.
 // That is the deadline plus Lease.Late, and plus Lease.Kill and Lease.Launch if the node is already killing
-// them. It returns 0 if no distributed app runs.
+// them. It returns 0 if no distributed app runs. Apps that are confirmed frozen have until the end of their freeze.
 //
 // Lease.Cleanup is added only when all cleanups are detached. If the node hangs before that, its warden
 // needs this time to run the cleanups itself.
@@ -75,7 +84,7 @@ func (m *Machine) KillDeadline() Instant {
 	if !m.anyDistributedRuns() {
 		return 0
 	}
-	return m.lease.KillAt(m.onlyCleanupsLeft())
+	return m.lease.KillAt(m.remains())
 }
 
 // cannotReadStore reports whether this node's copy of the records has been out of date for so long that the

@@ -15,7 +15,7 @@ func (m *Machine) waitingFor() []string {
 	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
-	case b.lost != "" && (!b.ready || m.lease.Session() == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
+	case b.lost != "" && (!b.ready || m.lease.Holder() == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
 		out = append(out, status.WaitsForStore+": "+b.lost)
 	case !b.ready:
 		out = append(out, status.WaitsForStore+" to answer")

@@ -31,7 +31,7 @@ func (d *Document) Check() Verdict {
 	var down []string
 	for i := range d.Apps {
 		if a := &d.Apps[i]; d.isDoomed(a) {
-			down = append(down, fmt.Sprintf("%s still runs, but %s. See: regent why %[1]s", a.Name, doomedWords))
+			down = append(down, fmt.Sprintf("%s still runs, but %s. See: regent why %[1]s", a.Name, a.doomedWords()))
 		} else if a.isFailedSingleton() {
 			down = append(down, d.singletonFailure(a))
 		} else if a.isInterrupted() {
@@ -66,7 +66,12 @@ func (d *Document) EndedLines() (lines []string) {
 	return lines
 }
 
-const doomedWords = "it is killed when its lease ends, because there is no quorum"
+func (a *App) doomedWords() string {
+	if a.isFreezable() {
+		return "it is frozen when its lease ends, because there is no quorum"
+	}
+	return "it is killed when its lease ends, because there is no quorum"
+}
 
 // isDoomed reports whether an app runs only until its lease ends.
 func (d *Document) isDoomed(a *App) bool {

@@ -230,7 +230,7 @@ type Quorum struct {
 // Stall describes a store that takes no writes. Apps run on meanwhile, but nothing can start or move.
 type Stall struct {
 	ForMS  int64 `json:"for_ms"`
-	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node kills its apps; 0: it has done so
+	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node freezes or kills its apps; 0: it has done so
 }
 
 // NodeState is the state of a node as seen by the node that reports it.
@@ -281,6 +281,7 @@ const (
 	AppWaiting     AppState = "waiting"      // the app waits for a better node, or for an app that it needs
 	AppStarting    AppState = "starting"     // an instance has begun, but is not ready yet
 	AppRunning     AppState = "running"      // an instance runs
+	AppFrozen      AppState = "frozen"       // the owner has lost its lease, and keeps the instance frozen until it reaches the store
 	AppStopping    AppState = "stopping"     // the instance was told to stop, and is not gone yet
 	AppFailingOver AppState = "failing_over" // the owner is silent, and the app waits for the lease or the failover timeout
 	AppFailed      AppState = "failed"       // the first start has failed, or the start has failed on every node
@@ -322,6 +323,8 @@ type App struct {
 
 	What        *standby.What `json:"what,omitempty"` // nil: no node has told
 	Differences []Difference  `json:"differences,omitempty"`
+
+	Survival Survival `json:"survives,omitzero"`
 
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 

@@ -119,6 +119,7 @@ var nodeEventWords = map[audit.EventType]string{
 	audit.NodeLeft:    "%s has left",
 	audit.Certified:   "%s is certified dead",
 	audit.Fenced:      "%s has fenced itself: it kills its apps",
+	audit.LeaseLapsed: "%s has lost its lease: it freezes or kills its apps",
 }
 
 // EventText returns an event as a sentence.

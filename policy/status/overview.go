@@ -149,7 +149,7 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	}
 	if a.isFailedSingleton() && a.LastExit == nil {
 		r.Notes = append(r.Notes, OneLine(a.Error))
-	} else if a.State != AppRunning && d.Quorum.OK && !a.Singleton || d.isDoomed(a) || a.Cause == CauseFailback {
+	} else if a.State != AppRunning && d.Quorum.OK && !a.Singleton || d.isDoomed(a) || a.State == AppFrozen || a.Cause == CauseFailback {
 		r.Notes = append(r.Notes, strings.TrimSuffix(a.rule(d), ". "+toWatch))
 	}
 	if a.LastExit != nil && (a.Restarts > 0 || r.Tone == Alarm || a.Singleton) {
@@ -282,7 +282,7 @@ func (r Row) groupTitle(by string) string {
 // Changes reports whether the status will soon change by itself.
 func (d *Document) Changes() bool {
 	return !d.Quorum.OK || slices.ContainsFunc(d.Apps, func(a App) bool {
-		return a.NextAttempt != 0 || slices.Contains([]AppState{AppStarting, AppStopping, AppFailingOver}, a.State)
+		return a.NextAttempt != 0 || slices.Contains([]AppState{AppStarting, AppStopping, AppFailingOver, AppFrozen}, a.State)
 	})
 }
 

@@ -69,7 +69,7 @@ func TestRowWarnsThatARunningAppWillBeKilled(t *testing.T) {
 	for _, cause := range []Cause{CauseBest, CauseStore} {
 		d := shop()
 		d.Quorum.OK, d.Quorum.Up, d.Apps, d.Apps[0].Cause = false, d.Quorum.Voters[:1], d.Apps[:1], cause
-		if notes := fmt.Sprint(d.Rows(time.Time{})[0].Notes); !strings.Contains(notes, doomedWords) {
+		if notes := fmt.Sprint(d.Rows(time.Time{})[0].Notes); !strings.Contains(notes, "it is killed when its lease ends") {
 			t.Errorf("%s: %s", cause, notes)
 		}
 	}

@@ -29,6 +29,7 @@ type Step struct {
 
 var stepNames = map[audit.EventType]string{
 	audit.NodeSuspect: "suspected", audit.NodeDown: "proved dead", audit.Certified: "proved dead", audit.NodeLeft: "node left", audit.Fenced: "lease lost",
+	audit.AppFrozen: "frozen", audit.AppThawed: "thawed",
 	audit.AppStopping: "stopping", audit.AppStopped: "stopped", audit.AppExited: "exited", audit.AppStartFailed: "start failed",
 	audit.Claimed: "claimed", audit.AppStarting: "started", audit.AppStarted: "ready",
 }

@@ -32,6 +32,7 @@ type Why struct {
 	Now        string      `json:"now"`
 	Rule       string      `json:"rule"`
 	Condition  []string    `json:"condition,omitempty"`
+	Survives   string      `json:"survives,omitempty"` // which pause of the network the app survives
 	Candidates []WhyNode   `json:"candidates"`
 	History    []WhyMoment `json:"history"` // events of the last move, oldest first
 
@@ -62,7 +63,7 @@ type WhyMoment struct {
 // Explain says why the app runs where it does, or why it does not run.
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
-	w.LastExit, w.zone = a.LastExit, d.Zone
+	w.LastExit, w.Survives, w.zone = a.LastExit, a.survivalText(), d.Zone
 	if a.Since != 0 {
 		w.Now += ", since " + d.TimeText(a.Since)
 	}
@@ -83,6 +84,10 @@ func (d *Document) Explain(a *App) Why {
 		}
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after a delay"
+		}
+		if a.State == AppFrozen && c.Node == a.Node {
+			w.Candidates = append(w.Candidates, WhyNode{c, "keeps it frozen"})
+			continue
 		}
 		if c.LagWords() != "" {
 			text += "; its data is " + c.LagWords()
@@ -114,6 +119,9 @@ func (w *Why) Text() string {
 	}
 	for _, line := range w.Condition {
 		fmt.Fprintf(&b, "  %s\n", line)
+	}
+	if w.Survives != "" {
+		fmt.Fprintf(&b, "  %s\n", w.Survives)
 	}
 	width := 0
 	for _, c := range w.Candidates {
@@ -207,6 +215,7 @@ const (
 	CauseLeaving   Cause = "leaving"
 	CauseRestarted Cause = "restarted"
 	CauseStarting  Cause = "starting"
+	CauseFrozen    Cause = "frozen"
 	CauseTogether  Cause = "with"
 	CauseAfter     Cause = "after"
 	CauseLocal     Cause = "local"
@@ -256,6 +265,7 @@ var causeWords = map[Cause]wording{
 	CauseRestarted:      {"{app} was stopped and started again: the old copy stops first", toWatch},
 	CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
 	CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
+	CauseFrozen:         {"{owner} has frozen {app}", toWatch},
 	CauseLocal:          {"{app} has no list of nodes, so it runs on every node where it was started", "To start it on another node, run: regent start {app} --on NODE"},
 	CauseStopping:       {"{app} was told to stop", toWatch},
 	CauseStuck:          {"{app} waits until its old process has ended", toWatch},
@@ -300,8 +310,10 @@ func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause].text, "unknown")
 	drained := a.nodesWhere(func(c Candidate) bool { return c.Standing == StandingDrained })
 	switch {
+	case a.State == AppFrozen:
+		return d.frozenRule(a)
 	case d.isDoomed(a):
-		return doomedWords + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
+		return a.doomedWords() + ": " + strings.TrimPrefix(d.Quorum.Problem(), "no quorum: ")
 	case d.Quorum.Stall != nil && !a.Local() && a.ShouldRun() && a.Node == "":
 		q := d.Quorum
 		q.Stall = &Stall{ForMS: q.Stall.ForMS} // this app does not run on

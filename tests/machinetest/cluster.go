@@ -90,6 +90,8 @@ type testNode struct {
 	diskSlow       time.Duration // how long a write of the state file takes
 	slowStop       time.Duration
 	slowStart      time.Duration
+	slowFreeze     time.Duration
+	noCgroup       bool
 
 	slowStarts, slowStops map[policy.App]time.Duration // per-app delays, added to slowStart and slowStop
 }
@@ -98,6 +100,7 @@ type testRun struct {
 	start machine.StartApp
 	up    bool // the instance has started successfully
 	gone  bool
+	onIce bool // its node has frozen it
 
 	steered machine.SteerJob // the last one
 }
@@ -306,6 +309,13 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)
+	case machine.FreezeApp:
+		n.after(n.slowFreeze, func() {
+			n.runs[a.Run].onIce = true
+			n.step(machine.Frozen{Run: a.Run})
+		})
+	case machine.ThawApp:
+		n.runs[a.Run].onIce = false
 	case machine.RetryCleanup:
 		result := machine.CleanupRetried{App: a.App}
 		if a.App == n.unclean {
@@ -485,7 +495,7 @@ func (n *testNode) start(a machine.StartApp) {
 			}
 			n.sawApp(SeenStarted, a)
 		}
-		n.step(machine.Started{Run: a.Run})
+		n.step(machine.Started{Run: a.Run, Freezable: !n.noCgroup})
 	})
 }
 
@@ -625,7 +635,9 @@ func (c *cluster) atMostOne() {
 	for _, n := range c.nodes {
 		for _, id := range n.runIDs() {
 			s := n.runs[id].start
-			count[s.App]++
+			if !n.runs[id].onIce {
+				count[s.App]++
+			}
 			if s.Session != "" && count[s.App] > 1 {
 				c.t.Fatalf("%d instances of %s: %v\n%s", count[s.App], s.App, c.alive(), c.trace.String())
 			}

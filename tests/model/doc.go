@@ -14,6 +14,7 @@
 //   - Package witness has three models of a lease that outlasts a stalled store. One has the pulses, and witnesses
 //     that change and restart. One has the wait after the loss of a bucket or of a session record.
 //     The third has the short lease, which two witnesses end together.
+//   - Package freeze has an owner that freezes its app at the deadline, and a standby. It shows when the app may thaw.
 //   - Package ownership has up to three nodes and one app. It has the rows of
 //     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, proofs of death by
 //     the warden, nodes that end and come back.

@@ -25,6 +25,8 @@ type run struct {
 	killed      bool
 	stuck       bool // a process has survived the SIGKILL of a health check
 	cleanup     cleanupStep
+	ice         iceState
+	icings      int // how often it was told to freeze
 	gone        bool
 	waiting     bool // the instance has not executed its command yet, because no warden watches it
 	hasChildren bool // the instance has child processes that survive the node process
@@ -159,7 +161,7 @@ func (w *World) runUp(r *run) {
 	if mean := r.knobs.CrashMean; mean > 0 && w.round.faults {
 		w.plan(r, w.apps.mean(mean), pick(w.apps, endCrashed, endCrashed, endExited))
 	}
-	w.tell(r.node, 0, machine.Started{Run: r.run})
+	w.tell(r.node, 0, machine.Started{Run: r.run, Freezable: r.id%16 != 0})
 }
 
 // runGone handles the end of an instance's last process. If the instance was frozen and never executed
@@ -263,7 +265,7 @@ func (w *World) killApp(a *simNode, id machine.InstanceID) {
 	}
 	r.killed = true
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
-	if a.lease.Cleanup > 0 {
+	if a.lease.Cleanup > 0 && r.ice == notOnIce {
 		w.tell(a, a.lease.Kill/4, machine.CleanupBegun{Run: id})
 		w.tell(a, a.lease.Kill/2, machine.CleanupDetached{Run: id})
 	}
@@ -278,7 +280,11 @@ func (r *run) left(now Time) time.Duration {
 }
 
 // killTime is how long a SIGKILL and the cleanup take: at most Lease.Kill + Lease.Cleanup on every clock.
+// An instance that freezes has no cleanup, and only has to leave its system calls.
 func (w *World) killTime(r *run) time.Duration {
+	if r.ice != notOnIce {
+		return w.apps.upTo(r.node.lease.Kill / 5)
+	}
 	return w.apps.upTo((r.node.lease.Kill + r.node.lease.Cleanup) * (million - 2*DriftPPM) / million)
 }
 

@@ -123,6 +123,9 @@ func (w *World) bound(app int) time.Duration {
 	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
 		d += 4 * w.Knobs.leaseMax() // nodes wait this long before they act on a new bucket or a lost record
 	}
+	if longest := w.Knobs.freezeMax(); longest > 0 { // a node that hears few others gives them a head start
+		d += longest + 3*time.Second
+	}
 	if w.lacksWitness {
 		d += w.Knobs.Leases[0].Grace
 	}

@@ -144,6 +144,9 @@ func (w *World) begin(r round) {
 			w.nextFault(faultKind(k), r.number)
 		}
 	}
+	if w.Knobs.freezeMax() > 0 && w.Knobs.Only == nil && w.frosts.happens(0.5) {
+		w.pauseNetworkNowAndThen(r.number, w.frosts.scale(30*time.Second, 10*time.Minute))
+	}
 	for _, run := range w.allRuns() {
 		if run.up && !run.killed && run.end == endUp && run.knobs.CrashMean > 0 {
 			w.plan(run, w.apps.mean(run.knobs.CrashMean), endCrashed)
@@ -445,7 +448,7 @@ func (w *World) heal(number int) {
 	for _, r := range w.allRuns() {
 		switch {
 		case r.cleanup == cleanupDue, r.stuck:
-		case r.up && (r.end == endCrashed || r.end == endExited):
+		case r.up && (r.end == endCrashed || r.end == endExited || r.end == endKilled && !r.killed):
 			r.gen++ // cancels the planned crash
 			r.end = endUp
 		case r.end == endFailed:

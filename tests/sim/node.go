@@ -169,6 +169,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 			CrashLoopGiven: k.CrashLoopGiven,
 			StartLimit:     k.startLimit(),
 			After:          w.Knobs.after(i),
+			Freeze:         a.freezeOf(k),
 		})
 	}
 	if w.Knobs.Local {
@@ -372,9 +373,12 @@ func (w *World) slept(h *host) {
 		if r.node.host != h || r.local() || !w.check.Overdue(r.pid, r.session) {
 			continue
 		}
-		most, woke := r.node.lease.Late+r.node.lease.Kill+r.node.lease.Cleanup+grace, h.woke
+		most, woke, icings := r.node.lease.Late+r.node.lease.Kill+r.node.lease.Cleanup+grace, h.woke, r.icings
+		if r.ice != notOnIce {
+			continue
+		}
 		w.after(most, func() {
-			if !r.gone && !r.orphan && !h.frozen && h.woke == woke {
+			if !r.gone && r.icings == icings && !r.orphan && !h.frozen && h.woke == woke {
 				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.node.name, r.run, r.session, most)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // In some simulations the cluster is in an upgrade or a downgrade. Each time a node starts, it may run
@@ -56,6 +57,10 @@ func (a *simNode) understood(ev machine.Input) machine.Input {
 // withoutEditions returns a heartbeat as the older version sends and reads it. That version knows only full and brief ones.
 func withoutEditions(b machine.Heartbeat) machine.Heartbeat {
 	if b.Edition = 0; b.Full {
+		b.Apps = slices.Clone(b.Apps)
+		for i := range b.Apps {
+			b.Apps[i].Frozen, b.Apps[i].Survival = false, status.Survival{}
+		}
 		return b
 	}
 	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}

@@ -24,7 +24,7 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data chance
+	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data, frosts chance
 
 	hosts     []*host
 	nodes     []*simNode
@@ -115,7 +115,7 @@ type Stats struct {
 	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks int
 	Alarms, Judged, Unjudged, Old, Corrupted                   int
 	Local, Switched, Loads, Refiled                            int
-	NoCommand, Relisted, Outlasted, Twins                      int
+	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
 }
 
 // Add adds the counts of another simulation.
@@ -138,7 +138,7 @@ func (s *Stats) all() []*int {
 		&s.SurvivingChildren, &s.Abandoned, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
-		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins,
+		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 	}
 }
 
@@ -150,6 +150,7 @@ func New(seed uint64, k *Knobs) *World {
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
+		frosts:    newChance(seed, streamFrosts),
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
@@ -408,6 +409,10 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.steerJob(a, act)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
+	case machine.FreezeApp:
+		w.freezeApp(a, act.Run)
+	case machine.ThawApp:
+		w.thawApp(a, act.Run)
 	case machine.SendHeartbeat:
 		w.sendHeartbeat(a, act)
 	case machine.SendPulse:

@@ -126,6 +126,7 @@ func Status(d *status.Document) *status.Document {
 // ownDetails are the events whose detail never quotes an app or a person.
 var ownDetails = []audit.EventType{
 	audit.NodeSyncing, audit.NodeUp, audit.NodeSuspect, audit.NodeDown, audit.Claimed, audit.Certified, audit.DoubleOwner, audit.Permit, audit.StoreStalled,
+	audit.LeaseLapsed, audit.AppFrozen, audit.AppThawed,
 }
 
 // verb matches the first word of a command. The rest may be its arguments.

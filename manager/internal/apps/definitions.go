@@ -43,7 +43,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 		permitted, listed := d.Config.Permissions[a.Name]
 		w := workload.Of(d.of(a, ""))
 		c := machine.AppConfig{
-			App: a.Name, Spec: spec, Type: a.Type, Defined: w.Defined(), What: w.What(),
+			App: a.Name, Spec: spec, Type: a.Type, Defined: w.Defined(), What: w.What(), Freeze: w.Freeze(),
 			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 			After: a.After, HasAddresses: len(a.FloatingIPs) > 0, HasData: len(w.VisibleData()) > 0,

@@ -105,7 +105,7 @@ func (a *address) findAmong(all []netlink.Addr) (present bool, err error) {
 // take adds the address, unless somebody else has it. hold keeps it until the instance is gone or killed.
 func (h *Holder) take(i *run.Instance, ip config.FloatingIP) (hold func(), err error) {
 	a := &address{FloatingIP: ip, left: func() time.Duration {
-		if deadline := h.Deadline(); i.Killed() == nil { // in this order: after a kill, the deadline may be that of the next session
+		if deadline := h.Deadline(); i.Killed() == nil && i.Awake().Err() == nil { // in this order: after a kill, the deadline may be that of the next session
 			return deadline - samehost.Boottime()
 		}
 		return 0
@@ -140,6 +140,11 @@ func (h *Holder) hold(i *run.Instance, a *address) {
 		select {
 		case <-i.Gone():
 			return
+		case <-i.Awake().Done():
+			if !h.sitOutFreeze(i, a) {
+				return
+			}
+			worked, renewed, pause = time.Now(), 0, 0
 		case <-time.After(min(lookEvery, max(a.left()/4, 5*time.Millisecond))): // a renewal may arrive just before the deadline
 		}
 		deadline := h.Deadline()
@@ -164,6 +169,21 @@ func (h *Holder) hold(i *run.Instance, a *address) {
 			}
 		}
 	}
+}
+
+// sitOutFreeze gives the address up until the instance thaws, and reports whether it has. The app's sockets stay open.
+func (h *Holder) sitOutFreeze(i *run.Instance, a *address) bool {
+	_ = a.renew() // closes the gate
+	if !a.remove() {
+		i.Kill(errors.New("the lease ran out, and the floating address could not be removed"))
+	}
+	if !i.AwaitThaw(i.Ending()) {
+		return false
+	}
+	if _, err := a.find(); err == nil {
+		_ = a.renew() // the caller tries again
+	}
+	return true
 }
 
 // renew opens the gate, and adds the address for the same time, rounded up to seconds. A preferred lifetime of 0 keeps

@@ -190,8 +190,8 @@ func (o *owner) save(ctx context.Context, old stamp.Stored) error {
 }
 
 // keepStamping runs beside an instance. Its troubles never end the app.
-func (o *owner) keepStamping(ctx context.Context, dirs []Dir) {
-	for told := ""; ; {
+func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir) {
+	for told := ""; i.AwaitThaw(ctx); { // a frozen instance may have a successor
 		err := o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, running) })
 		if ctx.Err() != nil {
 			return

@@ -96,7 +96,7 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
 		return sync.OnceValue(func() error { o.release(i, dirs, false); return nil }), refusal{err}
 	}
-	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, dirs) })
+	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, i, dirs) })
 	return sync.OnceValue(func() error {
 		stop()
 		o.release(i, dirs, true)

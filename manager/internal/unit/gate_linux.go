@@ -16,13 +16,14 @@ import (
 const (
 	skipCode = "254" // the highest exit code after which systemd skips a start, unless SuccessExitStatus lists it
 
-	// flock succeeds only if it can't get a shared lock.
-	dropInFormat = `# regent decides when this unit runs. To undo that, run: regent release %s
+	// flock succeeds only if it can't get a shared lock. The last file is the bolt.
+	dropInFormat = `# regent decides when this unit runs. To undo that, run: regent release %[1]s
 [Service]
-ExecCondition=+/bin/sh -c '` + systemd.Flock + ` --shared --nonblock --conflict-exit-code 0 %s /bin/false || exit ` + skipCode + `'
-Slice=%s
+ExecCondition=+/bin/sh -c 'test ! -e %[5]s && ` + systemd.Flock + ` --shared --nonblock --conflict-exit-code 0 %[2]s /bin/false || exit ` + skipCode + `'
+Slice=%[3]s
 Restart=no
-EnvironmentFile=-%s
+EnvironmentFile=-%[4]s
+EnvironmentFile=-%[5]s
 `
 )
 
@@ -46,7 +47,7 @@ func (s service) installGate(isJob bool) (state, error) {
 	if err != nil || st.load == "loaded" && st.refusal(s.Name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
 		return st, cmp.Or(err, st.refusal(s.Name, isJob))
 	}
-	path, text := dropInOf(s.Name), fmt.Sprintf(dropInFormat, s.Name, systemd.Gate.Of(s.Name), systemd.SliceOf(s.Name), systemd.Variables.Of(s.Name))
+	path, text := dropInOf(s.Name), fmt.Sprintf(dropInFormat, s.Name, systemd.Gate.Of(s.Name), systemd.SliceOf(s.Name), systemd.Variables.Of(s.Name), bolt.Of(s.Name))
 	if isJob {
 		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(s.Name)) + fmt.Sprintf(markFormat, leftover.MarkOf(s.Name))
 	}
@@ -95,7 +96,7 @@ func Release(ctx context.Context, name string) error {
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))
-	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), halfStarted.Of(name), earlierWork.Of(name), emptyStartOf(name), systemd.FilesDir} {
+	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), bolt.Of(name), halfStarted.Of(name), earlierWork.Of(name), emptyStartOf(name), systemd.FilesDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	if err != nil || systemd.CheckMachine() != nil {

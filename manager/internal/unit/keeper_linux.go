@@ -87,6 +87,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		samehost.Unit(k.Name).Unseal()
+		Unbolt(k.Name)
 		err = k.checkEarlierWork(ctx)
 	}
 	if err == nil {

@@ -65,6 +65,9 @@ type site struct {
 
 // Arrange takes the resources in their order, until one fails. The result releases them in reverse.
 func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err error) {
+	if _, onlyResources := bodyOf(s.def).(none); onlyResources {
+		i.AllowFreeze(nil)
+	}
 	var releases []func() error
 	for _, r := range s.resources {
 		var release func() error

@@ -43,7 +43,7 @@ func Of(d Definition) Workload {
 
 // Problems returns why the app could not start on this machine now. It blocks if a disk hangs.
 func (w Workload) Problems() Problems {
-	all := w.def.unlessOnDisks(w.body.problems())
+	all := append(w.def.unlessOnDisks(w.body.problems()), w.freezeProblems()...)
 	for _, r := range w.resources {
 		all = append(all, r.Problems()...)
 	}
@@ -62,6 +62,9 @@ func (w Workload) Refusal() error {
 	}
 	if w.def.Limits != (policy.Limits{}) && runtime.GOOS != "linux" {
 		return fmt.Errorf("app %s has limits, which work only on Linux. Remove them", w.def.Name)
+	}
+	if _, ok := w.body.(inGo); ok && w.def.AsksForFreeze() {
+		return fmt.Errorf("app %s is written in Go, so it can't be frozen. Remove its key freeze", w.def.Name)
 	}
 	return nil
 }

@@ -39,6 +39,8 @@ type body interface {
 	start(i *run.Instance, c *child, call execCall, detach func() bool) error
 	// processes returns those of the app.
 	processes(*child) []int
+	// freezer returns nil if the app can't be frozen on this machine.
+	freezer(*child) run.Freezer
 
 	// leftProcesses and stillStops are about the app's other processes, after the child has ended by itself or by a stop.
 	leftProcesses(*child) bool

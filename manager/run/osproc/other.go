@@ -47,3 +47,7 @@ func (c *child) groupAlive() bool { return c.signalGroup(0) }
 func setDeathSignal(*syscall.SysProcAttr) {}
 
 func checkFilesLimit(int) error { return nil }
+
+func (programBody) freezer(*child) run.Freezer { return nil }
+
+func (viaStandIn) freezer(*child) run.Freezer { return nil }

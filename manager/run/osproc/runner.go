@@ -156,13 +156,18 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
 	defer r.followLogins(i, s, c)()
-	began := time.Now()
+	began, forbidFreeze := time.Now(), func() {}
+	if f := b.freezer(c); f != nil {
+		forbidFreeze = i.AllowFreeze(f)
+	}
 	if err := r.startBody(i, b, c, call); err != nil {
+		forbidFreeze()
 		return run.Result{StopErr: b.stopError(c.killAndReap())}, err
 	}
 	go watchProgram(i, b, c)
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
+	forbidFreeze()
 	onlyIdle := !s.Due.IsZero() && r.awaitLeftovers(i, s, c)
 	stopped := i.Ending().Err() != nil
 	if stopped {

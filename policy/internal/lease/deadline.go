@@ -46,6 +46,9 @@ type Renewal struct {
 // Renewed takes the acknowledgement of the latest write of the present session.
 func (l *State) Renewed(now clock.Instant, r Renewal) {
 	s := &l.session
+	if l.Lapsed() {
+		s.began = now
+	}
 	if s.deadline.At == 0 || now > s.renewAt.Add(l.terms.Suspicion()) {
 		l.troubleAt = now
 	}
@@ -164,7 +167,7 @@ func (l *State) Ends(now Moment) clock.Instant {
 	return min(d.At, now.At.Add(time.Duration(d.Wall-now.Wall)*time.Millisecond))
 }
 
-// RanOut is called when Ends has passed, before Lose. It returns the cause in words.
+// RanOut is called when Ends has passed, before Lose or Lapse. It returns the cause in words.
 func (l *State) RanOut(now clock.Instant, c Circumstances) string {
 	l.goneBy = min(l.goneBy, now)
 	l.noteStallGoesOn(now, c)
@@ -172,16 +175,21 @@ func (l *State) RanOut(now clock.Instant, c Circumstances) string {
 }
 
 // KillAt returns when the process must be killed from outside if its apps still run, or 0 if it never had a deadline.
-// A node that has given its session up gets the time to kill them, or for cleanups that no longer need the node.
-func (l *State) KillAt(onlyCleanupsLeft bool) clock.Instant {
+// A node without a lease gets the time to freeze or kill them, or for cleanups that no longer need the node.
+// Frozen apps do no harm, so their time only keeps them from lasting for ever.
+func (l *State) KillAt(left Remains) clock.Instant {
 	switch t := l.terms; {
 	case l.goneBy == 0:
 		return 0
-	case l.session.id != "":
+	case l.Holder() != "":
 		return l.goneBy.Add(t.Late)
-	case onlyCleanupsLeft:
+	case left.freezing:
+		return l.stillBy().Add(t.Late)
+	case left.dying:
+		return l.goneBy.Add(t.Late + t.Kill + t.Launch)
+	case left.cleaning:
 		return l.goneBy.Add(t.Late + t.Kill + t.Cleanup)
 	default:
-		return l.goneBy.Add(t.Late + t.Kill + t.Launch)
+		return max(left.stillUntil, l.goneBy).Add(t.TTL)
 	}
 }

@@ -2,11 +2,13 @@
 //
 //   - lease.go: the session begins, follows its record, and ends.
 //   - deadline.go: what moves the deadline, and when the lease ends. No other file moves it.
+//   - frost.go: when an app is frozen instead of killed, and when it thaws.
 //   - pulse.go: who must answer this node's pulses, and when it sends them.
 //   - rest.go: when a pulse replaces a renewal.
 //   - short.go: how this node keeps a short lease.
 //   - witness.go: the leases of other nodes.
 //   - pair.go: their short leases.
+//   - headstart.go: their time to return after a pause of the network.
 //   - stall.go: what the operator hears of a stall. No decision reads it.
 //
 // The durations are in policy.Lease.
@@ -38,6 +40,7 @@ type State struct {
 	stallEndedAt  clock.Instant
 	restlessUntil clock.Instant // see AwaitCalm
 	allNew        bool          // see Surroundings
+	headStart     headStart
 }
 
 // session is this node's own session. It becomes valid when the store acknowledges its registration or a renewal.
@@ -56,6 +59,7 @@ type session struct {
 	pulses         pulses
 	rest           rest
 	short          short
+	lapse          lapse
 	stalledAt      clock.Instant // since when a renewal is overdue; 0: none is
 }
 
@@ -78,7 +82,7 @@ func (l *State) Lose() { l.session, l.lost = session{}, true }
 
 // BucketReplaced is called when the store has lost data. The session can't be renewed, and ends at its deadline.
 func (l *State) BucketReplaced() {
-	if l.session.id != "" && l.session.deadline.At == 0 {
+	if l.session.id != "" && l.session.deadline.At == 0 && !l.Lapsed() {
 		l.Close() // a session that was never renewed has no apps
 	}
 	l.session.bucketGone = l.session.id != ""
@@ -128,7 +132,7 @@ func (l *State) Session() policy.Session { return l.session.id }
 // LatestSession is like Session, but also names a session that has ended.
 func (l *State) LatestSession() policy.Session { return l.latest }
 
-// Began returns when the session was registered.
+// Began returns when the session was registered, or renewed after a lapse.
 func (l *State) Began() clock.Instant { return l.session.began }
 
 // FirstRev returns the revision of the registration.

@@ -44,7 +44,7 @@ func (l *State) EndStall(now clock.Instant) (since clock.Instant) {
 // Stall returns nil unless this node's renewals are overdue.
 func (l *State) Stall(now clock.Instant, mirror policy.Revision, h Hindrances) *status.Stall {
 	s := &l.session
-	if s.id == "" && l.stall.since != 0 && l.stall.mirror == mirror {
+	if l.Holder() == "" && l.stall.since != 0 && l.stall.mirror == mirror {
 		return &status.Stall{ForMS: now.Sub(l.stall.since).Milliseconds()}
 	}
 	if s.stalledAt == 0 {

@@ -18,6 +18,8 @@
 //	I7  nothing starts before the barrier
 //	I8  others end a session only after its right to act is over
 //	I9  this also holds if the other node has a shorter lease
+//	I10 an instance that its node has frozen counts as ended. It thaws only
+//	    within a lease, and never after another instance has started
 //
 // A node may raise the alarm of a double owner only in three cases: one epoch was given twice, the
 // epochs of a record went back, or two instances may have run as documented.

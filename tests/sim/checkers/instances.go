@@ -62,6 +62,9 @@ type instance struct {
 	bucket  int  // how many buckets were lost before the instance's claim
 	bygone  bool // the instance's claim was in a bucket that was lost
 	unknown bool // its lease was in a lost bucket and was longer than another node could know
+
+	onIce     bool   // see Iced
+	successor string // an instance that has started since
 }
 
 // unknowable reports whether the node of the instance `in` could not know the lease of the instance
@@ -250,7 +253,10 @@ func (c *Checker) checkTogether(in *instance) {
 			o.unknown = true
 			c.apps[in.app].breaks("the bucket was lost, and with it how long a lease is")
 		}
-		if o.app != in.app || o.frozen || o.excused || o.unknown || c.tolerated(o) || in.shaken {
+		if o.app == in.app && !o.unknown && !in.shaken {
+			o.successor = in.name()
+		}
+		if o.app != in.app || o.stands() || o.excused || o.unknown || c.tolerated(o) || in.shaken {
 			continue
 		}
 		c.Fail("I1", "%s started beside %s", in.name(), o.name())
@@ -272,7 +278,7 @@ func (c *Checker) Gone(l PID, run machine.InstanceID, at machine.Instant) {
 func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	deadline, ok := c.Deadline(in.session)
 	lease := &c.processes[in.pid].lease
-	if limit := deadline.Add(lease.Kill + lease.Late + lease.Cleanup); !in.excused && (!ok || at > limit) {
+	if limit := deadline.Add(lease.Kill + lease.Late + lease.Cleanup); !in.excused && !in.onIce && (!ok || at > limit) {
 		c.Fail("I4", "%s was alive %v after its fence", in.name(), at.Sub(deadline))
 	}
 }
@@ -331,6 +337,7 @@ func (c *Checker) SetBack(records []policy.Record) {
 	}
 	for _, a := range c.apps {
 		a.started = min(a.started, a.record.High) // higher epochs may be used again
+		c.forgetSuccessors(a)
 		for e := range a.allotted {
 			if e > a.record.High {
 				delete(a.allotted, e)
@@ -462,7 +469,7 @@ func (c *Checker) restored(now *policy.AppRecord) {
 func (c *Checker) Slept(on func(PID) bool) {
 	for i := range c.instances {
 		in := &c.instances[i]
-		if on(in.pid) && c.Overdue(in.pid, in.session) {
+		if on(in.pid) && !in.onIce && c.Overdue(in.pid, in.session) {
 			in.excused = true
 			c.apps[in.app].breaks("the host of an instance was paused")
 		}
@@ -500,12 +507,17 @@ func (c *Checker) Thawed(l PID) {
 		if in.pid != l {
 			continue
 		}
-		in.frozen = false
-		for j := range c.instances {
-			o := &c.instances[j]
-			if j != i && o.app == in.app && !o.frozen && !in.excused && !o.excused && !in.unknown && !o.unknown && !c.tolerated(in) && !c.tolerated(o) {
-				c.Fail("I1", "%s woke up beside %s", in.name(), o.name())
-			}
+		if in.frozen = false; !in.onIce {
+			c.checkWaking(in)
+		}
+	}
+}
+
+func (c *Checker) checkWaking(in *instance) {
+	for j := range c.instances {
+		o := &c.instances[j]
+		if o != in && o.app == in.app && !o.stands() && !in.excused && !o.excused && !in.unknown && !o.unknown && !c.tolerated(in) && !c.tolerated(o) {
+			c.Fail("I1", "%s woke up beside %s", in.name(), o.name())
 		}
 	}
 }
@@ -532,7 +544,7 @@ func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 	}
 	for i := range c.instances {
 		in := &c.instances[i]
-		if in.app == now.App && in.session == was.Owner.Session && !in.frozen && !in.excused && !in.shaken {
+		if in.app == now.App && in.session == was.Owner.Session && !in.stands() && !in.excused && !in.shaken {
 			c.Fail("A1/A3", "%s: owner %s replaced by %q while %s is alive", now.App, was.Owner.Node, now.Owner.Node, in.name())
 		}
 	}
@@ -543,6 +555,7 @@ func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 func (c *Checker) strayed(a *app, was *policy.AppRecord) {
 	over := func(s policy.Session, e policy.Epoch) bool { return holds(was, s, e) && !a.holds(s, e) }
 	a.breaks("a write from before the store was set back found its revision given again")
+	c.forgetSuccessors(a)
 	a.started = min(a.started, a.record.High)
 	if s := a.record.Owner; s.Epoch != 0 && !s.Empty() {
 		a.allotted[s.Epoch] = s.Nonce

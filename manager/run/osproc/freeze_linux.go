@@ -1,0 +1,82 @@
+package osproc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/manager/internal/systemd"
+	"github.com/regent/regent/manager/internal/unit"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/internal/icebox"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+func (programBody) freezer(c *child) run.Freezer {
+	if box := icebox.Box(c.group.Cgroup); box.Works() {
+		return programFreezer{box, c.group.PGID}
+	}
+	return nil
+}
+
+// programFreezer freezes the cgroup of a command.
+type programFreezer struct {
+	icebox.Box
+	group int
+}
+
+// Freeze must reach all that a kill would reach.
+func (f programFreezer) Freeze(ctx context.Context) error {
+	if err := f.Box.Freeze(ctx); err != nil {
+		return err
+	}
+	members, err := samehost.Members(f.group)
+	frozen := f.Processes()
+	for _, p := range members {
+		if !slices.Contains(frozen, p.PID) {
+			return fmt.Errorf("process %d has left the app's cgroup", p.PID)
+		}
+	}
+	return err
+}
+
+func (b unitBody) freezer(*child) run.Freezer {
+	if b.Kind != DaemonUnit || !icebox.Box(systemd.CgroupRoot+"/regent.slice").Works() {
+		return nil
+	}
+	return unitFreezer{sliceOf(b.Unit), b.Unit}
+}
+
+func sliceOf(name string) icebox.Slice {
+	return icebox.Slice(systemd.CgroupRoot + "/regent.slice/" + systemd.SliceOf(name))
+}
+
+// unitFreezer freezes the processes of a service, and keeps systemd from starting others. The stand-in runs on.
+type unitFreezer struct {
+	icebox.Slice
+	name string
+}
+
+func (f unitFreezer) Freeze(ctx context.Context) error {
+	if err := unit.Bolt(f.name); err != nil {
+		return err
+	}
+	return cmp.Or(f.Slice.Freeze(ctx), f.Check())
+}
+
+// Check gives the unit up at a stop or a restart through systemd. A restart may have passed the gate before the bolt.
+func (f unitFreezer) Check() error {
+	if unit.Interruption(f.name) != "" {
+		return errors.New("its unit was stopped through systemd while the node had no lease")
+	}
+	return f.Slice.Check()
+}
+
+func (f unitFreezer) Thaw() error {
+	unit.Unbolt(f.name)
+	return f.Slice.Thaw()
+}
+
+func (projectBody) freezer(*child) run.Freezer { return nil }

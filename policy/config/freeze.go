@@ -1,0 +1,91 @@
+package config
+
+// This file reads the key "freeze", and says which apps can be frozen.
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// defaultFreeze covers a switch that reboots, and its spanning tree.
+const defaultFreeze = time.Minute
+
+// freeze returns the field for that key. It prints no default, because many apps can't have it.
+func freeze(a *App) field {
+	f := duration(&a.freeze, 0).before(func(d *decoder, v *tree.Value) {
+		a.freezeGiven, d.entryAt[entryID{"freeze", string(a.Name)}] = true, v.At
+	})
+	return f.printIfUnset(func() bool { return !a.freezeGiven }, "")
+}
+
+// AsksForFreeze reports whether a file gives the app a time in its key "freeze".
+func (a App) AsksForFreeze() bool { return a.freeze > 0 }
+
+// freezeBar returns why the app itself can't be frozen, as a clause without its subject.
+func (a App) freezeBar() string {
+	switch escape := FindEscape(a.Command); {
+	case a.Schedule.IsSet():
+		return "is a job"
+	case len(a.Mounts) > 0:
+		return "has a mount"
+	case a.IsOneshot():
+		return "is a oneshot unit"
+	case a.Cleanup.Time() > 0:
+		return "has a cleanup"
+	case a.Compose != "":
+		return "is a Compose project"
+	case escape != "":
+		return fmt.Sprintf("uses %s, whose work runs outside of regent", escape)
+	case a.freezeGiven && a.freeze == 0:
+		return "has freeze: 0s"
+	}
+	return ""
+}
+
+// frozenWith returns the apps that are frozen or killed together with an app. A job that follows them is killed alone.
+func (c *Config) frozenWith(app policy.App) (others []*App) {
+	for _, name := range c.Together(app) {
+		if other, ok := c.App(name); ok && name != app && !other.Schedule.IsSet() {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// Freeze returns what the files say about the freeze of an app. The key of one member counts for its whole group.
+func (c *Config) Freeze(a App) policy.Freeze {
+	if bar := a.freezeBar(); bar != "" {
+		return policy.Freeze{Bar: policy.FreezeBar("it " + bar)}
+	}
+	limit := a.freeze
+	for _, other := range c.frozenWith(a.Name) {
+		if bar := other.freezeBar(); bar != "" {
+			return policy.Freeze{Bar: policy.FreezeBar(fmt.Sprintf("it runs with %s, which %s", other.Name, bar))}
+		}
+		limit = max(limit, other.freeze)
+	}
+	if limit == 0 {
+		limit = defaultFreeze
+	}
+	return policy.Freeze{Limit: limit}
+}
+
+// checkFreeze refuses the key where it could have no effect.
+func (d *decoder) checkFreeze(c *Config) {
+	for _, a := range c.Apps {
+		if !a.freezeGiven {
+			continue
+		}
+		switch at, f := d.entryAt[entryID{"freeze", string(a.Name)}], c.Freeze(a); {
+		case a.Local && len(c.Specs) > 0:
+			d.errorf(at, "%s can't be frozen, because it is not in distributed", a.Name).Hint = "remove freeze. A local app runs on during a pause of the network"
+		case a.AsksForFreeze() && f.Bar != "":
+			d.errorf(at, "%s can't be frozen, because %s", a.Name, f.Bar).Hint = "remove freeze. The node kills such an app when its lease runs out"
+		case a.freeze != f.Limit:
+			d.errorf(at, "%s has freeze: %v, but another app of its group has %v", a.Name, a.freeze, f.Limit).Hint = "keep only one of these keys. A group is frozen as a whole"
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/clock"
+)
+
+// Who goes first after a pause of the whole network? All leases are over by then, so the first node to return could end
+// the sessions of the others, and their frozen apps would die. So a node that was cut off itself gives them a head start.
+// The survivors of a lost machine hear each other and keep their leases, so they don't wait. No rule of safety rests on this.
+
+// headStart is the time in which this node expires no session that may have frozen apps.
+type headStart struct {
+	cutOff bool
+	ends   clock.Instant // after the latest return
+}
+
+// Contact is what a node hears of the panel.
+type Contact struct {
+	Size, Heard int // Heard includes this node
+	AreVoters   bool
+}
+
+// NoteContact is called before each decision about the leases of other nodes. On an external NATS, most of the panel may
+// be down for good. So silence counts there only together with a silent store.
+func (l *State) NoteContact(now clock.Instant, c Contact) {
+	alone := 2*c.Heard <= c.Size && (c.AreVoters || l.session.stalledAt != 0)
+	cutOff := alone || l.Lapsed() || l.lost && !l.Valid(now)
+	if l.headStart.cutOff && !cutOff {
+		l.headStart.ends = now.Add(max(reconnectMax, l.terms.TTL/3))
+	}
+	l.headStart.cutOff = cutOff
+}
+
+// HeadStartEnds returns when this node may expire a session that it has last seen or heard at the given time.
+// limit is the longest time for which the apps of that session may be frozen.
+func (l *State) HeadStartEnds(rec *policy.SessionRecord, since clock.Instant, limit time.Duration) clock.Instant {
+	if limit == 0 {
+		return 0
+	}
+	killed := Frost{began: since.Add(l.Of(rec)), limit: limit}.endsAt()
+	if l.headStart.cutOff {
+		return killed
+	}
+	return min(killed, l.headStart.ends)
+}

@@ -1,0 +1,205 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/status"
+)
+
+// How does an app outlive a pause of the network? The node freezes it at the deadline, and thaws it when the store has shown
+// that it has no successor. Package lease has the rules; this file applies them to the apps. A group is frozen as a whole.
+
+type (
+	// FreezeApp makes all processes of an instance stand still. Frozen follows, or else the end of the instance.
+	// The instance must end if anything but ThawApp could let it run again.
+	FreezeApp struct{ Run InstanceID }
+
+	// Frozen says that no process of the instance runs, or is inside a system call.
+	Frozen struct{ Run InstanceID }
+
+	// ThawApp lets a frozen instance run again. It needs no answer. Pass KillDeadline on before you perform it.
+	ThawApp struct{ Run InstanceID }
+)
+
+func (FreezeApp) action() {}
+func (ThawApp) action()   {}
+
+const ranOut = "the lease ran out"
+
+// isFrozen reports whether there is an instance that waits for its thaw.
+func (r *run) isFrozen() bool { return r != nil && r.frost.Holds() && !r.stopping() }
+
+// freezeOf returns what would happen to an instance at the deadline, if its group works then.
+func (m *Machine) freezeOf(a *app) policy.Freeze {
+	f := a.Freeze
+	for _, b := range m.groupOrSelf(a) {
+		switch {
+		case f.Limit == 0:
+		case b.run != nil && b.run.up && !b.run.freezable:
+			f = policy.Freeze{Bar: "that node has no cgroup to freeze it in"}
+		case b.Freeze.Limit == 0:
+			f = policy.Freeze{Bar: policy.FreezeBar(fmt.Sprintf("it runs with %s, which can't be frozen", b.App))}
+		default:
+			f.Limit = min(f.Limit, b.Freeze.Limit)
+		}
+	}
+	return f
+}
+
+// mayFreeze leaves out an app that starts or stops, because its timeouts would have to pause.
+func (m *Machine) mayFreeze(a *app) bool {
+	unfit := func(b *app) bool { return !b.run.isIntact() || b.claim == nil || b.claim.nonce != b.run.nonce }
+	return a.Spec != nil && !slices.ContainsFunc(m.groupOrSelf(a), unfit) && m.freezeOf(a).Limit > 0
+}
+
+// mayLapse reports whether the session is worth keeping without a lease.
+func (m *Machine) mayLapse() bool {
+	return m.phase == PhaseUp && !m.lease.BucketGone() && m.self.readable() && slices.ContainsFunc(m.apps, m.mayFreeze)
+}
+
+// lapse is like fence, but keeps the session and the apps that can be frozen.
+func (m *Machine) lapse(cause string) {
+	m.emit(audit.Event{Type: audit.LeaseLapsed, Node: m.cfg.Self, Session: m.lease.Session(), Warning: true, Detail: cause})
+	m.lease.Lapse(m.now, cause)
+	m.forgetRequest(&m.self.record)
+	for _, a := range m.apps {
+		if !m.mayFreeze(a) {
+			m.dropClaim(a, ranOut)
+			continue
+		}
+		if m.forgetRequest(&a.record); a.run.frost.Freeze(m.now, m.freezeOf(a).Limit) {
+			a.run.frozenWall = m.cfg.Wall()
+			m.do(FreezeApp{Run: a.run.id})
+		}
+	}
+	m.touchAll()
+	m.markChanged()
+}
+
+// decideLapse gives up a session without a lease when no app can thaw any more.
+func (m *Machine) decideLapse() {
+	if m.lease.Lapsed() && !m.mayLapse() {
+		m.fence(ranOut, m.lease.LapseCause())
+	}
+}
+
+func (in Frozen) apply(m *Machine) {
+	if a := m.touchRun(in.Run); a != nil && a.run.frost.Holds() && !a.run.frost.IsStill() {
+		a.run.frost.Confirm()
+		m.emitRun(a, a.run, audit.AppFrozen, ranOut)
+	}
+}
+
+// superviseFrozen kills or thaws a frozen instance, or lets it wait.
+func (m *Machine) superviseFrozen(a *app) {
+	group := m.groupOrSelf(a)
+	for _, b := range group {
+		if why := m.whyNotFrozen(b); why != "" {
+			for _, member := range group {
+				m.dropClaim(member, why)
+			}
+			m.markDirty()
+			return
+		}
+	}
+	if slices.ContainsFunc(group, func(b *app) bool { return !m.lease.MayThaw(m.now, b.run.frost, m.hindrances()) }) {
+		return
+	}
+	for _, b := range group {
+		frozenFor := m.now.Sub(b.run.frost.Began())
+		b.run.frost = lease.Frost{}
+		b.crashes.Exclude(frozenFor)
+		m.emitRun(b, b.run, audit.AppThawed, fmt.Sprintf("it was frozen for %v", frozenFor.Round(time.Millisecond)))
+		m.do(ThawApp{Run: b.run.id})
+	}
+	m.markChanged()
+}
+
+// whyNotFrozen returns why a member of a frozen group must be killed, or "".
+func (m *Machine) whyNotFrozen(a *app) string {
+	switch {
+	case !a.run.isIntact() || !a.run.frost.Holds() || a.claim == nil:
+		return fmt.Sprintf("%s has ended or must restart, and was frozen", a.App)
+	case m.phase != PhaseUp:
+		return "the node stops"
+	case m.lease.Lapsed() && (!a.started || !a.permitted): // with a lease, it thaws and gets its time to stop
+		return "stopped while it was frozen"
+	}
+	claim := lease.Claim{InRecord: m.ownsByClaim(a), Epoch: a.claim.epoch, Highest: max(a.seen, m.heardEpoch(a))}
+	if !a.reported.Impossible(max(a.allotted, 1)) { // its node may have fallen silent
+		claim.Highest = max(claim.Highest, a.reported)
+	}
+	if why := m.lease.Doom(claim); why != "" {
+		return why
+	}
+	if at, why := m.lease.KillsAt(m.now, a.run.frost); m.passed(at) {
+		return why
+	}
+	return ""
+}
+
+// proveClaim writes the record of a frozen app unchanged. A read would not do: it may come from a server that is cut off.
+func (m *Machine) proveClaim(a *app) {
+	if a.run.isFrozen() && !a.run.frost.IsProved() {
+		m.write(a, OpThaw, func(*policy.AppRecord) {})
+	}
+}
+
+// doubtsLapsedClaim reports whether this node must wait before it acts on a claim that it has dropped in a lapse. It waits
+// for all that a new session would wait for. It also waits for its mirror, or it would give the app away for a moment.
+func (m *Machine) doubtsLapsedClaim(a *app) bool {
+	return m.lease.LapsedSince(a.rec.Owner) &&
+		(m.contradicted(a) || m.awaitsHeartbeats(a) || m.bucket.lost != "" && !m.passed(m.lease.Began().Add(3*m.cfg.Lease.TTL)))
+}
+
+// remains describes the distributed instances of a node without a lease.
+func (m *Machine) remains() (left lease.Remains) {
+	if m.lease.Holder() != "" {
+		return left
+	}
+	for _, a := range m.apps {
+		if r := a.run; a.Spec != nil && r != nil {
+			left.Add(r.frost, r.state >= runKilled, r.detached)
+		}
+	}
+	return left
+}
+
+// survival returns which pause of the network this node's instance survives.
+func (m *Machine) survival(a *app) status.Survival {
+	switch f := m.freezeOf(a); {
+	case a.run == nil || a.Spec == nil || f == policy.Freeze{}:
+		return status.Survival{}
+	case f.Limit == 0:
+		return status.Survival{PauseMS: lease.UnnoticedPause(m.cfg.Lease).Milliseconds(), Killed: f.Bar}
+	default:
+		return status.Survival{PauseMS: f.Limit.Milliseconds()}
+	}
+}
+
+// noteContact tells package lease how much of the panel this node hears.
+func (m *Machine) noteContact() {
+	c := lease.Contact{Size: len(m.panel()), AreVoters: len(m.cfg.Voters) > 0}
+	for _, n := range m.panel() {
+		if n == m.cfg.Self || m.memberOf[n].isUp() {
+			c.Heard++
+		}
+	}
+	m.lease.NoteContact(m.now, c)
+}
+
+// hasHeadStart reports whether another node may still come back to thaw its apps.
+func (m *Machine) hasHeadStart(mb *member, rec *policy.SessionRecord) bool {
+	var limit time.Duration
+	for _, ab := range mb.said {
+		if ab.Survival.Killed == "" && (ab.Frozen || !ab.Ending) {
+			limit = max(limit, ab.Survival.Pause())
+		}
+	}
+	return !m.passed(m.lease.HeadStartEnds(rec, mb.leaseFrom(), limit))
+}

@@ -1,0 +1,46 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// Survival says which pause of the whole network an instance survives. It is zero if that is unknown.
+type Survival struct {
+	PauseMS int64            `json:"pause_ms"`
+	Killed  policy.FreezeBar `json:"killed,omitempty"` // why the node kills the app when its lease runs out; empty: it freezes the app
+}
+
+// Pause returns PauseMS, limited to what a duration can hold several times.
+func (s Survival) Pause() time.Duration {
+	const year = 365 * 24 * time.Hour
+	return time.Duration(min(max(s.PauseMS, 0), year.Milliseconds())) * time.Millisecond
+}
+
+// survivalText returns a line of "regent why", or "".
+func (a *App) survivalText() string {
+	switch s := a.Survival; {
+	case a.Singleton && a.State == AppRunning:
+		return "it survives no pause of the network that outlasts its lease, because regent run can't freeze it"
+	case s == Survival{}:
+		return ""
+	case s.Killed == "":
+		return fmt.Sprintf("it survives a pause of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
+	default:
+		return OneLine(fmt.Sprintf("it survives a pause of the network of about %g s. Then its node kills it, because %s", s.Pause().Seconds(), s.Killed))
+	}
+}
+
+// isFreezable reports whether the app's node would freeze it.
+func (a *App) isFreezable() bool { return a.Survival.PauseMS > 0 && a.Survival.Killed == "" }
+
+// frozenRule says why an app is frozen.
+func (d *Document) frozenRule(a *App) string {
+	text := fmt.Sprintf("%s has lost its lease, and has frozen %s. The app goes on when that node reaches the store, unless another node has taken over", a.Node, a.Name)
+	if !d.Quorum.OK {
+		return text + ": " + d.Quorum.Problem()
+	}
+	return text + ". " + toWatch
+}

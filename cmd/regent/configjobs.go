@@ -47,7 +47,7 @@ func (c *configCheck) warnAboutJobs(file string, cfg *config.Config, now time.Ti
 		if !a.Schedule.IsSet() {
 			continue
 		}
-		if a.Schedule.Zone == "" && !isUTC(now) {
+		if cfg.LacksZone(a.Name) && !isUTC(now) {
 			c.add(file, true, config.Diagnostic{
 				Message: fmt.Sprintf("%s has no zone, so its times are UTC, but this machine is in another zone", a.Name),
 				Hint:    fmt.Sprintf("for the times that cron would use, write the machine's zone, as in schedule: {cron: %q, zone: Europe/Berlin}. To keep UTC, write zone: UTC", a.Schedule.Cron),

@@ -21,7 +21,8 @@ type positions struct {
 	erlangFiles []string
 	origin      origin
 
-	unlistedJobs []policy.App // the jobs that the files leave out of distributed, sorted
+	jobsWithoutZone []policy.App
+	unlistedJobs    []policy.App // the jobs that the files leave out of distributed, sorted
 }
 
 // listPositions says where a list and each of its nodes are.

@@ -74,6 +74,9 @@ func (c *Config) isJob(app policy.App) bool {
 	return ok && a.Schedule.IsSet()
 }
 
+// LacksZone reports whether the app is a job whose times are UTC only because the files name no zone.
+func (c *Config) LacksZone(app policy.App) bool { return slices.Contains(c.at.jobsWithoutZone, app) }
+
 // distributeJobs lets a job without an entry in distributed run on any one node: a job is never a local app.
 // The lists of sync don't count, because they differ between nodes.
 func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
@@ -178,6 +181,9 @@ func (d *decoder) checkJobs(c *Config) {
 // warnAboutJob names what a job's keys mean, if that is probably not what the writer has meant.
 func (d *decoder) warnAboutJob(c *Config, a App) {
 	at := d.entryAt[entryID{"schedule", string(a.Name)}]
+	if _, given := d.entryAt[entryID{"zone", string(a.Name)}]; !given {
+		c.at.jobsWithoutZone = append(c.at.jobsWithoutZone, a.Name)
+	}
 	if slices.ContainsFunc(a.Command, func(word string) bool { return strings.Contains(word, `\%`) }) {
 		d.warnf(at, `the command of %s has \%%. Cron removes that backslash, and regent passes it on`, a.Name).Hint = `if the line comes from a crontab, write % without a backslash`
 	}

@@ -256,7 +256,7 @@ func (m *Machine) killAs(state runState, a *app, why string) {
 	if !a.run.stopping() {
 		m.emitRun(a, a.run, audit.AppStopping, why)
 	}
-	a.run.state = state
+	a.run.state, a.run.job.stopped = state, cmp.Or(a.run.job.stopped, m.now)
 	m.heartbeat.changed = true
 	m.do(KillApp{Run: a.run.id, Cause: why, TooSlow: state == runTimedOut})
 }

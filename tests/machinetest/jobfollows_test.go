@@ -185,3 +185,17 @@ func TestJobIsAMemberBesideAnOlderNode(t *testing.T) {
 	g.order("n1", everywhere(machine.VerbStart, "vip"), "ok")
 	g.wantSteps(groupOnN1)
 }
+
+func TestJobIsKilledAloneInAPauseOfTheNetwork(t *testing.T) {
+	g := bootGroup(t, func(c *cluster, job *machine.AppConfig) {
+		job.Spec.Schedule, c.apps[1].Freeze.Limit = policy.Schedule{Cron: "@daily"}, time.Minute
+	})
+	g.wantSteps(groupOnN1)
+	g.cutAll(20 * time.Second)
+	if _, vip := g.node("n1").shows("vip"); vip.State != status.AppFrozen {
+		g.failWithTrace("vip is " + string(vip.State))
+	}
+	g.wantSteps("-myapp@n1")
+	g.bringBack(time.Second, "n1", "n2", "n3")
+	g.wantSteps("+myapp@n1")
+}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -227,6 +227,27 @@ examples: ## redis and a floating address on three hosts, with faults
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
+# These two need what "make installation" needs, and micromamba. The first run downloads compose, and a newer Debian with its docker.io.
+COMPOSE_5     = bin/compose-5.5.1/bin/docker-compose
+NEWER_DEBIAN  = forky
+COMPOSE_TESTS = COMPOSE='$(CURDIR)/$(COMPOSE_5)' $(call GATE,./tests/install) -parallel 2 $(SHORT) -run '^TestCompose' -args -install
+$(COMPOSE_5):
+	micromamba create -q -y -p '$(CURDIR)/bin/compose-5.5.1' -c conda-forge docker-compose=5.5.1
+
+# An older debootstrap does not know the release by name, but its script for sid fits.
+bin/debian-%:
+	rm -rf $@.part && mkdir -p $@.part && cd $@.part && apt-get download -q debootstrap && dpkg -x debootstrap_*.deb tool && \
+	DEBOOTSTRAP_DIR="$$PWD/tool/usr/share/debootstrap" tool/usr/sbin/debootstrap --variant=minbase \
+		--include=systemd,systemd-sysv,dbus,sudo,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx \
+		$* root http://deb.debian.org/debian "$$PWD/tool/usr/share/debootstrap/scripts/sid"
+	mv $@.part/root $@ && rm -rf $@.part
+
+compose-5: package $(COMPOSE_5) ## the tests of the key compose, with version 5 of compose
+	$(COMPOSE_TESTS)
+
+compose-containerd: package $(COMPOSE_5) bin/debian-$(NEWER_DEBIAN) ## the same with a newer Docker and its containerd image store
+	$(COMPOSE_TESTS) -root '$(CURDIR)/bin/debian-$(NEWER_DEBIAN)' -containerd
+
 # Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2 and e2fsprogs. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine
 	go test ./tests/vm -v -count=1 -timeout 40m -vm $(TESTFLAGS)
@@ -250,7 +271,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -26,11 +27,42 @@ func composeFile(dst *string) field {
 	})
 }
 
+func volumeDir(dst *string) field {
+	return bind(dst, "absolute path", quoteIfSet, func(d *decoder, v tree.Value, key string) string {
+		const expected = "the absolute path of a directory on the app's mount, such as /srv/disk/volumes"
+		d.checkLength(v, key)
+		dir := d.text(v, expected)
+		if path.IsAbs(dir) && !strings.ContainsFunc(dir, unicode.IsControl) {
+			return path.Clean(dir)
+		} else if dir != "" {
+			d.expected(v, expected)
+		}
+		return ""
+	})
+}
+
+// checkVolumeDir refuses a directory that would not move with the app.
+func (d *decoder) checkVolumeDir(c *Config, a App) {
+	var mounts []Mount
+	for earlier, i := []policy.App{a.Name}, 0; i < len(earlier); i++ { // the apps in "with" start first
+		if other, ok := c.App(earlier[i]); ok && !slices.Contains(earlier[:i], other.Name) {
+			mounts, earlier = append(mounts, other.Mounts...), append(earlier, other.With...)
+		}
+	}
+	switch at := d.entryAt[entryID{"apps", string(a.Name)}]; {
+	case a.VolumeDir == "":
+	case a.Compose == "":
+		d.errorf(at, "%s has the key volume_dir, but it is no Compose project", a.Name).Hint = "remove the key"
+	case !slices.ContainsFunc(mounts, func(m Mount) bool { return m.Contains(a.VolumeDir) }):
+		d.errorf(at, "the volume_dir %q of %s is not on a mount of the app", a.VolumeDir, a.Name).Hint = "name a directory below mount.path, of this app or of an app in its key with"
+	}
+}
+
 // finishCompose refuses the keys that don't fit a Compose project, and then gives each project its Unit.
 func (d *decoder) finishCompose(c *Config) {
 	owners := map[[2]string]policy.App{}
 	for i, a := range c.Apps {
-		if a.Compose == "" {
+		if d.checkVolumeDir(c, a); a.Compose == "" {
 			continue
 		}
 		refuse := func(given bool, what, hint string) {

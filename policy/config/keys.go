@@ -151,6 +151,7 @@ type App struct {
 	Command     []string // see Defined
 	Unit        string   // a systemd unit that runs instead of a command; with Compose, it is NAME.compose
 	Compose     string   // the file of a Docker Compose project, which a node holds like a unit
+	VolumeDir   string   // the directory on a mount that gets the project's named volumes
 	FloatingIPs []FloatingIP
 	Mounts      []Mount
 	Data        []Storage     // sorted; without the Mounts
@@ -218,6 +219,7 @@ func (a *App) keys() []key {
 		{"compose", composeFile(&a.Compose), "The file of a [Docker Compose project](compose.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](services.md). An app can consist of addresses alone, without `command` or `unit`."},
 		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md). An app can consist of disks alone."},
+		{"volume_dir", volumeDir(&a.VolumeDir), "A directory on the app's `mount` that gets [the named volumes](compose.md#how-do-i-put-the-volumes-on-a-shared-disk) of a Compose project."},
 		{"data", storages(&a.Data), "The directories of the app's data, or the volumes of a Compose project. A node whose data is [missing, foreign or old](data.md) does not start the app."},
 		{"max_lag", maxLag(a), "A copy of `data` is old if it is more than this time behind the owner. The default is `15m`, and the minimum is `5s`."},
 		{"disposable", storages(&a.Disposable), "The volumes and bind mounts of a Compose project whose content may be lost in a move."},

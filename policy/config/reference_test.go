@@ -145,7 +145,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
 		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
-		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "nodes": "[n2@b]", "failover_timeout": "9s", "freeze": "0s",
+		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "volume_dir": "/d/v", "nodes": "[n2@b]", "failover_timeout": "9s", "freeze": "0s",
 	}
 	check := func(prefix, name, format string) {
 		t.Run(prefix+name, func(t *testing.T) {
@@ -158,6 +158,9 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 			}
 			if name == "max_lag" || name == "disposable" { // they need other keys
 				stored["old.yaml"] = lists + "apps: {web: {compose: /srv/old.yaml, data: db}}"
+			}
+			if name == "volume_dir" {
+				stored["old.yaml"] = lists + "apps: {web: {compose: /srv/old.yaml, mount: {device: /dev/x, path: /d}}}"
 			}
 			if name == "nodes" || name == "failover_timeout" { // such an app is not in distributed
 				stored["old.yaml"] = "apps: {web: {command: [web], nodes: [n1@a]}}"

@@ -4,6 +4,7 @@ package install
 
 import (
 	"cmp"
+	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,17 @@ import (
 
 	"github.com/regent/regent/internal/testkit/wait"
 )
+
+var containerdStore = flag.Bool("containerd", false, "give Docker the containerd image store; needs a -root with a newer docker.io")
+
+// daemonSettings returns a script that writes Docker's settings. The storage can't be an overlay, because the machine's files are one.
+func daemonSettings(more string) string {
+	storage := `"storage-driver": "vfs"`
+	if *containerdStore {
+		storage = `"storage-driver": "native", "features": {"containerd-snapshotter": true}`
+	}
+	return "echo '{" + storage + more + "}' >/etc/docker/daemon.json\n"
+}
 
 // worker is the program of the services. It notes its starts and its stop signal in /srv/web/notes/NAME, and counts
 // its starts in a volume. Its stop takes a moment, which a kill would cut short.
@@ -26,24 +38,27 @@ wait`
 const twoServices = `x-common: &common {image: worker, restart: always, cap_drop: [MKNOD], volumes: [./notes:/notes, /data]}
 services:
   db: {<<: *common, command: [worker, db], stop_signal: SIGUSR1}
-  front: {<<: *common, command: [worker, front], depends_on: [db], ports: ["80:80"]}`
+  front: {<<: *common, command: [worker, front], depends_on: [db], ports: ["80:80", "5000:5000/udp"]}`
 
 const disposable = `disposable: [/srv/web/notes, "db:/data", "front:/data"]`
 
 // withDocker returns a script that gives a machine a daemon of its own, an image, and a project in /srv/web.
-// The storage can't be an overlay, because the machine's files are one. The daemon may change only the settings of the machine's own network.
+// The daemon may change only the settings of the machine's own network.
 func withDocker(t *testing.T, project string) string {
 	program := cmp.Or(os.Getenv("COMPOSE"), "/opt/compose/bin/docker-compose")
-	for _, file := range []string{program, "/usr/sbin/dockerd"} {
-		if _, err := os.Stat(filepath.Join(*root, file)); err != nil && *enabled {
+	onHost := filepath.Join(*root, program)
+	if source, _ := filepath.Abs("../.."); strings.HasPrefix(program, source+"/") {
+		onHost, program = program, "/src"+strings.TrimPrefix(program, source)
+	}
+	for _, file := range []string{onHost, filepath.Join(*root, "usr/sbin/dockerd")} {
+		if _, err := os.Stat(file); err != nil && *enabled {
 			t.Fatalf("%v. Install docker.io, and set COMPOSE to the path of compose 2", err)
 		}
 	}
 	return `rm -rf /usr/local/bin/docker* /usr/local/lib*/docker /root/.docker /etc/docker /var/lib/docker /var/lib/containerd
 mkdir -p /usr/local/lib/docker/cli-plugins /etc/docker /srv/web/notes image/bin /etc/systemd/system/docker.service.d
 ln -s ` + program + ` /usr/local/lib/docker/cli-plugins/docker-compose
-echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
-cat >/etc/systemd/system/docker.service.d/test.conf <<'END'
+` + daemonSettings("") + `cat >/etc/systemd/system/docker.service.d/test.conf <<'END'
 [Unit]
 Wants=dbus.service
 After=dbus.service
@@ -70,6 +85,22 @@ const (
 	killRegent = "echo 1 >/sys/fs/cgroup/system.slice/regent.service/cgroup.kill"
 	byHand     = "cd /srv/web; docker compose "
 )
+
+// crash returns a script that lets a service exit with 7.
+func crash(service string) string { return "kill -USR2 $(" + pidOf(service) + ")" }
+
+func pidOf(service string) string {
+	return "docker inspect web-" + service + "-1 --format '{{.State.Pid}}'"
+}
+
+// restartsAlone runs a script that must give one service a new process, while another keeps its own.
+func (m *machine) restartsAlone(t *testing.T, service, other, script string) {
+	t.Helper()
+	before, others := m.asRoot(t, pidOf(service)), m.asRoot(t, pidOf(other))
+	m.asRoot(t, script)
+	m.awaits(t, "pid=$(sudo "+pidOf(service)+"); [ $pid != "+before+" ]; grep regent /proc/$pid/cgroup; sudo regent status --check", "all is well")
+	equal(t, "the process of "+other, m.asRoot(t, pidOf(other)), others)
+}
 
 // refusesDockerStart also shows that the machine's Docker is at work again.
 func (m *machine) refusesDockerStart(t *testing.T) {
@@ -121,6 +152,23 @@ var composeFaults = []fault{
 		c.a.refusesDockerStart(t)
 		healA(t, c)
 	}},
+	{"a service restarts alone", true, func(t *testing.T, c *cluster) {
+		c.a.restartsAlone(t, "front", "db", crash("front"))
+		c.b.awaits(t, "sudo regent why web", "service front: running, restarts: 1")
+		c.serves(t)
+	}},
+	{"a restart that is stuck in Docker, and a cut", false, func(t *testing.T, c *cluster) {
+		// The scope of a container can't get its process while systemd hangs.
+		c.a.asRoot(t, "docker kill web-front-1")
+		c.a.signal(t, syscall.SIGSTOP)
+		defer c.a.signal(t, syscall.SIGCONT)
+		c.b.awaits(t, "sudo regent logs web", "front restarts alone, because it was stopped")
+		cutA(t, c)
+		c.runsOn(t, c.b, c.c)
+		c.a.signal(t, syscall.SIGCONT)
+		c.a.refusesDockerStart(t)
+		healA(t, c)
+	}},
 	{"docker start on a standby", false, func(t *testing.T, c *cluster) {
 		c.b.refusesDockerStart(t)
 		c.c.refusesDockerStart(t) // it has only had containers from before regent
@@ -147,6 +195,23 @@ var composeFaults = []fault{
 		c.c.asRoot(t, "docker tag worker kept; docker rmi worker")
 		c.b.awaits(t, "sudo regent status", "the image worker")
 		c.c.asRoot(t, "docker tag kept worker")
+	}},
+	{"a standby lacks a variable and a free port, and has another image", false, func(t *testing.T, c *cluster) {
+		c.a.asRoot(t, "echo KEY=secret >/srv/web/.env")
+		c.b.awaits(t, "! sudo regent status --check", "regent@c lacks the variable KEY of .env")
+		c.b.awaits(t, "sudo regent why web", "the image worker on regent@c differs") // each machine has made its own
+		c.a.asRoot(t, "rm /srv/web/.env")
+		c.c.asRoot(t, "systemd-run --unit=other busybox httpd -f")
+		c.b.awaits(t, "! sudo regent status --check", "the port 80/tcp of the service front is in use")
+		c.c.asRoot(t, "systemctl stop other")
+	}},
+	{"a UDP client during a move", false, func(t *testing.T, c *cluster) {
+		c.hub.asRoot(t, "systemd-run --unit=udp bash -c 'exec >/dev/udp/10.0.0.9/5000; while sleep 0.1; do echo; done'")
+		c.b.despite(t, "not ready to take over|failed there", "sudo regent takeover web --to regent@b")
+		// The kernel has the rule of Docker, and shows a packet to it only if that packet begins a flow.
+		c.b.awaits(t, "sudo iptables -t nat -vnL DOCKER | awk '/dpt:5000/ && $1 > 0'", "DNAT")
+		c.hub.asRoot(t, "systemctl stop udp")
+		c.b.run(t, "sudo regent takeover web --to regent@a")
 	}},
 }
 

@@ -104,10 +104,12 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	m.awaits(t, "sudo regent start my-web; sudo regent status --check", "all is well")
 
 	t.Log("crashes")
-	restartsAfter("docker exec web-db-1 sh -c 'kill -USR2 1' || true", "the service db has ended with the exit code 7")
+	m.restartsAlone(t, "db", "front", "docker exec web-db-1 sh -c 'kill -USR2 1' || true")
+	m.awaits(t, "sudo regent events", "the service db has ended with the exit code 7")
+	m.restartsAlone(t, "extra", "db", byHand+"restart extra")
 	restartsAfter("docker stop web-extra-1", "the service extra was stopped through Docker")
 	restartsAfter(byHand+"up --detach || true", "")
-	restartsAfter(`echo '{"storage-driver": "vfs", "live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker`, "")
+	restartsAfter(daemonSettings(`, "live-restore": true`)+"systemctl restart docker", "")
 
 	t.Log("with live-restore, the project survives a restart of Docker")
 	before := m.asRoot(t, theDB)
@@ -175,6 +177,12 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 		{service: "env_file: secrets.env", want: "needs /srv/web/secrets.env"},
 		{service: "cgroup_parent: own.slice", want: "has cgroup_parent"},
 		{service: "networks: [proxy]", script: "printf '\\nnetworks: {proxy: {external: true}}' >>/srv/web/compose.yaml", want: "docker network create proxy"},
+		{service: "environment: {A: '${KEY:?}'}", want: "needs the variable KEY"},
+		{service: "devices: [/dev/ttyUSB7]", want: "the device /dev/ttyUSB7"},
+		{service: "container_name: taken", script: "docker create --name taken worker sh", want: "docker rename taken"},
+		{service: "networks: [own]", script: "docker network create web_own; printf '\\nnetworks: {own: {}}' >>/srv/web/compose.yaml", want: "docker network rm web_own"},
+		{service: "volumes: ['v:/v']", script: "docker volume create web_v; printf '\\nvolumes: {v: {driver_opts: {type: none, o: bind, device: /srv}}}' >>/srv/web/compose.yaml",
+			want: "the volume web_v exists with another driver"},
 		{service: "profiles: [x]", want: "no active service"},
 		{env: "DOCKER_HOST: 'tcp://127.0.0.1:1'", want: "is remote"},
 		{env: "DOCKER_HOST: 'unix:///run/rootless.sock'", want: "is rootless"},
@@ -184,7 +192,7 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 		{script: "cp -r /srv/web /opt; cd /opt/web; docker compose create --force-recreate", want: "in /opt/web is also named web"},
 		{script: "rm -r /usr/local/lib/docker", want: "compose plugin"},
 		{script: "systemctl stop docker.socket docker", want: "daemon does not answer"},
-		{script: `sed -i 's/}/, "exec-opts": ["native.cgroupdriver=cgroupfs"]}/' /etc/docker/daemon.json; systemctl start docker`, want: "cgroup driver cgroupfs"},
+		{script: daemonSettings(`, "exec-opts": ["native.cgroupdriver=cgroupfs"]`) + "systemctl start docker", want: "cgroup driver cgroupfs"},
 	} {
 		m.run(t, "sudo tee /srv/web/compose.yaml", "services: {db: {image: worker, command: [worker], "+c.service+"}}")
 		m.asRoot(t, c.script)
@@ -214,7 +222,8 @@ func TestComposeContainerThatStartsDuringATakeover(t *testing.T) {
 	m.awaits(t, "sudo docker inspect web-front-1 --format '{{.HostConfig.CgroupParent}}'", "regent-web")
 	m.awaits(t, "sudo regent why web", "stopped containers that ran without regent: web-db-1, web-front-1")
 
-	t.Log("a container from a saved image is no part of the project")
+	t.Log("a container from a built or a saved image is no part of the project")
+	m.asRoot(t, "docker run --name trial --cap-drop MKNOD --network none -l com.docker.compose.project=web -l com.docker.compose.service=db worker sleep 0") // as from an image that compose has built
 	m.asRoot(t, "docker run --detach --name rescue --cap-drop MKNOD --network none $(docker images -q 'regent-saved:web-db-*') sleep 1000; regent start web")
 	m.awaits(t, "cat /srv/web/notes/db", "2")
 	m.says(t, "sudo docker exec rescue cat /index.html", "hello")

@@ -119,7 +119,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
-		return samehost.AwaitDisk(readFileMax, func() error {
+		return samehost.AwaitDisk(examineLimit(app), func() error {
 			problems := w.Problems()
 			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip"}, problems[0].Key) {
 				return fmt.Errorf("%w: %w", config.ErrMachine, problems.Err())
@@ -143,6 +143,14 @@ func (r *Reloader) withOwnJobs(c *config.Config) *config.Config {
 	return c.WithOwnJobs(r.Roster.Self)
 }
 
+// examineLimit gives a project more time, because each look at it runs compose several times.
+func examineLimit(app config.App) time.Duration {
+	if app.Compose != "" {
+		return 3 * readFileMax
+	}
+	return readFileMax
+}
+
 // CheckRestart returns why an app that runs here could not start again.
 func (r *Reloader) CheckRestart(name policy.App) error {
 	if !slices.Contains(r.Agent.Status().Instances, name) {
@@ -160,7 +168,7 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 		}
 		def := r.Runners.definition(c, *app)
 		def.Runs = true
-		return samehost.AwaitDisk(readFileMax, func() error { return workload.Of(def).Problems().Err() })
+		return samehost.AwaitDisk(examineLimit(*app), func() error { return workload.Of(def).Problems().Err() })
 	})...)
 }
 

@@ -32,7 +32,7 @@ type keeping struct {
 
 // unitOf names the unit or the Compose project of an app.
 func unitOf(app config.App) osproc.Command {
-	return osproc.Command{Unit: app.Unit, Compose: app.Compose, Env: app.Env}
+	return osproc.Command{Unit: app.Unit, Compose: app.Compose, VolumeDir: app.VolumeDir, Env: app.Env}
 }
 
 // awaitAdoptions waits until the units that ran before they became apps have stopped.
@@ -57,7 +57,7 @@ func (a *Runners) keepUnits() {
 		}
 		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), "", app.Schedule.IsSet()}
 		if app.Compose != "" {
-			wanted.project = fmt.Sprint(app.Compose, app.Env)
+			wanted.project = fmt.Sprintln(app.Compose, app.VolumeDir, app.Env)
 		}
 		if k, ok := a.units[app.Unit]; ok && k.keeping == wanted {
 			kept[app.Unit] = k

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -62,4 +63,17 @@ func TestPageOnAnExternalNATS(t *testing.T) {
 	otto.gets("/", http.StatusOK, `otto \(operator\).*&lt;b&gt;backup`)
 	s.Terminate()
 	otto.gets("/", http.StatusOK, `The cluster does not answer(?s:.*)this picture is from(?s:.*)myapp`)
+}
+
+func TestPageRunsAJobNow(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	h := rig.NewHost(t)
+	h.Configure("c.yaml", "servers: [node1@lxw]\napps: {report: {command: [echo, reported], schedule: '0 0 29 2 *'}}\n", "node1@lxw")
+	h.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", h.File("data"), "--start", "report", "--http", "127.0.0.1:0")
+	rig.AwaitStatus(t, "the job has an owner", func() (status.Document, error) { return h.Status() }, rig.IsReady(1, "report"))
+	v := visit(t, h.Must("ui", "--on", "node1@lxw"))
+	v.gets("/apps/report", http.StatusOK, "Run now")
+	v.posts(v.previews("do=trigger&app=report", "one run of report starts on node1@lxw"), http.StatusOK, "Run report now")
+	v.gets("/apps/report", http.StatusOK, "has succeeded(?s:.*)reported")
 }

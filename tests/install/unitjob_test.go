@@ -91,11 +91,15 @@ func TestRunsThatLogIn(t *testing.T) {
 	for _, app := range []string{"script", "unit"} {
 		for script, result := range map[string]string{
 			`runuser -l dba -c "echo began; sleep 777 | gzip"`:           "within its timeout (10s); last lines: ",
-			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: map[string]string{"script": "regent: ", "unit": "has succeeded"}[app],
+			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: "has succeeded",
 		} {
 			m.asRoot(t, "echo '"+script+"' >/run/work")
 			m.says(t, "sudo regent trigger --wait "+app+" 2>&1 || true", result)
 			m.fails(t, "pgrep -u dba -x sleep", "")
+		}
+		if app == "script" {
+			m.asRoot(t, `echo 'su - dba -c "sleep 777" &' >/run/work`)
+			m.fails(t, "sudo regent trigger --wait script", "left a child")
 		}
 		m.asRoot(t, `echo 'su - dba -c "sleep 777"' >/run/work; regent trigger `+app)
 		m.awaits(t, "cat /proc/$(pgrep -u dba -x sleep)/cgroup", "regent")

@@ -25,33 +25,47 @@ var logins = []string{"/sys/fs/cgroup/user.slice/*/session-*.scope", "/sys/fs/cg
 var ErrBlind = errors.New("the node lacks CAP_SYS_NICE, so it can't follow a run into a login, as with su - or runuser -l. Two such runs can overlap")
 
 // escaped returns the marked processes in the cgroups of logins.
-func (m Mark) escaped() (pids []int, err error) {
+func (m Mark) escaped() (all []escapee, err error) {
 	for _, pattern := range logins {
 		sessions, _ := filepath.Glob(pattern)
 		for _, session := range sessions {
 			for _, pid := range processesIn(session) {
 				slack, refused := os.ReadFile(procFile(pid, "timerslack_ns"))
 				if strings.TrimSpace(string(slack)) == strconv.Itoa(int(m)) {
-					pids = append(pids, pid)
+					all = append(all, escapee{pid, session})
 				} else if errors.Is(refused, fs.ErrPermission) && os.Geteuid() == 0 {
 					err = ErrBlind
 				}
 			}
 		}
 	}
-	return pids, err
+	return all, err
+}
+
+type escapee struct {
+	pid   int
+	login string // its cgroup
+}
+
+// mayLeave is false for su itself, which ends with its child. If the cgroup became empty while su still opens the login,
+// logind would drop the login, and leave su without an answer.
+func (e escapee) mayLeave() bool {
+	id := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(e.login), "session-"), ".scope")
+	state, _ := os.ReadFile("/run/systemd/sessions/" + id)
+	_, rest, known := strings.Cut(string(state), "\nLEADER=")
+	return len(state) > 0 && !(known && strings.HasPrefix(rest, strconv.Itoa(e.pid)+"\n"))
 }
 
 // Fetch moves the processes that have escaped back into the run's cgroup. So all that ends the run ends them too, also
-// after the node's death. Without a cgroup it does nothing.
-func (m Mark) Fetch(cgroup string) error {
-	pids, err := m.escaped()
-	for _, pid := range pids {
-		if cgroup != "" {
-			_ = os.WriteFile(cgroup+"/cgroup.procs", []byte(strconv.Itoa(pid)), 0) // End kills what stays outside
+// after the node's death. It reports whether it has found any, also if they stay outside.
+func (m Mark) Fetch(cgroup string) (found bool, _ error) {
+	all, err := m.escaped()
+	for _, e := range all {
+		if cgroup != "" && e.mayLeave() {
+			_ = os.WriteFile(cgroup+"/cgroup.procs", []byte(strconv.Itoa(e.pid)), 0) // End kills what stays outside
 		}
 	}
-	return err
+	return len(all) > 0, err
 }
 
 const fetchEvery = 200 * time.Millisecond
@@ -59,7 +73,7 @@ const fetchEvery = 200 * time.Millisecond
 // Follow repeats Fetch until ctx ends. It calls warn() at most once.
 func (m Mark) Follow(ctx context.Context, cgroup string, warn func(error)) {
 	for warned := false; async.Sleep(ctx, fetchEvery); {
-		if err := m.Fetch(cgroup); err != nil && !warned {
+		if _, err := m.Fetch(cgroup); err != nil && !warned {
 			warned = true
 			warn(err)
 		}
@@ -70,16 +84,16 @@ func (m Mark) Follow(ctx context.Context, cgroup string, warn func(error)) {
 func (m Mark) End(stuck func(pid int)) {
 	const stuckAfter = 2 * time.Second
 	for began, told := time.Now(), false; ; time.Sleep(10 * time.Millisecond) {
-		pids, _ := m.escaped()
-		if len(pids) == 0 {
+		all, _ := m.escaped()
+		if len(all) == 0 {
 			return
 		}
-		for _, pid := range pids {
-			_ = unix.Kill(pid, unix.SIGKILL)
+		for _, e := range all {
+			_ = unix.Kill(e.pid, unix.SIGKILL)
 		}
 		if time.Since(began) > stuckAfter && !told {
 			told = true
-			stuck(pids[0])
+			stuck(all[0].pid)
 		}
 	}
 }

@@ -5,7 +5,7 @@ package leftover
 import "context"
 
 // Fetch does nothing: this system has no cgroups.
-func (Mark) Fetch(string) error { return nil }
+func (Mark) Fetch(string) (bool, error) { return false, nil }
 
 // Follow does nothing.
 func (Mark) Follow(context.Context, string, func(error)) {}

@@ -52,22 +52,29 @@ func (r *Runner) followLogins(i *run.Instance, s run.Start, c *child) (end func(
 }
 
 // awaitLeftovers gives the processes that a run has left the stop timeout, as cron lets a logger behind a pipe finish.
-// It reports whether only idle daemons remain, which are no unfinished work.
-func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (idle bool) {
+// It reports whether work is unfinished. Idle daemons are none.
+func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (unfinished bool) {
+	if r.Command.Unit != "" { // systemd has ended the rest
+		return false
+	}
 	exited, cgroup := time.Now(), r.Command.cgroupOf(c)
 	every := min(time.Second, r.Command.StopTimeout/2)
-	_ = r.Command.markOf(s).Fetch(cgroup) // followLogins warns
 	verdict, looked := leftover.Work, time.Time{}
 	var before []leftover.Process
 	waitWhile(func() bool {
-		if i.Ending().Err() != nil || !r.Command.body().leftProcesses(c) {
+		inside := c.leftProcesses()
+		outside, _ := r.Command.markOf(s).Fetch(cgroup)                       // followLogins warns
+		if unfinished = inside || outside || c.leftProcesses(); !unfinished { // a process may move in either direction meanwhile
 			return false
 		}
 		if time.Since(looked) >= every {
 			now := leftover.Look(cgroup)
 			verdict, before, looked = leftover.Judge(before, now, c.group.PGID), now, time.Now()
 		}
-		return verdict != leftover.IdleAgents && time.Since(exited) < r.Command.StopTimeout
+		if outside { // su still waits for its child
+			verdict = leftover.Work
+		}
+		return i.Ending().Err() == nil && verdict != leftover.IdleAgents && time.Since(exited) < r.Command.StopTimeout
 	})
-	return verdict != leftover.Work
+	return unfinished && verdict == leftover.Work
 }

@@ -168,13 +168,13 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
 	forbidFreeze()
-	onlyIdle := !s.Due.IsZero() && r.awaitLeftovers(i, s, c)
+	unfinished := !s.Due.IsZero() && r.awaitLeftovers(i, s, c)
 	stopped := i.Ending().Err() != nil
 	if stopped {
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
 		<-c.exited
 	}
-	ran, left := time.Since(began), !stopped && !onlyIdle && b.leftProcesses(c)
+	ran, left := time.Since(began), !stopped && (unfinished || s.Due.IsZero() && b.leftProcesses(c))
 	killed := i.Killed()
 	// The whole group got the stop signal, so every process may use the full stop timeout.
 	waitWhile(func() bool { return stopped && i.Killed() == nil && b.stillStops(c) })

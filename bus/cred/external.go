@@ -39,7 +39,7 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	line("      { nkey: %s, permissions: { publish: { deny: %q } } }", a.PublicKey(Cluster), changeSubjects(a.cluster))
 	line("    ]")
 	line("    exports: [")
-	for _, o := range sharedSubjects(access.Admin, a.cluster, jsAPI) {
+	for _, o := range exportedSubjects(access.Roles, a.cluster, jsAPI) {
 		answers := ""
 		if o.answers != "" {
 			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.window)
@@ -79,9 +79,9 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 // public key. It names no role: each role has its own NATS account, which limits what its users may do.
 func ExternalUser(cluster, key string) string {
 	subjects := "regent." + cluster
-	return fmt.Sprintf("{ nkey: %s, permissions: { publish: [%q, %q, %q, %q, %q], subscribe: [%q, %q] } }", key,
-		subjects+".api.*.*."+key, subjects+".node.*.ping", "$SRV.INFO.regent", "$JS."+RoleDomain+".API.>", "$SYS.REQ.USER.INFO",
-		"_INBOX.>", subjects+".event.>")
+	return fmt.Sprintf("{ nkey: %s, permissions: { publish: [%q, %q, %q, %q, %q, %q], subscribe: [%q, %q, %q, %q] } }", key,
+		subjects+".api.*.*."+key, subjects+".node.*.ping", "$SRV.>", "$JS."+RoleDomain+".API.>", anyAck, "$SYS.REQ.USER.INFO",
+		"_INBOX.>", subjects+".event.>", subjects+".hb.>", subjects+".inspect.*.inbox.>")
 }
 
 // Permissions are the subjects that a user may publish and subscribe to.

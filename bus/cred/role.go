@@ -2,6 +2,7 @@ package cred
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,21 @@ func sharedSubjects(r access.Role, cluster, jsAPI string) []sharedSubject {
 	for _, read := range reads {
 		all = append(all, sharedSubject{subject: jsAPI + "." + read, local: "$JS." + RoleDomain + ".API." + read, kind: jwt.Service})
 	}
+	if r != access.Holder {
+		all = append(all, inspectionSubjects(r, cluster)...)
+	}
+	return all
+}
+
+// exportedSubjects returns the subjects that any of these roles can reach, each of them once.
+func exportedSubjects(roles []access.Role, cluster, jsAPI string) (all []sharedSubject) {
+	for _, r := range slices.Backward(roles) {
+		for _, o := range sharedSubjects(r, cluster, jsAPI) {
+			if !slices.Contains(all, o) {
+				all = append(all, o)
+			}
+		}
+	}
 	return all
 }
 
@@ -61,7 +77,7 @@ func sharedSubjects(r access.Role, cluster, jsAPI string) []sharedSubject {
 // account can import them: accounts of apps may import nothing.
 func exports(cluster string) jwt.Exports {
 	var all jwt.Exports
-	for _, o := range sharedSubjects(access.Holder, cluster, defaultAPI) {
+	for _, o := range exportedSubjects(append(slices.Clone(access.Roles), access.Holder), cluster, defaultAPI) {
 		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.kind, ResponseType: o.answers, ResponseThreshold: o.window})
 	}
 	return all
@@ -103,18 +119,20 @@ func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.Audience = a.cluster
 	claims.Tags.Add(roleTag + string(r))
 	claims.Sub.Allow.Add("_INBOX.>")
+	if r != access.Holder {
+		claims.Pub.Allow.Add(anyAck)
+	}
 	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
+	api := "regent." + a.cluster + ".api.*."
 	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
 		if o.kind == jwt.Stream {
 			claims.Sub.Allow.Add(o.subject)
-		} else {
-			subject := cmp.Or(o.local, o.subject)
-			if api, ok := strings.CutSuffix(subject, everyKey); ok {
-				subject = api + "." + claims.Subject
-			}
-			claims.Pub.Allow.Add(subject)
+		} else if !strings.HasPrefix(o.subject, api) {
+			claims.Pub.Allow.Add(cmp.Or(o.local, o.subject))
 		}
 	}
+	// The token must fit into one line of the protocol, so it has the key only once. The account imports only the verbs of the role.
+	claims.Pub.Allow.Add(api + "*." + claims.Subject)
 }
 
 const roleTag = "regent-role:"

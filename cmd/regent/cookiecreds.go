@@ -60,7 +60,7 @@ If the cluster uses an external NATS:
   - A login has the files "url" and "nkey". --tlsca adds "ca", and --role adds "login".
   - With --role, the command prints one more line to add to each server's configuration.`,
 		Example: `  regent cookie creds --role operator --name alice --dir alice && regent status --creds alice
-  regent cookie creds --context regent && nats --context regent kv ls regent_default
+  regent cookie creds --role viewer --name bob --context regent && nats --context regent kv ls regent_default
   regent cookie creds --context regent-sys --system && nats --context regent-sys server ls
   regent cookie creds --context myapp --app myapp && nats --context myapp stream ls
   regent cookie creds --dir ./creds --server tls://a.example:4222
@@ -211,7 +211,7 @@ func (f *credsCommand) saveContext(path, dir string) error {
 		s.Description += ", app " + string(f.app)
 	case f.role != "":
 		s.Description += ", " + string(f.role) + " " + f.name
-		s.JSDomain = cred.RoleDomain
+		s.JSDomain, s.InboxPrefix = cred.RoleDomain, cred.InspectionInbox(f.role, f.cluster)
 	}
 	return writeContext(path, s)
 }

@@ -106,20 +106,24 @@ var messages = map[string]string{
 	"warden of a node, input":       "manager/run/warden update",
 
 	"from NATS, account":  "cmd/regent/doctor userOf()",
+	"from NATS, consumer": "manager/internal/keys consumerRequest",
+	"from NATS, query":    "manager/internal/keys apiQuery",
+	"from NATS, reply":    "manager/internal/keys apiReply",
 	"from NATS, greeting": "embedded readName()",
 	"from NATS, sender":   "bus/service identifySender()",
 }
 
 // encodings describes the types whose JSON does not follow from their definition. The words on the right are frozen.
 var encodings = map[string]string{
-	"encoding/json RawMessage": "any",
-	"syscall Signal":           "int",
-	"time Duration":            "nanoseconds",
-	"time Time":                "time",
-	"policy Duration":          "duration as text",
-	"policy Time":              "time in milliseconds or null",
-	"policy Timeout":           "milliseconds or null",
-	"policy VersionField":      "int",
+	"encoding/json RawMessage":                            "any",
+	"github.com/nats-io/nats.go/jetstream ConsumerConfig": "any",
+	"syscall Signal":                                      "int",
+	"time Duration":                                       "nanoseconds",
+	"time Time":                                           "time",
+	"policy Duration":                                     "duration as text",
+	"policy Time":                                         "time in milliseconds or null",
+	"policy Timeout":                                      "milliseconds or null",
+	"policy VersionField":                                 "int",
 }
 
 // Every JSON field of the program: in records, messages, files and the output of commands.

@@ -100,10 +100,47 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"stream", "info", "KV_regent_default"}, `regent\.default\.kv\.>`, `Replicas: 3`)
 	c.requests()
 
+	c.looksInsideAsAPerson()
+
 	c.context = "regent-sys"
 	c.shows([]string{"server", "ls"}, `node1@lxw .* default `, `node2@lxw .* default `, `node3@lxw .* default `)
 	c.shows([]string{"server", "report", "jetstream"}, `RAFT Meta Group Information`, `node1@lxw`, `node2@lxw`, `node3@lxw`)
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
+}
+
+// looksInsideAsAPerson reads with logins that can't write, and that can be revoked.
+func (c *cli) looksInsideAsAPerson() {
+	c.T.Helper()
+	refused := func(text string, args ...string) {
+		c.T.Helper()
+		wait.Seeing(c.T, fmt.Sprintf("nats %v fails with %q", args, text), func() (string, bool) {
+			r := rig.Run(c.T, c.Command(c.nats, append([]string{"--context", c.context, "--timeout", "2s"}, args...)...))
+			if r.Code == 0 {
+				c.T.Fatalf("nats %v has worked: %s", args, r.Out)
+			}
+			return r.ErrOut, strings.Contains(r.ErrOut, text)
+		})
+	}
+	for _, c.context = range []string{"admin", "viewer"} {
+		c.creds(c.url, "--context", c.context, "--role", c.context, "--name", c.context)
+		c.shows([]string{"kv", "ls"}, `regent_default `)
+		c.shows([]string{"kv", "ls", "regent_default"}, `(?m)^app\.myapp$`, `(?m)^config$`)
+		c.ownership()
+		c.shows([]string{"kv", "history", "regent_default", "app.myapp"}, `app\.myapp .* PUT .* \{"owner":"node1`)
+		c.viewsEvents()
+		c.shows([]string{"sub", "regent.default.hb.>", "--count", "1"}, `\{"v":1,"node":"node[123]@lxw",`)
+		c.shows([]string{"micro", "ls"}, `node node[123]@lxw`)
+		c.shows([]string{"micro", "info", "regent"}, `node: node[123]@lxw`)
+		c.output(c.Program, "status", "--context", c.context)
+		refused("", "kv", "put", "regent_default", "app.myapp", "{}")
+		if c.context == "admin" {
+			c.shows([]string{"kv", "history", "regent_default", "config"}, `config .* PUT`)
+		}
+	}
+	refused("role admin", "kv", "get", "regent_default", "config")
+	refused("role admin", "kv", "history", "regent_default", "logins")
+	c.output(c.Program, "cookie", "revoke", "viewer", "--server", c.url)
+	refused("uthorization", "kv", "ls")
 }
 
 // messages watches the messages that a command sends to a process. It repeats
@@ -149,16 +186,22 @@ func (c *cli) ownership() {
 // events reads the history, also with "stream view", which needs a terminal.
 func (c *cli) events() {
 	c.T.Helper()
-	started := []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
 	var out string
 	wait.For(c.T, "nats sub --stream shows the start", func() bool { // on a busy machine, the two seconds may end before the first message
 		out = c.run("sub", "--stream", "regent_default_events", "--last-per-subject", "--count", "5", "regent.default.event.*.myapp", "--wait", "2s")
 		return strings.Contains(out, "app_started")
 	})
-	c.matches("sub --stream", out, started)
+	c.matches("sub --stream", out, startOfMyapp)
+	c.viewsEvents()
+}
+
+var startOfMyapp = []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
+
+func (c *cli) viewsEvents() {
+	c.T.Helper()
 	// A busy machine has more events about nodes than fit on a page, and the CLI would then wait for a key.
 	if out := natscli.View(c.T, c.Command, c.nats+" --context "+c.context+" stream view regent_default_events 25 --subject 'regent.default.event.*.myapp'"); out != "" {
-		c.matches("stream view", out, started)
+		c.matches("stream view", out, startOfMyapp)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestRolesAreEnforced(t *testing.T) {
 		case <-time.After(wait.Patience):
 			t.Errorf("%s can ask in the name of another", r)
 		}
-		for _, secret := range []string{"regent.default.hb.>", "regent.default.kv.>", "$KV.regent_default.>", "regent.default.node.>", ">"} {
+		for _, secret := range []string{"regent.default.inspect.>", "regent.default.kv.>", "$KV.regent_default.>", "regent.default.node.>", ">"} {
 			if _, err := p.SubscribeSync(secret); err != nil {
 				t.Fatal(err)
 			}

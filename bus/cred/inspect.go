@@ -1,0 +1,51 @@
+package cred
+
+import (
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/regent/regent/policy/access"
+)
+
+// The nats CLI reads a bucket through a consumer, and whoever may create one can make the server publish to any subject.
+// So these requests of people go to the nodes, which rewrite them. See manager/internal/keys/inspect.go.
+
+// inspectionOf returns the start of the subjects for a role. An operator sees what a viewer sees.
+func inspectionOf(r access.Role, cluster string) string {
+	if r != access.Admin {
+		r = access.Viewer
+	}
+	return "regent." + cluster + ".inspect." + string(r)
+}
+
+// InspectionInbox returns the inbox prefix with which a role gets the messages of consumers.
+func InspectionInbox(r access.Role, cluster string) string {
+	return inspectionOf(r, cluster) + ".inbox"
+}
+
+// inspectionSubjects returns what the nats CLI needs, beyond the subjects of regent's own commands.
+func inspectionSubjects(r access.Role, cluster string) []sharedSubject {
+	all := []sharedSubject{
+		{subject: InspectionInbox(r, cluster) + ".>", kind: jwt.Stream},
+		{subject: "regent." + cluster + ".hb.>", kind: jwt.Stream},
+	}
+	for _, subject := range []string{"INFO", "INFO.regent.*", "PING", "PING.regent", "STATS.regent", "STATS.regent.*"} {
+		all = append(all, sharedSubject{subject: "$SRV." + subject, kind: jwt.Service, answers: jwt.ResponseTypeStream, window: 3 * time.Second})
+	}
+	calls := []string{"INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.CREATE.>", "CONSUMER.INFO.>", "CONSUMER.DELETE.>", "CONSUMER.MSG.NEXT.>"}
+	if r != access.Admin { // an admin asks the server itself
+		calls = append(calls, "STREAM.MSG.GET.KV_regent_"+cluster)
+	}
+	for _, call := range calls {
+		o := sharedSubject{subject: inspectionOf(r, cluster) + ".api." + call, local: "$JS." + RoleDomain + ".API." + call, kind: jwt.Service}
+		if call == "CONSUMER.MSG.NEXT.>" {
+			o.answers, o.window = jwt.ResponseTypeStream, 10*time.Second
+		}
+		all = append(all, o)
+	}
+	return all
+}
+
+// anyAck lets "nats stream view" acknowledge without an error. No account imports the subject, and these consumers need no acknowledgement.
+const anyAck = "$JS.ACK.>"

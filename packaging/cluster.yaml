@@ -1,13 +1,13 @@
-# The configuration of regent. All machines of a cluster need the same file.
-# After a change, run: systemctl reload regent
+# The configuration of regent. All machines of a cluster need the same file. See: man regent.yaml
 #
-# With no keys, this machine is a cluster of its own, without apps.
-# For three machines, fill in these keys before you start the node for the first time:
+# For a new cluster, write a file like the one below, and run: sudo regent init FILE
+# After a change, run: sudo regent apply FILE
 #
 # hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
 # servers: [regent@a, regent@b, regent@c]
 # sync: {optional: [regent@a, regent@b, regent@c], timeout: 3s}
-# distributed:
-#   - {app: myapp, nodes: [regent@a, regent@b, regent@c]}
+# remote_apply: true
 # apps:
-#   myapp: {command: [/bin/sleep, infinity], user: nobody}
+#   myapp: {command: [/bin/sleep, infinity], user: nobody, nodes: all}
+#
+# With no keys, the service makes this machine a cluster of its own, without apps.

@@ -11,4 +11,6 @@ fi
 systemctl daemon-reload
 if systemctl is-active --quiet regent; then
 	echo "The node still runs the old version of regent. On one machine at a time, run: systemctl restart regent"
+elif [ ! -e /etc/regent/cookie ]; then
+	echo "For a new cluster, run: sudo regent init FILE. To join one, run: sudo regent join. See: man regent"
 fi

@@ -12,7 +12,7 @@ import (
 //     newTakeover (control.go) sends a request to a node, newApps (status.go) prints a part of the
 //     status, and newBackup (backup.go) reads the store. They all connect with target.run and
 //     print with printResult. Return errors: exit.go adds the command's name and the exit code.
-//     Its Use line names the arguments: see argumentsOf.
+//     Its Use line names the arguments: see argumentsOf. For APP and NODE there, and for flags with these words, see names.go.
 //     Its Annotations are reads(ROLE) or changes(ROLE); without them it needs the cookie, and changes something.
 //  2. Add the function to a section below.
 //  3. Generate the reference: go test ./cmd/regent -run TestReferenceIsCurrent -rewrite
@@ -59,7 +59,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("See what happens:", newStatus(), newUI(), newTop(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newNotify(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newInit(), newInvite(), newJoin(), newDoctor(), newReport(), newApply(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newRelease(), newVersion())
-	root.AddCommand(newDemoApp())
+	root.AddCommand(newDemoApp(), newShare())
 	finish(root)
 	return root
 }
@@ -69,6 +69,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 func finish(cmd *cobra.Command) {
 	run := cmd.RunE
 	cmd.Args = argumentsOf(cmd)
+	useNames(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return withExitCode(title(cmd), run(cmd, args)) }
 	for _, sub := range cmd.Commands() {
 		finish(sub)

@@ -23,7 +23,7 @@ func newConfig() *cobra.Command {
 		Example: `  regent config check cluster.yaml
   regent config show cluster.yaml
   regent config apply cluster.yaml`,
-	}, newConfigCheck(), newConfigShow(), newConfigApply())
+	}, newConfigCheck(), newConfigShow(), newConfigApply(), newConfigSchema())
 }
 
 func newConfigCheck() *cobra.Command {

@@ -286,6 +286,8 @@ func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 		hint = "systemd runs a node as root. Run the command with sudo, or use a login: --creds DIR"
 	case nodefile.ServiceRuns():
 		hint = "systemd runs a node, but the node is not connected yet. Run: systemctl status regent"
+	default:
+		hint = cmp.Or(startHint(), hint)
 	}
 	err = cmp.Or(err, fmt.Errorf("no node of cluster %q runs on this machine as this user", cluster))
 	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}

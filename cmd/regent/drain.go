@@ -112,22 +112,37 @@ func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {
 
 func newUndrain() *cobra.Command {
 	var t target
+	var noWait bool
 	r := service.Request{Verb: service.VerbUndrain}
 	cmd := &cobra.Command{
 		Use:         "undrain NODE",
 		Annotations: changes(access.Operator),
 		Short:       "Let a drained node run apps again",
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
-earlier in the app's list, as it does when a node returns.`,
+earlier in the app's list, as it does when a node returns.
+
+If the node is a voter, the command then waits until it is up and has a complete copy of the
+records. So after exit code 0, you may stop the next machine. If the voter stays down for a
+minute, the exit code is 1.`,
 		Example: `  regent undrain regent@a`,
 		PreRunE: readNode(&r),
-		RunE: t.giveOrder(&r, func(doc, _ *status.Document) string {
-			if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
-				return fmt.Sprintf("%s was not drained: no change\n", r.Node)
-			}
-			return fmt.Sprintf("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", r.Node)
-		}),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+				if _, err := c.order(ctx, doc, r); err != nil {
+					return err
+				}
+				text := "%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n"
+				if n := doc.FindNode(r.Node); n.Name != "" && !n.Drained {
+					text = "%s was not drained: no change\n"
+				}
+				if err := printf(cmd, text, r.Node); err != nil || noWait || !slices.Contains(doc.Quorum.Voters, r.Node) {
+					return err
+				}
+				return c.awaitFullVoter(ctx, r.Node)
+			})
+		},
 	}
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "don't wait for a voter's copy")
 	t.bind(cmd)
 	return cmd
 }

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"strings"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -68,7 +71,7 @@ func withExitCode(what string, err error) error {
 	return &ExitError{Code: exitFailed, What: what, Err: err}
 }
 
-const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent reload --all"
+const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent apply"
 
 // requestError adds an exit code and a hint to the error of a request to node n.
 func requestError(n node.Name, verb string, err error) error {
@@ -145,9 +148,15 @@ func report(w io.Writer, err error) int {
 }
 
 func printError(w io.Writer, text, hint string) {
-	fmt.Fprintln(w, "regent:", oneLine(tokenForm.ReplaceAllString(text, "[token]")))
+	var priority string
+	if journal.Gets(os.Stderr) {
+		if priority = journal.Error; strings.HasPrefix(text, "warning: ") {
+			priority = journal.Warning
+		}
+	}
+	fmt.Fprintln(w, priority+"regent:", oneLine(tokenForm.ReplaceAllString(text, "[token]")))
 	if hint != "" {
-		fmt.Fprintln(w, "hint:", oneLine(tokenForm.ReplaceAllString(hint, "[token]")))
+		fmt.Fprintln(w, priority+"hint:", oneLine(tokenForm.ReplaceAllString(hint, "[token]")))
 	}
 }
 

@@ -194,14 +194,14 @@ func (s *setup) inviteLine(host string) string {
 // isSample reports whether a file is the untouched packaging/cluster.yaml of any release. An upgrade keeps the old one.
 func isSample(file []byte) bool {
 	sum := fmt.Sprintf("%.8x", sha256.Sum256(file))
-	return sum == "5db6ef26a545ba86" || sum == "011c2c40e5db1014"
+	return sum == "5db6ef26a545ba86" || sum == "011c2c40e5db1014" || sum == "0ad0534ac06d5c81"
 }
 
 // keepNew drops the files that are installed already. It fails if the machine belongs to another cluster.
 func (s *setup) keepNew(files map[string][]byte) error {
 	belongs := func(path, has string) error {
 		return failure(title(s.command), "this machine already belongs to a cluster: %s has %s. Nothing was changed", path, has).
-			withHint("to change settings, edit " + s.file + ". To leave that cluster, see the end of docs/install.md")
+			withHint("to change settings, run: " + s.line("apply", "FILE") + ". To leave that cluster, see the end of docs/install.md")
 	}
 	for _, path := range []string{s.cookie.File, s.file, s.env} {
 		old, err := os.ReadFile(path)

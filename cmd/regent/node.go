@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
@@ -316,9 +317,9 @@ func (f *nodeFlags) logger(w *spool.Writer) (*slog.Logger, error) {
 	case !ok:
 		return nil, fmt.Errorf("--log-level %q: expected debug, info, warn or error", f.logLevel)
 	case f.logFormat == "json":
-		return newLogger(w, slog.NewJSONHandler, options), nil
+		return newLogger(w, journal.JSONHandler, options), nil
 	}
-	return newLogger(w, slog.NewTextHandler, options), nil
+	return newLogger(w, journal.TextHandler, options), nil
 }
 
 // hostList reads NAME=ADDR from REGENT_HOSTS and --host. The flags come last, so they win.

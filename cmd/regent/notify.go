@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"os"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/manager/notify"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
@@ -85,7 +85,7 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 		return printf(cmd, "the receiver has taken the test event\n")
 	}
 	f.Name = cmp.Or(f.Name, f.defaultName(command))
-	f.Self, f.Logger = policy.Nonce(uuid.NewString()), newLogger(stderr, slog.NewTextHandler, nil)
+	f.Self, f.Logger = policy.Nonce(uuid.NewString()), newLogger(stderr, journal.TextHandler, nil)
 	ctx, stop := context.WithCancelCause(cmd.Context())
 	defer stop(nil)
 	var c *client

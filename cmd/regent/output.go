@@ -3,12 +3,14 @@ package main
 import (
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -18,6 +20,7 @@ import (
 func appOutputPrinter(w io.Writer, format string) func(policy.Line) {
 	var mu sync.Mutex
 	clean := sanitizerFor(w, format == "json")
+	toJournal := journal.Gets(os.Stdout)
 	return func(l policy.Line) {
 		l.Text = clean(l.Text)
 		mu.Lock()
@@ -28,6 +31,8 @@ func appOutputPrinter(w io.Writer, format string) func(policy.Line) {
 				Message string `json:"msg"`
 				policy.Line
 			}{"INFO", "output", l})
+		} else if toJournal {
+			fmt.Fprintf(w, "epoch=%d stream=%s %s: %s\n", l.Epoch, l.Stream, l.App, l.Text)
 		} else {
 			fmt.Fprintf(w, "%s epoch=%d stream=%s %s: %s\n", l.Time.Format(applog.TimeFormat), l.Epoch, l.Stream, l.App, l.Text)
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"html"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"
@@ -114,7 +114,7 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	defer end()
 	page := web.NewPage(l, "To get a new link, press Enter in the terminal where regent ui runs.")
 	defer page.Close()
-	defer web.Serve(l, page, newLogger(outliveOutput(f.command), slog.NewTextHandler, nil))()
+	defer web.Serve(l, page, newLogger(outliveOutput(f.command), journal.TextHandler, nil))()
 	visitor := web.Visitor{
 		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: remote.NewWatcher(c.remote()),
 		Role: func() (access.Role, error) { return c.role(), nil },

@@ -33,6 +33,8 @@ type field struct {
 	allowed string // the possible values, in Markdown
 	entry   string // placeholder for the names in a mapping, such as NODE in addresses.NODE
 	keys    []key  // the nested keys of the value, or of each entry
+
+	choices []string // all possible values, for the schema; nil: there are others
 }
 
 // before returns a field that calls a function before it reads a value.
@@ -97,15 +99,19 @@ func negatedBoolean(off *bool) field {
 
 // either returns the field for a choice of two words. The first word means true.
 func either(dst *bool, yes, no string) field {
-	return bind(dst, code(yes)+", "+code(no), words(yes, no), func(d *decoder, v tree.Value, what string) bool {
+	f := bind(dst, code(yes)+", "+code(no), words(yes, no), func(d *decoder, v tree.Value, what string) bool {
 		return readWord(d, v, what, yes, no) == yes
 	})
+	f.choices = []string{yes, no}
+	return f
 }
 
 func oneOf[T ~string](dst *T, choices ...T) field {
-	return bind(dst, join(choices, code), quoteIfSet, func(d *decoder, v tree.Value, what string) T {
+	f := bind(dst, join(choices, code), quoteIfSet, func(d *decoder, v tree.Value, what string) T {
 		return readWord(d, v, what, choices...)
 	})
+	f.choices = convert(choices, plain)
+	return f
 }
 
 func integer(dst *int, low, high int) field {

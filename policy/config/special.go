@@ -283,6 +283,7 @@ func variables(dst *map[string]string) field {
 
 func signal(dst *string) field {
 	f := oneOf(dst, "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "ABRT", "ALRM", "PIPE", "WINCH", "KILL")
+	f.choices = append(f.choices, convert(f.choices, func(name string) string { return "SIG" + name })...)
 	return f.before(func(_ *decoder, v *tree.Value) { v.Text = strings.TrimPrefix(v.Text, "SIG") })
 }
 

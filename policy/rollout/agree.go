@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	hintCopy     = "copy the right file to each machine, and run the command again"
+	hintCopy     = "copy the right file to each machine, and run the command again. With remote_apply, only run: regent apply FILE"
 	hintIntended = hintCopy + ". If the difference is intended, use regent config apply, regent reload and regent start"
 )
 

@@ -28,16 +28,16 @@ const (
 	DiffersFromNodes   = "differs_from_nodes"
 )
 
-const hintApply = "If the files are old, replace them. If they are new, run: regent config apply FILE"
+const hintApply = "If the files are old, replace them. If they are new, run: regent apply. With remote_apply, run for both: regent apply FILE"
 
 // CompareFiles finds the problems in what the nodes say about their files. uses() reports whether a key matters on a node.
 func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key string) bool) (problems []FileProblem) {
 	nodes := slices.Sorted(maps.Keys(files))
 	for _, p := range []FileProblem{
-		{Kind: string(policy.FilesBroken), RestartFails: true, Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent reload --all --dry-run"},
-		{Kind: string(policy.FilesUnusable), RestartFails: true, Text: "have settings with which an app can't start: after a restart, the node could not run that app", Hint: "To see the cause, run: regent reload --all --dry-run"},
-		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent reload --all"},
-		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent reload --all --dry-run"},
+		{Kind: string(policy.FilesBroken), RestartFails: true, Text: "have an error or can't be read: a restart of the node would fail", Hint: "To see the error, run: regent apply --dry-run"},
+		{Kind: string(policy.FilesUnusable), RestartFails: true, Text: "have settings with which an app can't start: after a restart, the node could not run that app", Hint: "To see the cause, run: regent apply --dry-run"},
+		{Kind: string(policy.FilesChanged), Text: "differ from what runs: they were changed, but not reloaded", Hint: "Run: regent apply"},
+		{Kind: string(policy.FilesPartly), Text: "differ from what runs, and a reload can't apply the change", Hint: "To see what to do, run: regent apply --dry-run"},
 		{Kind: DiffersFromCluster, RestartFails: true, Text: "differ from the cluster in lists, timeouts or rules: a restart of the node would fail", Hint: hintApply},
 		{Kind: DiffersFromCluster, Unapplied: true, Text: "differ from the cluster in lists, timeouts or rules: the change is not applied", Hint: "If the change is right, copy the file to each machine, and run: regent apply"},
 		{Kind: DiffersFromCluster, Text: "differ from the cluster in lists, timeouts or rules", Hint: hintApply},
@@ -91,7 +91,7 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		text := fmt.Sprintf("the configuration of %s differs from that of %s", listOf(odd), listOf(groups[usual]))
 		i := slices.IndexFunc(problems, func(p FileProblem) bool { return p.Text == text })
 		if i < 0 {
-			const hint = "If that is a mistake, copy the right file to each machine. Then run: regent reload --all"
+			const hint = "If that is a mistake, copy the right file to each machine, and run: regent apply. With remote_apply, only run: regent apply FILE"
 			i, problems = len(problems), append(problems, FileProblem{Kind: DiffersFromNodes, Nodes: odd, Text: text, Hint: hint})
 		}
 		problems[i].Keys = append(problems[i].Keys, s.key)

@@ -24,6 +24,7 @@ var folders = []folder{
 	{"policy/...", "decides: everything in it is pure", []string{"internal/calendar", "internal/slew"}},
 	{"internal/async", "has patterns of goroutines and channels", nil},
 	{"internal/disk", "writes files so that they survive a crash", nil},
+	{"internal/journal", "formats a log for systemd's journal", nil},
 	{"internal/listener", "frees the port of a listener at once", nil},
 	{"internal/resolve", "looks host names up, and remembers their addresses", nil},
 	{"internal/virtualtime", "lets a test replace the clock of leases and the network of a command", nil},
@@ -72,7 +73,7 @@ var folders = []folder{
 var testCode = []string{"tests/...", "internal/testkit/..."}
 
 // basics are like the standard library: every folder except policy may import them.
-var basics = []string{"internal/async", "internal/calendar", "internal/disk", "internal/listener", "internal/slew"}
+var basics = []string{"internal/async", "internal/calendar", "internal/disk", "internal/journal", "internal/listener", "internal/slew"}
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{

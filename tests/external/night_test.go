@@ -229,7 +229,7 @@ func (o *onCall) appOrders() {
 	o.happens("The operator gives the app one more variable in cluster.yaml.")
 	o.config = strings.Replace(o.config, "env: {", "env: {COLOUR: blue, ", 1)
 	o.configure("node1", "node2", "node3")
-	o.sees("regent status | grep reload", "node1@lxw, node2@lxw, node3@lxw", "regent reload --all")
+	o.sees("regent status | grep reload", "node1@lxw, node2@lxw, node3@lxw", "regent apply")
 	o.sees("regent reload --all --dry-run")
 	o.types("regent reload --all --yes")
 	o.happens("The operator changes that variable.")

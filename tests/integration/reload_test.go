@@ -66,7 +66,7 @@ func TestReload(t *testing.T) {
 
 	edit("V: first", "V: second")
 	m.Until("changed files", client, hasFileProblems("not_reloaded"))
-	says(0, "status", "not reloaded", "regent reload --all")
+	says(0, "status", "not reloaded", "regent apply")
 	says(0, "config apply c.yaml", "not applied: apps.myapp.env", "regent reload --all")
 	says(0, "reload --all --dry-run", "V first -> second", "myapp runs there, and will restart")
 	says(1, "reload --all", "nothing was changed", "--yes")

@@ -96,7 +96,12 @@ func (v *voter) boot() {
 func (v *voter) does(line, program string) {
 	v.T.Helper()
 	switch {
-	case line == "regent doctor":
+	case line == "regent undrain NODE":
+		wait.For(v.T, v.name+" answers", func() bool { return v.sees().Quorum.OK }) // as after systemctl restart
+		if v.Must("undrain", v.name); strings.Contains(v.Run("undrain", "--help").Out, "--no-wait") {
+			return
+		}
+		// An older version does not wait.
 		wait.For(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
 			out := v.Run("doctor").Out
 			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")

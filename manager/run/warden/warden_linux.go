@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/journal"
 	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run/samehost"
@@ -43,7 +44,8 @@ func startProcess(watchdog *feeder) (*os.Process, samehost.Group, *os.File, erro
 	if watchdog != nil {
 		files = append(files, watchdog.device)
 	}
-	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: files, Sys: &syscall.SysProcAttr{Pdeathsig: earlyWarning}})
+	env := []string{journal.Variable + "=" + os.Getenv(journal.Variable)}
+	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Env: env, Files: files, Sys: &syscall.SysProcAttr{Pdeathsig: earlyWarning}})
 }
 
 // Main must be the first call in main of every program that has a Client. In a warden it never
@@ -70,7 +72,7 @@ func Main(connect Connect) {
 	}
 
 	var logQueue spool.Queue
-	w := &warden{log: logQueue.Logger(slog.New(slog.NewTextHandler(os.Stderr, nil))).With("warden of", parent)}
+	w := &warden{log: logQueue.Logger(slog.New(journal.TextHandler(os.Stderr, nil))).With("warden of", parent)}
 	err := w.open(parent)
 	if err == nil && w.awaitFailure(connect) {
 		go w.releaseDisks() // at once, because a process that survives SIGKILL must not delay that

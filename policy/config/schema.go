@@ -1,0 +1,129 @@
+package config
+
+// This file describes the tables of keys.go to editors and to man.
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/regent/regent/policy"
+)
+
+// Key describes one key of a YAML file, in plain text.
+type Key struct {
+	Path    string // such as apps.APP.stop.signal
+	Value   string
+	Default string
+	Meaning string
+}
+
+// Keys returns all keys that have a description, in the order of the tables.
+func Keys() []Key { return describeKeys("", documentedKeys()) }
+
+// documentedKeys returns the keys with the defaults of a YAML file.
+func documentedKeys() []key {
+	keys := newConfig().keys()
+	findKey(keys, "apps").keys = new(newApp("", policy.RegentRules)).keys()
+	return keys
+}
+
+func describeKeys(prefix string, keys []key) (all []Key) {
+	for _, k := range keys {
+		path := strings.TrimSuffix(prefix+k.name+"."+k.entry, ".")
+		if k.meaning != "" {
+			all = append(all, Key{path, plainText(k.allowed), strings.TrimSuffix(strings.TrimPrefix(k.print(), "# "), "[]"), plainText(k.meaning)})
+		}
+		all = append(all, describeKeys(path+".", k.keys)...)
+	}
+	return all
+}
+
+var markdownLink = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
+
+func plainText(markdown string) string {
+	return strings.ReplaceAll(markdownLink.ReplaceAllString(markdown, "$1"), "`", "")
+}
+
+// schema is the part of JSON Schema that the keys need.
+type schema map[string]any
+
+// JSONSchema returns the schema of a YAML file. It checks names and types. Load checks much more.
+func JSONSchema() []byte {
+	s := objectSchema(documentedKeys())
+	s["$schema"], s["title"] = "http://json-schema.org/draft-07/schema#", "The configuration of regent"
+	text, _ := json.MarshalIndent(s, "", "  ") // texts, lists and maps can always be encoded
+	return append(text, '\n')
+}
+
+func objectSchema(keys []key) schema {
+	properties := schema{}
+	for _, k := range keys {
+		s := k.schema()
+		for range strings.FieldsFuncSeq(k.entry, func(r rune) bool { return r == '.' }) {
+			s = schema{"type": []string{"object", "null"}, "additionalProperties": s}
+		}
+		if k.meaning != "" {
+			s["description"] = plainText(k.meaning)
+		}
+		properties[k.name] = s
+	}
+	return schema{"type": []string{"object", "null"}, "properties": properties, "additionalProperties": false}
+}
+
+func scalar() schema           { return schema{"type": []string{"string", "number"}} }
+func listOf(s schema) schema   { return schema{"type": "array", "items": s} }
+func anyOf(s ...schema) schema { return schema{"anyOf": s} }
+func only(words ...any) schema { return schema{"enum": words} }
+
+// schema follows the words with which the manual describes the value. Unknown words mean a text or a number.
+func (f field) schema() schema {
+	one, orList := strings.CutSuffix(f.allowed, ", or a list")
+	switch {
+	case orList:
+		f.allowed = one
+		return anyOf(f.schema(), listOf(f.schema()))
+	case f.choices != nil:
+		return schema{"enum": f.choices}
+	case f.keys != nil:
+		return f.mappingSchema()
+	case one == "anything":
+		return schema{}
+	case one == "`true`, `false`":
+		return schema{"type": "boolean"}
+	case one == "integer", one == "number":
+		return schema{"type": one}
+	case strings.HasPrefix(one, "duration"):
+		s := anyOf(schema{"type": "string", "pattern": `^(0|([0-9.]+(ns|us|µs|ms|s|m|h))+)$`}, only(0))
+		if strings.Contains(one, "infinity") {
+			s = anyOf(s, only("infinity"))
+		}
+		return s
+	case strings.HasSuffix(one, "`all`"):
+		return anyOf(only("all"), listOf(anyOf(scalar(), listOf(scalar()))))
+	case strings.HasPrefix(one, "list of"):
+		return listOf(schema{})
+	case one == "string" && f.entry != "": // a variable
+		return schema{"type": []string{"string", "number", "boolean"}}
+	}
+	return scalar()
+}
+
+// mappingSchema also allows the short form of a mapping.
+func (f field) mappingSchema() schema {
+	s := objectSchema(f.keys)
+	for _, k := range f.keys {
+		if strings.Contains(k.meaning, "Short form:") {
+			return anyOf(s, k.schema())
+		}
+	}
+	switch {
+	case f.allowed == "list of entries":
+		return listOf(s)
+	case strings.HasPrefix(f.allowed, "`notify`"):
+		return anyOf(s, only("notify"))
+	case f.allowed == "address":
+		return anyOf(s, scalar())
+	}
+	return s
+}

@@ -147,7 +147,7 @@ func TestComposeLosesNoVolume(t *testing.T) {
 	if advice, _, _ = strings.Cut(advice, ". Then"); advice == "" {
 		t.Fatalf("no advice in: %s", out)
 	}
-	keepsData()
+	m.says(t, "sudo docker exec web-db-1 cat /named/x", "named")
 	m.asRoot(t, "regent stop web; mount /dev/disk/by-id/one /srv/disk; "+advice+`; umount /srv/disk
 		sed -i 's|"named:/named"|&, "seeded:/seeded"|' /srv/web/compose.yaml; regent reload; regent start web`)
 	keepsData()

@@ -247,7 +247,8 @@ func (k *keeping) replaceStrays(ctx context.Context) error {
 // noteVolumes gives a ledger to the containers that an older regent has made. Create keeps the ledger from then on.
 func (k *keeping) noteVolumes(ctx context.Context) error {
 	s := k.seen
-	if s.problem != nil || !disk.Missing(string(k.spec.ledger)) || !slices.ContainsFunc(s.all, s.model.isOwn) {
+	lacksImage := func(name string) bool { return len(s.model.Services[name].image.RootFS.Layers) == 0 } // its volumes are unknown
+	if !disk.Missing(string(k.spec.ledger)) || !slices.ContainsFunc(s.all, s.model.isOwn) || slices.ContainsFunc(s.model.names(), lacksImage) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, systemd.WorkMax)

@@ -54,10 +54,10 @@ func TestFilesAndDevicesThatDockerDoesNotMake(t *testing.T) {
 
 func TestTheAdviceForAMissingImage(t *testing.T) {
 	for service, want := range map[string]string{
-		"image: shop": "run in /srv/web: COMPOSE_PROFILES='a b' docker compose --file compose.yaml pull s", "image: shop, build: {}": "build s", "build: {}": "the image web-s of",
+		"image: shop": "run in /srv/web: COMPOSE_PROFILES='a b' docker compose --file stack.yml pull s", "image: shop, build: {}": "build s", "build: {}": "the image web-s of",
 	} {
 		m := modelOf(t, "{name: web, services: {s: {"+service+"}}}")
-		m.Env = []string{"COMPOSE_PROFILES=a b", "PASSWORD=x"}
+		m.File, m.Env = "/srv/web/stack.yml", []string{"COMPOSE_PROFILES=a b", "PASSWORD=x"}
 		says(t, service, m.findImages(t.Context(), newFakeDaemon(t, nil).Daemon), want)
 	}
 }
@@ -117,5 +117,17 @@ func TestALoopbackPortMakesNoServer(t *testing.T) {
 	_, local := listen(t)
 	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.Contains(got, fmt.Sprint(local.Port(), "/tcp")) {
 		t.Errorf("the open ports are %v", got)
+	}
+}
+
+func TestAContainerMustSeeTheDiskInAMovedVolume(t *testing.T) {
+	m, local := modelOf(t, "volumes: {db: {name: web_db}}"), t.TempDir()
+	m.VolumeDir = t.TempDir()
+	m.moveVolumes()
+	must(t, os.Mkdir(m.VolumeDir+"/web_db", 0o700))
+	for seen, want := range map[string]string{m.VolumeDir + "/web_db": "", local: "is not bound to the disk", "/gone": ""} {
+		c := Container{Mounts: []mounted{{Name: "web_db", Source: local, Destination: seen}}}
+		c.State.Pid = os.Getpid()
+		says(t, seen, m.confirmMoved(c), want)
 	}
 }

@@ -97,3 +97,17 @@ func (m Model) placeVolumes(ctx context.Context, d Daemon) error {
 	}
 	return nil
 }
+
+// confirmMoved returns an error if a running container has got Docker's own directory in place of the disk. Docker binds
+// a volume only for its first user, and does not notice when the unmount of the disk removes that mount.
+func (m Model) confirmMoved(c Container) error {
+	for _, r := range m.Volumes {
+		for _, at := range c.Mounts {
+			inside := fmt.Sprintf("/proc/%d/root%s", c.State.Pid, at.Destination)
+			if r.moved && at.Name == r.Name && !sameFile(inside, r.Options["device"]) && sameFile(inside, at.Source) {
+				return fmt.Errorf("the volume %s of %s is not bound to the disk. Look for new files in %s, and restart Docker", r.Name, c.Name, at.Source)
+			}
+		}
+	}
+	return nil
+}

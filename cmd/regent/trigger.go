@@ -161,7 +161,7 @@ func (f *runFollower) result(ctx context.Context) (job.Result, error) {
 
 func (f *runFollower) exit(r job.Result) error {
 	if r.Outcome == job.Succeeded {
-		fmt.Fprintf(f.command.ErrOrStderr(), "regent: the run of %s has succeeded on %s\n", f.app.Name, r.Node)
+		fmt.Fprintf(f.command.ErrOrStderr(), "the run of %s has succeeded on %s\n", f.app.Name, r.Node)
 		return nil
 	}
 	e := failure("trigger", "%s: %s", f.app.Name, status.OneLine(r.String()))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -337,16 +336,6 @@ func (l *loop) prepareStart(ctx context.Context, app policy.App) {
 	}
 }
 
-// losesOrder reports whether the files lack a member of the app's group in the cluster, and that matters. The order of
-// cleanups and unmounts comes from the files.
-func losesOrder(files *config.Config, app policy.App, group []policy.App) bool {
-	lacks := slices.ContainsFunc(group, func(member policy.App) bool { return !slices.Contains(files.Together(app), member) })
-	return lacks && slices.ContainsFunc(group, func(member policy.App) bool {
-		a, ok := files.App(member)
-		return ok && (len(a.Mounts) > 0 || len(a.Cleanup.Command) > 0)
-	})
-}
-
 func (l *loop) startApp(a machine.StartApp) {
 	runner, ok := l.Runners[a.App]
 	if !ok {
@@ -361,7 +350,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. List it under distributed, and run: regent apply"})
 		return
 	}
-	if losesOrder(l.files, a.App, a.Together) {
+	if l.files.LosesOrder(a.App, a.Together) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}

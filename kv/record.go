@@ -252,7 +252,7 @@ func decodeSpec(value []byte) (*policy.SpecRecord, error) {
 	if err := cmp.Or(badJSON, badSpecs, badLoaded); err != nil {
 		return nil, fmt.Errorf("not a specification: %w", err)
 	}
-	return r, cmp.Or(checkNames(r.Voters...), checkNames(r.Node))
+	return r, cmp.Or(checkNames(r.FirstServers()...), checkNames(r.Node))
 }
 
 func checkNames(names ...node.Name) error {

@@ -253,6 +253,9 @@ func newPlan(o *Options) (p plan, err error) {
 		err = p.guessVoters(o)
 	}
 	p.spec = &policy.SpecRecord{Node: self, Digest: policy.Digest(o.Cluster, p.guess.Voters, c.Specs), Voters: p.guess.Voters, Specs: c.Specs}
+	if p.external {
+		p.spec.Servers = c.Servers
+	}
 	return p, err
 }
 

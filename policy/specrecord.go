@@ -20,6 +20,7 @@ type SpecRecord struct {
 	Digest  string       `json:"digest"`            // hash of the cluster's name, Voters and Specs; nodes compare their files with it
 	Applied bool         `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
 	Voters  []node.Name  `json:"voters"`            // of the first boot, sorted; older versions compare them; see package voters for the current ones
+	Servers []node.Name  `json:"servers,omitempty"` // on an external NATS: the key servers of the first boot; not in the digest
 	Specs   []Spec       `json:"apps"`              // from the configuration files, sorted by app
 	Loaded  []Spec       `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
 	Before  []string     `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
@@ -38,6 +39,9 @@ func Digest(cluster string, voters []node.Name, specs []Spec) string {
 	sum := sha256.Sum256([]byte(b.String()))
 	return hex.EncodeToString(sum[:16])
 }
+
+// FirstServers returns the nodes that the key servers has given to the jobs at the first boot.
+func (r *SpecRecord) FirstServers() []node.Name { return slices.Concat(r.Voters, r.Servers) }
 
 // WithVoters returns the record with other voters, and the digest for them.
 func (r *SpecRecord) WithVoters(cluster string, voters []node.Name) SpecRecord {

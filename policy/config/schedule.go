@@ -101,7 +101,7 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 // a job without an entry in distributed keeps the list that it got from the voters of the first boot, for as long as the
 // entries name the same nodes. Any other list may be from an entry that was removed, so it follows the files.
 func (c *Config) SpecsBeside(cluster []policy.Spec, firstVoters []node.Name) []policy.Spec {
-	if len(c.at.unlistedJobs) == 0 || len(firstVoters) == 0 {
+	if len(c.at.unlistedJobs) == 0 {
 		return c.Specs
 	}
 	listed := func(specs []policy.Spec) []node.Name {

@@ -115,6 +115,7 @@ func TestEditOfServersChangesNoListOfAJob(t *testing.T) {
 	for _, c := range []struct{ name, cluster, files, want string }{
 		{"only servers", old + db, edited + db, "[[n@a n@b n@c]]"},
 		{"no other app", old, edited, "[[n@a n@b n@c]]"},
+		{"the first servers on an external NATS", db, edited + db, "[[n@a]]"},
 		{"another node in distributed", old + db, edited + strings.Replace(db, "n@a", "n@e", 1), "[[n@a n@b n@d n@e]]"},
 		{"a new entry", old + db, edited + entry, "[[n@b]]"},
 		{"a removed entry", old + entry, old + db, "[[n@a n@b n@c]]"},

@@ -33,7 +33,7 @@ type Status struct {
 	Files        []status.FileProblem
 	Instances    []policy.App  // the apps that have processes on this node, also while they start or stop
 	Specs        []policy.Spec // the specification in use, without the apps that were loaded at run time
-	FirstVoters  []node.Name   // the voters of the cluster's first boot; none on an external NATS
+	FirstVoters  []node.Name   // the voters of the cluster's first boot; on an external NATS, its key servers
 
 	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
@@ -68,7 +68,7 @@ func (m *Machine) status(cache *statusCache) Status {
 		Session: m.lease.Holder(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
 		Stall: m.lease.Stall(m.now, m.bucket.seq, m.hindrances()), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
-	s.Files, s.Specs, s.FirstVoters = m.fileProblems(), m.spec.current.Specs, m.spec.current.Voters
+	s.Files, s.Specs, s.FirstVoters = m.fileProblems(), m.spec.current.Specs, m.spec.current.FirstServers()
 	s.Nodes = append(s.Nodes, m.selfStatus())
 	for _, mb := range m.members {
 		if st, known := m.nodeStatus(mb); known && !m.isForgotten(mb) {

@@ -60,7 +60,7 @@ func (m *Machine) learnSpec(c policy.Record) {
 		s.current, m.heartbeat.changed = s.current.WithVoters(m.cfg.Cluster, rec.Voters), true
 		s.files = m.cfg.Specification.WithVoters(m.cfg.Cluster, rec.Voters).Digest
 	}
-	if beside := m.cfg.SpecsBeside; beside != nil && !s.settled() && rec.Digest != s.current.Digest && policy.SameSpecs(beside(rec.Specs, rec.Voters), rec.Specs) {
+	if beside := m.cfg.SpecsBeside; beside != nil && !s.settled() && rec.Digest != s.current.Digest && policy.SameSpecs(beside(rec.Specs, rec.FirstServers()), rec.Specs) {
 		s.current.Specs, s.files = rec.Specs, rec.Digest // nor do they change the list of a job
 	}
 	if rec.Digest != s.current.Digest && rec.Same(&s.current) {

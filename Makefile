@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -205,11 +205,14 @@ bench-quick: ## fails if regent has become much slower than these tables say
 chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)
-	$(if $(findstring -row,$(CHAOSFLAGS)),,$(MAKE) chaos-leases)
+	$(if $(findstring -row,$(CHAOSFLAGS)),,$(MAKE) chaos-leases chaos-pauses)
 
 # Also needs keepalived, loop devices, and a clone with the whole history. CHAOSFLAGS='-run TestLeasePauses' selects one table.
 chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, and the writes of an idle disk
-	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 40m -leases $(CHAOSFLAGS)
+	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 60m -leases $(CHAOSFLAGS)
+
+chaos-pauses: package ## the part of chaos that pauses the network under Debian's unit of redis
+	go test ./tests/install -run TestRedisOutlivesPauses -v -count=1 -timeout 30m -install -pauses
 
 chaos-short: ## the part of chaos that CI runs
 	$(call GATE,./tests/chaos) -run 'TestChaos$$|TestObserver' -args -chaos=short $(CHAOSFLAGS)

@@ -5,11 +5,14 @@ package chaos
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var pauseTable = table{"pauses", []string{"cluster", "whole network: survived, s", "killed by, s", "one machine: survived, s", "killed by, s"}}
@@ -20,13 +23,16 @@ type ladder struct {
 	tries  int
 }
 
-// TestLeasePauses finds the longest pause of the network, and of a machine, that kills no app.
+// TestLeasePauses finds the longest pause of the network, and of a machine, that kills no app with "freeze: 0s". Other apps don't notice it.
 func TestLeasePauses(t *testing.T) {
 	needLeases(t)
 	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: 5 * time.Second, external: true}, {lease: policy.ExternalTTL, external: true}}
+	for i := range setups {
+		setups[i].unfrozen = true
+	}
 	ladders := map[setup]ladder{
 		setups[0]: {[]float64{0.15, 0.3, 0.4, 0.5, 0.7}, 4},
-		setups[1]: {[]float64{0.5, 1, 1.3, 1.7, 2.1}, 3},
+		setups[1]: {[]float64{1, 1.5, 1.7, 2.1}, 4},
 		setups[2]: {[]float64{1, 2, 3, 4}, 3},
 		setups[3]: {[]float64{10, 14}, 2},
 	}
@@ -66,4 +72,49 @@ func (r *run) climb(s setup, l ladder, what string, pause func(h *host, on bool)
 		survived = fmt.Sprint(length)
 	}
 	return []string{survived, "-"}
+}
+
+var freezeTable = table{"freezes", []string{"cluster", "pauses", "of which froze apps", "apps replaced", "all apps run again after, s"}}
+
+// thawMax counts from the return of the network.
+const thawMax = 3 * time.Second
+
+// TestLeaseFreezes pauses the whole network for up to 50 s. No app may be replaced.
+func TestLeaseFreezes(t *testing.T) {
+	needLeases(t)
+	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: policy.ExternalTTL, external: true}}
+	freezeTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
+		var thaws []time.Duration
+		replaced := 0
+		for _, length := range rig.Pauses {
+			s.anyMoment()
+			before := r.rec.alive("")
+			r.hitAt = trace.Now()
+			r.must(r.net.cut(r.net.everybody(), r.net.everybody()))
+			time.Sleep(length)
+			r.heal()
+			if took, froze := r.thaw(); froze {
+				r.t.Logf("%s: after a pause of %v, the apps were frozen for another %s s", s.name(), length, seconds(took))
+				if thaws = append(thaws, took); took > thawMax+r.lag.since(r.healed) {
+					r.fail("slow", "after a pause of %v, the apps were frozen for another %v", length, took)
+				}
+			}
+			r.atHome()
+			if gone := r.gone(before); len(gone) > 0 {
+				replaced += len(gone)
+				r.fail("healthy apps killed", "a pause of %v has ended %v; the test machine stood still for %v", length, gone, r.lag.since(r.hitAt))
+			}
+		}
+		return []string{fmt.Sprint(len(rig.Pauses)), fmt.Sprint(len(thaws)), fmt.Sprint(replaced), spread(thaws)}
+	}), len(setups))
+}
+
+// thaw waits until no app is frozen, and returns the time since the faults have ended.
+func (r *run) thaw() (took time.Duration, froze bool) {
+	wait.For(r.t, "no app is frozen", func() bool {
+		frozen := slices.ContainsFunc(r.rec.instances(""), (*trace.Instance).Frozen)
+		froze = froze || frozen
+		return !frozen
+	})
+	return trace.Now().Sub(r.healed), froze
 }

@@ -36,6 +36,7 @@ type setup struct {
 	lease    time.Duration
 	external bool // with three stock NATS servers
 	old      bool // with the program of baseline
+	unfrozen bool // with freeze: 0s
 }
 
 // name is for -run.
@@ -69,6 +70,11 @@ func (s setup) short() time.Duration {
 func (s setup) plan(t *testing.T) plan {
 	p := ownersPlan()
 	p.short = s.short()
+	if yaml := p.yaml; s.unfrozen {
+		p.yaml = func(app func(string) string) string {
+			return yaml(func(keys string) string { return app(keys + ", freeze: 0s") })
+		}
+	}
 	if s.external {
 		p.external = 3
 		rig.NATSServer(t)
@@ -147,7 +153,7 @@ func (tab table) publish(t *testing.T, rows [][]string, wanted int) {
 }
 
 func TestPagesFitTheTablesOfLeases(t *testing.T) {
-	for _, tab := range []table{lostTable, pauseTable, writesTable, quickAddressTable} {
+	for _, tab := range []table{lostTable, pauseTable, freezeTable, writesTable, quickAddressTable} {
 		if page, _, old, _ := cutPage(t, tab.mark); !strings.HasPrefix(old, tab.markdown(nil)) {
 			t.Errorf("in %s, the table %q has other columns. Run: make chaos-leases CHAOSFLAGS=-write", page, tab.mark)
 		}

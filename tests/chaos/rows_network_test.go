@@ -37,7 +37,6 @@ func networkRows() []row {
 			r.rest()
 		}},
 		{name: "split", short: true, what: "all hosts are cut off", do: func(r *run) {
-			r.doom(r.nodes...)
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), r.net.everybody())) })
 			time.Sleep(2 * lease.TTL)
 			if alive := r.rec.alive("one"); len(alive) > 0 {
@@ -45,6 +44,7 @@ func networkRows() []row {
 			}
 			r.heal()
 			r.rest()
+			r.kept()
 		}},
 		{name: "flap", what: "the owner's host is cut off eight times, for 0.7 s each", do: func(r *run) {
 			before := len(r.rec.instances("one"))

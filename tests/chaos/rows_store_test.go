@@ -185,8 +185,7 @@ func storeRows() []row {
 			time.Sleep(2 * lease.TTL)
 			r.heal()
 			r.rest(1)
-			h := r.history()
-			r.note("starts %d", len(h.Instances))
+			r.kept()
 		}},
 	}
 }

@@ -217,6 +217,7 @@ func (r *run) rest(best ...int) {
 	r.t.Helper()
 	if r.settles(r.bound(0), best...) {
 		r.calm()
+		wait.For(r.t, "no frozen copy is left", func() bool { return !slices.ContainsFunc(r.rec.instances("one"), (*trace.Instance).Frozen) })
 	}
 }
 

@@ -149,8 +149,8 @@ var composeFaults = []fault{
 		c.runsOn(t, c.b, c.c)
 		c.serves(t)
 		c.a.asRoot(t, "kill -CONT "+dockerd+" "+containerd)
-		c.a.refusesDockerStart(t)
 		healA(t, c)
+		c.a.refusesDockerStart(t)
 	}},
 	{"a service restarts alone", true, func(t *testing.T, c *cluster) {
 		c.a.restartsAlone(t, "front", "db", crash("front"))

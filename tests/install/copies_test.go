@@ -16,8 +16,11 @@ import (
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
-// has reports whether a program has a living process on the machine. A stopped or frozen process counts.
-func (m *machine) has(program string) bool {
+// has reports whether a program has a living process on the machine. A stopped or frozen process counts,
+// unless regent has frozen it.
+func (m *machine) has(program string) bool { return m.hasProcess(program, false) }
+
+func (m *machine) hasProcess(program string, frozen bool) bool {
 	proc := "/proc/" + m.process() + "/root/proc"
 	entries, _ := os.ReadDir(proc)
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
@@ -26,8 +29,17 @@ func (m *machine) has(program string) bool {
 		}
 		stat, _ := os.ReadFile(filepath.Join(proc, e.Name(), "stat"))
 		_, state, found := strings.Cut(string(stat), "("+program+") ")
-		return found && state[0] != 'Z'
+		return found && state[0] != 'Z' && m.isFrozen(filepath.Join(proc, e.Name())) == frozen
 	})
+}
+
+// isFrozen looks only at the process's own cgroup, so the freeze of a whole machine does not count.
+// A process whose cgroup is gone does not run either.
+func (m *machine) isFrozen(process string) bool {
+	text, _ := os.ReadFile(filepath.Join(process, "cgroup"))
+	_, own, found := strings.Cut(string(text), "0::")
+	state, _ := os.ReadFile(filepath.Join(filepath.Dir(m.cgroup), strings.TrimSpace(own), "cgroup.freeze"))
+	return !found || string(state) != "0\n"
 }
 
 // copies returns the machines that have the program at the same moment.
@@ -73,10 +85,22 @@ type cluster struct {
 
 // newCluster prepares each machine with a script, and starts the nodes with a definition of web.
 func newCluster(t *testing.T, program, web, prepare string) *cluster {
+	c := bootCluster(t, program)
+	c.start(t, web, prepare)
+	c.settle(t)
+	return c
+}
+
+func bootCluster(t *testing.T, program string) *cluster {
 	c := &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub"), program: program}
 	c.all = []*machine{c.a, c.b, c.c}
 	connect(t, c.hub, c.all...)
-	cookie := c.hub.asRoot(t, "tar xf regent_*.tar.gz; regent/regent cookie init --cookie-file cookie >/dev/null; cat cookie")
+	c.hub.asRoot(t, "tar xf regent_*.tar.gz; regent/regent cookie init --cookie-file cookie")
+	return c
+}
+
+func (c *cluster) start(t *testing.T, web, prepare string) {
+	cookie := c.hub.asRoot(t, "cat cookie")
 	for _, m := range c.all {
 		m.asRoot(t, fmt.Sprintf(`dpkg -i regent_*.deb
 			echo %s | install -m 400 /dev/stdin /etc/regent/cookie
@@ -94,11 +118,9 @@ EOF
 	for _, m := range c.all {
 		m.awaits(t, property("StatusText"), "runs no app")
 	}
-	wait.For(t, "at most one of the copies from before regent is left", func() bool { return len(copies(program, c.all)) < 2 })
-	forbidTwoCopies(t, program, c.all)
+	wait.For(t, "at most one of the copies from before regent is left", func() bool { return len(copies(c.program, c.all)) < 2 })
+	forbidTwoCopies(t, c.program, c.all)
 	c.b.run(t, "sudo regent start web")
-	c.settle(t)
-	return c
 }
 
 // runsOn waits until one of these machines has the only copy.

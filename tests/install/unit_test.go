@@ -155,6 +155,7 @@ func TestNginx(t *testing.T) {
 	c.client = startClient(t, c.hub)
 	c.suffer(t, machineFaults)
 	c.suffer(t, unitFaults)
+	c.suffer(t, frozenUnitFaults)
 
 	if out := c.b.run(t, "sudo regent verify"); !strings.Contains(out, "no violation") {
 		t.Error(out)

@@ -29,6 +29,7 @@ type watched struct {
 	conn, pidfd  int
 	said, closed bool
 	tick         trace.Instant
+	frozen       bool
 }
 
 // runRecorder records until its standard input is closed.
@@ -68,7 +69,7 @@ func (r *recorder) add(fd int) error {
 func (r *recorder) loop() error {
 	events := make([]unix.EpollEvent, 64)
 	for {
-		n, err := unix.EpollWait(r.epoll, events, -1)
+		n, err := unix.EpollWait(r.epoll, events, int(tickEvery.Milliseconds()))
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -89,7 +90,7 @@ func (r *recorder) loop() error {
 				return err
 			}
 		}
-		if err := r.out.Flush(); err != nil {
+		if err := errors.Join(r.noteFreezes(now), r.out.Flush()); err != nil {
 			return err
 		}
 	}
@@ -178,7 +179,7 @@ func (r *recorder) said(w *watched) error {
 	case w.said:
 		tick, _ := strconv.ParseInt(string(buf[:n]), 10, 64)
 		w.tick = max(w.tick, trace.Instant(tick))
-		return nil
+		return r.noteThaw(w)
 	}
 	var h trace.Hello
 	if err := json.Unmarshal(buf[:n], &h); err != nil {

@@ -46,8 +46,7 @@ const (
 	Child  Role = "child"
 )
 
-// Line is one line of the recorder's output. It reports the start or the exit
-// of a process.
+// Line is one line of the recorder's output. It reports that a process has started, exited, been frozen, or run again.
 type Line struct {
 	At    Instant `json:"at"`
 	Proc  int     `json:"proc"` // unique number of the process, because PIDs can be reused
@@ -56,6 +55,9 @@ type Line struct {
 	// Tick is set for a process that is gone. It is the last time that the process reported
 	// running.
 	Tick Instant `json:"tick,omitempty"`
+
+	Frozen bool `json:"frozen,omitempty"` // by its node
+	Thawed bool `json:"thawed,omitempty"`
 }
 
 // Instance is one run of an app, with all its processes.
@@ -64,13 +66,15 @@ type Instance struct {
 	Procs []Process
 }
 
-// Process is one process of an instance.
+// Process is one process of an instance. A freeze counts as its end, unless it runs again.
+// Then it has lived all the time, so the checkers find any successor that has begun meanwhile.
 type Process struct {
 	Proc, PID int
 	Role      Role
 	Begin     Instant
 	End       Instant // 0: alive
 	Tick      Instant
+	Frozen    bool // it still exists
 }
 
 // Begin is when the first process began.
@@ -99,6 +103,11 @@ func (in *Instance) End() Instant {
 func (in *Instance) Alive(t Instant) bool {
 	end := in.End()
 	return in.Begin() <= t && (end == 0 || t < end)
+}
+
+// Frozen reports whether a frozen process of the instance exists.
+func (in *Instance) Frozen() bool {
+	return slices.ContainsFunc(in.Procs, func(p Process) bool { return p.Frozen })
 }
 
 // Leading returns the process that the node itself started, if it was seen.
@@ -136,9 +145,19 @@ func (c *Cast) Add(l Line) {
 	}
 	for i := range in.Procs {
 		if p := &in.Procs[i]; p.Proc == l.Proc {
-			p.End, p.Tick = l.At, l.Tick
+			p.add(l)
 		}
 	}
+}
+
+func (p *Process) add(l Line) {
+	switch {
+	case l.Thawed:
+		p.End = 0
+	case !p.Frozen:
+		p.End, p.Tick = l.At, l.Tick
+	}
+	p.Frozen = l.Frozen
 }
 
 func (c *Cast) begun(l Line) {

@@ -75,7 +75,7 @@ func (p App) installGate(ctx context.Context) error {
 
 // closeGate kills what is left in the slice, and stops the slice.
 func closeGate(ctx context.Context, name string) error {
-	_ = os.Remove(systemd.Condition.Of(name))
+	_, _ = os.Remove(systemd.Condition.Of(name)), os.Remove(lastFrozen.Of(name))
 	samehost.Unit(name).Seal()
 	return systemd.With(ctx, systemd.SliceOf(name), systemd.WorkMax, func(s systemd.Conn) error {
 		_ = s.Other(sentry.Of(name)).Dismiss() // fails if systemd has forgotten it

@@ -196,7 +196,7 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 	if p.passed = p.passed || now.State.Health.Status == "healthy"; !p.awaited && !p.declared && !p.imageChecks && !p.passed {
 		p.listens = w.listens(now, p)
 	}
-	ill := now.failsHealthcheck() && !w.daemon.WasSignalled(ctx, now, time.Now().Add(-now.Grace())) // it may be stopping for a restart
+	ill := now.failsHealthcheck() && !w.isExcused(now) && !w.daemon.WasSignalled(ctx, now, time.Now().Add(-now.Grace())) // it may be stopping for a restart
 	w.locked(func() {
 		if m.Container, m.phase, m.purpose = now, running, p; !ill {
 			m.illSince = time.Time{}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
@@ -79,4 +80,23 @@ func (f unitFreezer) Thaw() error {
 	return f.Slice.Thaw()
 }
 
-func (projectBody) freezer(*child) run.Freezer { return nil }
+func (b projectBody) freezer(*child) run.Freezer {
+	if !icebox.Box(systemd.CgroupRoot + "/system.slice").Works() {
+		return nil
+	}
+	return projectFreezer{&icebox.Containers{Dir: string(sliceOf(b.Unit)), Spared: compose.Sentry(b.Unit)}, b.Unit}
+}
+
+// projectFreezer freezes the containers of a project. The stand-in and the sentry run on.
+type projectFreezer struct {
+	*icebox.Containers
+	name string
+}
+
+func (f projectFreezer) Freeze(ctx context.Context) error {
+	return cmp.Or(f.Containers.Freeze(ctx), f.Check())
+}
+
+func (f projectFreezer) Check() error {
+	return cmp.Or(f.Containers.Check(), compose.NoteFreeze(f.name))
+}

@@ -54,7 +54,10 @@ func (u Unit) Seal() {
 }
 
 // Unseal lets systemd start processes in the slice again. The unit must be stopped, and its gate closed.
-func (u Unit) Unseal() { _ = writeValue(u.cgroup().file("cgroup.max.descendants"), "max") }
+func (u Unit) Unseal() {
+	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), "max")
+	_ = writeValue(u.cgroup().file("cgroup.max.depth"), "max") // a freeze may have left it
+}
 
 // Gone reports whether the unit has no process, and no start is past the gate. If that can't be checked, the answer is no.
 func (u Unit) Gone() bool {

@@ -26,7 +26,7 @@ func newPause() *cobra.Command {
 move back to a better node. If its node dies, the app stays down until that node is back or the
 pause ends.
 
-During a pause, a node that loses its lease still kills its apps. Your own
+During a pause, a node that loses its lease still freezes or kills its apps. Your own
 commands still move apps, and an app that crashes still restarts on its node.`,
 		Example: `  regent pause --for 30m --reason "network maintenance"
   regent pause myapp`,

@@ -18,6 +18,7 @@ const (
 	catchUpMax      = 10000 // changes that may happen while a snapshot is loaded
 
 	patienceMax = 5 * time.Second // for one answer of a busy leader; if it dies, the node notices that only after this time
+	silencesMax = 3               // after so many attempts without an answer, the next one uses no feed
 )
 
 // snapshot is the whole bucket as it was at one revision.
@@ -29,14 +30,26 @@ type snapshot struct {
 
 // snapshot loads the bucket. The result holds every write that was acknowledged before the call.
 func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
-	return s.patientSnapshot(ctx, new(time.Duration))
+	return s.patientSnapshot(ctx, &attempts{})
 }
 
-// patientSnapshot waits at least *patience for each answer, and sets that time for the next call. A leader that takes a write but
+// attempts is what one attempt at a snapshot passes to the next.
+type attempts struct {
+	mayFeed  bool
+	patience time.Duration // the least time to wait for an answer
+	silences int           // attempts without an answer since the last snapshot
+}
+
+// feeds reports whether the next attempt uses a feed. A few keys are read sooner without one.
+func (a *attempts) feeds(keys int) bool {
+	return a.mayFeed && keys > snapshotReaders && a.silences%(silencesMax+1) < silencesMax
+}
+
+// patientSnapshot waits longer for each answer if the last attempt got none. A leader that takes a write but
 // answers no read may be busy with the snapshots of many nodes. It still works on the requests that they have given up.
-func (s *Store) patientSnapshot(ctx context.Context, patience *time.Duration) (*snapshot, error) {
+func (s *Store) patientSnapshot(ctx context.Context, a *attempts) (*snapshot, error) {
 	via := s.records
-	via.attempt, *patience = max(via.attempt, *patience), 0
+	via.attempt, a.patience = max(via.attempt, a.patience), 0
 	// Write first, to detect a leader that was cut off. Such a leader answers reads, but lacks this
 	// write.
 	probe, probeErr := s.Probe(ctx)
@@ -50,15 +63,17 @@ func (s *Store) patientSnapshot(ctx context.Context, patience *time.Duration) (*
 		}
 		return nil, wrap(probeErr, "read the records")
 	}
-	snap, err := s.readSnapshot(ctx, via, probe)
+	snap, err := s.readSnapshot(ctx, via, probe, a)
 	if errors.Is(err, ErrNoAnswer) {
-		*patience = min(4*via.attempt, patienceMax)
+		a.patience, a.silences = min(4*via.attempt, patienceMax), a.silences+1
+	} else if err == nil {
+		a.silences = 0
 	}
 	return snap, err
 }
 
 // readSnapshot fails if the server that answers lacks the write with the revision probe.
-func (s *Store) readSnapshot(ctx context.Context, via stream, probe policy.Revision) (*snapshot, error) {
+func (s *Store) readSnapshot(ctx context.Context, via stream, probe policy.Revision, a *attempts) (*snapshot, error) {
 	info, err := via.info(ctx, s.prefix+">")
 	if err != nil {
 		return nil, wrap(err, "read the records")
@@ -66,6 +81,11 @@ func (s *Store) readSnapshot(ctx context.Context, via stream, probe policy.Revis
 	snap := &snapshot{info.Created, policy.Revision(info.State.LastSeq), map[string]message{}}
 	if snap.seq < probe {
 		return nil, fmt.Errorf("snapshot: %w: the server that answers is behind: it has changes up to number %d, the leader up to %d", ErrNoQuorum, snap.seq, probe)
+	}
+	if a.feeds(len(info.State.Subjects)) {
+		if err := s.feedSnapshot(ctx, via, snap, info.State.Subjects); !errors.Is(err, errNoFeed) {
+			return snap, wrap(err, "read the records")
+		}
 	}
 	return snap, wrap(s.fillSnapshot(ctx, via, snap, info.State.Subjects), "read the records")
 }

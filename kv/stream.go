@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// stream is a client of one JetStream stream. Except in skim, every request is one message and one answer, from the
+// stream is a client of one JetStream stream. Except in skim and feed, every request is one message and one answer, from the
 // stream's leader. The client library is not used, because it retries and may ask any replica.
 type stream struct {
 	nc   *nats.Conn

@@ -35,10 +35,11 @@ const (
 func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	nc := s.records.nc
 	w := &watch{
-		store:   s,
-		deliver: deliver,
-		changes: s.opts.Changes,
-		status:  nc.StatusChanged(nats.CONNECTED, nats.RECONNECTING, nats.DISCONNECTED, nats.CLOSED),
+		store:    s,
+		deliver:  deliver,
+		attempts: attempts{mayFeed: s.opts.OwnAccount},
+		changes:  s.opts.Changes,
+		status:   nc.StatusChanged(nats.CONNECTED, nats.RECONNECTING, nats.DISCONNECTED, nats.CLOSED),
 	}
 	defer nc.RemoveStatusListener(w.status)
 	if w.changes == nil {
@@ -62,7 +63,7 @@ type watch struct {
 	changes <-chan *nats.Msg
 	status  chan nats.Status
 
-	patience time.Duration // see Store.patientSnapshot
+	attempts attempts
 
 	// These fields describe what Watch has delivered so far.
 	created  time.Time
@@ -103,7 +104,7 @@ func (w *watch) run(ctx context.Context) error {
 }
 
 func (w *watch) load(ctx context.Context) error {
-	snap, err := w.store.patientSnapshot(ctx, &w.patience)
+	snap, err := w.store.patientSnapshot(ctx, &w.attempts)
 	gone := isAny(err, ErrNoBucket, ErrForeignBucket) || err == nil && !parseIdentity(snap.newest[identityKey]).valid
 	if gone && w.store.opts.Recreate {
 		limited, cancel := context.WithTimeout(ctx, writeMax)

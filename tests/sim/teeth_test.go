@@ -824,6 +824,9 @@ var packageTeeth = []tooth{
 	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{
 		{fileKVBucket, "|| !ours && !s.opts.OwnAccount {", "|| !ours && false {"},
 	}},
+	{name: "package kv: a feed may end behind a gap", pkg: "kv", by: "TestFedSnapshotIsExactWhateverHappensMeanwhile", edits: []edit{
+		{"kv/feed.go", "complete && !gap {", "complete && (!gap || true) {"},
+	}},
 	{name: "package kv: no compare-and-set", pkg: "kv", by: "TestStoreOnOneServerConforms", edits: []edit{
 		{fileCAS, "msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))", "_ = strconv.FormatUint(uint64(*expect), 10)"},
 	}},

@@ -247,15 +247,9 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, about st
 	if about != "" {
 		subject = h.prefix + "*." + node.Token(about)
 	}
-	pass := func(m message) error {
-		*last = m.Seq
-		if e, ok := f.event(m); ok {
-			return each(e)
-		}
-		return nil
-	}
-	skims := h.skims && about == "" && *last == 0 // later calls find few events
-	if *last == 0 && (skims || !f.Since.IsZero()) {
+	r := &reading{stream: h.stream, subject: subject, filter: f, each: each, last: last}
+	skims := h.skims && *last == 0 // later calls find few events
+	if *last == 0 && (skims && about == "" || !f.Since.IsZero()) {
 		query := object{"next_by_subj": subject, "seq": 1}
 		if !f.Since.IsZero() {
 			query = object{"next_by_subj": subject, "start_time": f.Since}
@@ -266,16 +260,13 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, about st
 		}
 		*last = first.Seq - 1
 	}
-	for skims {
-		found := h.skim(ctx, *last, eventReaders)
-		for _, m := range found {
-			if err := pass(m); err != nil {
-				return err
-			}
-		}
-		skims = len(found) > 0
+	switch {
+	case skims && about == "":
+		return r.all(ctx)
+	case skims && about == string(f.App) && !f.WithNodes: // the filter drops all that the subject leaves out
+		return r.ofApp(ctx)
 	}
-	return h.scan(ctx, subject, *last, eventReaders, pass)
+	return r.rest(ctx)
 }
 
 // Follow is like Read, but then waits for new events. It continues through outages until the context ends

@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
@@ -59,8 +61,8 @@ func TestLongHistoryIsReadWholeWithFewRequests(t *testing.T) {
 	received := nc.Stats().InMsgs
 	requests := check("all", h, kv.EventFilter{}, stored) + check("since", h, kv.EventFilter{Since: middle}, stored[1100:])
 	must(stream.Purge(t.Context(), jetstream.WithPurgeSequence(101)))
-	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 200 || requests < 5400/64 {
-		t.Errorf("5,400 events have taken %d requests, want batches of about 64: larger ones block a slow link", requests)
+	if requests += check("without the oldest", h, kv.EventFilter{}, stored[100:]); requests > 200 {
+		t.Errorf("5,400 events have taken %d requests", requests)
 	}
 	if received = nc.Stats().InMsgs - received; received > 5400+200 {
 		t.Errorf("5,400 events have arrived as %d messages", received)
@@ -72,4 +74,69 @@ func TestLongHistoryIsReadWholeWithFewRequests(t *testing.T) {
 
 	limited := connect(t, servers, nats.UserInfo("few", ""), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	check("without the right", kv.BindHistory(open(t, limited, func(o *kv.Options) { o.OwnAccount = true })), kv.EventFilter{Since: middle}, stored[1100:])
+}
+
+// A link that is slow, for whatever reason, keeps the smallest batches.
+func TestBatchesStaySmallOnASlowLink(t *testing.T) {
+	t.Parallel()
+	srv := startServer(t)
+	const count = 10 * 64
+	if err := openLedger(t, open(t, connect(t, []*server.Server{srv}))).AppendAll(t.Context(), slices.Repeat([]audit.Event{event(audit.AppExited, "a", "n@h", "")}, count)...); err != nil {
+		t.Fatal(err)
+	}
+	far, err := nats.Connect(port.Far(t, srv.Addr().String(), 110*time.Millisecond), nats.Timeout(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(far.Close)
+	h := kv.BindHistory(kv.Assume(far, kv.Options{Cluster: "test", OwnAccount: true, Attempt: patience}))
+	if events, requests := len(read(t, h, kv.EventFilter{})), far.Stats().OutMsgs; events != count || requests < count/64 || requests > 2*count/64 {
+		t.Errorf("%d events have taken %d requests, want %d in batches of 64", events, requests, count)
+	}
+}
+
+func TestEventsOfAnAppAreReadInBatchesOnlyWhereTheyAreFrequent(t *testing.T) {
+	t.Parallel()
+	nc := connect(t, []*server.Server{startServer(t)})
+	h := openLedger(t, open(t, nc, func(o *kv.Options) { o.OwnAccount = true }))
+	const count = 8000
+	var batch []audit.Event
+	for i := range count {
+		app := policy.App("other")
+		switch {
+		case i%500 == 7:
+			app = "rare"
+		case i%2 == 0 && (i < 1000 || i >= count-1000):
+			app = "busy"
+		case i%100 == 1:
+			app = "" // an event of a node
+		}
+		if batch = append(batch, event(audit.AppExited, app, "n@h", "")); len(batch) == 500 {
+			if err := h.AppendAll(t.Context(), batch...); err != nil {
+				t.Fatal(err)
+			}
+			batch = nil
+		}
+	}
+	oneByOne := kv.BindHistory(open(t, nc))
+	for _, c := range []struct {
+		filter                     kv.EventFilter
+		events                     int
+		requestsMax, deliveriesMax uint64
+	}{
+		{kv.EventFilter{App: "busy"}, 1000, 600, 6000},
+		{kv.EventFilter{App: "busy", Node: "else@h"}, 0, 600, 6000},
+		{kv.EventFilter{App: "busy", WithNodes: true}, 1000, 2500, 2500},
+		{kv.EventFilter{App: "rare"}, 16, 100, 100},
+		{kv.EventFilter{App: "none"}, 0, 1, 1},
+	} {
+		want, before := read(t, oneByOne, c.filter), nc.Stats()
+		got, after := read(t, h, c.filter), nc.Stats()
+		if len(got) != c.events || !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v: got %d events, and %d without batches, want the same %d", c.filter, len(got), len(want), c.events)
+		}
+		if requests, deliveries := after.OutMsgs-before.OutMsgs, after.InMsgs-before.InMsgs; requests > c.requestsMax || deliveries > c.deliveriesMax {
+			t.Errorf("%+v has taken %d requests and %d deliveries", c.filter, requests, deliveries)
+		}
+	}
 }

@@ -45,21 +45,19 @@ be missing.`,
 			return cmp.Or(checkFlag("--app", filter.App, policy.ParseApp), checkFlag("--node", filter.Node, node.Parse))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := func(e audit.Event) error { return printResult(cmd, e, eventLine(e)+"\n") }
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				if follow {
-					return c.followEvents(ctx, filter, last, show)
+					return c.followEvents(ctx, filter, last, func(e audit.Event) error { return printResult(cmd, e, eventLine(e)+"\n") })
 				}
 				events, missing, err := c.endOfHistory(ctx, filter, last)
 				if err != nil {
 					return err
 				}
+				defer waitsForUser(ctx)() // the cluster has done its part
 				if events = last.of(events); len(events) == 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "regent: no event matches")
 				}
-				for _, e := range events {
-					err = cmp.Or(err, show(e))
-				}
+				err = printEvents(cmd.OutOrStdout(), events, wantsJSON(cmd))
 				c.warnMissing(missing) // last, so that it does not scroll away
 				return err
 			})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/regent/regent/kv"
@@ -43,6 +44,9 @@ const eventsBefore = 128
 func (n lastEvents) read(ctx context.Context, history *kv.History, f kv.EventFilter) (events []audit.Event, err error) {
 	if n == allEvents {
 		err = history.Read(ctx, f, func(e audit.Event) error {
+			if len(events) == cap(events) { // append grows a long list in small steps, and copies it each time
+				events = slices.Grow(events, len(events))
+			}
 			events = append(events, e)
 			return nil
 		})

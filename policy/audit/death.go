@@ -77,16 +77,19 @@ func (s Seen) First(e Event) bool {
 //   - A node that stops without a quorum can't close its session, so other nodes end the session later.
 //     That is no death.
 //   - A death that was proved after the node's next start says so. The node is not down then.
-func Timeline(events []Event) []Event {
-	events = slices.Clone(events)
-	unstoredLast := func(a, b Event) int { return cmp.Compare(a.Seq-1, b.Seq-1) } // Seq 0 wraps around
+func Timeline(unsorted []Event) []Event {
+	events := make([]*Event, len(unsorted)) // an event is too large to be moved often
+	for i := range unsorted {
+		events[i] = &unsorted[i]
+	}
+	unstoredLast := func(a, b *Event) int { return cmp.Compare(a.Seq-1, b.Seq-1) } // Seq 0 wraps around
 	slices.SortStableFunc(events, unstoredLast)
 	seen := Seen{}
-	events = slices.DeleteFunc(events, func(e Event) bool { return !seen.First(e) })
-	slices.SortStableFunc(events, func(a, b Event) int { return a.Time.Compare(b.Time) })
+	events = slices.DeleteFunc(events, func(e *Event) bool { return !seen.First(*e) })
+	slices.SortStableFunc(events, func(a, b *Event) int { return a.Time.Compare(b.Time) })
 
 	left, proofs := map[policy.Session]bool{}, map[policy.Session][]Event{}
-	isProof := func(e Event) bool { return e.Session != "" && (e.Type == NodeDown || e.Type == Certified) }
+	isProof := func(e *Event) bool { return e.Session != "" && (e.Type == NodeDown || e.Type == Certified) }
 	latestRun := map[node.Name]policy.Nonce{}
 	for _, e := range events {
 		switch {
@@ -95,11 +98,12 @@ func Timeline(events []Event) []Event {
 		case e.Type == NodeLeft:
 			left[e.Session] = true
 		case isProof(e) && !left[e.Session]:
+			proof := *e
 			if run := latestRun[e.Node]; e.Type == NodeDown && run != "" && e.Dead != "" && run != e.Dead {
 				const earlier = " (an earlier run: the node has started again)"
-				e.Detail = strings.TrimSuffix(e.Detail, earlier) + earlier // the events may be from a timeline
+				proof.Detail = strings.TrimSuffix(e.Detail, earlier) + earlier // the events may be from a timeline
 			}
-			proofs[e.Session] = append(proofs[e.Session], e)
+			proofs[e.Session] = append(proofs[e.Session], proof)
 		}
 	}
 	out := make([]Event, 0, len(events))
@@ -111,7 +115,7 @@ func Timeline(events []Event) []Event {
 		out = append(out, proofs[session]...)
 		delete(proofs, session)
 		if !isProof(e) {
-			out = append(out, e)
+			out = append(out, *e)
 		}
 	}
 	return out

@@ -86,6 +86,7 @@ type runFollower struct {
 const lastLinesMax = 3 * time.Second
 
 func (f *runFollower) follow(ctx context.Context) error {
+	defer waitsForUser(ctx)() // a long run is no slow command, and notices would mix with its output
 	f.query.Since = f.run.Began.UTC()
 	log := &nodeLog{name: f.run.Node}
 	var result job.Result

@@ -38,8 +38,9 @@ func TestNight(t *testing.T) {
 // lists writes the configuration, with these nodes in the app's list.
 func (o *onCall) lists(names ...string) {
 	// A loaded machine needs a longer lease than the default. But a lost quorum lasts one lease.
+	// Only root could freeze the app, and the words must be the same for all users.
 	o.config = fmt.Sprintf("lease: 8s\nhosts: {lxw: 127.0.0.1}\ndistributed:\n  - {app: myapp, timeout: 1s, nodes: [%s@lxw]}\n"+
-		"apps:\n  myapp: {command: [/bin/sh, %s], env: {WORLD: %s}}\n", strings.Join(names, "@lxw, "), o.File("app.sh"), o.Dir)
+		"apps:\n  myapp: {command: [/bin/sh, %s], env: {WORLD: %s}, freeze: 0s}\n", strings.Join(names, "@lxw, "), o.File("app.sh"), o.Dir)
 	o.configure("node1", "node2", "node3") // only the first boot reads the voters from the file
 }
 

@@ -38,8 +38,8 @@ const app = "myapp"
 
 // script is the test app. It takes a file lock, logs its NATS login and its
 // start, and runs until it is stopped.
-const script = `exec 9>>"$WORLD/lock"
-flock -n 9 || echo "epoch $REGENT_EPOCH on $REGENT_NODE" >>"$WORLD/overlaps"
+const script = rig.TakeLock + `
+take_lock "$WORLD/lock" || echo "epoch $REGENT_EPOCH on $REGENT_NODE" >>"$WORLD/overlaps"
 env | grep '^REGENT_NATS_' >>"$WORLD/nats.log"
 echo "start $REGENT_NODE $REGENT_EPOCH $REGENT_START_TYPE $$" >>"$WORLD/app.log"
 while :; do sleep 0.2; done

@@ -92,7 +92,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	s.nodes["node1"].Kill()
 	s.nodes["node2"].Kill()
 	b.sees("#strip", "^No quorum .*1 of 3 voters is up, 2 are needed")
-	b.sees("#a-mailer", "killed when its lease ends")
+	b.sees("#a-mailer", "(frozen|killed) when its lease ends")
 	s.nodes["node3"].Kill()
 	b.sees("#strip", "^The cluster does not answer this picture is from")
 	s.start(shopNodes...)

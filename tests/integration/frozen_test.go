@@ -67,7 +67,7 @@ func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 		lease, keys string
 		wait        time.Duration // from the kill of the app until the warden would kill the node
 	}{
-		"checks":  {rig.ShortLease, ", health: {exec: ['true'], interval: 100ms, timeout: 60s}", 2 * time.Second},
+		"checks":  {rig.ShortLease, ", freeze: 0s, health: {exec: ['true'], interval: 100ms, timeout: 60s}", 2 * time.Second},
 		"cleanup": {"lease: 12s\n", ", cleanup: {command: [touch, cleaned], timeout: 3s}", 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,11 +15,23 @@ import (
 // processes hold a lock with the app's name, so the kernel tells the next copy whether an earlier one is left.
 // Local apps run on several nodes on purpose, and can't use it. Without the program flock, it only sleeps.
 const loneScript = `#!/bin/sh
-exec 9>>"${0%/*}/$REGENT_CLUSTER.$REGENT_APP.lock"
-flock -n 9 2>/dev/null; [ $? != 1 ] || echo "$REGENT_APP, epoch $REGENT_EPOCH on $REGENT_NODE" >>"${0%/*}/overlaps"
+` + TakeLock + `
+take_lock "${0%/*}/$REGENT_CLUSTER.$REGENT_APP.lock" || echo "$REGENT_APP, epoch $REGENT_EPOCH on $REGENT_NODE" >>"${0%/*}/overlaps"
 [ $# -gt 0 ] || set -- sleep 1000
 exec "$@"
 `
+
+// TakeLock defines the shell function take_lock. It opens a file as descriptor 9, and fails if a running process has locked it.
+// A frozen copy keeps its lock, so each holder notes its cgroup, and its successor takes a new file.
+const TakeLock = `take_lock() {
+	exec 9>>"$1"
+	flock -n 9 2>/dev/null || [ $? != 1 ] || {
+		holder=$(sed -n 's/^0:://p' "$1" | tail -n 1)
+		if grep -qsx 1 "/sys/fs/cgroup$holder/cgroup.freeze" "/sys/fs/cgroup/unified$holder/cgroup.freeze"; then rm "$1"; exec 9>>"$1"; fi
+		flock -n 9 || return
+	}
+	while read -r line; do echo "$line"; done </proc/self/cgroup >&9
+}`
 
 var loneDirs sync.Map // by test, because all its hosts share the locks
 

@@ -21,7 +21,7 @@ import (
 var pauses = flag.Bool("pauses", false, "pause the network under redis for minutes")
 
 const (
-	pauseNetwork  = "nft 'table bridge pause { chain all { type filter hook prerouting priority 0; policy drop; }; }'"
+	pauseNetwork  = "nft 'table bridge pause { chain each { type filter hook prerouting priority 0; policy drop; }; }'"
 	resumeNetwork = "nft delete table bridge pause"
 	frozenNginx   = "/sys/fs/cgroup/regent.slice/*/nginx.service/regent-frozen"
 )

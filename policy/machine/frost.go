@@ -201,5 +201,6 @@ func (m *Machine) hasHeadStart(mb *member, rec *policy.SessionRecord) bool {
 			limit = max(limit, ab.Survival.Pause())
 		}
 	}
-	return !m.passed(m.lease.HeadStartEnds(rec, mb.leaseFrom(), limit))
+	since := max(mb.leaseFrom(), mb.lastHeardAt) // the record of a node that rests is older than its lease
+	return !m.passed(m.lease.HeadStartEnds(rec, since, limit))
 }

@@ -243,6 +243,6 @@ func TestNodeThatStopsKillsItsFrozenApp(t *testing.T) {
 	c.cutAll(10 * time.Second)
 	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
 	c.run(time.Second)
-	c.wantTracedTimes(1, "kill run: the node stops")
+	c.wantTracedTimes(1, "n1 kill run")
 	c.wantTracedTimes(1, "n1 exit 0")
 }

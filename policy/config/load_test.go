@@ -113,7 +113,7 @@ const rich = `
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
               {takeover, never}, {failback, [{delay, 1000}, {healthy_for, 60000}, {window, "02:00-05:00"}, {max_per_hour, 6}]}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
               {logs, [{size, "2M"}, {files, 3}]},
-              {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
+              {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}, {freeze, 120000}]},
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
      {never, [{start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},

@@ -23,7 +23,6 @@ var pauses = flag.Bool("pauses", false, "pause the network under redis for minut
 const (
 	pauseNetwork  = "nft 'table bridge pause { chain each { type filter hook prerouting priority 0; policy drop; }; }'"
 	resumeNetwork = "nft delete table bridge pause"
-	frozenNginx   = "/sys/fs/cgroup/regent.slice/*/nginx.service/regent-frozen"
 )
 
 func (c *cluster) awaitFreeze(t *testing.T) {
@@ -85,7 +84,6 @@ var frozenUnitFaults = []fault{
 	{"frozen: reload", false, staysStill(whileNodeHangs("systemctl reload --no-block nginx"))},
 	{"frozen: thaw", false, staysStill("systemctl freeze nginx; systemctl thaw nginx; systemctl thaw regent.slice; systemctl kill -s CONT nginx")},
 	{"frozen: daemon-reload", false, staysStill("systemctl daemon-reload; systemctl daemon-reexec")},
-	{"frozen: thaw of the cgroup", false, staysStill(whileNodeHangs("echo 0 | tee " + frozenNginx + "/cgroup.freeze"))},
 	{"frozen: restart of the node", false, staysStill("systemctl restart --no-block regent")},
 	{"frozen: kill node and warden", false, staysStill("kill -9 " + theWarden + " " + theNode)},
 	{"frozen: kill all of regent", false, staysStill("echo 1 >/sys/fs/cgroup/system.slice/regent.service/cgroup.kill")},

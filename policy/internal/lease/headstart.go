@@ -14,6 +14,7 @@ import (
 // headStart is the time in which this node expires no session that may have frozen apps.
 type headStart struct {
 	cutOff bool
+	length time.Duration // for the present cut
 	ends   clock.Instant // after the latest return
 }
 
@@ -27,11 +28,14 @@ type Contact struct {
 // be down for good. So silence counts there only together with a silent store.
 func (l *State) NoteContact(now clock.Instant, c Contact) {
 	alone := 2*c.Heard <= c.Size && (c.AreVoters || l.session.stalledAt != 0)
-	cutOff := alone || l.Lapsed() || l.lost && !l.Valid(now)
-	if l.headStart.cutOff && !cutOff {
-		l.headStart.ends = now.Add(max(reconnectMax, l.terms.TTL/3))
+	h, noLease := &l.headStart, l.Lapsed() || l.lost && !l.Valid(now)
+	if noLease && !c.AreVoters { // stock servers find each other one by one, as TCP repeats their packets
+		h.length = l.terms.TTL
 	}
-	l.headStart.cutOff = cutOff
+	if h.cutOff && !alone && !noLease {
+		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0
+	}
+	h.cutOff = alone || noLease
 }
 
 // HeadStartEnds returns when this node may expire a session that it has last seen or heard at the given time.

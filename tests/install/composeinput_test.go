@@ -18,9 +18,9 @@ const withOverride = `cat >/srv/web/compose.override.yaml <<'END'
 services:
   db: {init: false, deploy: {restart_policy: {condition: on-failure, max_attempts: 3}}, environment: {WORD: "$WORD", PRICE: "$$5"}, volumes: ["named:/named"]}
   front: {depends_on: {migrate: {condition: service_completed_successfully}}}
-  migrate: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [sh, -c, "echo migrated >&2; exit $CODE"]}
-  seed: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [sleep, "0"]}
-  extra: {image: worker, cap_drop: [MKNOD], network_mode: none, command: [worker, extra], volumes: [/notes, /data], profiles: [more], tty: true}
+  migrate: {image: worker, cap_drop: [ALL], network_mode: none, command: [sh, -c, "echo migrated >&2; exit $CODE"]}
+  seed: {image: worker, cap_drop: [ALL], network_mode: none, command: [sleep, "0"]}
+  extra: {image: worker, cap_drop: [ALL], network_mode: none, command: [worker, extra], volumes: [/notes, /data], profiles: [more], tty: true}
   debug: {image: missing, profiles: [debug]}
 volumes: {named: {}}
 END
@@ -76,7 +76,7 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	m.run(t, "sudo regent apply --yes")
 	equal(t, "the stops", m.run(t, "cat /srv/web/notes/stops"), "front TERM\ndb USR1")
 	keepsData()
-	m.says(t, "sudo docker run --rm --cap-drop MKNOD --network none $(sudo docker images -q 'regent-saved:web-db-*') cat /x", "loose")
+	m.says(t, "sudo docker run --rm --cap-drop ALL --network none $(sudo docker images -q 'regent-saved:web-db-*') cat /x", "loose")
 	for _, line := range []string{"db | db has epoch 1 on regent@alone", "migrate | migrated", "extra | extra has"} {
 		m.awaits(t, "sudo regent logs my-web", line)
 	}
@@ -223,8 +223,8 @@ func TestComposeContainerThatStartsDuringATakeover(t *testing.T) {
 	m.awaits(t, "sudo regent why web", "stopped containers that ran without regent: web-db-1, web-front-1")
 
 	t.Log("a container from a built or a saved image is no part of the project")
-	m.asRoot(t, "docker run --name trial --cap-drop MKNOD --network none -l com.docker.compose.project=web -l com.docker.compose.service=db worker sleep 0") // as from an image that compose has built
-	m.asRoot(t, "docker run --detach --name rescue --cap-drop MKNOD --network none $(docker images -q 'regent-saved:web-db-*') sleep 1000; regent start web")
+	m.asRoot(t, "docker run --name trial --cap-drop ALL --network none -l com.docker.compose.project=web -l com.docker.compose.service=db worker sleep 0") // as from an image that compose has built
+	m.asRoot(t, "docker run --detach --name rescue --cap-drop ALL --network none $(docker images -q 'regent-saved:web-db-*') sleep 1000; regent start web")
 	m.awaits(t, "cat /srv/web/notes/db", "2")
 	m.says(t, "sudo docker exec rescue cat /index.html", "hello")
 	m.awaits(t, "sudo regent status --check", "all is well")

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	common  = "x-common: &c {image: worker, cap_drop: [MKNOD], stop_grace_period: 1s}\n"
+	common  = "x-common: &c {image: worker, cap_drop: [ALL], stop_grace_period: 1s}\n"
 	allWell = "sudo regent status --check"
 )
 
@@ -132,7 +132,7 @@ func TestComposeLosesNoVolume(t *testing.T) {
 	m.awaits(t, "sudo regent apply --dry-run", "stop web.compose")
 	m.run(t, "sudo regent apply --yes")
 	keepsData()
-	m.says(t, "sudo docker run --rm --cap-drop MKNOD --network none $(sudo docker images -q 'regent-saved:web-db-*') cat /x", "loose")
+	m.says(t, "sudo docker run --rm --cap-drop ALL --network none $(sudo docker images -q 'regent-saved:web-db-*') cat /x", "loose")
 
 	t.Log("compose run, and a prune")
 	m.asRoot(t, byHand+"run --rm -T shop sleep 0 || true")

@@ -35,7 +35,7 @@ echo "$1 has epoch $REGENT_EPOCH on $REGENT_NODE"
 echo hello >/index.html; httpd -f &
 wait`
 
-const twoServices = `x-common: &common {image: worker, restart: always, cap_drop: [MKNOD], volumes: [./notes:/notes, /data]}
+const twoServices = `x-common: &common {image: worker, restart: always, cap_drop: [ALL], volumes: [./notes:/notes, /data]}
 services:
   db: {<<: *common, command: [worker, db], stop_signal: SIGUSR1}
   front: {<<: *common, command: [worker, front], depends_on: [db], ports: ["80:80", "5000:5000/udp"]}`
@@ -117,7 +117,7 @@ func (c *cluster) serves(t *testing.T) {
 // stuckStart begins a start that stays in the frozen containerd of a, and lets it go on after the failover.
 func stuckStart(fail, repair func(*testing.T, *cluster)) func(*testing.T, *cluster) {
 	return func(t *testing.T, c *cluster) {
-		c.a.asRoot(t, `docker create --name late --restart always --cap-drop MKNOD --cgroup-parent regent-web.compose.slice -v /data -v /notes worker worker late
+		c.a.asRoot(t, `docker create --name late --restart always --cap-drop ALL --cgroup-parent regent-web.compose.slice -v /data -v /notes worker worker late
 			kill -STOP `+containerd+`; (docker start late || true) >late.log 2>&1 &`)
 		c.a.awaits(t, "ip -o link show master docker0", "veth") // only this container is on the default bridge
 		fail(t, c)

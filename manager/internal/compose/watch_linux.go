@@ -188,6 +188,9 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 		return err
 	}
 	if !now.State.StartedAt.Equal(m.State.StartedAt) {
+		if err := w.input.confirmMoved(now); err != nil {
+			return err
+		}
 		if err := redirectUDP(now); err != nil {
 			fmt.Fprintf(os.Stderr, "UDP clients of the service %s may get answers from the wrong address: %v\n", now.Labels.Service, err)
 		}

@@ -74,7 +74,7 @@ type Options struct {
 	Functions map[string]proc.Func
 
 	// NATS names an external NATS and the login for it. Without a login, the node uses a key that is
-	// derived from the cookie. If NATS.Server is empty, the voters run NATS servers inside.
+	// derived from the cookie. If NATS is zero, the key nats counts. Without both, the voters run NATS servers inside.
 	NATS Access
 
 	DataDir       string // default: DefaultDataDir
@@ -166,6 +166,11 @@ func (o *Options) complete() (err error) {
 	if err := o.forwardDeprecated(); err != nil {
 		return err
 	}
+	if o.NATS == (Access{}) && o.Config.NATS.Server != "" {
+		if o.NATS, err = accessOf(o.Config.NATS); err != nil {
+			return err
+		}
+	}
 	if o.NATS.Server == "" && !o.Hidden {
 		o.Config = o.Config.WithOwnJobs(node.Name(o.Name))
 	}
@@ -181,6 +186,16 @@ func (o *Options) complete() (err error) {
 		o.NATS, err = o.NATS.Checked()
 	}
 	return cmp.Or(o.Check(), err)
+}
+
+// accessOf returns the settings of the key "nats".
+func accessOf(n config.NATS) (Access, error) {
+	a := Access{Creds: n.Creds, NKey: n.NKey, CA: n.CA, Cert: n.Cert, Key: n.Key, TLSFirst: n.TLSFirst, InboxPrefix: n.InboxPrefix}
+	a, err := a.WithDir()
+	if a.Server, a.Embedded = n.Server, false; n.Domain != "" {
+		a.JetStream = "$JS." + n.Domain + ".API"
+	}
+	return a, err
 }
 
 // Check checks the names, the addresses and the warden's mode. New calls it after it has set the

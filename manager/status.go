@@ -99,6 +99,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		quorum.Voters, quorum.GivenUp = r.roster.Load().Get().Current(), r.roster.Load().Get().GivenUp
 		quorum.Up = s.reachable(quorum.Voters, st)
 		if !quorum.OK {
+			quorum.FirstBoot = r.roster.Load().Get().ID == ""
 			if lost, answered := r.roster.Load().LostDisks(ctx); len(lost) > 0 {
 				quorum.LostDisks, quorum.Up = lost, answered
 			}

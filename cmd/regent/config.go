@@ -164,12 +164,13 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 
 // checkSingleFile adds the warnings of one file, and the errors that would keep a node from starting.
 func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
+	c.external = c.external || cfg.NATS.Server != ""
 	for _, w := range cfg.Warnings {
 		c.add(file, !w.BarsReload(), w)
 	}
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 && !c.external {
 		c.add(file, false, err)
-		c.Findings[len(c.Findings)-1].Hint += ". Is the arbiter in another file? Then check with --merge. For an external NATS, check with --external-nats"
+		c.Findings[len(c.Findings)-1].Hint += ". Is the arbiter in another file? Then check with --merge. For an external NATS, add the key nats, or check with --external-nats"
 	}
 	if _, err := cfg.PortMap("", nil); err != nil && !c.external {
 		c.add(file, false, err)

@@ -116,7 +116,9 @@ func (f *credsCommand) execute(cmd *cobra.Command) error {
 	if err := f.checkFlags(cmd); err != nil {
 		return err
 	}
-	if !f.stanza {
+	own := f.localNATS()
+	own.Creds, own.NKey = "", "" // the new login comes from the cookie
+	if f.loginFlags = f.withFile(own); !f.stanza {
 		return f.write(cmd.Context())
 	}
 	a, _, err := f.cookie.authorities(f.cluster)

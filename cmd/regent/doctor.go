@@ -149,7 +149,9 @@ func (f *doctorFlags) checkAll() ([]doctor.Check, error) {
 	cookie, noCookie := f.checkCookie(), f.cookie.missingFile() != ""
 	var badConfig error
 	if len(f.node.config) > 0 {
-		if badConfig = f.node.loadConfig(ctx, hosts); badConfig == nil && self != "" {
+		if badConfig = f.node.loadConfig(ctx, hosts); badConfig == nil && f.node.Config.NATS.Server != "" {
+			f.loginFlags = f.withFile(f.node.Config.NATS)
+		} else if badConfig == nil && self != "" {
 			f.findOwnServer(ctx, self)
 		}
 	}
@@ -280,7 +282,7 @@ type clusterChecks struct {
 }
 
 func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clusterChecks) {
-	r.external = f.server != "" || f.context != ""
+	r.external = f.server != "" || f.context != "" || f.localNATS().Server != ""
 	c, err := f.dial(ctx, forFullAccess)
 	if err != nil {
 		check := failedCheck("cluster", err, "")

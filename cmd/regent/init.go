@@ -34,7 +34,10 @@ func newInit() *cobra.Command {
 		Use:   "init FILE",
 		Short: "Make this the first machine of a new cluster",
 		Long: `Checks FILE, installs it with a new cookie, and starts the service. Without systemd, it prints
-the line to run. It overwrites nothing, so you can repeat it.`,
+the line to run. It overwrites nothing, so you can repeat it. If you have put a cookie in place, the
+command keeps it, and joins the machines that have the same cookie.
+
+If FILE has the key "nats", the first run prints what the servers need. Add that, and run it again.`,
 		Example: `  regent init cluster.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := runInterruptibly(cmd.Context(), func() ([]byte, error) { return manager.ReadConfigFile(args[0]) })
@@ -156,9 +159,14 @@ func (s *setup) install(source string, i invitation) error {
 	}
 	ctx, cancel := s.withTimeout()
 	defer cancel()
-	if err := s.keepNew(files); err != nil {
-		return err
-	} else if err := s.checkVoters(ctx, i.cookie != nil, len(files) > 0); err != nil {
+	var waitsForServers bool
+	err := s.keepNew(files)
+	if s.loginFlags = s.withFile(s.config.NATS); err == nil && s.external() {
+		waitsForServers, err = s.checkServers(ctx, i.cookie)
+	} else if err == nil {
+		err = s.checkVoters(ctx, i.cookie != nil, len(files) > 0)
+	}
+	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(files, func(_ string, text []byte) bool { return text == nil })
@@ -169,6 +177,8 @@ func (s *setup) install(source string, i invitation) error {
 	}
 	if _, err := s.cookie.Load(); err != nil { // for "regent init", this makes the cookie
 		return err
+	} else if waitsForServers {
+		return s.askForAccounts(source)
 	} else if _ = printf(s.command, "%s has the cookie and the configuration of %s\n", s.dir, s.self); s.systemd {
 		return s.startService(ctx)
 	} else if done, err := s.await(ctx, s.findOwnNode); done { // the user has started the node
@@ -248,6 +258,7 @@ func (s *setup) checkVoters(ctx context.Context, joins, isNew bool) error {
 		return err
 	case isNew && isVoter && s.systemd && net.ParseIP(host) != nil && !(peer{host: host}).isThisMachine() && !bytes.Contains(env, []byte("--listen")):
 		return usage(what, "the file gives %s the address %s, which this machine does not have", s.self, host).withHint("correct the file on all machines")
+	case !joins && s.cookie.missingFile() == "": // a script has put the same cookie on all machines, and starts them in any order
 	case !joins && !isVoter:
 		return usage(what, "%s is no voter", s.self).withHint("begin on the machine of " + status.Join(voters, " or ") + ", and let this one join")
 	case !joins && len(running) > 0:
@@ -289,7 +300,9 @@ func (s *setup) findOwnNode() bool {
 	files, _ := nodefile.Find(s.cluster, cookie)
 	i := slices.IndexFunc(files, func(f nodefile.File) bool { return f.Cookie == cookie && (f.Node == s.self || s.systemd) })
 	if i >= 0 {
-		s.self, s.cluster, s.server = files[i].Node, files[i].Cluster, files[i].URL
+		if s.self, s.cluster = files[i].Node, files[i].Cluster; !s.external() {
+			s.server = files[i].URL
+		}
 	}
 	return i >= 0
 }
@@ -338,6 +351,11 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 	for _, n := range d.WaitingFor {
 		if q.OK && slices.Contains(s.config.Sync.Mandatory, n) && !slices.Contains(q.Up, n) {
 			done, next = true, append(next, s.inviteLine(n.Host()))
+		}
+	}
+	for _, n := range s.config.Nodes() {
+		if s.external() && d.FindNode(n).Version == "" && !slices.Contains(next, s.inviteLine(n.Host())) {
+			next = append(next, s.inviteLine(n.Host()))
 		}
 	}
 	for _, a := range d.Apps {

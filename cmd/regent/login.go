@@ -66,10 +66,16 @@ func (t *target) readLogin() (err error) {
 	if t.context != "" {
 		fallback = cmp.Or(fallback, nats.DefaultURL)
 	}
-	if t.login, err = t.settings(fallback); errors.Is(err, cred.ErrURL) && t.context == "" {
+	t.login = cred.Access{}
+	own := t.localNATS()
+	flags := t.withFile(own)
+	if t.login, err = flags.settings(fallback); errors.Is(err, cred.ErrURL) && t.context == "" {
 		return t.dialError(err)
 	} else if err != nil {
 		return usage("", "%w", err)
+	}
+	if own.Server != "" {
+		t.login.Server = "" // the command finds the node, and so its cookie and the server that answers
 	}
 	who, key, hasRole := cred.ReadRole(t.login)
 	if !hasRole {
@@ -86,7 +92,7 @@ func (t *target) readLogin() (err error) {
 // forNode returns the external NATS of a node. The result is zero if the flags name none.
 func (f *loginFlags) forNode() (cred.Access, error) {
 	if f.server == "" && f.context == "" && *f != (loginFlags{}) {
-		return cred.Access{}, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey, --tlsfirst, --inbox-prefix and --js-domain are for an external NATS: name it with --server or --context")
+		return cred.Access{}, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey, --tlsfirst, --inbox-prefix and --js-domain are for an external NATS: name it with --server, --context or the key nats")
 	}
 	a, err := f.settings("") // a node never guesses where its store is
 	a.Embedded = false       // a node treats all servers that the flags name as external

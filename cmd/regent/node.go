@@ -106,7 +106,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 
 const defaultCluster = manager.DefaultCluster
 
-// parse checks the flags and completes the Options, except for the configuration and the cookies.
+// parse checks the flags and completes the Options, except for the configuration, NATS and the cookies.
 func (f *nodeFlags) parse(stdout io.Writer, stderr *spool.Writer) error {
 	name, err := f.nodeName()
 	if err != nil {
@@ -127,8 +127,7 @@ func (f *nodeFlags) parse(stdout io.Writer, stderr *spool.Writer) error {
 	if f.Logger, err = f.logger(stderr); err != nil {
 		return err
 	}
-	f.NATS, err = f.login.forNode()
-	return cmp.Or(f.Check(), err)
+	return f.Check()
 }
 
 // loadConfig sets f.Config. If the node has a name, the configuration must allow that name.
@@ -156,6 +155,10 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		return nil
 	} else if err != nil {
 		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
+	}
+	f.login = f.login.withFile(f.Config.NATS)
+	if f.NATS, err = f.login.forNode(); err != nil {
+		return usage("node", "%w", err)
 	}
 	newCookie := f.cookie.missingFile()
 	f.cookieFile = f.cookie.absolutePath() // forNode unsets the cookie's variables
@@ -225,6 +228,9 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 		return
 	}
 	file := f.nodeFile()
+	if f.login.server == f.Config.NATS.Server { // the login of the file is not for a server of the flags
+		file.NATS = f.Config.NATS
+	}
 	for _, name := range f.config {
 		if path, err := filepath.Abs(name); err == nil {
 			file.Config = append(file.Config, path)

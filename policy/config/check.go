@@ -11,7 +11,7 @@ import (
 
 // positions remembers where values are in the files. Checks that involve several keys report these places.
 type positions struct {
-	distributed, all, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort, remoteApply Position
+	distributed, all, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort, nats, remoteApply Position
 
 	mandatory, optional, servers listPositions
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
@@ -52,6 +52,7 @@ func (d *decoder) finish() {
 	d.finishApps(c)
 	d.checkNames(c)
 	d.checkCluster(c)
+	d.checkNATS(c)
 	d.checkHosts(c)
 	d.checkStrays(c)
 	d.warnAboutNoEffect(c)
@@ -140,7 +141,7 @@ func (d *decoder) checkNames(c *Config) {
 
 func (d *decoder) checkCluster(c *Config) {
 	switch {
-	case c.Arbiter == "" && len(c.Servers) == 2:
+	case c.Arbiter == "" && len(c.Servers) == 2 && c.NATS.Server == "":
 		e := c.twoVoters(c.at.servers.list, c.Servers)
 		*d.errors.add(e.Position, e.Message) = e
 	case slices.Contains(c.Servers, c.Arbiter):

@@ -26,7 +26,8 @@ type Config struct {
 	Specs             []policy.Spec       // the distributed apps, sorted
 	Permissions       map[policy.App]bool // an app without an entry is permitted
 	NetTicktime       time.Duration       // 0: not set
-	Hosts             map[string]string   // the address for the host part of node names
+	NATS              NATS
+	Hosts             map[string]string // the address for the host part of node names
 	Ports             Ports
 	Addresses         map[node.Name]Address
 	Lease             time.Duration // 0: the default, see Timing
@@ -69,8 +70,9 @@ func (c *Config) keys() []key {
 			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
 			"For [messages between nodes](embed.md#how-do-nodes-send-messages): a node that is silent for this long is disconnected. This moves no app."},
+		{"nats", externalNATS(c), ""},
 		{"hosts", hosts(&c.Hosts),
-			"The address of a host, which is the part of a node name after the `@`. You need no entry if DNS knows the host."},
+			"The address of a host, which is the part of a node name after the `@`. You need no entry if DNS knows the host. A new address of a voter needs a restart of the nodes."},
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
 		{"lease", durationByStore(&c.Lease, c.defaultLease(false), c.defaultLease(true)).at(&c.at.lease),
@@ -130,6 +132,20 @@ func (a *Address) keys() []key {
 	return []key{
 		{"client", hostPort(&a.Client), "Where nodes, commands and apps reach NODE. It overrides `hosts` and `ports`."},
 		{"cluster", hostPort(&a.Cluster), "Where other voters reach NODE."},
+	}
+}
+
+func (n *NATS) keys() []key {
+	return []key{
+		{"server", serverURLs(&n.Server), "The servers of [your own NATS](nats.md), which the nodes use instead of voters. A flag of the node wins over the key with its name."},
+		{"creds", absolutePath(&n.Creds), "The credentials file of the nodes' user. By default the nodes log in with a key from the cookie."},
+		{"nkey", absolutePath(&n.NKey), "The file with the seed of that user, in place of `creds`."},
+		{"tlsca", absolutePath(&n.CA), "The CA of the servers' certificates. By default the CAs of the system count."},
+		{"tlscert", absolutePath(&n.Cert), "The client certificate."},
+		{"tlskey", absolutePath(&n.Key), "The key of the client certificate."},
+		{"tlsfirst", boolean(&n.TLSFirst), "Whether the servers have `handshake_first`."},
+		{"js_domain", text(&n.Domain, "a JetStream domain"), "The JetStream domain of the store."},
+		{"inbox_prefix", text(&n.InboxPrefix, "a subject"), "The prefix of the subjects for replies. By default it is `_INBOX`."},
 	}
 }
 

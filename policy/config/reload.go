@@ -40,7 +40,7 @@ type Change struct {
 	Detail string `json:"detail,omitempty"` // the values; may contain secrets, and must not leave the machine
 }
 
-var secretKeys = regexp.MustCompile(`^cookies$|env$|\.(args|command|cleanup|ready|health|eligible)\b`)
+var secretKeys = regexp.MustCompile(`^cookies$|^nats$|env$|\.(args|command|cleanup|ready|health|eligible)\b`)
 
 // ForLog returns Detail, unless it may have a secret. Logs are often sent to other machines.
 func (c Change) ForLog() string {
@@ -61,6 +61,7 @@ type Running struct {
 	Check   func(App) error // returns why the app could not start on this node
 
 	FirstVoters []node.Name // the voters of the cluster's first boot
+	Addresses   []Address   // where the node reaches the voters, and where it would listen as a voter
 }
 
 // ErrMachine marks an error of Running.Check that quotes no command, so other machines may see it.
@@ -98,7 +99,7 @@ func PlanReload(node Running, files *Config) Reload {
 			c.Detail = "the entry of " + join(differing(node.Config.Addresses, files.Addresses), plain)
 		}
 		if after[key] != wanted[key] {
-			c.Effect, c.Advice = NotApplied, Advice(key)
+			c.Effect, c.Advice = NotApplied, cmp.Or(Advice(key), "Restart the node")
 		}
 		r.Changes = append(r.Changes, c)
 	}
@@ -115,6 +116,7 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 	next := *node.Config
 	next.Rules, next.Specs, next.Env, next.Apps = files.Rules, files.Specs, files.Env, nil
 	next.Permissions, next.at.files, next.at.unlistedJobs = maps.Clone(next.Permissions), files.at.files, files.at.unlistedJobs
+	node.takeMachines(&next, files)
 	r := Reload{Config: &next}
 	names := convert(slices.Concat(node.Config.Apps, files.Apps), func(a App) policy.App { return a.Name })
 	for _, name := range union(names) {

@@ -139,7 +139,7 @@ func Advice(key string) string {
 		return "The key counts only at the first boot. To change the voters, see: regent voters --help"
 	case key == "permissions":
 		return "Run: regent permit APP true|false --on NODE"
-	case key == "application_env", app != "" && key != appKey(app)+".logs":
+	case key == "application_env", key == "hosts", key == "addresses", key == "sync", app != "" && key != appKey(app)+".logs":
 		return ""
 	}
 	return "Restart the node"

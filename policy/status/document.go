@@ -213,6 +213,9 @@ type Quorum struct {
 	Voters []node.Name `json:"voters,omitempty"`
 	Up     []node.Name `json:"up,omitempty"`
 
+	// FirstBoot is set while this node has never seen the cluster. A new cluster needs all its voters.
+	FirstBoot bool `json:"first_boot,omitempty"`
+
 	// LostDisks names the voters that run without their data, if no majority has its data.
 	LostDisks []node.Name `json:"lost_disks,omitempty"`
 

@@ -46,6 +46,8 @@ func (q Quorum) Problem() string {
 		return fmt.Sprintf("no quorum: %s, but no leader answers yet. All voters are needed at the very first boot, and after a voter has lost its disk. Start %s", q.Count(), Join(down, " and "))
 	case lacking <= 0:
 		return fmt.Sprintf("no quorum: %s, but no leader answers yet. If this lasts, run: regent doctor", q.Count())
+	case q.FirstBoot:
+		return fmt.Sprintf("no quorum: %s. All voters are needed at the very first boot. Start %s", q.Count(), Join(down, " and "))
 	case lacking == 1:
 		return fmt.Sprintf("no quorum: %s. Start %s", q.shortage(), Join(down, " or "))
 	default:

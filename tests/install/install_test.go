@@ -5,6 +5,7 @@ package install
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -108,6 +109,7 @@ func TestInstall(t *testing.T) {
 	connect(t, stranger, a, b, c, d)
 	guide := read(t, "docs/install.md")
 	p := page{strings.Split(guide, "\n## "), map[string]*machine{"a": a, "b": b, "c": c, "d": d}}
+	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, unattended) || strings.HasPrefix(s, ownNATS) })
 	steps, _, _ := strings.Cut(guide, "\n## What if")
 	if n := countCommands(steps); n != 7 || strings.Count(steps, "```yaml") != 1 { // a paste needs one more
 		t.Errorf("the guide promises one file and seven commands, but has %d commands", n)
@@ -158,13 +160,12 @@ func TestInstall(t *testing.T) {
 
 	p.follow(t, "How do I install the archive?")
 	d.refuses(t, "sudo regent join", token, "the host name d is in no list")
-	for _, m := range []*machine{a, b, c} {
-		m.run(t, "sudo sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/; /app:/s/regent@c/&, regent@d/' /etc/regent/cluster.yaml")
-	}
-	contains(t, d.run(t, "sudo regent join", a.run(t, "sudo regent invite")), "the change is not applied", "regent apply")
-	a.awaits(t, "sudo regent apply --dry-run", "")
+	a.run(t, "sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/' cluster.yaml")
+	was = a.run(t, processes) + b.run(t, processes)
 	contains(t, p.follow(t, "How do I add a fourth machine?"), "as seen by regent@d, quorum ok")
 	a.awaits(t, "sudo regent apps", "regent@c > regent@d")
+	a.awaits(t, "sudo regent status --check", "all is well")
+	equal(t, "the nodes after a machine was added", a.run(t, processes)+b.run(t, processes), was)
 
 	c.run(t, "sudo systemctl stop regent; sudo rm -r /etc/regent /var/lib/regent")
 	contains(t, p.follow(t, "How do I replace a lost machine?"), "as seen by regent@c, quorum ok")
@@ -194,9 +195,12 @@ func TestInstall(t *testing.T) {
 	a.run(t, "sudo cat /etc/regent/cluster.yaml >good.yaml; echo 'nonsense: [' | sudo tee -a /etc/regent/cluster.yaml")
 	a.fails(t, "sudo systemctl reload regent", "failed")
 	a.run(t, "sed s/infinity/999999/ good.yaml | sudo tee /etc/regent/cluster.yaml")
-	a.awaits(t, "sudo regent doctor", "ok       copies:")
-	p.follow(t, "How do I change something?")
+	a.run(t, "sudo systemctl reload regent")
 	a.awaits(t, "busybox ps", "sleep 999999")
+	contains(t, a.run(t, "sudo regent undrain a"), "regent@a is a full voter")
+	a.run(t, "sed -i s/infinity/888888/ cluster.yaml")
+	contains(t, p.follow(t, "How do I change something?"), "regent@d does not answer")
+	a.awaits(t, "busybox ps", "sleep 888888")
 	c.run(t, "bash -c ': </dev/tcp/127.0.0.1/9180'")
 
 	p.follow(t, "How do I remove regent?", func(m *machine) {

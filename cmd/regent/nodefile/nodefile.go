@@ -21,6 +21,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -33,6 +34,8 @@ type File struct {
 
 	Config []string `json:"config,omitempty"` // absolute paths of the configuration files
 	Cookie string   `json:"cookie,omitempty"` // absolute path of the cookie file; empty: the cookie is not in a file
+
+	NATS config.NATS `json:"nats,omitzero"` // the key of the node's files, which commands need too
 
 	// StartTime is the start of the process in clock ticks after boot. It is necessary because
 	// process ids are reused. 0: unknown.

@@ -34,7 +34,7 @@ var ownTexts = []string{
 // leaves out the text of every other key, whatever its type. Numbers and the names in mappings stay.
 var publicSettings = []string{
 	"Config.Rules", "Config.Hosts", "Config.Watchdog", "Config.Servers", "Config.Arbiter", "Sync.Mandatory", "Sync.Optional",
-	"Address.Client", "Address.Cluster", "Foreign.File", "Foreign.Cluster",
+	"Address.Client", "Address.Cluster", "NATS.Creds", "NATS.NKey", "NATS.CA", "NATS.Cert", "NATS.Key", "NATS.Domain", "NATS.InboxPrefix", "Foreign.File", "Foreign.Cluster",
 	"Spec.App", "Spec.Groups", "Spec.Takeover", "Spec.OnCrashLoop", "Spec.Rules", "Spec.Together", "Phase.Name", "Phase.Of", "Failback.Window",
 	"App.Name", "App.Unit", "App.Compose", "App.VolumeDir", "App.Data", "App.Disposable", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.After", "App.Takeover", "App.OnCrashLoop",
 	"FloatingIP.Interface", "Mount.Device", "Mount.Path", "Mount.Type", "Check.TCP", "Check.CAFile", "Stop.Signal", "Schedule.Cron", "Schedule.Zone",
@@ -54,7 +54,7 @@ func publicSetting(field string, text reflect.Value) string {
 	switch {
 	case slices.Contains(publicSettings, field):
 		return text.String()
-	case field == "Check.HTTP", field == "Foreign.Server":
+	case field == "Check.HTTP", field == "Foreign.Server", field == "NATS.Server":
 		return onlyHost(text.String())
 	case field == "App.Args", field == "Phase.Args", field == "Config.Env": // these hold JSON
 		return `"` + Removed + `"`

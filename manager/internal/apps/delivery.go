@@ -186,8 +186,11 @@ func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) deli
 	return a
 }
 
-// checkBoot finds what a reload ignores, and what would end the node at its next start.
+// checkBoot finds what a reload ignores, and what would go wrong at the node's next start.
 func (r *Reloader) checkBoot(c *config.Config) error {
+	if has := c.NATS.Server != ""; has && !r.External || !has && r.Agent.Config().NATS.Server != "" {
+		return errors.New("a running cluster can't gain or lose the key nats: a restarted node would found a second cluster. See docs/maintenance.md, Backup and restore")
+	}
 	if r.External || c.ClientOnly(r.Roster.Self) {
 		return nil
 	}

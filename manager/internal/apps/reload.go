@@ -106,6 +106,9 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 	r.files.Store(c)
 	async.Offer(r.planned, struct{}{})
 	running := config.Running{Config: r.Agent.Config(), Lease: r.Runners.Guard.Lease, Specs: st.Specs, FirstVoters: st.FirstVoters, Voters: r.Roster.Get().Target(), Runs: st.Instances}
+	if !r.External {
+		running.Addresses = r.Roster.FixedAddresses()
+	}
 	for _, a := range st.Apps {
 		if slices.Contains(a.StartedOn, self) {
 			running.Started = append(running.Started, a.Name)
@@ -200,6 +203,7 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 		r.stopped = append(r.stopped, stoppedUnit{u, time.Now()})
 	}
 	awaitStorage := r.renewStorage(r.Runners.defs.Config, plan.Config)
+	r.Roster.Reload(plan.Config)
 	r.Runners.defs.Config = plan.Config
 	r.Runners.makeRunners()
 	configs, defs := r.Runners.describe()

@@ -3,8 +3,10 @@
 package roster
 
 import (
+	"cmp"
 	"hash/crc32"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -41,6 +43,8 @@ type Roster struct {
 
 	value atomic.Pointer[voters.Roster]
 	heard atomic.Pointer[voters.Heard]
+
+	machines atomic.Pointer[config.Config] // has only hosts and addresses; nil until a reload
 }
 
 // New returns a roster that has only the guess.
@@ -94,9 +98,32 @@ func (r *Roster) Learn(next voters.Roster, trusted bool) {
 // Seats returns the seats with the addresses that this node dials.
 func (r *Roster) Seats(of voters.Roster) (seats []voters.Seat) {
 	for _, s := range of.Seats {
-		seats = append(seats, voters.Seat(r.Config.Override(config.Address(s))))
+		seats = append(seats, voters.Seat(cmp.Or(r.machines.Load(), r.Config).Override(config.Address(s))))
 	}
 	return seats
+}
+
+// FixedAddresses returns the addresses that only a restart can change: those of the voters, and this node's own.
+func (r *Roster) FixedAddresses() []config.Address {
+	all := []config.Address{r.Config.OwnAddress(r.Self, r.Addresses)}
+	if r.Seated() {
+		all = nil
+	}
+	for _, s := range r.Seats(r.Get()) {
+		all = append(all, config.Address(s))
+	}
+	return all
+}
+
+// Reload takes the hosts and addresses of machines that may become voters. The present voters keep theirs.
+func (r *Roster) Reload(c *config.Config) {
+	old, next := cmp.Or(r.machines.Load(), r.Config), &config.Config{Hosts: map[string]string{}, Addresses: map[node.Name]config.Address{}}
+	maps.Copy(next.Hosts, c.Hosts)
+	maps.Copy(next.Addresses, c.Addresses)
+	for _, n := range append(r.Get().Seated(), r.Self) {
+		next.Hosts[n.Host()], next.Addresses[n] = old.Hosts[n.Host()], old.Addresses[n]
+	}
+	r.machines.Store(next)
 }
 
 // URLs returns the servers for clients: this node's own first, and those that are about to stop last.

@@ -42,6 +42,9 @@ func main() {
 	if err := writeLicenses(); err != nil {
 		log.Fatalf("%s: %v", licensesFile(), err)
 	}
+	if err := writeShare(); err != nil {
+		log.Fatalf("%s: %v", shareDir(), err)
+	}
 	for suffix, write := range map[string]func(io.Writer) error{
 		".deb":       func(w io.Writer) error { return writePackage(w, "deb") },
 		".rpm":       func(w io.Writer) error { return writePackage(w, "rpm") },
@@ -61,7 +64,7 @@ func main() {
 }
 
 func writePackage(w io.Writer, format string) error {
-	variables := map[string]string{"BINARY": *binary, "ARCH": *arch, "VERSION": *version, "LICENSES": licensesFile()}
+	variables := map[string]string{"BINARY": *binary, "ARCH": *arch, "VERSION": *version, "LICENSES": licensesFile(), "SHARE": shareDir()}
 	config, err := nfpm.ParseFileWithEnvMapping("packaging/nfpm.yaml", func(name string) string { return variables[name] })
 	if err != nil {
 		return err
@@ -75,8 +78,12 @@ func writePackage(w io.Writer, format string) error {
 }
 
 func writeArchive(w io.Writer) error {
+	share, err := shareEntries()
+	if err != nil {
+		return err
+	}
 	zip := gzip.NewWriter(w)
-	err := writeTar(zip,
+	err = writeTar(zip, append(share,
 		entry{"regent/regent", 0o755, *binary},
 		entry{"regent/regent.service", 0o644, "packaging/regent.service"},
 		entry{"regent/regent-notify.service", 0o644, "packaging/regent-notify.service"},
@@ -85,7 +92,7 @@ func writeArchive(w io.Writer) error {
 		entry{"regent/cluster.yaml", 0o644, "packaging/cluster.yaml"},
 		entry{"regent/needrestart.conf", 0o644, "packaging/needrestart.conf"},
 		entry{"regent/LICENSE", 0o644, "LICENSE"},
-		entry{"regent/LICENSES", 0o644, licensesFile()})
+		entry{"regent/LICENSES", 0o644, licensesFile()})...)
 	return cmp.Or(err, zip.Close())
 }
 

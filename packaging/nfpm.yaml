@@ -20,6 +20,15 @@ contents:
   - {dst: /etc/regent, packager: deb, type: dir, file_info: {mode: 0755}}
   - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/regent.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: "${LICENSES}", dst: /usr/share/doc/regent/copyright, expand: true, file_info: {mode: 0644}}
+  - {src: "docs/*.md", dst: /usr/share/doc/regent/docs/, file_info: {mode: 0644}}
+  - {src: SECURITY.md, dst: /usr/share/doc/regent/SECURITY.md, file_info: {mode: 0644}}
+  - {src: "${SHARE}/man/man1/*", dst: /usr/share/man/man1/, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/man/man5/*", dst: /usr/share/man/man5/, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/regent/cluster.schema.json", dst: /usr/share/regent/cluster.schema.json, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/bash-completion/completions/regent", dst: /usr/share/bash-completion/completions/regent, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/fish/vendor_completions.d/regent.fish", dst: /usr/share/fish/vendor_completions.d/regent.fish, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/zsh/site-functions/_regent", dst: /usr/share/zsh/vendor-completions/_regent, packager: deb, expand: true, file_info: {mode: 0644}}
+  - {src: "${SHARE}/zsh/site-functions/_regent", dst: /usr/share/zsh/site-functions/_regent, packager: rpm, expand: true, file_info: {mode: 0644}}
 scripts:
   postinstall: packaging/postinstall.sh
   preremove: packaging/preremove.sh

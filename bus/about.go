@@ -20,6 +20,11 @@ func sanitizeAbout(in machine.About) (out machine.About) {
 			return standby.Fingerprint{Name: truncateText(f.Name), Sum: labelOrEmpty(f.Sum, labelMax)}
 		}))
 	}
+	if out.Rehearses = in.Rehearses; in.Outside != nil {
+		out.Outside = &standby.Outside{Epoch: in.Outside.Epoch, Ports: sanitizeList(in.Outside.Ports, func(p standby.Port) standby.Port {
+			return standby.Port{Address: labelOrEmpty(p.Address, labelMax), Error: truncateText(p.Error)}
+		})}
+	}
 	return out
 }
 

@@ -236,7 +236,7 @@ func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r R
 	case !now.Absent():
 		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). Wait until the nodes repair it. Then run this command again", old.App, now.Damaged)
 	default:
-		next.App = &policy.AppRecord{App: old.App, High: high + policy.RestoreGap, Want: old.Want, Order: old.Order, Pinned: old.Pinned, Since: old.Since, From: old.From}
+		next.App = &policy.AppRecord{App: old.App, High: high + policy.RestoreGap, Want: old.Want, Order: old.Order, Pinned: old.Pinned, Since: old.Since, From: old.From, Ran: old.Ran}
 		r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", next.App.High)
 	}
 	return next, r

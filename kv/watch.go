@@ -128,7 +128,7 @@ func (w *watch) load(ctx context.Context) error {
 			w.store.listed.Delete(key)
 		}
 	}
-	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps} {
+	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps, &w.store.standbys} {
 		for key := range watched.Range { // the others must never seem absent
 			if _, found := snap.newest[key.(string)]; !found {
 				watched.Delete(key)
@@ -156,6 +156,9 @@ func (w *watch) add(v *policy.View, key string, m message) {
 	}
 	if isStamps(key) {
 		w.store.stamps.Store(key, m)
+	}
+	if isStandby(key) {
+		w.store.standbys.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, w.renewals.record(k, m))

@@ -35,6 +35,7 @@ var (
 	ErrNotStarted            error = machine.RefuseNotStarted     // from StopApp: the app is not started on this node
 	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
 	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
+	ErrUnfit                 error = machine.RefuseUnfit          // from Takeover: the start would fail here, so the app stays where it is
 	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
 	ErrStopped               error = machine.RefuseStopped        // the app is stopped in the cluster, or was stopped while this call waited
 	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one
@@ -167,9 +168,12 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 	if !n.running.Load() {
 		return ErrNotRunning
 	}
+	if c.Verb == machine.VerbTakeover {
+		c.Problem = n.standbys.WhyNotTakeOver(c.App)
+	}
 	err := n.agent.Call(ctx, c)
 	if err == nil && c.Verb == machine.VerbReset {
-		err = n.jobs.Reset(ctx, c.App)
+		err = cmp.Or(n.jobs.Reset(ctx, c.App), n.standbys.Reset(ctx, c.App))
 	}
 	if errors.Is(err, machine.RefuseNoVerb) {
 		return fmt.Errorf("%w: %w", ErrOptions, err)

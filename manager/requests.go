@@ -95,7 +95,14 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		case r.Examine == service.ExamineClock:
 			return h.examiner.ReadClock(), nil
 		}
+		if who.Name != access.CookieHolder && !who.Role.Includes(access.Operator) && who.Role != access.Holder {
+			return h.node.reporter.sharedStatus(0).WithoutArguments(), nil
+		}
 		return h.node.reporter.sharedStatus(0), nil
+	case service.VerbTakeover:
+		if r.Rehearse != nil {
+			return h.node.standbys.Serve(ctx, r.App, *r.Rehearse)
+		}
 	case service.VerbLogs:
 		return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
@@ -142,6 +149,11 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			return nil, service.Errorf(service.CodeRefused, "%s keeps running, because it could not start again: %v", r.App, err)
 		}
 	case service.VerbReset:
+		if r.ForgetPorts {
+			if err := h.node.standbys.ForgetPorts(ctx, r.App); err != nil {
+				return nil, err
+			}
+		}
 		if r.AcceptData {
 			if err := h.node.acceptData(ctx, r.App); err != nil {
 				return nil, err

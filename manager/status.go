@@ -113,6 +113,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	recordOf := func(policy.App) *job.Record { return nil }
 	if b := s.store.Opened(); b != nil {
 		recordOf = b.WatchedJob
+		doc.AddStandbys(b.WatchedStandby)
 		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
 	}
 	doc.AddJobs(st.Specs, recordOf, policy.TimeOf(time.Now()))

@@ -90,5 +90,7 @@ type Condition struct {
 	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
 	Services   string `json:"services,omitempty"`    // of a Compose project, such as "db: running, healthy; migrate: finished"
 
+	Healthy bool `json:"healthy,omitempty"` // the app has a health check, and its last attempt has passed
+
 	Interrupted bool `json:"interrupted,omitempty"` // somebody else has stopped the app for a while, as Check says
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -66,9 +67,9 @@ var verbs = map[string]struct {
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
-	VerbTakeover:   {[]string{"app", "type"}, checkApp},
+	VerbTakeover:   {[]string{"app", "type", "rehearse"}, checkTakeover},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
-	VerbReset:      {[]string{"app", "accept_data"}, checkApp},
+	VerbReset:      {[]string{"app", "accept_data", "forget_ports"}, checkApp},
 	VerbRestart:    {[]string{"app", "trigger"}, checkApp},
 	VerbDrain:      {[]string{"node", "for_ms", "force", "reason", "user"}, checkNode},
 	VerbUndrain:    {[]string{"node", "user"}, checkNode},
@@ -145,6 +146,12 @@ type Request struct {
 	// AcceptData lets the app's next start use the data that this node has. It is part of the verb reset for the same reason.
 	AcceptData bool `json:"accept_data,omitempty"`
 
+	// ForgetPorts makes a reset forget which ports of the app other nodes have reached.
+	ForgetPorts bool `json:"forget_ports,omitempty"`
+
+	// Rehearse asks for one step of a rehearsal. It is part of the verb takeover, so that the logins of an older version may send it.
+	Rehearse *rehearsal.Request `json:"rehearse,omitempty"`
+
 	policy.LogQuery
 }
 
@@ -167,6 +174,10 @@ func (r Request) action() string {
 	switch {
 	case r.Trigger:
 		return "trigger"
+	case r.Rehearse != nil:
+		return r.Rehearse.Summary()
+	case r.ForgetPorts:
+		return "reset, and forget the ports that were reached"
 	case r.AcceptData:
 		return "accept the data of this node"
 	case r.All, r.Cluster:
@@ -312,6 +323,16 @@ func checkApp(r Request) error {
 		_, err = policy.ParseRestartType(string(r.Type))
 	}
 	return err
+}
+
+func checkTakeover(r Request) error {
+	switch err := checkApp(r); {
+	case err != nil || r.Rehearse == nil:
+		return err
+	case r.Type != "":
+		return errors.New(`expected the field "type" or the field "rehearse", not both`)
+	}
+	return r.Rehearse.Check()
 }
 
 func checkLogs(r Request) error {

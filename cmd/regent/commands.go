@@ -54,7 +54,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	}
 	section("Run one command, without configuration:", newRun())
 	section("Run a node:", newNode(), newErl(), newDemo())
-	section("Control apps:", newStart(), newStop(), newRestart(), newTrigger(), newTakeover(), newPermit(), newReset(), newAccept())
+	section("Control apps:", newStart(), newStop(), newRestart(), newTrigger(), newTakeover(), newRehearse(), newPermit(), newReset(), newAccept())
 	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
 	section("See what happens:", newStatus(), newUI(), newTop(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newNotify(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())

@@ -37,7 +37,8 @@ func newTakeover() *cobra.Command {
 		Use:   "takeover APP [--to NODE]",
 		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
-the app moves to the best of the other nodes that can run it.
+the app moves to the best of the other nodes that can run it. A node that is known to be unfit, or
+that has failed its rehearsal, refuses before the app stops.
 
 The app stays there until you move it again or the node goes down. The app also moves back if
 it is started again on the best node of its list, for example when that node restarts.`,
@@ -178,10 +179,13 @@ it failed there, it moves back. A stopped app stays stopped.
 
 For a job, the command also ends the warning about its last failed, interrupted or missed run.
 
-If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
+If the cleanup of the app has failed on a node, that node runs the cleanup again.
+
+The nodes also forget that they have failed a rehearsal.`,
 		Example: `  regent reset myapp
   regent reset myapp --on regent@b`,
 	})
+	cmd.Flags().BoolVar(&f.request.ForgetPorts, "forget-ports", false, "also forget which ports other nodes have reached, after you have closed one on purpose")
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
 	f.target.bind(cmd)
 	return cmd

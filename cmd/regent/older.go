@@ -62,3 +62,13 @@ func (c *client) stopOnEach(ctx context.Context, doc *status.Document, a *status
 	}
 	return printf(c.command, "%s is stopped\n", a.Name)
 }
+
+// refuseForOlderNode keeps an older node from stopping an app that it can't start. The app is as that node sees it, and may be nil.
+// Such a node does not say what an app is, nor whether the cause of a failure is still there.
+func refuseForOlderNode(a *status.App, n node.Name) error {
+	if a == nil || a.What != nil || a.State != status.AppRunning || a.Candidate(n).Standing != status.StandingFailed {
+		return nil
+	}
+	return failure("takeover on "+string(n), "%s stays on %s, because %s is not ready to take over: %s", a.Name, a.Node, n, a.Candidate(n).Error).
+		withHint("fix the cause, then run: regent reset " + string(a.Name))
+}

@@ -90,7 +90,7 @@ func planText(p *status.Plan, colours palette) string {
 			if down, t = f.Downtime(), status.Warning; f.Reason != "" {
 				down, t = "maybe until repaired", status.Alarm
 			}
-			if f.Reason != "" || f.LagMS > 0 {
+			if f.Reason != "" || f.LagMS > 0 || f.TriesFirst != "" {
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		case status.FateHomeless:

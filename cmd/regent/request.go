@@ -44,6 +44,9 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 			c.warnIfUnlisted(ctx, f.node, r.App)
 		case service.VerbTakeover:
 			doc, _ := c.remote().FirstStatus(ctx, []node.Name{f.node}, service.AskMax)
+			if err := refuseForOlderNode(doc.FindApp(r.App), f.node); err != nil {
+				return err
+			}
 			lag = lagText(doc.FindApp(r.App), f.node)
 		}
 		if err := c.ask(ctx, f.node, r, nil); err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -239,7 +240,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 	o, login = store.options(), store.wardenLogin
 	o.Config, _ = campaign.NewConfig(args[0], cmp.Or(f.lease, store.defaultLease())) // checked above
 	o.Command, o.Priority, o.Job, o.Note = shellWords(args[1:]), f.priority, f.job, f.print
-	o.NewCommand, o.Votes = f.newCommand, f.seated.Load
+	o.Program, o.NewCommand, o.Votes = checkup.ProgramName(args[1:]), f.newCommand, f.seated.Load
 	go keepMemorySmall(ctx)
 	end := campaign.Run(ctx, o, command)
 	if stoppedBy() != nil && end.Reason != candidate.Finished {

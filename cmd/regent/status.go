@@ -40,7 +40,8 @@ been in its state.
 With --check, the command prints only what is wrong. Its exit code is then:
   0  all is well
   1  degraded: for example, a voter or a standby is down, or a run of a job has failed
-  2  an app that should run does not, a "regent run" has failed, or a NAME runs nowhere
+  2  an app that should run does not, a "regent run" has failed, or a NAME runs nowhere;
+     or other nodes can no longer connect to an app
   5  no node answers`,
 		Example: `  regent status
   regent status --watch
@@ -159,8 +160,9 @@ func (t *target) checkStatus(names []string) error {
 		mustRun = append(mustRun, app)
 	}
 	var verdict status.Verdict
+	var unreachable bool
 	err := t.printStatus(func(d *status.Document, _ palette) (any, string) {
-		verdict = d.CheckNames(mustRun)
+		verdict, unreachable = d.CheckNames(mustRun), slices.ContainsFunc(d.Apps, func(a status.App) bool { return len(a.Unreachable) > 0 })
 		text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
 		return struct {
 			*status.Document
@@ -174,6 +176,9 @@ func (t *target) checkStatus(names []string) error {
 		err = errors.New("the cluster is degraded")
 	default:
 		err = errors.New("an app that should run does not")
+		if unreachable {
+			err = errors.New("an app does not serve its clients")
+		}
 	}
 	return &ExitError{Code: int(verdict.Level), What: "status", Err: err}
 }
@@ -260,8 +265,16 @@ func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
 	var tones []status.Tone
 	var problems strings.Builder
+	var what string
+	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) { // an older node does not tell
+		what = " WHAT"
+	}
 	for _, a := range d.Apps {
-		rows, tones = append(rows, appRow(&a)), append(tones, d.AppTone(&a))
+		row := appRow(&a)
+		if what != "" {
+			row = append(row, a.WhatText())
+		}
+		rows, tones = append(rows, row), append(tones, d.AppTone(&a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
@@ -270,7 +283,7 @@ func appTable(d *status.Document, colours palette) string {
 		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
 			fmt.Fprintf(&problems, "%s\n", d.Explain(&a).Rule)
 		}
-		for _, line := range a.ConditionLines() {
+		for _, line := range slices.Concat(a.ConditionLines(), d.RehearsalLines(&a), a.DifferenceLines()) {
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
 		}
 		for _, c := range a.Candidates {
@@ -279,6 +292,9 @@ func appTable(d *status.Document, colours palette) string {
 			}
 		}
 		for _, standby := range a.UnableStandbys() {
+			if standby.RepeatsRehearsal() {
+				continue
+			}
 			switch standby.Standing {
 			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these
 			case status.StandingCleanup, status.StandingDrained: // another line shows these
@@ -290,7 +306,7 @@ func appTable(d *status.Document, colours palette) string {
 	for _, line := range d.EndedLines() {
 		problems.WriteString(line + "\n")
 	}
-	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES", rows, tones) + problems.String() + jobTable(d, colours)
+	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES"+what, rows, tones) + problems.String() + jobTable(d, colours)
 }
 
 func appRow(a *status.App) []string {

@@ -93,6 +93,9 @@ func (w *Watcher) ask(ctx context.Context, p Picture) {
 		preferred = ""
 	}
 	doc, err := w.Status(ctx, preferred)
+	if err == nil {
+		doc = new(doc.WithoutArguments()) // viewers may share this picture
+	}
 	switch {
 	case err != nil:
 		p = p.outdated(err)

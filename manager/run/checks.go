@@ -95,7 +95,7 @@ func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe
 		}
 		var hangs bool
 		health, hangs = c.CountHealth(health, err, time.Since(began))
-		i.showCheck(health.Problem)
+		i.showHealth(health.Problem, err == nil)
 		if hangs {
 			i.end(unhealthy{errors.New(shortLine(health.Problem)), began.Add(health.WorkedAt)})
 		}
@@ -178,9 +178,13 @@ func (i *Instance) ShowServices(text string) {
 	i.show(func(c *policy.Condition) { c.Services = text })
 }
 
-func (i *Instance) showCheck(text string) {
+func (i *Instance) showCheck(text string) { i.showHealth(text, false) }
+
+func (i *Instance) showHealth(text string, passed bool) {
 	why := i.interrupted()
-	i.show(func(c *policy.Condition) { c.Check, c.Interrupted = shortLine(cmp.Or(why, text)), why != "" })
+	i.show(func(c *policy.Condition) {
+		c.Check, c.Interrupted, c.Healthy = shortLine(cmp.Or(why, text)), why != "", passed && why == ""
+	})
 }
 
 func (i *Instance) show(change func(*policy.Condition)) {

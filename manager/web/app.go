@@ -31,13 +31,15 @@ type appView struct {
 	MayRead bool
 	Log     remote.LogTail
 
-	lastLine time.Time // when the log last changed
+	known    []status.Move // from the history
+	lastLine time.Time     // when the log last changed
 }
 
 // appNode is a node of the app's list, or another node whose loss would hit the app.
 type appNode struct {
 	Name     node.Name
 	Standing string
+	Past     string
 	Owns     bool
 	Unable   bool
 	IfLost   string
@@ -64,10 +66,11 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 	if news || v.Missing != "" {
 		events := c.AppEvents(ctx, p, v.Name)
 		if v.Missing = events.Missing; len(events.List) > 0 || v.Missing == "" { // otherwise the old moves are better than none
-			v.setMoves(status.Moves(events.List, v.Name))
+			v.known = status.Moves(events.List, v.Name)
 		}
 		changed = true
 	}
+	v.setMoves(status.WithNewest(v.known, v.Row.App))
 	if v.MayRead && !v.Row.Singleton && !p.Outdated && v.Log.Update(ctx, c, p.Document, v.Row.App, news) {
 		changed, v.lastLine = true, time.Now()
 	}
@@ -118,7 +121,7 @@ func (v *appView) describe(p remote.Picture) {
 		}
 	}
 	for _, c := range v.Why.Candidates {
-		row := appNode{Name: c.Node, Standing: c.Text, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
+		row := appNode{Name: c.Node, Standing: c.Text, Past: c.Past, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
 		if row.IfLost, _ = ifLost(p, a, c.Node); mayAct && !row.Owns {
 			row.Move = new(offer(p, "Move here", "takeover", a, c.Node))
 		}

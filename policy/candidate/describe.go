@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -38,6 +39,11 @@ func describe(s Stored, now policy.Time) status.App {
 		Name: r.Name, Singleton: true, State: status.AppStopped, Cause: status.CauseNoCandidate, Epoch: r.Epoch, Since: r.Since,
 		StartType: policy.StartNormal, From: r.From, TimeoutMS: new(int64(0)),
 		Nodes: [][]node.Name{}, StartedOn: []node.Name{}, Permitted: map[node.Name]bool{},
+	}
+	if p := r.Program; p.Epoch == r.Epoch && p.Name != "" {
+		a.What = &standby.What{Kind: standby.Program, Name: p.Name}
+	} else if p.Epoch == r.Epoch && p.Epoch != 0 {
+		a.What = &standby.What{Kind: standby.InGo}
 	}
 	if r.From != "" {
 		a.StartType = policy.StartFailover

@@ -15,6 +15,7 @@ type Config struct {
 	Self     node.Name
 	Process  policy.Nonce // new for each candidate
 	Command  string       // candidates of one name must have the same command, unless one has NewCommand
+	Program  string       // of Command, without arguments; empty: a function in Go
 	Priority int          // the highest goes first
 	Lease    policy.Lease
 	Job      Job

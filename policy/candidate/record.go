@@ -42,11 +42,18 @@ type Record struct {
 	Death    policy.Death `json:"death,omitzero"`   // of the last owner, until a start reports it
 	Crashes  crashes      `json:"crashes,omitzero"` // of a service, before the last claim
 
-	// A candidate of 0.2.0 copies these two fields into its own claim. So they name the commands that they are about.
+	// An older candidate copies these fields into its own claim. So they name the commands that they are about.
 	NewCommand string            `json:"new_command,omitempty"` // equals Command if that candidate has Config.NewCommand
-	Commands   map[string]string `json:"commands,omitempty"`    // hash → text, while the candidates have different commands
+	Program    ownProgram        `json:"program,omitzero"`
+	Commands   map[string]string `json:"commands,omitempty"` // hash → text, while the candidates have different commands
 
 	Extra policy.Extra `json:"-"`
+}
+
+// ownProgram names the program of the claim with this epoch.
+type ownProgram struct {
+	Name  string       `json:"name,omitempty"` // empty: a function in Go
+	Epoch policy.Epoch `json:"epoch"`
 }
 
 // Term names a time in which the store has certainly lost no write: one run of a single server, or the time of one

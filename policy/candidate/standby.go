@@ -67,6 +67,7 @@ func (m *Machine) sendClaim() {
 	if m.Job.Once || m.Job.Skip {
 		c.Window = policy.Duration(max(m.Job.Window, time.Millisecond)) // the status knows a job by its window
 	}
+	c.Program = ownProgram{shown(m.Program), c.Epoch}
 	if m.NewCommand {
 		c.NewCommand = c.Command
 	}

@@ -14,6 +14,8 @@ import (
 type About struct {
 	What         *standby.What         `json:"what,omitempty"`
 	Fingerprints *standby.Fingerprints `json:"fingerprints,omitempty"`
+	Outside      *standby.Outside      `json:"outside,omitempty"`
+	Rehearses    bool                  `json:"rehearses,omitempty"` // the node leads a rehearsal
 }
 
 // Fingerprinted has all fingerprints of an app on this node.
@@ -28,6 +30,20 @@ func (in Fingerprinted) apply(m *Machine) {
 		if next.Fingerprints = nil; len(in.All) > 0 {
 			next.Fingerprints = &in.All
 		}
+		m.setAbout(a, next)
+	}
+}
+
+// Connected says what this node finds when it connects to an app on another node. Outside is nil if it does not try.
+type Connected struct {
+	App     policy.App
+	Outside *standby.Outside
+}
+
+func (in Connected) apply(m *Machine) {
+	if a := m.appOf[in.App]; a != nil {
+		next := a.about
+		next.Outside = in.Outside
 		m.setAbout(a, next)
 	}
 }
@@ -48,6 +64,7 @@ func (m *Machine) aboutOn(a *app, n node.Name) About {
 		return m.reportOf(a, n).About
 	}
 	about := a.about
+	about.Rehearses = a.lent != nil
 	if a.Defined && (a.listed(n) || a.Spec == nil && a.started) {
 		about.What = a.What
 	}

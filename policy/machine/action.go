@@ -173,6 +173,7 @@ const (
 	RefuseBehind         RefusalKind = "applied, but not on all nodes"
 	RefuseBlocked        RefusalKind = "blocked" // a cleanup has failed on this node
 	RefuseNowhere        RefusalKind = "no node can run the app"
+	RefuseUnfit          RefusalKind = "not ready to take over"
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"

@@ -19,7 +19,8 @@ type claim struct {
 	from          node.Name
 	pinned        bool   // a command placed the app here
 	spec          string // version of the specification that placed the app here
-	countsAsStart bool   // the owner is dead, but the claim is a normal start, not a failover
+	trial         trial
+	countsAsStart bool // the owner is dead, but the claim is a normal start, not a failover
 
 	state      claimState
 	progress   startProgress
@@ -115,7 +116,9 @@ func (m *Machine) sendClaim(a *app) {
 	if m.mine(old.Next) && a.askedInSpec != "" {
 		c.spec = a.askedInSpec // a later change of the specification must not move the app again
 	}
+	m.placeForRehearsal(a, c)
 	m.writeClaim(a, OpClaim, c, func(rec *policy.AppRecord) {
+		m.noteEarlierRun(a, rec)
 		m.countFailback(a, rec)
 		m.noteOrigin(a, rec)
 		rec.Next, rec.First, rec.Error, rec.StoppedBy = policy.Slot{}, policy.FirstNone, "", ""

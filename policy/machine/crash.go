@@ -12,7 +12,7 @@ import (
 )
 
 // crashLoop is the prefix of an exit reason once the restart limit is exceeded.
-const crashLoop = "crash loop: "
+const crashLoop = status.CrashLoopWords
 
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
@@ -105,7 +105,7 @@ func (a *app) endsNode(e runEnd) bool {
 	if e.of != nil {
 		a = e.of
 	}
-	return a.isCrash(e) && !e.wrongData && a.onCrashLoop() == policy.CrashEndNode
+	return a.isCrash(e) && !e.wrongData && !e.onTrial && a.onCrashLoop() == policy.CrashEndNode
 }
 
 // exitNode stops this node because the app has ended.

@@ -23,7 +23,7 @@ func (m *Machine) isDrained(n node.Name) bool {
 
 // isDrainedFor reports whether a drain forbids node n to run the app.
 func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
-	if a = m.placer(a); !m.isDrained(n) {
+	if a = m.placer(a); !m.isDrained(n) || n == m.cfg.Self && m.trialHere(a).drained {
 		return false
 	}
 	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hasSettled(n) && m.canLeave(a, n)

@@ -141,7 +141,12 @@ type (
 		Reload    *Reload            // only for reload
 		Detail    string             // config: text for the history
 		Code      int                // shutdown: exit code
-		AtBoot    bool               // the command comes from the node's boot options, and never times out
+
+		Problem      string // takeover: why a start would fail here; empty: no reason is known
+		Trial        bool   // takeover: it is the first half of a rehearsal
+		DespiteDrain bool   // with Trial: this node may be drained
+
+		AtBoot bool // the command comes from the node's boot options, and never times out
 	}
 
 	// Cancel says that the caller of a command has gone away. The machine drops the command. It

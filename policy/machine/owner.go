@@ -30,6 +30,7 @@ func (m *Machine) decideOwned(a *app) {
 	case up:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
+			m.noteOwnRun(rec)
 			for i, e := range rec.Ended {
 				rec.Ended[i].Failed = e.Failed && e.Node != m.cfg.Self
 			}
@@ -86,6 +87,8 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c := cmp.Or(a.claim, &claim{})
 	c.state = claimReleased
 	end := *cmp.Or(c.end, &runEnd{kind: endStopped})
+	m.noteOwnRun(rec)
+	m.handBack(a, rec)
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since, rec.Unclean = m.cfg.Self, m.cfg.Wall(), m.uncleanNote(a)
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage

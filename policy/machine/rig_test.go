@@ -422,6 +422,7 @@ func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Wr
 	if op == OpClaim {
 		want.Spec = r.m.appOf[theApp].Spec.Version() // a claim records the version of the current specification
 	}
+	want.Ran = got.Ran // only for display; TestWhyKnowsWhereAnAppHasRun in cmd/regent checks it
 	if len(want.Ended)+len(got.Ended) == 0 {
 		want.Ended, got.Ended = nil, nil
 	}

@@ -75,6 +75,7 @@ type runEnd struct {
 	lastLines   string // see StartFailed
 	unfit       bool   // see Exited
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
+	onTrial     bool   // see endOnTrial
 	followUp    followUp
 	doubt       doubt
 	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -348,6 +349,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 			e.followUp = restartHere
 			c.state, c.end = claimRestarting, &e
 		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
+			e = m.endOnTrial(a, e)
 			m.decideRestart(a, c, &e)
 			m.doubtEnd(a, &e)
 			m.endGroup(a)

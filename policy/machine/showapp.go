@@ -34,6 +34,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	m.showUnclean(a, &st)
 	m.addData(a, &st)
 	m.addAbout(a, &st)
+	m.addStandbys(a, &st)
 	m.addSince(a, &st)
 	if st.Cause == status.CauseProof || st.Cause == status.CauseDamaged {
 		if at := m.graceEnds(a); at > m.now {

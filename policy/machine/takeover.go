@@ -57,6 +57,21 @@ func runsSomewhere(a *app) bool {
 }
 
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
+	earlier, take := a.trial, a.take
+	a.trial, a.take = c.trialOf(a), takeCommand // a trial may lift a drain, which would hide other obstacles
+	if refusal := m.refuseTakeover(a, c); refusal != nil {
+		a.trial, a.take = earlier, take
+		return refusal
+	}
+	m.intend(a, c)
+	a.restartType = cmp.Or(c.Type, a.restartType)
+	a.asked = false
+	a.fitness.Commanded()
+	m.heartbeat.changed = true
+	return nil
+}
+
+func (m *Machine) refuseTakeover(a *app, c *call) *Refusal {
 	switch {
 	case !m.owns(a) && m.refuseUnfit(a) != nil:
 		return m.refuseUnfit(a)
@@ -68,19 +83,14 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 		return m.refuseUnclean(a)
 	case !a.permitted:
 		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
-	case m.isDrained(m.cfg.Self):
+	case m.isDrained(m.cfg.Self) && !m.trialHere(a).drained:
 		return refuse(RefuseNotRunning, "%s is drained. Run first: regent undrain %[1]s", m.cfg.Self)
 	case m.awaitedApp(a) != nil:
 		return m.refuseEarlyTakeover(a)
 	case m.lacksDisk(a):
 		return &Refusal{RefuseFailed, noStateFile}
 	}
-	m.intend(a, c)
-	a.restartType = cmp.Or(c.Type, a.restartType)
-	a.take, a.asked = takeCommand, false
-	a.fitness.Commanded()
-	m.heartbeat.changed = true
-	return nil
+	return m.refuseByProblem(a, c)
 }
 
 func (m *Machine) takeoverResult(a *app, c *call) (done bool, refusal *Refusal) {
@@ -108,7 +118,7 @@ func (m *Machine) takeoverResult(a *app, c *call) (done bool, refusal *Refusal) 
 		return m.isRunning(a), nil
 	case m.refuseUnfit(a) != nil:
 		refusal = m.refuseUnfit(a)
-	case !a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self): // that has changed since the command
+	case !a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self) && !m.trialHere(a).drained: // that has changed since the command
 		refusal = refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
 	case m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):
 		refusal = m.refuseEarlyTakeover(a)

@@ -131,6 +131,8 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 		p.Refusal = fmt.Sprintf("%s is not in the list of %s", to, a.Name)
 	case a.Candidates[i].Standing.Unable():
 		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
+	case a.Candidates[i].Rehearsal.Failed():
+		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, AfterFailedRehearsal(a.Name, to))
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
 		for _, job := range d.followersOf(a) {

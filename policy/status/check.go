@@ -36,6 +36,8 @@ func (d *Document) Check() Verdict {
 			down = append(down, d.singletonFailure(a))
 		} else if a.isInterrupted() {
 			down = append(down, fmt.Sprintf("%s is %s", a.Name, OneLine(a.Check)))
+		} else if len(a.Unreachable) > 0 {
+			down = append(down, fmt.Sprintf("%s: %s", a.Name, a.unreachableLine()))
 		} else if d.Lacks(a) && a.Cause == CauseStore && !d.Quorum.OK && a.Since == 0 { // an unread record may say that it is stopped
 			down = append(down, fmt.Sprintf("%s does not run, and there is no quorum. See: regent why %[1]s", a.Name))
 		} else if d.Lacks(a) {
@@ -133,14 +135,8 @@ func (d *Document) weaknesses() []string {
 		}
 	}
 	for _, n := range d.neededNodes() {
-		switch state := d.nodeState(n); {
-		case state == NodeSyncing:
-			all = append(all, fmt.Sprintf("%s is starting: it waits for other nodes", n))
-		case state == NodeSuspect:
-			all = append(all, fmt.Sprintf("%s does not answer. If it is down, start regent there", n))
-		case state != NodeUp && slices.Contains(d.Quorum.GivenUp, n): // Notices has it
-		case state != NodeUp:
-			all = append(all, fmt.Sprintf("%s is down. Start regent there", n))
+		if text := d.nodeTrouble(n); text != "" {
+			all = append(all, text)
 		}
 	}
 	for i := range d.Apps {
@@ -154,16 +150,39 @@ func (d *Document) weaknesses() []string {
 		if len(a.DownOn) > 0 && a.ShouldRun() {
 			all = append(all, fmt.Sprintf("%s should also run on %s, but does not. See: regent why %[1]s", a.Name, Join(a.DownOn, ", ")))
 		}
+		for _, line := range d.RehearsalLines(a) {
+			all = append(all, fmt.Sprintf("%s: %s", a.Name, line))
+		}
 		for _, standby := range a.UnableStandbys() {
+			if standby.RepeatsRehearsal() {
+				continue
+			}
 			switch standby.Standing {
 			case StandingAbsent, StandingSyncing, StandingDrained: // listed above
 			case StandingDenied, StandingHidden: // the operator wants this
 			default:
-				all = append(all, fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, OneLine(standby.Text)))
+				all = append(all, standbyLine(a, standby))
 			}
 		}
 	}
 	return all
+}
+
+func standbyLine(a *App, standby WhyNode) string {
+	return fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, OneLine(standby.Text))
+}
+
+// nodeTrouble is empty if a node is up, or if Notices has it.
+func (d *Document) nodeTrouble(n node.Name) string {
+	switch state := d.nodeState(n); {
+	case state == NodeSyncing:
+		return fmt.Sprintf("%s is starting: it waits for other nodes", n)
+	case state == NodeSuspect:
+		return fmt.Sprintf("%s does not answer. If it is down, start regent there", n)
+	case state != NodeUp && !slices.Contains(d.Quorum.GivenUp, n):
+		return fmt.Sprintf("%s is down. Start regent there", n)
+	}
+	return ""
 }
 
 // MissingNodes returns the voters and the nodes in the lists of apps that are not alive.

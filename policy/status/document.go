@@ -329,6 +329,11 @@ type App struct {
 
 	Survival Survival `json:"survives,omitzero"`
 
+	Rehearsing     bool           `json:"rehearsing,omitempty"`
+	RunsKnownSince policy.Time    `json:"runs_known_since,omitempty"` // Candidate.NeverRan covers only the time since; 0: all times
+	Unreachable    []standby.Port `json:"unreachable,omitempty"`      // other nodes have reached these endpoints before, and none does now
+	Outside        standby.Sight  `json:"-"`
+
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 
 	LastStamped policy.Epoch `json:"-"` // the highest start in the stamps that the nodes have reported

@@ -39,6 +39,8 @@ type Forecast struct {
 	MinMS int64 `json:"down_min_ms"`
 	MaxMS int64 `json:"down_max_ms"`
 
+	TriesFirst node.Name `json:"tries_first,omitempty"` // the app has failed on this node, which keeps it only if the cause is gone
+
 	LagMS int64 `json:"lag_ms,omitempty"` // an app that moves would lose about this much of its latest data
 }
 
@@ -135,7 +137,7 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	homeless := func(format string, args ...any) Forecast {
 		return Forecast{App: a.Name, Fate: FateHomeless, Now: a.Node, Reason: fmt.Sprintf(format, args...)}
 	}
-	next := a.choose(load, without, Candidate.mayClaim)
+	next := a.lastStop(load, without)
 	switch {
 	case next == "":
 		return homeless("no other node can run it%s", a.obstacles(without))
@@ -149,6 +151,11 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	c := a.Candidates[slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == next })]
 	if f.LagMS = c.Lag().Milliseconds(); !c.isReady() {
 		f.Reason = OneLine(c.words())
+	} else if c.Rehearsal.Failed() {
+		f.Reason = "it has failed its rehearsal: " + OneLine(c.Rehearsal.Failure)
+	}
+	if first := a.choose(load, without, Candidate.mayClaim); first != next {
+		f.TriesFirst = first
 	}
 	for _, i := range d.needs(a) {
 		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle {
@@ -165,7 +172,7 @@ func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
 	next, load := map[policy.App]node.Name{}, d.load()
 	for i := range d.Apps {
 		if a := &d.Apps[i]; a.Node == of && d.head(a) == a && a.BlocksDrain[of] == "" {
-			next[a.Name] = a.choose(load, []node.Name{of}, Candidate.mayClaim)
+			next[a.Name] = a.lastStop(load, []node.Name{of})
 			load[next[a.Name]]++
 		}
 	}
@@ -191,7 +198,7 @@ func (d *Document) whyStranded(a *App, of node.Name) (reason string, cause polic
 
 // Successor returns the best node for one app, other than the node that runs it; empty: there is none.
 func (d *Document) Successor(a *App) node.Name {
-	return d.head(a).choose(d.load(), []node.Name{a.Node}, Candidate.isReady)
+	return d.head(a).choose(d.load(), []node.Name{a.Node}, func(c Candidate) bool { return c.isReady() && !c.Rehearsal.Failed() })
 }
 
 // isReady reports whether the node could take the app from its owner.
@@ -199,6 +206,18 @@ func (c Candidate) isReady() bool { return !c.Standing.Unable() }
 
 // mayClaim reports whether the node could get the app once the app is free.
 func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
+
+// CrashLoopWords begin the error of a node that has given an app up after too many crashes.
+const CrashLoopWords = "crash loop: "
+
+// lastStop returns the node on which a free app would end up. A node where its start has failed gets another try, but passes the app on.
+// After a crash loop, the app does start there.
+func (a *App) lastStop(load map[node.Name]int, without []node.Name) node.Name {
+	starts := func(c Candidate) bool {
+		return (c.isReady() || c.Retry && strings.HasPrefix(c.Error, CrashLoopWords)) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
+	}
+	return cmp.Or(a.choose(load, without, starts), a.choose(load, without, Candidate.mayClaim))
+}
 
 // choose returns the node that would get the app. It skips the nodes in without, and those that counts() rejects.
 func (a *App) choose(load map[node.Name]int, without []node.Name, counts func(Candidate) bool) node.Name {

@@ -23,14 +23,17 @@ type Headline struct {
 
 // Headline sums the cluster up. It agrees with Check, but also counts files that differ, and each concern about an app.
 func (d *Document) Headline() Headline {
-	h := Headline{Facts: d.facts(), Problems: d.Check().Reasons}
+	h := Headline{Facts: d.facts(), Problems: d.condense(d.Check().Reasons)}
 	for _, p := range d.Files {
 		if !p.isMistake() { // Check has the others
 			h.Problems = append(h.Problems, OneLine(p.Text+". "+p.Hint))
 		}
 	}
-	var lacking []policy.App
+	var lacking, unreachable []policy.App
 	for i := range d.Apps {
+		if len(d.Apps[i].Unreachable) > 0 {
+			unreachable = append(unreachable, d.Apps[i].Name)
+		}
 		if d.Lacks(&d.Apps[i]) {
 			lacking = append(lacking, d.Apps[i].Name)
 		} else if text := d.concern(&d.Apps[i]); text != "" && d.Quorum.OK {
@@ -46,6 +49,8 @@ func (d *Document) Headline() Headline {
 		h.Tone, h.Title = Alarm, fmt.Sprintf("%s should run, but does not", lacking[0])
 	case len(lacking) > 1:
 		h.Tone, h.Title = Alarm, fmt.Sprintf("%d apps should run, but do not", len(lacking))
+	case len(unreachable) > 0:
+		h.Tone, h.Title = Alarm, "No other node can connect to "+listOf(unreachable)
 	case len(h.Problems) > 0:
 		h.Tone, h.Title = Warning, "The cluster needs attention"
 	default:
@@ -84,7 +89,6 @@ func (d *Document) facts() []string {
 			facts = append(facts, label+": "+list)
 		}
 	}
-	add("no answer from", listOf(d.MissingNodes()))
 	add("paused", listOf(paused))
 	add("drained", listOf(d.NodesWhere(func(n Node) bool { return n.Drained })))
 	add("old or different files", listOf(slices.Compact(sorted(oldFiles))))
@@ -158,6 +162,9 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	if r.Notes = append(r.Notes, d.jobNotes(a)...); a.isBetweenRuns() && a.Job.Next != 0 {
 		r.Progress = strings.Replace(r.Progress, "scheduled", "due "+timeText(a.Job.Next, d.Zone, "Jan 2 15:04 MST"), 1)
 	}
+	if failed := d.RehearsalLines(a); len(failed) > 0 {
+		r.Notes, r.Tone = append(r.Notes, failed...), cmp.Or(r.Tone, Warning)
+	}
 	if r.Notes = append(r.Notes, a.ConditionLines()...); len(a.DownOn) > 0 && a.ShouldRun() {
 		r.Notes = append(r.Notes, "it should also run on "+listOf(a.DownOn))
 		r.Tone = cmp.Or(r.Tone, Warning)
@@ -208,6 +215,8 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 			if s.Obstacle = OneLine(d.standingText(c)); !d.Quorum.OK && (c.Standing == StandingNoRecords || c.Standing == StandingNoSession) {
 				s.Obstacle = "no quorum"
 			}
+		} else if c.Rehearsal.Failed() && !s.Owns {
+			s.Obstacle = "it has failed its rehearsal"
 		}
 		seats = append(seats, s)
 	}

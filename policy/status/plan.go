@@ -42,6 +42,13 @@ const DowntimeHelp = "The first time holds if only regent dies, the second if th
 
 // Sentence says what would happen to the app.
 func (f *Forecast) Sentence() string {
+	if f.TriesFirst != "" {
+		return fmt.Sprintf("%s. %s tries first, but the app has failed there", f.outcome(), f.TriesFirst)
+	}
+	return f.outcome()
+}
+
+func (f *Forecast) outcome() string {
 	switch {
 	case f.Fate == FateMoves && f.Reason != "":
 		return fmt.Sprintf("%s may stay down: %s would try to start it, but %s", f.App, f.Then, f.Reason)

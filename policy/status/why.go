@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/stamp"
+	"github.com/regent/regent/policy/standby"
 )
 
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing
@@ -27,14 +28,15 @@ import (
 
 // Why explains in words where an app runs, why, and what each node of its list could do.
 type Why struct {
-	Schema     int         `json:"schema"`
-	App        policy.App  `json:"app"`
-	Now        string      `json:"now"`
-	Rule       string      `json:"rule"`
-	Condition  []string    `json:"condition,omitempty"`
-	Survives   string      `json:"survives,omitempty"` // which pause of the network the app survives
-	Candidates []WhyNode   `json:"candidates"`
-	History    []WhyMoment `json:"history"` // events of the last move, oldest first
+	Schema     int           `json:"schema"`
+	App        policy.App    `json:"app"`
+	Now        string        `json:"now"`
+	Rule       string        `json:"rule"`
+	What       *standby.What `json:"what,omitempty"`
+	Condition  []string      `json:"condition,omitempty"`
+	Survives   string        `json:"survives,omitempty"` // which pause of the network the app survives
+	Candidates []WhyNode     `json:"candidates"`
+	History    []WhyMoment   `json:"history"` // events of the last move, oldest first
 
 	Missing  *audit.Missing `json:"missing,omitempty"` // what History may lack, because there is no quorum
 	LastExit *Exit          `json:"last_exit,omitempty"`
@@ -51,6 +53,7 @@ type WhyNode struct {
 	Candidate
 
 	Text string `json:"text"`
+	Past string `json:"past,omitempty"` // when the app last ran there
 }
 
 // WhyMoment is one event of the last move. After is the time since the event before.
@@ -62,7 +65,7 @@ type WhyMoment struct {
 
 // Explain says why the app runs where it does, or why it does not run.
 func (d *Document) Explain(a *App) Why {
-	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
+	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}, What: a.What}
 	w.LastExit, w.Survives, w.zone = a.LastExit, a.survivalText(), d.Zone
 	if a.Since != 0 {
 		w.Now += ", since " + d.TimeText(a.Since)
@@ -75,6 +78,8 @@ func (d *Document) Explain(a *App) Why {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	w.Condition = append(w.Condition, a.serviceLines()...)
+	w.Condition = append(w.Condition, d.RehearsalLines(d.head(a))...)
+	w.Condition = append(w.Condition, a.DifferenceLines()...)
 	w.Condition = append(w.Condition, d.jobLines(a)...)
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {
@@ -86,7 +91,7 @@ func (d *Document) Explain(a *App) Why {
 			text = "starts it again after a delay"
 		}
 		if a.State == AppFrozen && c.Node == a.Node {
-			w.Candidates = append(w.Candidates, WhyNode{c, "keeps it frozen"})
+			w.Candidates = append(w.Candidates, WhyNode{Candidate: c, Text: "keeps it frozen"})
 			continue
 		}
 		if c.LagWords() != "" {
@@ -95,7 +100,7 @@ func (d *Document) Explain(a *App) Why {
 		if command := c.advice(); command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
-		w.Candidates = append(w.Candidates, WhyNode{c, text})
+		w.Candidates = append(w.Candidates, WhyNode{c, text, d.pastText(a, c)})
 	}
 	return w
 }
@@ -114,6 +119,9 @@ func (w *Why) Text() string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  %s\n", w.Now, w.Rule)
+	if parts := w.What.Parts(); len(parts) > 0 {
+		fmt.Fprintf(&b, "  it consists of: %s\n", OneLine(strings.Join(parts, ", ")))
+	}
 	if w.LastExit != nil {
 		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text(w.zone))
 	}
@@ -136,6 +144,9 @@ func (w *Why) Text() string {
 			mark = "*"
 		}
 		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, OneLine(c.Text))
+		if c.Past != "" {
+			fmt.Fprintf(&b, "  %*s  %s\n", width, "", c.Past)
+		}
 	}
 	if len(w.History) > 0 {
 		fmt.Fprintf(&b, "\nthe last move, at %s:\n", timeText(w.History[0].Time, w.zone, TimeFormat))
@@ -158,6 +169,9 @@ func (a *App) ConditionLines() (lines []string) {
 	if a.Ineligible != "" {
 		lines = append(lines, fmt.Sprintf("%s fails the check eligible, and keeps the app only until another node can take it: %s", a.Node, OneLine(a.Ineligible)))
 	}
+	if len(a.Unreachable) > 0 {
+		lines = append(lines, a.unreachableLine())
+	}
 	if a.StatusText != "" {
 		lines = append(lines, "the app says: "+OneLine(a.StatusText))
 	}
@@ -173,7 +187,7 @@ func (a *App) ConditionLines() (lines []string) {
 func (a *App) UnableStandbys() (unable []WhyNode) {
 	for _, c := range a.Candidates {
 		if a.State == AppRunning && c.Standing.Unable() {
-			unable = append(unable, WhyNode{c, fmt.Sprintf("%s is not ready to take over: %s", c.Node, c.words())})
+			unable = append(unable, WhyNode{Candidate: c, Text: fmt.Sprintf("%s is not ready to take over: %s", c.Node, c.words())})
 		}
 	}
 	return unable
@@ -444,6 +458,10 @@ type Candidate struct {
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 
 	LagMS *int64 `json:"lag_ms,omitempty"` // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
+
+	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
+	NeverRan  bool            `json:"never_ran,omitempty"`
+	Rehearsal *standby.Result `json:"rehearsal,omitempty"`
 
 	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }

@@ -61,7 +61,7 @@ func (n *Node) StateText() string {
 // AppTone is Alarm if the app needs an operator, and Warning while its state changes.
 func (d *Document) AppTone(a *App) Tone {
 	switch {
-	case d.Lacks(a) && (a.Singleton || a.State == AppFailed || a.State == AppBlocked || a.State == AppBackoff || a.State == AppFrozen || a.Cause == CauseEnded || a.Cause == CauseNobody):
+	case len(a.Unreachable) > 0, d.Lacks(a) && (a.Singleton || a.State == AppFailed || a.State == AppBlocked || a.State == AppBackoff || a.State == AppFrozen || a.Cause == CauseEnded || a.Cause == CauseNobody):
 		return Alarm
 	case a.State == AppStopped, a.State == AppRunning && a.Check+a.Ineligible == "" && d.JobProblems(a) == nil:
 		return Normal

@@ -168,7 +168,7 @@ func TestInstall(t *testing.T) {
 	equal(t, "the nodes after a machine was added", a.run(t, processes)+b.run(t, processes), was)
 
 	c.run(t, "sudo systemctl stop regent; sudo rm -r /etc/regent /var/lib/regent")
-	contains(t, p.follow(t, "How do I replace a lost machine?"), "as seen by regent@c, quorum ok")
+	contains(t, p.follow(t, "How do I replace a lost machine?"), "as seen by regent@c, quorum ok", "regent@c  passed")
 	d.run(t, "sudo systemctl stop regent")
 
 	t.Log("an upgrade of the package leaves the node and the app alone")

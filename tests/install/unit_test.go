@@ -152,6 +152,7 @@ func TestNginx(t *testing.T) {
 	c := newCluster(t, "nginx", webOf(recipe(t, "nginx.service")), "rm -f /usr/sbin/policy-rc.d; systemctl enable --now nginx")
 	c.c.awaits(t, "sudo journalctl -u regent", "the unit was already running")
 	forbidTwoHolders(t, c.hub)
+	c.breakStandby(t)
 	c.client = startClient(t, c.hub)
 	c.suffer(t, machineFaults)
 	c.suffer(t, unitFaults)

@@ -26,7 +26,7 @@ func Machine(d *status.Document, m *checkup.Machine) []Check {
 
 func machine(d *status.Document, m *checkup.Machine) []Check {
 	of, host := " of "+string(m.Node), "machine "+m.Node.Host()
-	return append(append(programs(d, m), remarks(d, m.Node)...), disk("disk"+of, host, m.Disk), slew("clock rate"+of, host, m.SlewPPM))
+	return append(slices.Concat(programs(d, m), remarks(d, m.Node), standbys(d, m.Node)), disk("disk"+of, host, m.Disk), slew("clock rate"+of, host, m.SlewPPM))
 }
 
 // Machines is like Machine for several nodes, but has only one line for all machines that are fine.

@@ -1,0 +1,96 @@
+package machine
+
+import (
+	"cmp"
+
+	"github.com/regent/regent/policy"
+)
+
+// A rehearsal is two takeovers: to a standby, and back. The node that had the app gives both commands, and package rehearsal
+// has its rules. The rules here keep a failure cheap, and give no right to run an app:
+//
+//   - On the standby the app is on trial. Any end there is a failed start, so it neither stops the app nor ends the node.
+//   - The standby's release names the old owner in Next, so no third node tries first.
+//   - The old owner claims the app with the placement that it had.
+
+// trial is the standby's part of a rehearsal. It ends with the claim, or with the session of the old owner.
+type trial struct {
+	home    policy.Slot // the old owner; empty: the takeover is no rehearsal
+	drained bool        // a drain of this node does not count
+}
+
+// placement is what decides whether an app moves back to a better node.
+type placement struct {
+	pinned bool
+	spec   string
+}
+
+// Lent says that this node, the owner, begins or has ended a rehearsal of the app.
+type Lent struct {
+	App  policy.App
+	Ends bool
+}
+
+func (in Lent) apply(m *Machine) {
+	a := m.appOf[in.App]
+	if a == nil {
+		return
+	}
+	if a.lent, a.trial = nil, (trial{}); !in.Ends && a.claim != nil {
+		a.lent = &placement{a.claim.pinned, a.claim.spec}
+	}
+	m.touch(a)
+	m.markChanged()
+}
+
+func (c *call) trialOf(a *app) trial {
+	if !c.Trial || a.rec == nil {
+		return trial{}
+	}
+	o := a.rec.Owner
+	return trial{policy.Slot{Node: o.Node, Session: o.Session, SRev: o.SRev, Command: true}, c.DespiteDrain}
+}
+
+// trialHere returns the trial of the app's group on this node, from the command on. It is empty if there is none.
+func (m *Machine) trialHere(a *app) (t trial) {
+	switch a = m.head(a); {
+	case a.claim != nil:
+		t = a.claim.trial
+	case a.take == takeCommand, a.rec != nil && m.mine(a.rec.Next) && a.rec.Next.Command:
+		t = a.trial
+	}
+	if t.home.Empty() || !m.live(t.home) {
+		return trial{}
+	}
+	return t
+}
+
+// placeForRehearsal completes a claim of the standby, or of the old owner.
+func (m *Machine) placeForRehearsal(a *app, c *claim) {
+	if c.trial = m.trialHere(a); a.lent != nil {
+		c.pinned, c.spec = a.lent.pinned, a.lent.spec
+	}
+}
+
+// endOnTrial turns the end of an instance on trial into a failed start.
+func (m *Machine) endOnTrial(a *app, e runEnd) runEnd {
+	if !e.stopped() && !m.trialHere(a).home.Empty() {
+		e.kind, e.followUp, e.onTrial, e.reason = endStartFailed, tryNextNode, true, cmp.Or(e.reason, "it has ended by itself")
+	}
+	return e
+}
+
+// handBack lets the old owner go first, when this node releases an app that was on trial.
+func (m *Machine) handBack(a *app, rec *policy.AppRecord) {
+	if home := m.trialHere(a).home; !home.Empty() && !m.follows(a) && !m.live(rec.Next) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
+		rec.Next = home
+	}
+}
+
+// refuseByProblem keeps a takeover from stopping an app for a start that would fail. An app without an owner is tried all the same.
+func (m *Machine) refuseByProblem(a *app, c *call) *Refusal {
+	if owner := m.liveOwner(a); c.Problem != "" && owner != "" {
+		return refuse(RefuseUnfit, "%s stays on %s, because %s is not ready to take over: %s", a.App, owner, m.cfg.Self, c.Problem)
+	}
+	return nil
+}

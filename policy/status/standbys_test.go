@@ -1,0 +1,95 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+)
+
+// onThreeVoters has apps that run on a@h, with the given standby and a fit one after it.
+func onThreeVoters(b Candidate, apps ...policy.App) *Document {
+	all := []node.Name{"a@h", "b@h", "c@h"}
+	d := &Document{Node: "a@h", Quorum: Quorum{OK: true, Voters: all, Up: all}}
+	for _, n := range all {
+		d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
+	}
+	b.Node = "b@h"
+	for _, name := range apps {
+		d.Apps = append(d.Apps, App{
+			Name: name, State: AppRunning, Cause: CauseBest, Node: "a@h", Epoch: 3, TimeoutMS: new(int64), Nodes: [][]node.Name{{"a@h"}, {"b@h"}, {"c@h"}},
+			Candidates: []Candidate{{Node: "a@h", Standing: StandingRuns}, b, {Node: "c@h", Standing: StandingPriority}},
+		})
+	}
+	return d
+}
+
+func TestForecastNamesTheNodeWhereTheAppEndsUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		b    Candidate
+		then node.Name
+		says string
+	}{
+		"a missing user": {Candidate{Standing: StandingFailed, Retry: true, Error: "unknown user"}, "c@h", "b@h tries first"},
+		"a crash loop":   {Candidate{Standing: StandingFailed, Retry: true, Error: CrashLoopWords + "exit 1"}, "b@h", "may stay down"},
+		"a failed start": {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "exit 1"}}, "c@h", "b@h tries first"},
+		"a firewall":     {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "no answer", Closed: true}}, "b@h", "has failed its rehearsal"},
+	} {
+		d := onThreeVoters(c.b, "web")
+		if f := d.Forecast("a@h")[0]; f.Then != c.then || d.Successors("a@h")["web"] != c.then || !strings.Contains(f.Sentence(), c.says) {
+			t.Errorf("%s: %s", name, f.Sentence())
+		}
+		if next := d.Successor(&d.Apps[0]); next != "c@h" || d.Preview(Action{Verb: "takeover", App: "web", Node: "b@h"}).Refusal == "" {
+			t.Errorf("%s: a takeover goes to %s, or the page offers b@h", name, next)
+		}
+	}
+}
+
+func TestAPortThatIsLostFailsTheCheck(t *testing.T) {
+	d := onThreeVoters(Candidate{Standing: StandingPriority}, "web")
+	d.Apps[0].Outside = standby.Sight{"b@h": {{Address: "10.0.0.9:80", Error: "no answer"}}}
+	var record standby.Record
+	if d.AddStandbys(func(policy.App) standby.Record { return record }); d.Check().Level != AllWell {
+		t.Errorf("a port that was never reached is trouble: %q", d.Check().Reasons)
+	}
+	record = record.WithReached("a@h", []standby.Port{{Address: "10.0.0.9:80"}})
+	d.AddStandbys(func(policy.App) standby.Record { return record })
+	if v := d.Check(); v.Level != AppDown || len(v.Reasons) != 1 || !strings.Contains(v.Reasons[0], "no other node can connect to 10.0.0.9:80") || d.Headline().Tone != Alarm {
+		t.Errorf("the check says %+v", v)
+	}
+}
+
+func TestBannerNamesEachTroubleOnce(t *testing.T) {
+	d := onThreeVoters(Candidate{Standing: StandingAbsent}, "web")
+	d.Nodes[1].State, d.Quorum.Up = NodeDown, []node.Name{"a@h", "c@h"}
+	if h := d.Headline(); strings.Count(strings.Join(slices.Concat(h.Facts, h.Problems), "\n"), "b@h") != 1 {
+		t.Errorf("a dead machine: %q", h)
+	}
+	d = onThreeVoters(Candidate{Standing: StandingFailed, Error: "exit status 1; last lines: [emerg] unknown directive"}, "db", "web")
+	want := "db, web: b@h is not ready to take over: the app failed there: exit status 1. See: regent why db"
+	if h := d.Headline(); !slices.Equal(h.Problems, []string{want}) {
+		t.Errorf("a failed standby of two apps: %q", h.Problems)
+	}
+}
+
+func TestTimelineHasFailedStartsAndTheNewestEpoch(t *testing.T) {
+	event := func(what audit.EventType, epoch policy.Epoch) audit.Event {
+		return audit.Event{Type: what, App: "web", Node: "b@h", Epoch: epoch}
+	}
+	events := []audit.Event{event(audit.Claimed, 1), event(audit.AppStartFailed, 1), event(audit.Claimed, 2), event(audit.AppStarted, 2), event(audit.AppExited, 2)}
+	moves := WithNewest(Moves(events, "web"), &onThreeVoters(Candidate{}, "web").Apps[0])
+	if len(moves) != 3 || !moves[0].Failed() || moves[1].Failed() || moves[2].Claim.Epoch != 3 {
+		t.Errorf("the moves are %+v", moves)
+	}
+}
+
+func TestAViewerSeesNoArguments(t *testing.T) {
+	d := Document{Singletons: []App{{Singleton: true, Candidates: []Candidate{{Command: "worker --token=secret"}}}}}
+	if got := d.WithoutArguments().Singletons[0].Candidates[0].Command; got != "worker…" || !strings.Contains(d.Singletons[0].Candidates[0].Command, "secret") {
+		t.Errorf("the viewer sees %q, and the others %q", got, d.Singletons[0].Candidates[0].Command)
+	}
+}

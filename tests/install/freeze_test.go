@@ -47,7 +47,11 @@ func survivesPause(script string) func(*testing.T, *cluster) {
 // staysStill returns a fault that runs a script on a, while nginx is frozen there and has a successor.
 // A request waits for the frozen copy, so that would answer if it ran for a moment.
 func staysStill(script string) func(*testing.T, *cluster) {
-	return cutOffWhile(func(t *testing.T, c *cluster) {
+	return cutOffWhile(answersNothing(script))
+}
+
+func answersNothing(script string) func(*testing.T, *cluster) {
+	return func(t *testing.T, c *cluster) {
 		answer := c.a.asRoot(t, `bash -e <<'EOF'
 			exec 3<>/dev/tcp/127.0.0.1/80; printf 'HEAD / HTTP/1.0\r\n\r\n' >&3
 			(`+script+`) >/dev/null 2>&1 3<&- || true
@@ -56,7 +60,16 @@ EOF`)
 		if answer != "" {
 			promise.Broken(t, "the frozen copy has answered: %s", answer)
 		}
-	})
+	}
+}
+
+// thawedByHand shows the second lock. It has no successor, because a process in a thawed cgroup counts as a copy.
+func thawedByHand(t *testing.T, c *cluster) {
+	c.hub.asRoot(t, pauseNetwork)
+	c.awaitFreeze(t)
+	answersNothing(whileNodeHangs("echo 0 | tee /sys/fs/cgroup/regent.slice/*/nginx.service/regent-frozen/cgroup.freeze"))(t, c)
+	wait.For(t, "the node kills the thawed copy", func() bool { return !c.a.has(c.program) && !c.a.hasProcess(c.program, true) })
+	c.hub.asRoot(t, resumeNetwork)
 }
 
 // cutOffWhile returns a fault that calls do() while the app is frozen on a, and runs on another machine.
@@ -84,6 +97,7 @@ var frozenUnitFaults = []fault{
 	{"frozen: reload", false, staysStill(whileNodeHangs("systemctl reload --no-block nginx"))},
 	{"frozen: thaw", false, staysStill("systemctl freeze nginx; systemctl thaw nginx; systemctl thaw regent.slice; systemctl kill -s CONT nginx")},
 	{"frozen: daemon-reload", false, staysStill("systemctl daemon-reload; systemctl daemon-reexec")},
+	{"frozen: thaw of the cgroup", false, thawedByHand},
 	{"frozen: restart of the node", false, staysStill("systemctl restart --no-block regent")},
 	{"frozen: kill node and warden", false, staysStill("kill -9 " + theWarden + " " + theNode)},
 	{"frozen: kill all of regent", false, staysStill("echo 1 >/sys/fs/cgroup/system.slice/regent.service/cgroup.kill")},

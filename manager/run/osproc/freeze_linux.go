@@ -44,11 +44,14 @@ func (f programFreezer) Freeze(ctx context.Context) error {
 }
 
 func (b unitBody) freezer(*child) run.Freezer {
-	if b.Kind != DaemonUnit || !icebox.Box(systemd.CgroupRoot+"/regent.slice").Works() {
+	if b.Kind != DaemonUnit || !systemdHasFreezer() {
 		return nil
 	}
 	return unitFreezer{sliceOf(b.Unit), b.Unit}
 }
+
+// systemdHasFreezer asks a slice that always exists. Those of regent appear only with the first start.
+func systemdHasFreezer() bool { return icebox.Box(systemd.CgroupRoot + "/system.slice").Works() }
 
 func sliceOf(name string) icebox.Slice {
 	return icebox.Slice(systemd.CgroupRoot + "/regent.slice/" + systemd.SliceOf(name))
@@ -64,7 +67,7 @@ func (f unitFreezer) Freeze(ctx context.Context) error {
 	if err := unit.Bolt(f.name); err != nil {
 		return err
 	}
-	return cmp.Or(f.Slice.Freeze(ctx), f.Check())
+	return cmp.Or(f.Slice.Freeze(ctx), f.Check(), icebox.Box(f.Slice).CheckGroups())
 }
 
 // Check gives the unit up at a stop or a restart through systemd. A restart may have passed the gate before the bolt.
@@ -81,7 +84,7 @@ func (f unitFreezer) Thaw() error {
 }
 
 func (b projectBody) freezer(*child) run.Freezer {
-	if !icebox.Box(systemd.CgroupRoot + "/system.slice").Works() {
+	if !systemdHasFreezer() {
 		return nil
 	}
 	return projectFreezer{&icebox.Containers{Dir: string(sliceOf(b.Unit)), Spared: compose.Sentry(b.Unit)}, b.Unit}
@@ -94,7 +97,7 @@ type projectFreezer struct {
 }
 
 func (f projectFreezer) Freeze(ctx context.Context) error {
-	return cmp.Or(f.Containers.Freeze(ctx), f.Check())
+	return cmp.Or(f.Containers.Freeze(ctx), f.Check(), icebox.Box(f.Dir).CheckGroups())
 }
 
 func (f projectFreezer) Check() error {

@@ -17,6 +17,7 @@ mount -t tmpfs -o mode=755 none dev
 mount -t tmpfs -o mode=755 none run
 mount -t tmpfs none tmp
 cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev
+ln -s pts/ptmx dev/ptmx # PrivateDevices needs it
 mkdir -p src old
 mount --bind -o ro "$source" src
 pivot_root . old

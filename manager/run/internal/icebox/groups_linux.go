@@ -1,0 +1,39 @@
+package icebox
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// CheckGroups fails if a process has left the cgroup, but not its process group. A kill would reach that process, and a
+// freeze does not. A group with a leader outside does not count: for a moment, a new process is in that of systemd or Docker.
+func (b Box) CheckGroups() error {
+	inside, groups := map[int]bool{}, map[int]bool{}
+	for _, pid := range b.Processes() {
+		inside[pid] = true
+	}
+	for pid := range inside {
+		if group, _ := unix.Getpgid(pid); group > 1 && (inside[group] || !lives(group)) {
+			groups[group] = true
+		}
+	}
+	all, err := os.ReadDir("/proc")
+	for _, entry := range all {
+		if pid, _ := strconv.Atoi(entry.Name()); pid > 0 && !inside[pid] {
+			if group, _ := unix.Getpgid(pid); groups[group] && lives(pid) {
+				return fmt.Errorf("process %d has left the app's cgroup", pid)
+			}
+		}
+	}
+	return err
+}
+
+func lives(pid int) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	state := string(stat[strings.LastIndexByte(string(stat), ')')+1:])
+	return state != "" && !strings.HasPrefix(state, " Z") && !strings.HasPrefix(state, " X")
+}

@@ -35,8 +35,6 @@ func (a App) freezeBar() string {
 		return "is a oneshot unit"
 	case a.Cleanup.Time() > 0:
 		return "has a cleanup"
-	case a.Compose != "":
-		return "is a Compose project"
 	case escape != "":
 		return fmt.Sprintf("uses %s, whose work runs outside of regent", escape)
 	case a.freezeGiven && a.freeze == 0:

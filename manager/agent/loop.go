@@ -476,7 +476,8 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 				l.Post(machine.Checked{Run: id, Condition: c})
 			default:
 			}
-			l.Post(machine.Started{Run: id, PID: i.PID(), Freezable: i.CanFreeze()})
+			freezable, bar := i.CanFreeze()
+			l.Post(machine.Started{Run: id, PID: i.PID(), Freezable: freezable, FreezeBar: bar})
 			started = nil
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})

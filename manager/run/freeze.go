@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy"
 )
 
 // Freezer makes the processes of one instance stand still. One goroutine calls it. Each error kills the instance.
@@ -36,6 +37,7 @@ var errEndsFrozen = errors.New("it has ended while it was frozen")
 type frost struct {
 	mu      sync.Mutex
 	freezer Freezer // nil: a freeze kills the instance
+	bar     policy.FreezeBar
 	latest  *freeze // nil: the instance runs
 	awake   context.Context
 	endWake context.CancelFunc
@@ -70,11 +72,18 @@ func (i *Instance) AllowFreeze(f Freezer) (forbid func()) {
 	}
 }
 
-// CanFreeze reports whether Freeze would do anything but kill the instance.
-func (i *Instance) CanFreeze() bool {
+// BarFreeze overrules AllowFreeze. Call it before MarkStarted.
+func (i *Instance) BarFreeze(why policy.FreezeBar) {
 	i.frost.mu.Lock()
 	defer i.frost.mu.Unlock()
-	return i.frost.freezer != nil
+	i.frost.bar = why
+}
+
+// CanFreeze reports whether the instance may be frozen. It also returns the argument of BarFreeze.
+func (i *Instance) CanFreeze() (bool, policy.FreezeBar) {
+	i.frost.mu.Lock()
+	defer i.frost.mu.Unlock()
+	return i.frost.freezer != nil && i.frost.bar == "", i.frost.bar
 }
 
 // Freeze makes the instance stand still, and then calls confirm(). If that fails or does not last, it kills the instance.

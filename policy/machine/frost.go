@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -34,15 +35,22 @@ const ranOut = "the lease ran out"
 // isFrozen reports whether there is an instance that waits for its thaw.
 func (r *run) isFrozen() bool { return r != nil && r.frost.Holds() && !r.stopping() }
 
+func (in Started) bar() policy.FreezeBar {
+	if in.Freezable {
+		return ""
+	}
+	return cmp.Or(in.FreezeBar, "that node has no cgroup to freeze it in")
+}
+
 // freezeOf returns what would happen to an instance at the deadline, if its group works then.
 func (m *Machine) freezeOf(a *app) policy.Freeze {
 	f := a.Freeze
 	for _, b := range m.groupOrSelf(a) {
 		switch {
 		case f.Limit == 0:
-		case b.run != nil && b.run.up && !b.run.freezable:
-			f = policy.Freeze{Bar: "that node has no cgroup to freeze it in"}
-		case b.Freeze.Limit == 0:
+		case b == a && b.run != nil && b.run.freezeBar != "":
+			f = policy.Freeze{Bar: b.run.freezeBar}
+		case b.Freeze.Limit == 0 || b.run != nil && b.run.freezeBar != "":
 			f = policy.Freeze{Bar: policy.FreezeBar(fmt.Sprintf("it runs with %s, which can't be frozen", b.App))}
 		default:
 			f.Limit = min(f.Limit, b.Freeze.Limit)
@@ -83,7 +91,10 @@ func (m *Machine) lapse(cause string) {
 
 // decideLapse gives up a session without a lease when no app can thaw any more.
 func (m *Machine) decideLapse() {
-	if m.lease.Lapsed() && !m.mayLapse() {
+	if !m.lease.Lapsed() {
+		return
+	}
+	if futile := m.lease.FutileAt(m.now, m.self.rev); !m.mayLapse() || futile != 0 && m.passed(futile) {
 		m.fence(ranOut, m.lease.LapseCause())
 	}
 }
@@ -201,6 +212,5 @@ func (m *Machine) hasHeadStart(mb *member, rec *policy.SessionRecord) bool {
 			limit = max(limit, ab.Survival.Pause())
 		}
 	}
-	since := max(mb.leaseFrom(), mb.lastHeardAt) // the record of a node that rests is older than its lease
-	return !m.passed(m.lease.HeadStartEnds(rec, since, limit))
+	return !m.passed(m.lease.HeadStartEnds(rec, lease.Peer{Renewed: mb.leaseFrom(), Heard: mb.lastHeardAt, Up: mb.isUp(), Limit: limit}))
 }

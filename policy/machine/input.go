@@ -82,7 +82,8 @@ type (
 		Run InstanceID
 		PID int // only for display; 0: the app has no process of its own
 
-		Freezable bool // the instance can follow a FreezeApp
+		Freezable bool             // the instance can follow a FreezeApp
+		FreezeBar policy.FreezeBar // why it can't; empty: it has no cgroup
 	}
 
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.

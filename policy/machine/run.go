@@ -32,7 +32,7 @@ type run struct {
 	beganWall policy.Time // began by the wall clock, for display
 	pid       int         // the command's process once the start is complete, for display
 
-	freezable  bool // see Started
+	freezeBar  policy.FreezeBar // empty: it can follow a FreezeApp
 	frost      lease.Frost
 	frozenWall policy.Time // when the frost began, for display
 
@@ -267,7 +267,7 @@ func (in Started) apply(m *Machine) {
 	if a == nil || a.run.up {
 		return
 	}
-	a.run.up, a.run.pid, a.run.freezable = true, in.PID, in.Freezable
+	a.run.up, a.run.pid, a.run.freezeBar = true, in.PID, in.bar()
 	a.endFailover()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop

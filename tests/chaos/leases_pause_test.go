@@ -76,13 +76,14 @@ func (r *run) climb(s setup, l ladder, what string, pause func(h *host, on bool)
 
 var freezeTable = table{"freezes", []string{"cluster", "pauses", "of which froze apps", "apps replaced", "all apps run again after, s"}}
 
-// thawMax counts from the return of the network. It holds only for voters, because stock servers need longer for their election.
+// thawMax counts from the return of the network. Several stock servers need longer to find each other, and to elect a leader.
 const thawMax = 3 * time.Second
 
 // TestLeaseFreezes pauses the whole network for up to 50 s. No app may be replaced.
 func TestLeaseFreezes(t *testing.T) {
 	needLeases(t)
-	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: policy.ExternalTTL, external: true}}
+	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL},
+		{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true}}
 	freezeTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
 		var thaws []time.Duration
 		replaced := 0
@@ -95,7 +96,7 @@ func TestLeaseFreezes(t *testing.T) {
 			r.heal()
 			if took, froze := r.thaw(); froze {
 				r.t.Logf("%s: after a pause of %v, the apps were frozen for another %s s", s.name(), length, seconds(took))
-				if thaws = append(thaws, took); !s.external && took > thawMax+r.lag.since(r.healed) {
+				if thaws = append(thaws, took); (!s.external || s.single) && took > thawMax+r.lag.since(r.healed) {
 					r.fail("slow", "after a pause of %v, the apps were frozen for another %v", length, took)
 				}
 			}

@@ -36,6 +36,7 @@ type setup struct {
 	lease    time.Duration
 	external bool // with three stock NATS servers
 	old      bool // with the program of baseline
+	single   bool // the external NATS has only one server
 	unfrozen bool // with freeze: 0s
 }
 
@@ -44,12 +45,17 @@ func (s setup) name() string {
 	if s.old {
 		return "old-" + s.lease.String()
 	}
+	if s.single {
+		return "single-" + s.lease.String()
+	}
 	return "new-" + s.lease.String()
 }
 
 func (s setup) String() string {
 	text := "voters"
-	if s.external {
+	if s.single {
+		text = "one NATS server"
+	} else if s.external {
 		text = "three NATS servers"
 	}
 	if text += ", `lease: " + s.lease.String() + "`"; s.old {
@@ -76,7 +82,9 @@ func (s setup) plan(t *testing.T) plan {
 		}
 	}
 	if s.external {
-		p.external = 3
+		if p.external = 3; s.single {
+			p.external = 1
+		}
 		rig.NATSServer(t)
 	}
 	if s.old {

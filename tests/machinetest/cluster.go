@@ -92,6 +92,8 @@ type testNode struct {
 	slowStart      time.Duration
 	slowFreeze     time.Duration
 	noCgroup       bool
+	freezeBar      policy.FreezeBar
+	unanswered     bool // all its writes are applied, but not answered in time
 
 	slowStarts, slowStops map[policy.App]time.Duration // per-app delays, added to slowStart and slowStop
 }
@@ -414,6 +416,10 @@ func (n *testNode) write(a machine.Write) {
 		ev = machine.Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: c.rev}
 		c.put(a.Write.Record)
 	}
+	if n.unanswered {
+		n.at(c.lease.Request+timeoutLate, machine.Wrote{Req: a.Req})
+		return
+	}
 	if n.unknown > 0 && ev.Outcome == policy.OutcomeOK && a.Write.Record.App != nil {
 		n.unknown--
 		n.at(c.lease.Request+timeoutLate, machine.Wrote{Req: a.Req})
@@ -495,7 +501,7 @@ func (n *testNode) start(a machine.StartApp) {
 			}
 			n.sawApp(SeenStarted, a)
 		}
-		n.step(machine.Started{Run: a.Run, Freezable: !n.noCgroup})
+		n.step(machine.Started{Run: a.Run, Freezable: !n.noCgroup && n.freezeBar == "", FreezeBar: n.freezeBar})
 	})
 }
 

@@ -246,3 +246,43 @@ func TestNodeThatStopsKillsItsFrozenApp(t *testing.T) {
 	c.wantTracedTimes(1, "n1 kill run")
 	c.wantTracedTimes(1, "n1 exit 0")
 }
+
+func TestInstanceWithABarIsKilledAndSaysSo(t *testing.T) {
+	c := runningOnN1(t, 3, freezable, func(c *cluster) { c.node("n1").freezeBar = "its data is far away" })
+	if doc, a := c.node("n2").shows("myapp"); !strings.Contains(doc.Explain(a).Survives, "because its data is far away") {
+		t.Errorf("%q", doc.Explain(a).Survives)
+	}
+	c.cutAll(5 * time.Second)
+	c.wantTracedTimes(0, "app_frozen")
+}
+
+// The renewals keep the session alive, but never thaw the app.
+func TestOwnerWithLateAnswersGivesUpItsSession(t *testing.T) {
+	c := runningOnN1(t, 3, freezable)
+	n1 := c.node("n1")
+	n1.unanswered = true
+	c.drops = func(_, to *testNode, _ machine.Input) bool { return to == n1 }
+	c.run(15 * time.Second)
+	c.wantTracedTimes(1, "app_frozen")
+	c.wantTracedTimes(1, "n2 START myapp")
+}
+
+// The lost machine has led the store, and the election is so slow that the others lose their leases.
+func TestSlowElectionGivesALostMachineNoHeadStart(t *testing.T) {
+	for _, voters := range []int{0, 3} {
+		var took []time.Duration
+		for _, change := range []func(*cluster){func(*cluster) {}, freezable} {
+			c := runningOnN1(t, voters, change)
+			c.node("n1").cut, c.stalled = true, true
+			c.run(2 * c.lease.TTL)
+			began := c.now
+			for c.stalled = false; len(c.node("n2").runIDs())+len(c.node("n3").runIDs()) == 0 && c.now.Sub(began) < time.Minute; {
+				c.run(tickEvery)
+			}
+			took = append(took, c.now.Sub(began))
+		}
+		if took[0] != took[1] {
+			t.Errorf("%d voters: %v without a freeze, %v with one", voters, took[0], took[1])
+		}
+	}
+}

@@ -48,12 +48,16 @@ func (w *World) Simulate(hours float64) *checkers.Violation {
 	return w.check.Err()
 }
 
+// panelMax is the largest panel on an external NATS.
+const panelMax = 5
+
 // rest ends all faults and checks that every app then runs on the right node.
 func (w *World) rest() {
 	how := pick(w.work, restStart, restStart, restStart, restLeave, restLeave, restFew, restStop)
 	w.heal(w.round.number + 1)
 	down := w.wakeNodes(how)
 	w.lacksWitness = w.mayLackWitness(down)
+	w.fewAreUp = 2*len(down) >= min(len(w.nodes), panelMax)
 	if w.trace.on {
 		w.trace.line(w, "", "CALM", "%s, down %v", restNames[how], down)
 	}
@@ -123,8 +127,10 @@ func (w *World) bound(app int) time.Duration {
 	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
 		d += 4 * w.Knobs.leaseMax() // nodes wait this long before they act on a new bucket or a lost record
 	}
-	if longest := w.Knobs.freezeMax(); longest > 0 { // a node that hears few others gives them a head start
+	if longest := w.Knobs.freezeMax(); longest > 0 && w.fewAreUp { // such nodes can't tell a pause from a loss
 		d += longest + 3*time.Second
+	} else if longest > 0 { // the head start
+		d += max(w.Knobs.leaseMax(), 3*time.Second)
 	}
 	if w.lacksWitness {
 		d += w.Knobs.Leases[0].Grace

@@ -38,6 +38,9 @@ var freezeTeeth = []tooth{
 	{name: "freeze: the owner gets no head start", pkg: "tests/machinetest", by: "TestAppSurvivesAPauseOfTheNetwork", edits: []edit{
 		{inMachine + "failover.go", " && !m.hasHeadStart(mb, rec)", ""},
 	}},
+	{name: "freeze: late answers block the failover", pkg: "tests/machinetest", by: "TestOwnerWithLateAnswersGivesUpItsSession", edits: []edit{
+		{inFrost, "p.changes == 2", "p.changes == 0"},
+	}},
 	{name: "freeze: a lost machine gets a head start", pkg: "tests/machinetest", by: "TestLostMachineIsReplacedAsFastWithAFreeze", edits: []edit{
 		{inParts + "lease/headstart.go", "2*c.Heard <= c.Size", "c.Heard < c.Size"},
 	}},

@@ -50,6 +50,7 @@ type World struct {
 
 	newFiles     bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
 	lacksWitness bool // in this calm, nodes may have to wait for Lease.Grace
+	fewAreUp     bool // in this calm, half of the panel may be down
 	forgotAt     Time // when the store last lost writes
 
 	// The fields below must not change what happens; see metamorphic_test.go.

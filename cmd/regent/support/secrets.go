@@ -137,7 +137,7 @@ func Events(events []audit.Event) []audit.Event {
 	clean := filtered(events, ownText)
 	for i, e := range events {
 		switch word := verb.FindString(e.Detail); {
-		case slices.Contains(ownDetails, e.Type), e.Type == audit.Fenced && e.App == "", e.Type == audit.Command && word == e.Detail:
+		case slices.Contains(ownDetails, e.Type), e.Type == audit.Fenced && e.App == "", e.Type == audit.LeaseLapsed, e.Type == audit.Command && word == e.Detail:
 			clean[i].Detail = e.Detail
 		case e.Type == audit.AppStarting && slices.Contains([]string{"normal", "failover", "takeover"}, e.Detail):
 			clean[i].Detail = e.Detail

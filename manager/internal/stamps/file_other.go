@@ -13,6 +13,8 @@ func (*opened) pin() *os.File { return nil }
 
 func (*opened) hasMoved(*os.File) bool { return false }
 
+func (*opened) isRemote() bool { return false }
+
 func giveToOwner(*os.File, fs.FileInfo) {}
 
 func orAsOwner(_ fs.FileInfo, access func() error) error { return access() }

@@ -26,10 +26,11 @@ type owner struct {
 	app  policy.App
 	turn chan struct{} // has a value while somebody works on the directories
 
-	runs  atomic.Bool // an instance has the directories
-	job   atomic.Bool
-	lacks atomic.Pointer[string] // of a job: the Dir.Name that its last run has not created
-	pins  sync.Map               // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
+	runs   atomic.Bool // an instance has the directories
+	job    atomic.Bool
+	remote atomic.Bool            // a directory is on a file system that other machines can mount at the same time
+	lacks  atomic.Pointer[string] // of a job: the Dir.Name that its last run has not created
+	pins   sync.Map               // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
 
 	// The turn guards the rest.
 	epoch    policy.Epoch           // of the last start that the store has confirmed
@@ -98,6 +99,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}
+	o.remote.Store(slices.ContainsFunc(all, (*opened).isRemote))
 	start := stamp.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString, Unstamped: interval(dirs)}
 	if o.troubled != nil { // the app has run on without stamps
 		start.Unstamped = time.Since(o.born)

@@ -96,6 +96,9 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
 		return sync.OnceValue(func() error { o.release(i, dirs, false); return nil }), refusal{err}
 	}
+	if o.remote.Load() { // only a kill closes its files, which writes their pages and frees their locks
+		i.BarFreeze("its data is on a network file system")
+	}
 	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, i, dirs) })
 	return sync.OnceValue(func() error {
 		stop()

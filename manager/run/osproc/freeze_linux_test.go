@@ -1,6 +1,7 @@
 package osproc
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/internal/icebox"
 )
 
 // frozenScript freezes a script whose child, in a session of its own, writes to a file all the time.
@@ -17,7 +19,8 @@ func frozenScript(t *testing.T) (r *rig, i *run.Instance, notes string) {
 	r = withCgroups(t, shell(`trap 'echo stopped >>notes; exit' TERM; setsid sh -c 'echo up; while :; do echo >>notes; sleep 0.01; done' & wait`), newID())
 	r.Command.Dir = t.TempDir()
 	notes = filepath.Join(r.Command.Dir, "notes")
-	if i = r.up(t); !i.CanFreeze() {
+	i = r.up(t)
+	if ok, _ := i.CanFreeze(); !ok {
 		t.Skip("SKIPPED: the kernel has no freezer")
 	}
 	frozen := make(chan struct{})
@@ -67,9 +70,26 @@ func TestFrozenCommandEndsWithoutRunning(t *testing.T) {
 
 func TestCommandWithoutACgroupIsKilledByAFreeze(t *testing.T) {
 	i := shell("echo up; sleep 600").up(t)
-	if i.CanFreeze() {
+	if ok, _ := i.CanFreeze(); ok {
 		t.Error("it can be frozen")
 	}
 	i.Freeze(func() { t.Error("the freeze was confirmed") })
 	<-i.Done()
+}
+
+// A unit has no process group of its own, so its freezer asks for the groups of all its processes.
+func TestProcessThatLeavesTheCgroupIsFound(t *testing.T) {
+	r := withCgroups(t, shell("sleep 600 & echo $!; echo up; wait"), newID())
+	r.up(t)
+	own := string(r.groups.all[0].Cgroup)
+	if err := icebox.Box(own).CheckGroups(); err != nil {
+		t.Error(err)
+	}
+	other := filepath.Join(filepath.Dir(own), "other")
+	if err := errors.Join(os.Mkdir(other, 0o755), os.WriteFile(other+"/cgroup.procs", []byte(r.output.all()[0].text), 0)); err != nil {
+		t.Fatal(err)
+	}
+	if icebox.Box(own).CheckGroups() == nil {
+		t.Error("the process was not found")
+	}
 }

@@ -23,17 +23,33 @@ const reconnectMax = 3 * time.Second
 type lapse struct {
 	rev   policy.Revision // of the session's record at that time; 0: the lease has never lapsed
 	cause string
+
+	seen     policy.Revision // the latest revision of that record
+	changes  int             // since the lapse
+	futileAt clock.Instant
 }
 
 // Lapse ends the lease, and keeps the session. It follows RanOut. The caller must freeze or kill each app, and must
 // ignore the answers to all earlier writes.
 func (l *State) Lapse(now clock.Instant, cause string) {
 	s := &l.session
-	s.deadline, s.long, s.renewAt, s.stalledAt, s.lapse = Moment{}, Moment{}, now, 0, lapse{s.rev, cause}
+	s.deadline, s.long, s.renewAt, s.stalledAt, s.lapse = Moment{}, Moment{}, now, 0, lapse{rev: s.rev, cause: cause, seen: s.rev}
 }
 
 // Lapsed reports whether the session waits for its first renewal after a lapse.
 func (l *State) Lapsed() bool { return l.session.lapse.rev != 0 && l.session.deadline.At == 0 }
+
+// FutileAt takes the revision of the session's record during a lapse. It returns when to give the session up, or 0.
+// If renewals arrive but get no answer in time, nothing thaws, and nobody can expire the session either.
+// One change proves nothing: it may be a write from before the pause.
+func (l *State) FutileAt(now clock.Instant, rev policy.Revision) clock.Instant {
+	if p := &l.session.lapse; rev > p.seen {
+		if p.seen, p.changes = rev, p.changes+1; p.changes == 2 {
+			p.futileAt = now.Add(l.terms.TTL)
+		}
+	}
+	return l.session.lapse.futileAt
+}
 
 // LapseCause returns the argument of Lapse.
 func (l *State) LapseCause() string { return l.session.lapse.cause }

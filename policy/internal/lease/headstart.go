@@ -13,9 +13,11 @@ import (
 
 // headStart is the time in which this node expires no session that may have frozen apps.
 type headStart struct {
-	cutOff bool
-	length time.Duration // for the present cut
-	ends   clock.Instant // after the latest return
+	cutOff     bool
+	alone      bool
+	aloneUntil clock.Instant
+	length     time.Duration // for the present cut
+	ends       clock.Instant // after the latest return
 }
 
 // Contact is what a node hears of the panel.
@@ -35,16 +37,27 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	if h.cutOff && !alone && !noLease {
 		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0
 	}
-	h.cutOff = alone || noLease
+	if alone || h.alone {
+		h.aloneUntil = now
+	}
+	h.cutOff, h.alone = alone || noLease, alone
 }
 
-// HeadStartEnds returns when this node may expire a session that it has last seen or heard at the given time.
-// limit is the longest time for which the apps of that session may be frozen.
-func (l *State) HeadStartEnds(rec *policy.SessionRecord, since clock.Instant, limit time.Duration) clock.Instant {
-	if limit == 0 {
+// Peer is what this node knows of another one whose lease is over.
+type Peer struct {
+	Renewed, Heard clock.Instant // when its record has last changed, and when its last heartbeat came
+	Up             bool
+	Limit          time.Duration // the longest time for which its apps may be frozen
+}
+
+// HeadStartEnds returns when this node may expire a session. A silent node gets no head start if this node has heard
+// the others ever since its last renewal: then its machine is lost, even if that has cost this node its lease.
+func (l *State) HeadStartEnds(rec *policy.SessionRecord, p Peer) clock.Instant {
+	if p.Limit == 0 || !p.Up && l.headStart.aloneUntil < p.Renewed {
 		return 0
 	}
-	killed := Frost{began: since.Add(l.Of(rec)), limit: limit}.endsAt()
+	since := max(p.Renewed, p.Heard) // the record of a node that rests is older than its lease
+	killed := Frost{began: since.Add(l.Of(rec)), limit: p.Limit}.endsAt()
 	if l.headStart.cutOff {
 		return killed
 	}

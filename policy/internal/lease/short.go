@@ -15,7 +15,7 @@ import (
 // expire the session after Lease.Short (pair.go). So the node needs answers from all witnesses but one. It keeps its apps
 // if a witness dies together with the store's leader, and the election has the time of the long lease.
 //
-// A deadline can't be taken back, because wardens and the kernel hold copies. So the node keeps its deadline
+// While apps run, a deadline can't be taken back, because wardens and the kernel hold copies. So the node keeps its deadline
 // near wherever the short lease could act, also while a witness is down. It writes Pair only when the deadline is near.
 
 // short is what the writes since the last acknowledged one have promised. The store may have any of them.

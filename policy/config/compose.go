@@ -53,6 +53,8 @@ func (d *decoder) checkVolumeDir(c *Config, a App) {
 	case a.VolumeDir == "":
 	case a.Compose == "":
 		d.errorf(at, "%s has the key volume_dir, but it is no Compose project", a.Name).Hint = "remove the key"
+	case slices.ContainsFunc(c.Apps, func(other App) bool { return other.Name < a.Name && other.VolumeDir == a.VolumeDir }):
+		d.errorf(at, "another app has the same volume_dir as %s, so their volumes could mix", a.Name).Hint = "give each app a directory of its own"
 	case !slices.ContainsFunc(mounts, func(m Mount) bool { return m.Contains(a.VolumeDir) }):
 		d.errorf(at, "the volume_dir %q of %s is not on a mount of the app", a.VolumeDir, a.Name).Hint = "name a directory below mount.path, of this app or of an app in its key with"
 	}

@@ -20,11 +20,12 @@ func TestWhatAComposeProjectCannotHave(t *testing.T) {
 		"a: {compose: /c, volume_dir: /d, with: [b]}, b: {mount: {device: /dev/x, path: /d}}": "",
 		"a: {compose: /c, volume_dir: /d}, b: {mount: {device: /dev/x, path: /d}, with: [a]}": "is not on a mount of the app",
 		"a: {compose: /c, volume_dir: /d/../e, mount: {device: /dev/x, path: /d}}":            "is not on a mount of the app",
-		"a: {compose: /c, volume_dir: true}":                                                  "the absolute path of a directory",
-		"a: {volume_dir: /d, mount: {device: /dev/x, path: /d}}":                              "it is no Compose project",
-		"a: {unit: b.compose}":                                                                "expected a systemd service",
-		strings.Repeat("a", 51) + ": {compose: /c}":                                           "at most 50",
-		"a: {compose: /c}, b: {compose: /c, env: {COMPOSE_PROJECT_NAME: b}}":                  "",
+		"a: {compose: /c, volume_dir: /d, with: [b]}, b: {compose: /b, volume_dir: /d, mount: {device: /dev/x, path: /d}}": "the same volume_dir",
+		"a: {compose: /c, volume_dir: true}":                                 "the absolute path of a directory",
+		"a: {volume_dir: /d, mount: {device: /dev/x, path: /d}}":             "it is no Compose project",
+		"a: {unit: b.compose}":                                               "expected a systemd service",
+		strings.Repeat("a", 51) + ": {compose: /c}":                          "at most 50",
+		"a: {compose: /c}, b: {compose: /c, env: {COMPOSE_PROJECT_NAME: b}}": "",
 	} {
 		text := "apps: {" + apps + "}"
 		if strings.Contains(apps, "with:") {

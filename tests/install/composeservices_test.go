@@ -153,7 +153,7 @@ func TestComposeLosesNoVolume(t *testing.T) {
 	keepsData()
 	m.asRoot(t, "regent restart web; docker exec web-db-1 sh -c 'echo new >/named/y'")
 	keepsData()
-	equal(t, "the files on the disk", m.asRoot(t, "cd /srv/disk/volumes; cat web_named/x web_named/y web_seeded/x"), "named\nnew\nseed")
+	equal(t, "the files on the disk", m.asRoot(t, "cd /srv/disk/volumes; cat named/x named/y seeded/x"), "named\nnew\nseed")
 	if m.asRoot(t, "regent stop web"); disk.mount("ext4") != 0 {
 		t.Error("the disk is still mounted")
 	}

@@ -37,7 +37,7 @@ func (r *Reloader) Fingerprint(name policy.App) {
 			keyed := r.Roster.Keys.Get().Hasher()
 			for i := range all {
 				if all[i].Sum != "" {
-					all[i].Sum = keyed(all[i].Sum)
+					all[i].Sum = keyed(string(name) + "\x00" + all[i].Name + "\x00" + all[i].Sum) // or see which are equal
 				}
 			}
 		}

@@ -126,7 +126,7 @@ func (m Model) anonymousVolumes(ctx context.Context, d Daemon, all []Container) 
 // lacking returns a chosen volume that the container does not have.
 func (m Model) lacking(c Container, chosen []anonymousVolume) (anonymousVolume, bool) {
 	for _, v := range chosen {
-		if v.isOf(c) && m.Makes(c) && !slices.ContainsFunc(c.Mounts, func(old mounted) bool { return old.Destination == v.Target && old.Name == v.Name }) {
+		if v.isOf(c) && m.Makes(c) && c.volumeAt(v.Target) != v.Name {
 			return v, true
 		}
 	}
@@ -144,12 +144,28 @@ func (m Model) checkAnonymous(ctx context.Context, d Daemon, all []Container) er
 		if c.State.Running {
 			end = time.Now()
 		}
-		if v, lacks := m.lacking(c, chosen); lacks && !m.isOwn(c) && end.Sub(c.Created) > strayLifeMax {
+		if v, lacks := m.lacking(c, chosen); lacks && !m.isOwn(c) && end.Sub(d.ownVolumeSince(ctx, c, v.Target)) > strayLifeMax {
 			return fmt.Errorf("the container %s has run with another anonymous volume at %s than the app. To use the app's, run: docker rm %[1]s. To delete that and use the other, run: docker volume rm %[3]s",
 				c.Name, v.Target, v.Name)
 		}
 	}
 	return err
+}
+
+// ownVolumeSince returns since when there is the volume that the container has at this path. It may be older than the container.
+func (d Daemon) ownVolumeSince(ctx context.Context, c Container, target string) time.Time {
+	var v struct{ CreatedAt time.Time }
+	if name := c.volumeAt(target); name != "" && d.get(ctx, "/volumes/"+name, &v) == nil && !v.CreatedAt.IsZero() && v.CreatedAt.Before(c.Created) {
+		return v.CreatedAt
+	}
+	return c.Created
+}
+
+func (c Container) volumeAt(target string) string {
+	if i := slices.IndexFunc(c.Mounts, func(old mounted) bool { return old.Destination == target }); i >= 0 {
+		return c.Mounts[i].Name
+	}
+	return ""
 }
 
 // clearWay leaves only containers that compose may replace, with the returned volumes. It also removes those for which mustGo() is true.
@@ -169,7 +185,7 @@ func (m Model) clearWay(ctx context.Context, d Daemon, log *slog.Logger, mustGo 
 	for _, c := range all {
 		v, lacks := m.lacking(c, chosen)
 		if lacks {
-			log.Warn("a container lacks the app's anonymous volume. The node replaces it, and leaves its own volumes unused", "container", c.Name, "path", v.Target, "volume", v.Name)
+			log.Warn("a container lacks the app's anonymous volume. The node replaces it, and leaves its own volumes unused", "container", c.Name, "path", v.Target, "volume", v.Name, "unused", c.volumeAt(v.Target))
 		}
 		switch {
 		case err != nil, !m.Makes(c):

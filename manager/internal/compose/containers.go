@@ -31,7 +31,7 @@ type Container struct {
 	}
 	NetworkSettings struct {
 		Ports    map[string][]struct{ HostIP, HostPort string } // by the container's port, such as 80/tcp
-		Networks map[string]struct{ NetworkID, IPAddress, GlobalIPv6Address string }
+		Networks map[string]struct{ IPAddress, GlobalIPv6Address string }
 	}
 	Mounts  []mounted
 	Created time.Time

@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Errors of the daemon.
@@ -105,4 +106,13 @@ func (d Daemon) refusal(ctx context.Context) error {
 		return fmt.Errorf(`the Docker daemon has the cgroup driver %s, so regent could not keep containers from starting. Set "exec-opts": ["native.cgroupdriver=systemd"] in /etc/docker/daemon.json`, info.CgroupDriver)
 	}
 	return nil
+}
+
+// run returns a text that changes when the daemon restarts with all its containers, or "". It then makes its default network again.
+func (d Daemon) run(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	var network struct{ ID string }
+	_ = d.get(ctx, "/networks/bridge", &network)
+	return network.ID
 }

@@ -67,6 +67,8 @@ type purpose struct {
 	imageChecks  bool // it runs the default program of an image that has a healthcheck
 	imageExposes bool // it runs the default program of an image that exposes ports
 
+	borrowsCheck bool // only its image has a healthcheck, which is meant for another program
+
 	passed  bool // its healthcheck has passed
 	listens bool // it has listened on a port that its image exposes, or on any port if it is needed
 }
@@ -163,7 +165,7 @@ func (c *crashes) count(e containerEnd, rule restartRule, limit crashLimit, wait
 
 // sibling has the facts about another container, from the view of one that has just failed.
 type sibling struct {
-	age       time.Duration // since its last start
+	age       time.Duration // since its last start; 0 while it stops, or waits for its restart
 	needed    bool          // the failed service depends on it
 	dependent bool          // it depends on the failed service
 	settled   bool          // it has not started, has finished, or is healthy
@@ -189,17 +191,18 @@ func (s sibling) mayBeAwaited(startTimeout time.Duration) bool {
 type illness struct {
 	ownReady, ownHealth bool // the app has these checks
 	passed              bool // the healthcheck has passed in this instance
-	relapse             bool // a healthcheck has ended the instance before this one
+	recovers            bool // it, or a service that it needs, has restarted, and still has the time of a start
+	relapse             bool // its healthcheck has ended the instance before this one
 	lasted              time.Duration
 }
 
-// relapseMax is how long the restart of an unhealthy project may stay unhealthy. Other starts have their whole time,
+// relapseMax is how long a service may stay unhealthy after it has caused a restart of the project. Other starts have their whole time,
 // because a database may need it for a recovery.
 const relapseMax = 30 * time.Second
 
 // endsApp reports whether the app counts as hung.
 func (i illness) endsApp() bool {
-	return !i.ownHealth && (i.passed || !i.ownReady && i.relapse && i.lasted > relapseMax)
+	return !i.ownHealth && !i.recovers && (i.passed || !i.ownReady && i.relapse && i.lasted > relapseMax)
 }
 
 // The exit codes of a stand-in.
@@ -207,6 +210,7 @@ const (
 	exitFailed = 1
 	exitGrace  = 250
 	exitLoop   = 251
+	exitIll    = 252
 )
 
 var errGrace = errors.New("a container has not stopped within its stop_grace_period")
@@ -215,6 +219,7 @@ var errGrace = errors.New("a container has not stopped within its stop_grace_per
 type outcome struct {
 	failed    bool // the project has ended before any SIGTERM
 	looped    bool // the cause was a service that has exceeded the limit on crashes
+	ill       bool // the cause was a healthcheck
 	killed    bool // a container has not stopped by itself
 	signalled bool // SIGTERM has come, perhaps only while the containers of a failed project stopped
 }
@@ -225,6 +230,8 @@ func (o outcome) exitCode() int {
 		return exitGrace
 	case o.failed && o.looped:
 		return exitLoop
+	case o.failed && o.ill:
+		return exitIll
 	case o.failed:
 		return exitFailed
 	}
@@ -241,3 +248,6 @@ func StopError(exitCode int) error {
 
 // IsCrashLoop reports, from the exit code of a stand-in, whether a service has used up the app's restarts.
 func IsCrashLoop(exitCode int) bool { return exitCode == exitLoop }
+
+// IsUnhealthy reports, from the exit code of a stand-in, whether a healthcheck has ended the project.
+func IsUnhealthy(exitCode int) bool { return exitCode == exitIll }

@@ -66,6 +66,7 @@ func TestExitCodeOfAStandIn(t *testing.T) {
 		{"a clean stop", outcome{signalled: true}, 0, nil},
 		{"a stop with a kill", outcome{signalled: true, killed: true}, 250, errGrace},
 		{"a crash", outcome{failed: true}, 1, nil},
+		{"a failed healthcheck", outcome{failed: true, ill: true}, 252, nil},
 		{"a crash loop", outcome{failed: true, looped: true}, 251, nil},
 		{"a crash, and another container is killed", outcome{failed: true, killed: true}, 1, nil},
 		{"a stop just after a crash", outcome{failed: true, signalled: true}, 1, nil},

@@ -28,6 +28,8 @@ type member struct {
 
 	failure    error     // the last one
 	steadyFrom time.Time // the start of the last run that has ended, and has lasted for restart.within
+	passedAt   time.Time // the start of the last run whose healthcheck has passed
+	stopping   bool      // somebody has just told Docker to stop it
 	illSince   time.Time // since when it fails its healthcheck; zero: it does not
 }
 
@@ -43,7 +45,18 @@ func (m *member) downText(now time.Time) string {
 }
 
 func (m *member) lacksPass() bool {
-	return m.phase == running && m.Healthcheck.isSet() && m.State.Health.Status != "healthy"
+	return m.phase == running && m.isChecked() && m.State.Health.Status != "healthy"
+}
+
+// isChecked leaves out a borrowed healthcheck until it has passed, as that of a web server never does in a worker.
+func (m *member) isChecked() bool {
+	return m.Healthcheck.isSet() && (!m.purpose.borrowsCheck || m.purpose.passed)
+}
+
+// recovers reports whether the container has been restarted, and has not shown yet that it works.
+func (m *member) recovers(now time.Time, limit time.Duration) bool {
+	restarted := m.failure != nil || m.purpose.passed
+	return m.phase == down || m.phase == running && restarted && !m.passedAt.Equal(m.State.StartedAt) && now.Sub(m.State.StartedAt) < limit
 }
 
 func (m *member) state(now time.Time) string {
@@ -73,13 +86,16 @@ type members struct {
 	StandIn
 	model   Model
 	all     []*member // sorted by service
-	relapse bool      // see illness
+	relapse string    // the service whose healthcheck has ended the instance before this one
 	up      bool      // compose has started all services
 	ready   bool      // see Report
 }
 
 func newMembers(in StandIn, m Model, containers []Container, last Report) members {
-	ms := members{StandIn: in, model: m, relapse: last.Ready && last.Unhealthy != ""}
+	ms := members{StandIn: in, model: m}
+	if last.Ready {
+		ms.relapse = last.Unhealthy
+	}
 	for _, c := range containers {
 		ms.all = append(ms.all, &member{Container: c, purpose: m.purposeOf(c.Labels.Service)})
 	}
@@ -94,16 +110,46 @@ func (ms *members) fail(m *member, e containerEnd, now time.Time) (remedy, time.
 	if m.phase, m.failure = down, e.failure(); e.ran >= ms.Restart.Within {
 		m.steadyFrom = m.State.StartedAt
 	}
+	own := m.Labels.Service
+	if slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) }) {
+		return restartApp, 0
+	}
 	waits := slices.ContainsFunc(ms.all, func(other *member) bool {
-		own, its, age := m.Labels.Service, other.Labels.Service, now.Sub(other.State.StartedAt)
-		return own != its && sibling{
-			age: age, needed: ms.model.dependsOn(own, its), dependent: ms.model.dependsOn(its, own),
-			settled:  other.phase == unstarted || other.phase == finished || other.phase == running && other.State.Health.Status == "healthy",
+		its, age := other.Labels.Service, now.Sub(other.State.StartedAt)
+		s := sibling{
+			needed: ms.model.dependsOn(own, its), dependent: ms.model.dependsOn(its, own),
 			unsteady: other.crashes.inRow > 1 && (other.phase == down || age < ms.Restart.Within),
-			sufficed: m.steadyFrom.After(other.State.StartedAt),
-		}.mayBeAwaited(ms.StartTimeout)
+		}
+		if other.phase != down && !other.stopping {
+			s.age, s.sufficed = age, m.steadyFrom.After(other.State.StartedAt)
+			s.settled = other.phase != running || other.State.Health.Status == "healthy"
+		}
+		return own != its && s.mayBeAwaited(ms.StartTimeout)
 	})
 	return m.crashes.count(e, ms.model.restartRule(m.Labels.Service), crashLimit{ms.Restart.Max, ms.Restart.Within, ms.Restart.Backoff}, waits)
+}
+
+// stranded returns an error if somebody has restarted a service without those that live in its namespaces.
+func (ms *members) stranded(now time.Time) error {
+	for _, guest := range ms.all {
+		for _, host := range ms.all {
+			since := host.State.StartedAt
+			if guest.phase == running && guest.State.StartedAt.Before(since) && now.Sub(since) > guest.Grace()+relapseMax && ms.model.livesIn(guest.Labels.Service, host.Labels.Service) {
+				return fmt.Errorf("the service %s has lost the namespace of %s, which has restarted", guest.Labels.Service, host.Labels.Service)
+			}
+		}
+	}
+	return nil
+}
+
+// isIll reports whether the container's healthcheck ends the app.
+func (ms *members) isIll(m *member, now time.Time) bool {
+	return m.phase == running && !m.illSince.IsZero() && m.isChecked() && illness{
+		ownReady: ms.OwnReady, ownHealth: ms.OwnHealth, passed: m.purpose.passed, relapse: ms.relapse == m.Labels.Service, lasted: now.Sub(m.illSince),
+		recovers: slices.ContainsFunc(ms.all, func(other *member) bool {
+			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, cmp.Or(ms.StartTimeout, waitForNeeded))
+		}),
+	}.endsApp()
 }
 
 // unfinished returns the services that have work left.
@@ -119,6 +165,7 @@ func (ms *members) unfinished() (services []string) {
 // report also notes whether the project has been ready. runs() reports whether a container has a process.
 func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 	var states []string
+	r.AllRun, r.OnlySidecars = ms.up, true
 	for _, m := range ms.all {
 		name, awaited := m.Labels.Service, ""
 		if slices.ContainsFunc(ms.all, func(other *member) bool { return other != m && other.Labels.Service == name }) {
@@ -126,22 +173,24 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 		}
 		states = append(states, name+": "+m.state(now))
 		r.Down, r.Forwards = cmp.Or(r.Down, m.downText(now)), append(r.Forwards, m.forwards()...)
-		if m.Healthcheck.isSet() {
-			r.StartTime += m.Healthcheck.verdictMax()
+		if m.downText(now) != "" {
+			r.AllRun, r.OnlySidecars = false, r.OnlySidecars && ms.model.isSidecar(m.Labels.Service)
+		}
+		if m.isChecked() {
+			r.StartTime, r.FirstCheck = r.StartTime+m.Healthcheck.verdictMax(), max(r.FirstCheck, cmp.Or(m.Healthcheck.Interval, 30*time.Second))
 		}
 		switch {
 		case m.phase == unstarted, m.phase == running && !runs(m.Container):
-			awaited = "the service " + name + " does not run"
+			awaited, r.AllRun = "the service "+name+" does not run", false
 		case m.lacksPass():
 			awaited = "the service " + name + " has not passed its healthcheck"
-			if m.purpose.passed && m.State.Health.Status == "starting" && !ms.OwnHealth { // after a restart
+			if m.purpose.passed && !m.passedAt.Equal(m.State.StartedAt) && !ms.OwnHealth { // after a restart
 				r.Down = cmp.Or(r.Down, awaited+" since its restart")
 			}
 		}
 		r.Awaited = cmp.Or(r.Awaited, m.downText(now), awaited)
-		ill := illness{ownReady: ms.OwnReady, ownHealth: ms.OwnHealth, passed: m.purpose.passed, relapse: ms.relapse, lasted: now.Sub(m.illSince)}
-		if m.phase == running && !m.illSince.IsZero() && ill.endsApp() {
-			r.Unhealthy = cmp.Or(r.Unhealthy, "the service "+name+" fails its healthcheck")
+		if ms.isIll(m, now) {
+			r.Unhealthy = cmp.Or(r.Unhealthy, m.Labels.Service)
 		}
 	}
 	if !ms.up {

@@ -54,6 +54,10 @@ func (s *scene) loop(all ...*member) time.Duration {
 	return s.now.Sub(begin).Truncate(time.Minute)
 }
 
+func (s *scene) passes(m *member) {
+	m.State.Health.Status, m.purpose.passed, m.passedAt = "healthy", true, m.State.StartedAt
+}
+
 func (s *scene) look() Report { return s.report(s.now, func(Container) bool { return true }) }
 
 func TestHowLongAServiceMayWaitByRestarting(t *testing.T) {
@@ -73,6 +77,10 @@ func TestHowLongAServiceMayWaitByRestarting(t *testing.T) {
 		{name: "not for its own client", services: "a: {restart: always}, b: {depends_on: {a: {}}}"},
 		{name: "not for a healthy database", services: needsB, before: func(s *scene) { s.all[1].State.Health.Status = "healthy" }},
 		{name: "not after it has worked", services: needsB, before: func(s *scene) { s.run(s.all[0], 0); s.now = s.now.Add(10 * time.Second) }},
+		{name: "while somebody stops an old database", services: needsB, want: time.Hour,
+			before: func(s *scene) { s.run(s.all[0], time.Hour); s.passes(s.all[1]); s.all[1].stopping = true }},
+		{name: "while an old database waits for its restart", services: needsB, want: time.Hour,
+			before: func(s *scene) { s.run(s.all[0], time.Hour); s.all[1].phase = down }},
 		{name: "again after a restart of the database", services: needsB, want: 5 * time.Minute,
 			before: func(s *scene) { s.run(s.all[0], 0); s.run(s.all[1], time.Hour) }},
 	} {
@@ -100,7 +108,8 @@ func TestTheReportFollowsTheServices(t *testing.T) {
 		}
 	}
 	expect("db: starting; migrate: running; shop: running", "", false)
-	db.State.Health.Status, db.purpose.passed, migrate.phase = "healthy", true, finished
+	s.passes(db)
+	migrate.phase = finished
 	s.run(shop, 0)
 	expect("db: running, healthy; migrate: finished; shop: restarting, restarts: 1", "the service shop has ended with the exit code 1", false)
 	s.now = s.now.Add(settleTime)
@@ -122,16 +131,67 @@ func TestWhenAHealthcheckEndsTheApp(t *testing.T) {
 		{name: "the app has its own ready", in: StandIn{OwnReady: true}, passed: true, ends: true},
 		{name: "the app has its own health", in: StandIn{OwnHealth: true}, passed: true},
 		{name: "a slow start"},
+		{name: "another service was ill", last: Report{Ready: true, Unhealthy: "sidecar"}},
 		{name: "a restart has not cured it", last: wasIll, ends: true},
 		{name: "the start after that has its whole time again", last: Report{Unhealthy: "db"}},
 	} {
 		s := newScene(t, "db: {healthcheck: {}}", c.in, c.last)
-		s.all[0].purpose.passed, s.all[0].illSince = c.passed, s.now.Add(-time.Minute)
+		if s.all[0].illSince = s.now.Add(-time.Minute); c.passed {
+			s.passes(s.all[0])
+		}
 		if got := s.look().Unhealthy; (got != "") != c.ends {
 			t.Errorf("%s: got %q", c.name, got)
 		}
 	}
 	if decode[Container](t, `{"State": {"Status": "running", "Health": {"Status": "unhealthy"}}}`).failsHealthcheck() {
 		t.Error("a container fails its healthcheck merely because it was paused")
+	}
+}
+
+func TestARestartedDatabaseGetsTheTimeOfAStart(t *testing.T) {
+	s := newScene(t, "db: {healthcheck: {}, restart: always}, shop: {healthcheck: {}, depends_on: {db: {}}}", StandIn{}, Report{})
+	db, shop := s.all[0], s.all[1]
+	s.passes(db)
+	s.passes(shop)
+	s.run(db, time.Hour)
+	db.illSince, shop.illSince = s.now, s.now
+	if s.now = s.now.Add(4 * time.Minute); s.look().Unhealthy != "" || s.look().Down == "" {
+		t.Errorf("during the recovery: %+v", s.look())
+	}
+	if s.now = s.now.Add(2 * time.Minute); s.look().Unhealthy != "db" {
+		t.Errorf("after that time: %+v", s.look())
+	}
+}
+
+func TestAHealthcheckThatNeverPassesKillsNothing(t *testing.T) {
+	s := newScene(t, "worker: {command: [work]}", StandIn{}, Report{})
+	s.all[0].Healthcheck.Test, s.all[0].State.Health.Status, s.all[0].illSince = []string{"CMD", "curl"}, "unhealthy", s.now
+	if r := s.look(); !r.Ready || r.Unhealthy != "" {
+		t.Errorf("a worker in the image of a server: %+v", r)
+	}
+	r := newScene(t, "db: {healthcheck: {}}", StandIn{}, Report{}).look()
+	if r.Ready || r.MoreTime(0, false) == 0 || r.MoreTime(time.Minute, true) != 90*time.Second || r.MoreTime(time.Minute, false) != 0 {
+		t.Errorf("a project that only lacks a healthcheck: %+v", r)
+	}
+}
+
+func TestOnlyASidecarLeavesTheAppsOwnCheckOn(t *testing.T) {
+	s := newScene(t, "db: {restart: always}, shop: {restart: always, ports: [{}], depends_on: {db: {}}}, sync: {restart: always}", StandIn{}, Report{})
+	for _, m := range s.all {
+		s.run(m, time.Minute)
+		if r := s.look(); r.Down == "" || r.OnlySidecars != (m.Labels.Service == "sync") {
+			t.Errorf("%s is down: %+v", m.Labels.Service, r)
+		}
+	}
+}
+
+func TestServicesThatShareANetworkRestartTogether(t *testing.T) {
+	const services = "app: {restart: always, network_mode: 'service:vpn'}, vpn: {restart: always}"
+	s := newScene(t, services, StandIn{}, Report{})
+	if s.run(s.all[0], time.Hour) != restartAlone || s.stranded(s.now.Add(time.Hour)) != nil {
+		t.Error("the guest may restart alone")
+	}
+	if s.run(s.all[1], time.Hour) != restartApp || s.stranded(s.now) != nil || s.stranded(s.now.Add(time.Minute)) == nil {
+		t.Error("the guest must not stay in the old network")
 	}
 }

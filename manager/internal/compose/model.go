@@ -44,6 +44,7 @@ type service struct {
 	CgroupParent        string `json:"cgroup_parent"`
 	ContainerName       string `json:"container_name"`
 	NetworkMode         string `json:"network_mode"`
+	IPC, PID            string
 	Init                *bool
 	Privileged          bool
 	Entrypoint, Command []string
@@ -174,6 +175,7 @@ func (m Model) purposeOf(name string) purpose {
 	p := purpose{
 		declared:     len(s.Ports)+len(s.Expose) > 0 || check != nil && !unchecked || m.restartRule(name).always,
 		imageChecks:  !ownProgram && !unchecked && s.image.Config.Healthcheck.isSet(),
+		borrowsCheck: ownProgram && (check == nil || len(check.Test) == 0),
 		imageExposes: !ownProgram && len(s.image.Config.ExposedPorts) > 0,
 	}
 	for _, other := range m.Services {
@@ -196,4 +198,16 @@ func (m Model) dependsOn(name, other string) bool {
 		}
 	}
 	return false
+}
+
+// livesIn reports whether a service uses a namespace of another one, which a restart of that one replaces.
+func (m Model) livesIn(name, host string) bool {
+	s := m.Services[name]
+	return slices.Contains([]string{s.NetworkMode, s.IPC, s.PID}, "service:"+host)
+}
+
+// isSidecar reports whether neither clients nor other services can need the service.
+func (m Model) isSidecar(name string) bool {
+	s := m.Services[name]
+	return len(s.Ports) == 0 && (s.NetworkMode == "" || s.NetworkMode == "none") && !m.purposeOf(name).needed && len(m.Services) > 1
 }

@@ -149,24 +149,25 @@ func (m Model) checkNames(ctx context.Context, d Daemon) error {
 	return nil
 }
 
-// checkNetworks looks for networks of the project that somebody else has made. compose 2 refuses them. A later version does not,
-// so a network passes if a container of the project has used it.
-func (m Model) checkNetworks(ctx context.Context, d Daemon, all []Container) error {
+// checkNetworks looks for networks of the project that somebody else has made. compose refuses them before version 5.4.
+func (m Model) checkNetworks(ctx context.Context, d Daemon) error {
 	for _, key := range slices.Sorted(maps.Keys(m.Networks)) {
 		var found struct {
-			ID, Name string
-			Labels   map[string]string
+			Name   string
+			Labels map[string]string
 		}
 		r := m.Networks[key]
 		if r.External || d.get(ctx, "/networks/"+r.Name, &found) != nil || found.Name != r.Name || found.Labels["com.docker.compose.network"] == key {
 			continue
 		}
-		if !slices.ContainsFunc(all, func(c Container) bool { return m.Has(c) && c.NetworkSettings.Networks[r.Name].NetworkID == found.ID }) {
-			return fmt.Errorf("the network %s exists, but compose has not made it for this project. Run: docker network rm %[1]s, and then %s", r.Name, m.advice("create"))
+		if version, _ := m.compose(ctx, "version", "--short").Output(); checksLabels.Match(version) {
+			return fmt.Errorf("the network %s exists, but compose has not made it for this project. Give it external: true, or run: docker network rm %[1]s, and then %s", r.Name, m.advice("create"))
 		}
 	}
 	return nil
 }
+
+var checksLabels = regexp.MustCompile(`^v?(2\.|5\.[0-3]\.)`)
 
 // external is a network or a volume that the project does not make.
 type external struct{ kind, name string }

@@ -77,10 +77,11 @@ func TestANetworkOfAnotherProject(t *testing.T) {
 	says(t, "edge starts first", lack.Beside([]Neighbour{edge}, false), "the next problem")
 
 	m := modelOf(t, "{name: web, networks: {front: {name: handmade}, new: {name: web_new}}}")
-	says(t, "a network without labels", m.checkNetworks(t.Context(), d.Daemon, nil), "docker network rm handmade")
-	user := decode[Container](t, `{"HostConfig": {"CgroupParent": "s"}, "Config": {"Labels": {"com.docker.compose.project": "web"}},
-		"NetworkSettings": {"Networks": {"handmade": {"NetworkID": "n"}}}}`)
-	says(t, "compose has accepted it", m.checkNetworks(t.Context(), d.Daemon, []Container{user}), "")
+	m.File = dir + "/compose.yaml"
+	for version, want := range map[string]string{"2.40.1": "docker network rm handmade", "v5.3.1": "docker network rm handmade", "5.4.0": "", "dev": ""} {
+		m.program = []string{"/bin/sh", "-c", "echo " + version}
+		says(t, "a network without labels, and compose "+version, m.checkNetworks(t.Context(), d.Daemon), want)
+	}
 }
 
 func TestATCPCheckReachesTheContainer(t *testing.T) {
@@ -124,8 +125,8 @@ func TestAContainerMustSeeTheDiskInAMovedVolume(t *testing.T) {
 	m, local := modelOf(t, "volumes: {db: {name: web_db}}"), t.TempDir()
 	m.VolumeDir = t.TempDir()
 	m.moveVolumes()
-	must(t, os.Mkdir(m.VolumeDir+"/web_db", 0o700))
-	for seen, want := range map[string]string{m.VolumeDir + "/web_db": "", local: "is not bound to the disk", "/gone": ""} {
+	must(t, os.Mkdir(m.VolumeDir+"/db", 0o700))
+	for seen, want := range map[string]string{m.VolumeDir + "/db": "", local: "is not bound to the disk", "/gone": ""} {
 		c := Container{Mounts: []mounted{{Name: "web_db", Source: local, Destination: seen}}}
 		c.State.Pid = os.Getpid()
 		says(t, seen, m.confirmMoved(c), want)

@@ -56,6 +56,13 @@ func (m Model) fingerprints(onDisk, mayCome func(file string) bool) (all standby
 		if ofMachine.MatchString(file) || ofHost.MatchString(file) || onDisk(file) {
 			continue
 		}
+		if info, err := os.Stat(file); mounted[file] { // a writable directory may be a cache, so an empty one is only a difference
+			sum := standby.Fingerprint{Name: "content of " + file}
+			if (err != nil || info.IsDir()) && !mayCome(file) {
+				sum.Sum = fmt.Sprint("empty: ", isEmpty(file))
+			}
+			all = append(all, sum)
+		}
 		name := "mounted path " + file
 		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
 			add(name, smallContent(file, info))

@@ -34,7 +34,7 @@ func TestWhatAStandbyLacksOrHasDifferently(t *testing.T) {
 	}
 	owner := look("new", false)
 	expect("a bare standby lacks", bare.Lacking(owner), "mounted path /conf, mounted path /site.conf, variable KEY of .env, variable SAME of .env")
-	expect("a bare standby differs in", bare.Unlike(owner), "image shop")
+	expect("a bare standby differs in", bare.Unlike(owner), "image shop, content of /uploads")
 	expect("before its group's mount, a standby lacks", append(unmounted.Lacking(owner), unmounted.Unlike(owner)...), "variable KEY of .env, variable SAME of .env")
 	if err := errors.Join(write("site.conf", "b"), write(".env", "SAME='x'\r\nKEY=2")); err != nil {
 		t.Fatal(err)

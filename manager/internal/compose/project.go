@@ -72,7 +72,7 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	if err != nil {
 		return m, err
 	}
-	if err := cmp.Or(m.findImages(ctx, d), m.conflict(all), m.checkVolumes(ctx, d), m.checkAnonymous(ctx, d, all), m.checkNetworks(ctx, d, all),
+	if err := cmp.Or(m.findImages(ctx, d), m.conflict(all), m.checkVolumes(ctx, d), m.checkAnonymous(ctx, d, all), m.checkNetworks(ctx, d),
 		m.checkNames(ctx, d), m.findPorts(all, sockets), m.findDevices()); err != nil {
 		return m, err
 	}

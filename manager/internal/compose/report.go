@@ -18,11 +18,15 @@ type Report struct {
 	PID      int    // of the stand-in; the file outlives it
 	Services string // see policy.Condition
 
-	Ready     bool          // all services have been up, and have passed their healthchecks
-	Awaited   string        // what is missing for that
-	StartTime time.Duration // how long the healthchecks may take for that
-	Down      string        // names a service that has failed, and is not back yet
-	Unhealthy string        // names a service whose healthcheck ends the app
+	Ready      bool          // all services have been up, and have passed their healthchecks
+	Awaited    string        // what is missing for that
+	AllRun     bool          // only healthchecks are missing
+	StartTime  time.Duration // how long the healthchecks may take
+	FirstCheck time.Duration // how long Docker waits before the last of the first healthchecks
+
+	Down         string // names a service that has failed, and is not back yet
+	OnlySidecars bool   // no other service is down, so the app's own health check goes on
+	Unhealthy    string // the service whose healthcheck ends the app
 
 	Forwards []forward
 }
@@ -78,4 +82,19 @@ func (f forward) connect(ctx context.Context) (err error) {
 		}
 	}
 	return fmt.Errorf("only docker-proxy answers on port %d: %w", f.Port, err)
+}
+
+// MoreTime returns how long the start of a project without checks may go on from now, or 0. Without a start_timeout,
+// a project whose services all run is never killed: plain compose would keep it, and its healthcheck may be wrong.
+func (r Report) MoreTime(startTimeout time.Duration, first bool) time.Duration {
+	switch {
+	case r.Ready:
+	case startTimeout > 0 && first && r.FirstCheck > 0:
+		return startTimeout + r.FirstCheck
+	case startTimeout == 0 && first:
+		return r.StartTime
+	case startTimeout == 0 && r.AllRun:
+		return waitForNeeded
+	}
+	return 0
 }

@@ -52,7 +52,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 		err = context.Cause(w.over)
 	}
 	r.containers = w.end()
-	end, limit := outcome{failed: ctx.Err() == nil, looped: errors.Is(err, errLoop)}, systemd.Forever // after a stop timeout, the node kills this process
+	end, limit := outcome{failed: ctx.Err() == nil, looped: errors.Is(err, errLoop), ill: errors.Is(err, errIll)}, systemd.Forever // after a stop timeout, the node kills this process
 	if end.failed {
 		_ = os.Remove(systemd.Condition.Of(in.Name))
 		if !in.OwnTime {
@@ -64,7 +64,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	code := end.exitCode()
 	if endLogs(); !hasStarted {
 		started(0, err.Error())
-	} else if code == exitFailed || code == exitLoop {
+	} else if end.failed && code != exitGrace {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	runtime.KeepAlive(r)

@@ -18,11 +18,12 @@ import (
 	"slices"
 )
 
-// moveVolumes gives a directory to each volume for which the files choose no place.
+// moveVolumes gives a directory to each volume for which the files choose no place. It is named after the volume's key,
+// because Docker's name has that of the project, which a node may get wrong.
 func (m Model) moveVolumes() {
 	for key, r := range m.Volumes {
 		if m.VolumeDir != "" && !r.External && r.equals(backing{}) {
-			r.moved, r.Options = true, map[string]string{"type": "none", "o": "bind", "device": path.Join(m.VolumeDir, r.Name)}
+			r.moved, r.Options = true, map[string]string{"type": "none", "o": "bind", "device": path.Join(m.VolumeDir, key)}
 			m.Volumes[key] = r
 		}
 	}

@@ -72,11 +72,11 @@ func TestAVolumeMustBeWhatTheFilesSay(t *testing.T) {
 		{name: "new options", files: "driver_opts: " + share, made: at(full), want: other},
 		{name: "one more option", files: "driver_opts: {size: 1g}", made: at(full), want: other},
 		{name: "options that have gone", made: `{"Driver": "local", "Options": ` + share + `}`, want: other},
-		{name: "on the disk already", made: `{"Options": {"type": "none", "o": "bind", "device": "/disk/web_db"}}`, volumeDir: "/disk"},
+		{name: "on the disk already", made: `{"Options": {"type": "none", "o": "bind", "device": "/disk/db"}}`, volumeDir: "/disk"},
 		{name: "on another disk", made: `{"Options": {"type": "none", "o": "bind", "device": "/old/web_db"}}`, volumeDir: "/disk", want: other},
 		{name: "an empty local volume", made: at(t.TempDir()), volumeDir: "/disk"},
 		{name: "a local volume whose data has moved", made: at(full + "/gone"), volumeDir: "/disk"},
-		{name: "a local volume with data", made: at(full), volumeDir: "/my disk", want: "mv -T " + full + " '/my disk/web_db'"},
+		{name: "a local volume with data", made: at(full), volumeDir: "/my disk", want: "mv -T " + full + " '/my disk/db'"},
 		{name: "a local volume in use", made: at(t.TempDir()), volumeDir: "/disk", user: `{"Names": ["/backup"]}`, want: "docker rm backup"},
 	} {
 		m := modelOf(t, "{name: web, volumes: {db: {name: web_db, "+test.files+"}}}")
@@ -108,6 +108,7 @@ func TestAnonymousVolumesOutliveTheirContainers(t *testing.T) {
 		{name: "compose run", noted: "old", container: container("", "new", briefly), volume: "old", changes: "DELETE /containers/c " + placeholder + ".*"},
 		{name: "a ledger that an older regent has not kept", noted: "old", container: container(slice, "new", forDays), volume: "new"},
 		{name: "a removed volume", noted: "removed", container: container("", "new", briefly), volume: "new"},
+		{name: "a new container on a volume that is years old", noted: "old", container: container("", "aged", briefly), refusal: "docker volume rm old"},
 		{name: "days without regent", noted: "old", container: container("", "new", forDays), refusal: "docker volume rm old"},
 	} {
 		m := modelOf(t, "{name: web, services: {db: {volumes: [{type: volume, target: /d}]}}}")
@@ -115,7 +116,7 @@ func TestAnonymousVolumesOutliveTheirContainers(t *testing.T) {
 		if test.noted != "" {
 			must(t, m.ledger.write("web", []anonymousVolume{{Service: "db", Number: "1", Target: "/d", Name: test.noted}}))
 		}
-		answers := map[string]string{"/volumes/old": "{}", "/containers/create": "{}", "/containers/json": "[]", "/images/regent-saved:web-db-1-20200101-000001/json": "{}"}
+		answers := map[string]string{"/volumes/old": "{}", "/volumes/aged": `{"CreatedAt": "2010-01-01T00:00:00Z"}`, "/containers/create": "{}", "/containers/json": "[]", "/images/regent-saved:web-db-1-20200101-000001/json": "{}"}
 		if test.container != "" {
 			answers["/containers/json"], answers["/containers/c/json"] = `[{"Id": "c", "Labels": {"com.docker.compose.project": "web"}}]`, test.container
 		}
@@ -181,7 +182,7 @@ func TestTheDirectoryOfAVolume(t *testing.T) {
 		t.Errorf("with a place for each volume: got %q, %v", g.Text(), err)
 	}
 	moving := NewApp("web.compose", dir+"/compose.yaml", "/disk/v", app.spec.Env)
-	if got, err := moving.Volume("db", true).Dir(t.Context()); got != "/disk/v/web_db" || err != nil {
+	if got, err := moving.Volume("db", true).Dir(t.Context()); got != "/disk/v/db" || err != nil {
 		t.Errorf("with volume_dir: got %q, %v", got, err)
 	}
 	declared.Data = []config.Storage{"bound", "ext"}

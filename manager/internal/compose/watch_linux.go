@@ -26,23 +26,29 @@ const (
 	lastWordsMax = 5 * time.Second     // how long compose may take to notice a failure of the start
 )
 
-var errLoop = errors.New("has used up the app's restarts")
+var (
+	errLoop = errors.New("has used up the app's restarts")
+	errIll  = errors.New("fails its healthcheck")
+)
 
 // watch follows each container in a goroutine. Only a container without processes needs an answer of Docker, so the project
 // survives a hang of the daemon.
 type watch struct {
 	*instance
-	over   context.Context // ends with the project's failure, or at SIGTERM
-	finish context.CancelCauseFunc
-	tasks  sync.WaitGroup
+	over      context.Context // ends with the project's failure, or at SIGTERM
+	finish    context.CancelCauseFunc
+	tasks     sync.WaitGroup
+	daemonRun string // see Daemon.run
 
 	mu       sync.Mutex
-	members  members // only the goroutine of a member changes it
+	members  members // only the goroutine of a member changes it, except for its field stopping
 	reported []byte
+	ill      string // see Report.Unhealthy
 }
 
 func (r *instance) watch(ctx context.Context, in StandIn) *watch {
 	w := &watch{instance: r, members: newMembers(in, r.input.Model, r.containers, ReadReport(r.name))}
+	w.daemonRun = r.daemon.run(ctx)
 	w.over, w.finish = context.WithCancelCause(ctx)
 	for _, m := range w.members.all {
 		w.tasks.Go(func() { w.finish(w.follow(w.over, m)) })
@@ -127,6 +133,13 @@ func (w *watch) oversee(ctx context.Context) error {
 			return errors.New("somebody has ended " + sentry.Of(w.name))
 		}
 		_ = w.publish() // the next round tries again
+		var ill string
+		var stranded error
+		if w.locked(func() { ill, stranded = w.ill, w.members.stranded(time.Now()) }); ill != "" {
+			return fmt.Errorf("the service %s %w", ill, errIll) // the stand-in stops the project itself, so that the grace periods hold
+		} else if stranded != nil {
+			return stranded
+		}
 	}
 	return nil
 }
@@ -135,7 +148,7 @@ func (w *watch) publish() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r, file := w.members.report(time.Now(), func(c Container) bool { return w.members.ready || w.runs(c) }), reportOf(w.name)
-	r.PID, r.Ready = os.Getpid(), r.Ready && w.over.Err() == nil
+	w.ill, r.PID, r.Ready = r.Unhealthy, os.Getpid(), r.Ready && w.over.Err() == nil
 	text, _ := json.Marshal(r)
 	if bytes.Equal(text, w.reported) {
 		return nil
@@ -201,6 +214,9 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 	}
 	ill := now.failsHealthcheck() && !w.isExcused(now) && !w.daemon.WasSignalled(ctx, now, time.Now().Add(-now.Grace())) // it may be stopping for a restart
 	w.locked(func() {
+		if now.State.Health.Status == "healthy" {
+			m.passedAt = now.State.StartedAt
+		}
 		if m.Container, m.phase, m.purpose = now, running, p; !ill {
 			m.illSince = time.Time{}
 		} else if m.illSince.IsZero() {
@@ -250,6 +266,7 @@ func (w *watch) ended(ctx context.Context, m *member) error {
 			return nil
 		}
 	}
+	w.noteStops(ctx, m)
 	var next remedy
 	var pause time.Duration
 	switch w.locked(func() { next, pause = w.members.fail(m, e, time.Now()) }); next {
@@ -270,6 +287,20 @@ func (w *watch) ended(ctx context.Context, m *member) error {
 	return nil
 }
 
+// noteStops finds the services that somebody is stopping. They may refuse the failed one while they still run.
+func (w *watch) noteStops(ctx context.Context, failed *member) {
+	ctx, cancel := context.WithTimeout(ctx, endMax)
+	defer cancel()
+	for _, other := range w.members.all {
+		var c Container
+		if w.locked(func() { c = other.Container }); other != failed {
+			since := time.Now().Add(-c.Grace() - comebackMax)
+			stopping := !w.input.dependsOn(c.Labels.Service, failed.Labels.Service) && w.daemon.WasSignalled(ctx, c, since)
+			w.locked(func() { other.stopping = stopping })
+		}
+	}
+}
+
 // ending asks Docker how a container has ended.
 func (w *watch) ending(ctx context.Context, m *member) (Container, containerEnd, error) {
 	ctx, cancel := context.WithTimeout(ctx, endMax)
@@ -283,6 +314,9 @@ func (w *watch) ending(ctx context.Context, m *member) (Container, containerEnd,
 	}
 	if err != nil {
 		return now, containerEnd{}, fmt.Errorf("the service %s has ended, and %w", m.Labels.Service, err)
+	}
+	if run := w.daemon.run(ctx); run != w.daemonRun && run != "" && w.daemonRun != "" && !now.State.Running { // it has forgotten who stopped the container
+		return now, containerEnd{}, fmt.Errorf("the service %s has ended, and Docker has restarted", m.Labels.Service)
 	}
 	ran := max(now.State.FinishedAt.Sub(now.State.StartedAt), 0)
 	return now, containerEnd{

@@ -26,7 +26,11 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 		e.Cause.Kind = status.ExitSignal
 		e.Status, how = 128+int(wait.Signal()), fmt.Sprintf("by signal %d (%v)", wait.Signal(), wait.Signal())
 	}
-	e.Cause.CrashLoop = compose.IsName(string(c.group.Unit)) && compose.IsCrashLoop(e.Status)
+	if compose.IsName(string(c.group.Unit)) { // the stand-in of a project says why it has ended
+		if e.Cause.CrashLoop = compose.IsCrashLoop(e.Status); compose.IsUnhealthy(e.Status) {
+			e.Cause.Kind = status.ExitUnhealthy
+		}
+	}
 	e.Reason = status.EndedAfter(ran) + " " + how
 	switch {
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause

@@ -70,24 +70,24 @@ func (b projectBody) pastProxy(c policy.Check, probe run.Probe) run.Probe {
 // followReports passes on what the stand-in says about the services, until the instance ends.
 func (b projectBody) followReports(i *run.Instance, standIn int) {
 	defer i.ShowServices("")
-	timed := !b.awaitsServices() || b.Checks.StartTimeout > 0
+	var extended time.Time
 	for async.Sleep(i.Ending(), 2*systemd.Tick) && !async.Closed(i.Gone()) {
 		r := compose.ReadReport(b.Unit)
 		if r.PID != standIn {
 			continue
 		}
-		if i.ShowServices(r.Services); !timed {
-			timed = true
-			i.AllowStartTime(r.StartTime)
-		}
-		if r.Unhealthy != "" {
-			i.MarkUnhealthy(r.Unhealthy)
+		if i.ShowServices(r.Services); b.awaitsServices() && time.Since(extended) > 30*time.Second {
+			if more := r.MoreTime(b.Checks.StartTimeout, extended.IsZero()); more > 0 {
+				i.AllowStartTime(more)
+			}
+			extended = time.Now()
 		}
 	}
 }
 
 func (b projectBody) start(i *run.Instance, c *child, call execCall, detach func() bool) error {
 	detach()
+	defer i.KeepCheckingIf(func() bool { r := compose.ReadReport(b.Unit); return r.Down != "" && r.OnlySidecars })
 	go b.followReports(i, c.group.PGID)
 	return b.startStandIn(i, c, call, func() string { return compose.Stopping }, func() string { return compose.Interruption(b.Unit) })
 }

@@ -460,7 +460,7 @@ var packageTeeth = []tooth{
 		{fileDisk, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
-		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},
+		{inMachine + "frost.go", "runKilled, r.detached)", "runKilled, true)"},
 	}},
 	{name: "eligible: the owner leaves although nobody else passes", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
 		{inMachine + "eligible.go", "stuck != nil", "false"},
@@ -500,7 +500,7 @@ var packageTeeth = []tooth{
 		{inMachine + "spec.go", "!s.newer && ", ""},
 	}},
 	{name: "cleanups: a hang counts as time for cleanups", pkg: "policy/machine", by: "TestShortHangsLeaveTheTimeForCleanups", edits: []edit{
-		{inMachine + "cleanup.go", "!a.run.detached", "a.run.goneAt == 0"},
+		{inMachine + "frost.go", "runKilled, r.detached)", "runKilled, r.goneAt != 0)"},
 	}},
 	{name: "cleanups: a member's cleanup waits for its turn inside the node", pkg: "manager/run/osproc", by: "TestCleanupIsDetachedBeforeItsTurn", edits: []edit{
 		{"manager/run/osproc/cleanup_linux.go", "options.GroupsFile = c.GroupsFile", "samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)"},

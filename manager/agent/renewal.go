@@ -47,7 +47,7 @@ func (l *loop) renewInstances() {
 			delete(l.started, name)
 		} else if s.body != nil {
 			l.renewBody(name, s.body)
-		} else if l.hasJobs(name) {
+		} else if l.hasJobs(name) && policy.FindSpec(l.machine.Status().Specs, name) != nil { // nothing would free the cleanup of a local app
 			i.HoldCleanup()
 		}
 	}

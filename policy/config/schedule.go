@@ -178,6 +178,19 @@ func (d *decoder) checkJobs(c *Config) {
 	}
 }
 
+// areJoinedWithoutJobs reports whether the apps would be one group even if no job had the key "with".
+func (c *Config) areJoinedWithoutJobs(apps []policy.App) bool {
+	group := apps[:1:1]
+	for range policy.TogetherMax {
+		for _, a := range c.Apps {
+			if linked := append([]policy.App{a.Name}, a.With...); !a.Schedule.IsSet() && slices.ContainsFunc(linked, func(b policy.App) bool { return slices.Contains(group, b) }) {
+				group = union(group, linked)
+			}
+		}
+	}
+	return len(union(group, apps)) == len(group)
+}
+
 // warnAboutJob names what a job's keys mean, if that is probably not what the writer has meant.
 func (d *decoder) warnAboutJob(c *Config, a App) {
 	at := d.entryAt[entryID{"schedule", string(a.Name)}]
@@ -186,6 +199,9 @@ func (d *decoder) warnAboutJob(c *Config, a App) {
 	}
 	if slices.ContainsFunc(a.Command, func(word string) bool { return strings.Contains(word, `\%`) }) {
 		d.warnf(at, `the command of %s has \%%. Cron removes that backslash, and regent passes it on`, a.Name).Hint = `if the line comes from a crontab, write % without a backslash`
+	}
+	if apps := slices.DeleteFunc(slices.Clone(a.With), c.isJob); len(apps) > 1 && !c.areJoinedWithoutJobs(apps) {
+		d.warnf(at, "the job %s makes %s a group, so they fail and move together", a.Name, join(apps, plain)).Hint = "name one app in with, and the others in after"
 	}
 	if len(a.With) > 0 && a.CrashLoopGiven && a.OnCrashLoop != policy.CrashNextNode && a.OnCrashLoop != newApp(a.Name, c.Rules).OnCrashLoop {
 		d.warnf(at, "on_crash_loop has no effect, because the job %s follows %s", a.Name, a.With[0]).Hint = "remove it"

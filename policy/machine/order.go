@@ -154,7 +154,11 @@ func (m *Machine) queueOrder(c *call, o policy.Order) {
 	if c.app == nil {
 		c.unwritten = []*orderRecord{m.orderRecord(o.Key())}
 	} else {
-		for _, b := range m.orderScope(c.app, o.Key().Kind) { // each member keeps the order if the group changes
+		scope := m.orderScope(c.app, o.Key().Kind)
+		if n := len(m.groupOrSelf(c.app)); o.Is(policy.OrderStart) || o.Is(policy.OrderUnstop) {
+			scope = slices.Concat(scope[n:], scope[:n]) // if this node dies halfway, a job's old stop must not look like its own
+		}
+		for _, b := range scope { // each member keeps the order if the group changes
 			c.unwritten = append(c.unwritten, m.orderRecord(policy.Key{Kind: o.Key().Kind, Name: string(b.App)}))
 		}
 	}

@@ -91,7 +91,7 @@ func TestRunsThatLogIn(t *testing.T) {
 	for _, app := range []string{"script", "unit"} {
 		for script, result := range map[string]string{
 			`runuser -l dba -c "echo began; sleep 777 | gzip"`:           "within its timeout (10s); last lines: ",
-			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: "has succeeded",
+			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: map[string]string{"script": "left a child", "unit": "has succeeded"}[app], // systemd ends what a unit leaves
 		} {
 			m.asRoot(t, "echo '"+script+"' >/run/work")
 			m.says(t, "sudo regent trigger --wait "+app+" 2>&1 || true", result)

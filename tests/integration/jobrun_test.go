@@ -224,3 +224,15 @@ func TestAppInGoAsAJob(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatAJobLacksRefusesNoRestartOfItsApp(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	rig.Check(t, os.Symlink("/bin/true", m.File("dump")))
+	clients := m.Configure("c.yaml", inOrder+"\napps:\n  myapp: {command: [lone]}\n  dump: {"+rarelyDue+"command: [./dump], with: [myapp]}\n", three...)
+	m.threeWith("c.yaml")
+	m.Ready(clients, "myapp")
+	m.UntilAll("node1 owns the job", clients, rig.RunsOn("dump", "node1@lxw"))
+	m.Remove("dump")
+	m.Must("restart", "myapp")
+}

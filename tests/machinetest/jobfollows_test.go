@@ -199,3 +199,17 @@ func TestJobIsKilledAloneInAPauseOfTheNetwork(t *testing.T) {
 	g.bringBack(time.Second, "n1", "n2", "n3")
 	g.wantSteps("+myapp@n1")
 }
+
+func TestHalfAStartLeavesNoJobStopped(t *testing.T) {
+	g, _, _ := bootJob(t)
+	g.order("n2", everywhere(machine.VerbStop, "vip"), "ok")
+	g.wantSteps("-myapp@n1 -vip@n1")
+	n := g.node("n3")
+	n.late = time.Hour // it hears nothing of its first write
+	n.deaf = true
+	n.call(everywhere(machine.VerbStart, "vip"))
+	g.run(tickEvery)
+	n.kill()
+	g.order("n2", everywhere(machine.VerbStart, "vip"), "ok")
+	g.wantSteps(groupOnN1)
+}

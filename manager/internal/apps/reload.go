@@ -166,7 +166,7 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 	}
 	return cmp.Or(async.Map(members, func(member policy.App) error {
 		app, configured := c.App(member)
-		if !configured {
+		if !configured || member != name && app.Schedule.IsSet() { // what a job lacks fails only its runs
 			return nil
 		}
 		def := r.Runners.definition(c, *app)

@@ -46,7 +46,7 @@ func (a *attempt) supervise(j *instance) {
 	for began, ending := time.Now(), j.ending.Done(); ; {
 		var timedOut <-chan time.Time
 		order := j.order.Load()
-		if order.Kill {
+		if order.Kill && a.PID() != 0 { // a killed run in Go that does not return at once would end the node
 			a.stop(job.Interrupted, j.whyStopped())
 			a.KillSlowStart(errors.New("its app can't wait for it"))
 		}

@@ -380,3 +380,17 @@ func TestRunThatCannotBeKilledIsReportedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestRunInGoIsNotKilledForItsApp(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.body.StopTimeout, b.body.Abort = time.Hour, func(err error) { b.see("abort: %v", err) }
+		b.body.New = func() run.Application {
+			return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); time.Sleep(time.Minute); return nil })
+		}
+		i := b.start()
+		b.until("01:00")
+		b.Steer(machine.SteerJob{App: "report", Schedule: b.schedule, Stop: "db has ended", Kill: true})
+		i.Stop()
+		b.until("01:05", "job_interrupted .*db has ended")
+	})
+}

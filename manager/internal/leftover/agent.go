@@ -7,6 +7,7 @@ type Process struct {
 	PID, Parent, Group int
 	Asleep             bool
 	Listens            bool   // it has a Unix socket on which it waits for clients
+	Hidden             bool   // the node may not see its files, as those of ssh-agent without root
 	Work               string // changes when it uses the processor, reads or writes
 }
 
@@ -16,23 +17,24 @@ type Verdict int
 // The verdicts.
 const (
 	Work       Verdict = iota // something is not done yet
-	Sleepers                  // daemons that do nothing, but may wake up to work
+	Sleepers                  // daemons that do nothing, and whose sockets the node can't see
 	IdleAgents                // daemons that only wait for clients, as those of gpg and ssh do
 )
 
-// Judge compares two looks. A process in the run's own group is no daemon, and one that has a child waits for it.
+// Judge compares two looks. A process in the run's own group is no daemon. Any other one that sleeps may wait for a lock
+// or a peer, so only a listening socket makes it an agent.
 func Judge(before, now []Process, group int) Verdict {
 	if len(now) == 0 || !slices.Equal(before, now) {
 		return Work
 	}
 	verdict := IdleAgents
 	for _, p := range now {
-		servesAgent := slices.ContainsFunc(now, func(o Process) bool { return o.PID == p.Parent && o.Listens }) // as scdaemon does
+		servesAgent := slices.ContainsFunc(now, func(o Process) bool { return o.PID == p.Parent && o.Listens && o.Group == p.Group }) // as scdaemon does, unlike a command in tmux
 		switch {
 		case p.Group == group, !p.Asleep:
 			return Work
 		case p.Listens, servesAgent:
-		case slices.ContainsFunc(now, func(o Process) bool { return o.Parent == p.PID }):
+		case !p.Hidden, slices.ContainsFunc(now, func(o Process) bool { return o.Parent == p.PID }):
 			return Work
 		default:
 			verdict = Sleepers

@@ -1,6 +1,7 @@
 package leftover
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strconv"
@@ -20,6 +21,8 @@ func Look(cgroup string) (all []Process) {
 		}
 		io, _ := os.ReadFile(procFile(pid, "io"))
 		p := Process{PID: pid, Asleep: f[0] == "S", Listens: listens(pid), Work: strings.Join(f[11:15], " ") + string(io)}
+		_, err := os.ReadDir(procFile(pid, "fd"))
+		p.Hidden = errors.Is(err, os.ErrPermission)
 		p.Parent, _ = strconv.Atoi(f[1])
 		p.Group, _ = strconv.Atoi(f[2])
 		all = append(all, p)

@@ -13,7 +13,9 @@ func TestJudge(t *testing.T) {
 	}{
 		"gpg-agent":                      {[]Process{agent}, IdleAgents},
 		"with scdaemon":                  {[]Process{agent, childOf(agent)}, IdleAgents},
-		"a daemon without a socket":      {[]Process{agent, daemon}, Sleepers},
+		"a daemon without a socket":      {[]Process{agent, daemon}, Work},
+		"ssh-agent without root":         {[]Process{{PID: 30, Group: 30, Asleep: true, Hidden: true}}, Sleepers},
+		"a command in tmux":              {[]Process{agent, {PID: 21, Parent: 20, Group: 21, Asleep: true}}, Work},
 		"a detached script that sleeps":  {[]Process{daemon, childOf(daemon)}, Work},
 		"a command in the background":    {[]Process{agent, {PID: 11, Group: group, Asleep: true}}, Work},
 		"an agent that waits for a disk": {[]Process{{PID: 20, Group: 20, Listens: true}}, Work},

@@ -21,8 +21,13 @@ func (m Mark) Set() { _ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(m), 0, 0, 0
 // logins matches the cgroups of logind's sessions.
 var logins = []string{"/sys/fs/cgroup/user.slice/*/session-*.scope", "/sys/fs/cgroup/unified/user.slice/*/session-*.scope"}
 
-// ErrBlind means that root lacks the right to read the marks.
-var ErrBlind = errors.New("the node lacks CAP_SYS_NICE, so it can't follow a run into a login, as with su - or runuser -l. Two such runs can overlap")
+// errBlind means that the node can't see or move the processes of logins.
+var errBlind = errors.New("the node can't follow a run into a login, as with su -, runuser -l or sudo -i, so two such runs can overlap. That needs root, CAP_SYS_NICE and cgroups of version 2")
+
+// isBlind reports whether a script could leave its cgroup unseen. Without logind, nothing moves it.
+func isBlind(hasLogind bool, uid int, cgroup string) bool {
+	return hasLogind && (uid != 0 || cgroup == "")
+}
 
 // escaped returns the marked processes in the cgroups of logins.
 func (m Mark) escaped() (all []escapee, err error) {
@@ -34,7 +39,7 @@ func (m Mark) escaped() (all []escapee, err error) {
 				if strings.TrimSpace(string(slack)) == strconv.Itoa(int(m)) {
 					all = append(all, escapee{pid, session})
 				} else if errors.Is(refused, fs.ErrPermission) && os.Geteuid() == 0 {
-					err = ErrBlind
+					err = errBlind
 				}
 			}
 		}
@@ -72,7 +77,12 @@ const fetchEvery = 200 * time.Millisecond
 
 // Follow repeats Fetch until ctx ends. It calls warn() at most once.
 func (m Mark) Follow(ctx context.Context, cgroup string, warn func(error)) {
-	for warned := false; async.Sleep(ctx, fetchEvery); {
+	_, noLogind := os.Stat("/run/systemd/sessions")
+	warned := isBlind(noLogind == nil, os.Geteuid(), cgroup)
+	if warned {
+		warn(errBlind)
+	}
+	for async.Sleep(ctx, fetchEvery) {
 		if _, err := m.Fetch(cgroup); err != nil && !warned {
 			warned = true
 			warn(err)

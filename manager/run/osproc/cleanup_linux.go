@@ -10,8 +10,10 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unicode"
@@ -37,9 +39,11 @@ type Cleanup struct {
 	Output     func(line string)                    // gets what the command has printed
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
-	replaces *Cleanup   // the app's first Cleanup, whose next two fields are used; nil: this is the first
-	saving   sync.Mutex // an abandoned write must end before the next one begins
-	earlier  cleanupJob // the last job; a retry needs its Start, and its file may be gone
+	replaces *Cleanup                              // the app's first Cleanup, whose remaining fields are used; nil: this is the first
+	saving   sync.Mutex                            // an abandoned write must end before the next one begins
+	earlier  cleanupJob                            // the last job; a retry needs its Start, and its file may be gone
+	pending  bool                                  // an instance has a file, and its cleanup has not begun; saving guards it
+	newOrder atomic.Pointer[samehost.CleanupOrder] // of the latest Cleanup
 }
 
 // cleanupJob is the content of a cleanup file. It has everything needed to run the cleanup, because the
@@ -68,7 +72,32 @@ func CanCleanUp() error {
 }
 
 // Replace makes c the successor of the app's earlier Cleanup, which an instance may still use. Call it before any other method.
-func (c *Cleanup) Replace(earlier *Cleanup) { c.replaces = earlier.first() }
+// That instance gets the new order, because a job may have joined the app.
+func (c *Cleanup) Replace(earlier *Cleanup) {
+	c.replaces = earlier.first()
+	old := c.order()
+	if c.first().newOrder.Store(new(c.Order)); !slices.Equal(old.After, c.Order.After) || old.Wait != c.Order.Wait {
+		go c.saveOrder() // the disk may hang
+	}
+}
+
+func (c *Cleanup) order() samehost.CleanupOrder {
+	return *cmp.Or(c.first().newOrder.Load(), &c.first().Order)
+}
+
+// saveOrder writes the present order into the file of an instance, for whoever cleans up after the node's death.
+func (c *Cleanup) saveOrder() {
+	c.first().saving.Lock()
+	defer c.first().saving.Unlock()
+	var job cleanupJob
+	if !c.first().pending || c.file().Read(&job) != nil {
+		return
+	}
+	job.CleanupOrder = c.order()
+	if data, err := json.Marshal(job); err == nil {
+		_ = c.Save(string(c.file()), data) // the old file still cleans up
+	}
+}
 
 func (c *Cleanup) first() *Cleanup { return cmp.Or(c.replaces, c) }
 
@@ -89,7 +118,7 @@ func (c *Cleanup) save(s run.Start) error {
 		return err
 	}
 	dir, dirErr := filepath.Abs(call.Dir)
-	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit})
+	job, err := json.Marshal(cleanupJob{c.order(), s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit})
 	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
 		return err
 	}
@@ -120,6 +149,7 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, undo); err != nil {
 		return nil, fmt.Errorf("cleanup: %w", err)
 	}
+	c.first().pending = true
 	c.first().saving.Unlock()
 	return func() error { return c.runAfter(i, s) }, nil
 }
@@ -128,9 +158,9 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 	options, limit := samehost.CleanupOptions{Started: i.MarkDetached, Output: c.Output}, c.Timeout+2*filesMax
 	// The apps of a group stop in order, but are killed all at once. Then regent-cleanup waits for its
 	// turn itself, so that a hang of this process can't delay the next cleanup.
-	if errors.Is(i.Killed(), run.ErrFenced) && len(c.Order.After) > 0 {
+	if order := c.order(); errors.Is(i.Killed(), run.ErrFenced) && len(order.After) > 0 {
 		options.GroupsFile = c.GroupsFile
-		limit += c.Order.Wait
+		limit += order.Wait
 	}
 	result := make(chan error, 2)
 	options.Ended = func(err error) { time.AfterFunc(spool.Patience, func() { result <- err }) } // the disk may hang
@@ -141,7 +171,7 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
 	c.first().saving.Lock() // no instance may start while an abandoned cleanup can still run
 	defer c.first().saving.Unlock()
-	c.first().earlier.Start = s
+	c.first().earlier.Start, c.first().pending = s, false
 	if !c.file().Exists() { // somebody has emptied the data directory
 		if err := c.save(s); err != nil {
 			return err

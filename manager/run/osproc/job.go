@@ -21,7 +21,7 @@ func (c Command) markOf(s run.Start) leftover.Mark {
 	case c.Unit != "":
 		return leftover.MarkOf(c.Unit)
 	}
-	return leftover.MarkOf(s.Cluster + " " + string(s.App))
+	return leftover.MarkOf(s.Cluster + " " + string(s.Node) + " " + string(s.App))
 }
 
 // cgroupOf returns the cgroup of the run's work, or "".
@@ -39,10 +39,11 @@ func (r *Runner) followLogins(i *run.Instance, s run.Start, c *child) (end func(
 		return func() {}
 	}
 	warn := func(err error) {
-		if r.Output != nil {
+		if r.Output != nil && !r.warnedOfLogins.Swap(true) {
 			r.Output("regent: warning: "+err.Error(), true)
 		}
 	}
+	mark.End(i.MarkStuck) // an earlier run may have left some, if its node has died or hung
 	cgroup := r.Command.cgroupOf(c)
 	stop := async.Start(context.Background(), func(ctx context.Context) { mark.Follow(ctx, cgroup, warn) })
 	return func() {
@@ -52,7 +53,7 @@ func (r *Runner) followLogins(i *run.Instance, s run.Start, c *child) (end func(
 }
 
 // awaitLeftovers gives the processes that a run has left the stop timeout, as cron lets a logger behind a pipe finish.
-// It reports whether work is unfinished. Idle daemons are none.
+// It reports whether work is unfinished. Idle agents are none.
 func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (unfinished bool) {
 	if r.Command.Unit != "" { // systemd has ended the rest
 		return false

@@ -54,6 +54,7 @@ type Runner struct {
 	OnStart func(run.Start)
 
 	closingSockets atomic.Int32
+	warnedOfLogins atomic.Bool
 	inAdvance      atomic.Pointer[chan *preparation] // set while Prepare runs
 }
 

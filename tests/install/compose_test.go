@@ -117,6 +117,9 @@ func (c *cluster) serves(t *testing.T) {
 // stuckStart begins a start that stays in the frozen containerd of a, and lets it go on after the failover.
 func stuckStart(fail, repair func(*testing.T, *cluster)) func(*testing.T, *cluster) {
 	return func(t *testing.T, c *cluster) {
+		if *containerdStore {
+			t.Skip("SKIPPED: with this store, the start stops before it makes the interface for which the test waits")
+		}
 		c.a.asRoot(t, `docker create --name late --restart always --cap-drop ALL --cgroup-parent regent-web.compose.slice -v /data -v /notes worker worker late
 			kill -STOP `+containerd+`; (docker start late || true) >late.log 2>&1 &`)
 		c.a.awaits(t, "ip -o link show master docker0", "veth") // only this container is on the default bridge

@@ -122,7 +122,7 @@ func (r *Reloader) checkData(c *config.Config, app config.App) error {
 	if len(app.Data) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), readFileMax)
+	ctx, cancel := context.WithTimeout(context.Background(), examineLimit(app))
 	defer cancel()
 	if err := r.Runners.Stamps.CheckChange(ctx, app.Name, workload.Of(r.Runners.definition(c, app)).VisibleData()); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrMachine, err)

@@ -133,7 +133,7 @@ func (f *applyFlags) statusWithQuorum(ctx context.Context, c *client) (*status.D
 
 func (f *applyFlags) showPlan(doc *status.Document, plan rollout.Plan) error {
 	r := &f.result
-	r.Effects, r.Notes, r.Down = append(r.Effects, plan.Effects...), append(r.Notes, plan.Notes...), append(r.Down, doc.MissingNodes()...)
+	r.Effects, r.Notes, r.Down = append(r.Effects, plan.Effects...), append(r.Notes, plan.Notes...), append(r.Down, absentNodes(doc)...)
 	return printf(f.command, "%s%s", paragraph("This will:", plan.Effects), paragraph("Note:", plan.Notes))
 }
 

@@ -64,9 +64,15 @@ func (f *applyFlags) applyFile(name string) error {
 		if next != nil {
 			k.cookies = append(k.cookies, next)
 		}
-		return f.deliverAndApply(ctx, c, k)
+		for tries := 1; ; tries++ {
+			if err := f.deliverAndApply(ctx, c, k); !errors.Is(err, errOtherNodes) || !f.yes || tries == 3 {
+				return err
+			}
+		}
 	})
 }
+
+var errOtherNodes = errors.New("nothing was changed: a node has come or gone meanwhile")
 
 // proposal is what the nodes say about the file.
 type proposal struct {
@@ -128,6 +134,12 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 	if err := k.refusals(checks); err != nil {
 		return p, err
 	}
+	doc, err := f.statusWithQuorum(ctx, c)
+	if err != nil {
+		return p, err
+	} else if !slices.Equal(answeringNodes(doc), nodes) { // the question, or the wait for another command, may take long
+		return p, failure("apply", "%w", errOtherNodes).withHint("run the command again")
+	}
 	var reloads []nodePlan
 	var warnings []string
 	var closing, replaced []node.Name
@@ -153,18 +165,14 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 			return p, err
 		}
 	}
-	doc, err := f.statusWithQuorum(ctx, c) // the nodes may have found something that only the status has
-	if err == nil {
-		p.Plan, err = decide(doc, reloads)
-	}
-	if err != nil || !show {
+	if p.Plan, err = decide(doc, reloads); err != nil || !show {
 		return p, err
 	}
 	shown := p.Plan
 	if len(replaced) > 0 {
 		shown.Effects = append([]string{fmt.Sprintf("install %s on %s", k.name, status.Join(replaced, ", "))}, shown.Effects...)
 	}
-	for _, n := range doc.MissingNodes() {
+	for _, n := range absentNodes(doc) {
 		if doc.FindNode(n).Name != "" { // the plan's own note is for files that were copied by hand
 			shown.Notes = slices.DeleteFunc(slices.Clone(shown.Notes), func(note string) bool { return strings.HasPrefix(note, string(n)+" does not answer") })
 			shown.Notes = append(shown.Notes, fmt.Sprintf("%s does not answer, so it keeps its old file. When the node is back, run this command again", n))
@@ -174,6 +182,12 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		shown.Notes = append(shown.Notes, fmt.Sprintf("%s lacks remote_apply: true, so %s will accept no further file", k.name, status.Join(closing, ", ")))
 	}
 	return p, f.showPlan(doc, shown)
+}
+
+// absentNodes returns the nodes that are down or silent, also those that no list names.
+func absentNodes(doc *status.Document) []node.Name {
+	down := doc.NodesWhere(func(n status.Node) bool { return n.State == status.NodeDown || n.State == status.NodeSuspect })
+	return slices.Compact(slices.Sorted(slices.Values(append(down, doc.MissingNodes()...))))
 }
 
 // named puts the name of the file into a node's message about it.

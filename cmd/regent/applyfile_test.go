@@ -78,6 +78,7 @@ func TestApplyInstallsAFileEverywhere(t *testing.T) {
 		s.does("apply "+file, 1, "nothing was changed", "--yes")
 		s.does("apply --yes "+s.drafts("nodes: all", "nodes: alle"), 2, "apply on n1@h, n2@h, n3@h", "new.yaml:6:16: expected a list of nodes", "nothing was changed")
 		s.does("apply --yes "+s.drafts("apps:", "apps:\n  new: {nodes: [n3@h], command: [/no/such/program]}"), 1, "apply on n3@h: new could not start", "/no/such/program")
+		s.does("apply --yes "+s.drafts("apps:", "nats: {server: x, tlsca: /no/such/ca}\napps:"), 2, "/no/such/ca")
 		s.does("apply --yes "+s.write(file+".empty", "\n"), 2, "is empty")
 		s.allHave(old)
 
@@ -121,6 +122,24 @@ func TestSecondCommandWaitsAndFinishesTheWorkOfAKilledOne(t *testing.T) {
 		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Undo}); !a.Busy {
 			s.t.Errorf("the first command could go on: %+v", a)
 		}
+		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
+		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Undo, File: []byte(s.read(file))}); a.Refusal == "" {
+			s.t.Errorf("the first command could undo the work of the second: %+v", a)
+		}
+		s.allHave(s.read(file))
+	})
+}
+
+func TestNodeThatReturnsDuringTheWaitGetsTheFile(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		s.Nodes["n3@h"].Stop()
+		time.Sleep(10 * time.Second)
+		file := s.drafts("apps:", "# new\napps:")
+		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
+		var booting sync.WaitGroup
+		booting.Go(func() { time.Sleep(time.Second); s.Boot("n3@h") })
+		s.does("apply --yes --json "+file, 0, `"installed":["n1@h","n2@h","n3@h"]`)
+		booting.Wait()
 	})
 }
 
@@ -138,6 +157,7 @@ func (s *story) watches(see func(*nats.Msg)) {
 func TestLateRefusalPutsTheOldFilesBack(t *testing.T) {
 	tell(t, remoteWeb, func(s *story) {
 		last, old, file := s.Nodes["n3@h"].File, s.read(s.Nodes["n3@h"].File), s.drafts("nodes: all", "nodes: [n2@h]")
+		backup := s.write(s.Nodes["n1@h"].File+delivery.BackupSuffix, "older")
 		s.watches(func(*nats.Msg) {
 			if s.read(s.Nodes["n1@h"].File) != old && s.read(last) == old {
 				s.write(last, old+"# by hand\n")
@@ -146,6 +166,9 @@ func TestLateRefusalPutsTheOldFilesBack(t *testing.T) {
 		s.does("apply --yes "+file, 1, "apply on n3@h", "somebody has changed", "nothing was changed")
 		s.write(last, strings.TrimSuffix(s.read(last), "# by hand\n"))
 		s.allHave(old)
+		if got := s.read(backup); got != "older" {
+			s.t.Errorf("the backup has %q", got)
+		}
 		s.runs("web", "n1@h")
 	})
 }
@@ -157,6 +180,11 @@ func TestApplyNeedsTheKeyAndTheCookie(t *testing.T) {
 		s.does("apply --yes --cookie-file "+stranger+" "+file, exitRefused, "not sealed with this node's cookie")
 		s.write(s.Nodes["n2@h"].File, strings.Replace(old, "remote_apply: true", "", 1))
 		s.does("apply --yes "+file, 1, "apply on n2@h: the present file lacks remote_apply: true")
+		pending := s.write(s.Nodes["n3@h"].File, strings.NewReplacer("remote_apply: true", "", "nodes: all", "nodes: all, env: {A: sesame}").Replace(old))
+		if a := s.delivers("n3@h", delivery.Request{Step: delivery.Check, File: []byte(s.read(pending))}); len(a.Changes) != 1 || a.Changes[0].Detail != "" {
+			s.t.Errorf("a node without the key tells its values: %+v", a.Changes)
+		}
+		s.write(pending, old)
 		s.delivers("n2@h", delivery.Request{Step: delivery.Hold})
 		present := s.read(s.Nodes["n2@h"].File)
 		if a := s.delivers("n2@h", delivery.Request{Step: delivery.Install, File: []byte(old), Base: delivery.Sum([]byte(present))}); a.Refusal == "" || s.read(s.Nodes["n2@h"].File) != present {

@@ -67,6 +67,8 @@ func (d *decoder) checkNATS(c *Config) {
 		d.errorf(c.at.nats, "nats has both creds and nkey").Hint = "keep one of them"
 	case (n.Cert == "") != (n.Key == ""):
 		d.errorf(c.at.nats, "nats needs both tlscert and tlskey, or neither")
+	case strings.ContainsAny(n.InboxPrefix+n.Domain, "*> \t\r\n") || strings.Contains(n.Domain, ".") || n.InboxPrefix != "" && strings.Contains("."+n.InboxPrefix+".", ".."):
+		d.errorf(c.at.nats, "js_domain must be one word, and inbox_prefix a subject without wildcards")
 	case c.Arbiter != "":
 		d.errorf(c.at.arbiter, "an arbiter is a voter, but a cluster with an external NATS has none").Hint = "remove arbiter"
 	}

@@ -15,6 +15,7 @@ func TestKeyNATS(t *testing.T) {
 		t.Errorf("got %s", c.YAML())
 	}
 	for text, want := range map[string]string{
+		"nats: {server: x, inbox_prefix: a b}":   "a subject without wildcards",
 		"nats: {}":                               "names no server",
 		"nats: {server: []}":                     "names no server",
 		"nats: false":                            "expected a mapping for nats",

@@ -67,8 +67,8 @@ func (d *decoder) placeApps(c *Config) {
 	}
 }
 
-// machines returns the nodes that "all" stands for. Those of servers come first, so that a machine that is added later
-// does not take the apps. A host on which the files name no node gets one with the name of the other nodes.
+// machines returns the nodes that "all" stands for. Those of servers come first, and the others follow the order of hosts. So a machine
+// that is added at the end does not take the apps. A host on which the files name no node gets one with the name of the other nodes.
 func (d *decoder) machines(c *Config) []node.Name {
 	named := c.Nodes()
 	bases := union(convert(named, node.Name.Base))
@@ -88,6 +88,10 @@ func (d *decoder) machines(c *Config) []node.Name {
 	others := slices.DeleteFunc(union(named), func(n node.Name) bool {
 		_, isServer := c.at.servers.nodes[n]
 		return isServer || n == c.Arbiter
+	})
+	slices.SortStableFunc(others, func(a, b node.Name) int {
+		x, y := d.entryAt[entryID{"hosts", a.Host()}], d.entryAt[entryID{"hosts", b.Host()}]
+		return cmp.Or(slices.Index(c.at.files, x.File)-slices.Index(c.at.files, y.File), x.Line-y.Line, x.Column-y.Column)
 	})
 	all := slices.Concat(c.Servers, others)
 	switch apps := len(slices.DeleteFunc(slices.Clone(c.Specs), func(s policy.Spec) bool { return !isAll(s) })); {

@@ -12,7 +12,7 @@ func TestAnAppIsOneBlock(t *testing.T) {
 		{"all in the order of servers", abc, "nodes: all", "nodes: [r@c, r@a, r@b]"},
 		{"all in distributed", abc, "nodes: [r@c, r@a, r@b]", "nodes: all"},
 		{"a new host comes last", abc + "hosts: {a: 10.0.0.1, A0: 10.0.0.4}\n", "nodes: all", "nodes: [r@c, r@a, r@b, r@A0]"},
-		{"only hosts", "hosts: {b: 10.0.0.2, a: 10.0.0.1, c: 10.0.0.3}\n", "nodes: all", "nodes: [regent@a, regent@b, regent@c]"},
+		{"only hosts", "hosts: {b: 10.0.0.2, a: 10.0.0.1, c: 10.0.0.3}\n", "nodes: all", "nodes: [regent@b, regent@a, regent@c]"},
 		{"no arbiter", "servers: [r@a, r@b]\narbiter: r@c\nhosts: {c: 10.0.0.3}\nsync: {optional: [r@c, r@d], timeout: 1s}\n", "nodes: all", "nodes: [r@a, r@b, r@d]"},
 		{"no other cluster", abc + "hosts: {far: 10.9.0.1}\ncookies: {r@far: {file: f, server: far}}\n", "nodes: all", "nodes: [r@c, r@a, r@b]"},
 	} {

@@ -122,6 +122,8 @@ func stepOfAdvice(advice string) step {
 		return byVoters
 	case strings.Contains(advice, "regent permit"):
 		return byPermit
+	case strings.Contains(advice, "stop ALL nodes"):
+		return "restart of the node; for another NATS or account, stop all nodes first"
 	case advice == "Restart the node":
 		return byNodeRestart
 	}

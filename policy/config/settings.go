@@ -137,6 +137,8 @@ func Advice(key string) string {
 	switch app := AppOf(key); {
 	case key == "servers", key == "arbiter":
 		return "The key counts only at the first boot. To change the voters, see: regent voters --help"
+	case key == "nats":
+		return "If the key names another NATS or account, stop ALL nodes before you start one, or apps run twice. Otherwise restart the node"
 	case key == "permissions":
 		return "Run: regent permit APP true|false --on NODE"
 	case key == "application_env", key == "hosts", key == "addresses", key == "sync", app != "" && key != appKey(app)+".logs":

@@ -9,6 +9,8 @@ package delivery
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy/config"
 )
@@ -32,7 +34,7 @@ type Request struct {
 	Ticket  string `json:"ticket,omitempty"`
 	Command string `json:"command,omitempty"` // a random name of this run of the command
 	Base    string `json:"base,omitempty"`    // Install: the Present of the check
-	File    []byte `json:"-"`                 // Check and Install
+	File    []byte `json:"-"`                 // Check, Install and Undo
 }
 
 // Answer is the reply to a Request.
@@ -59,6 +61,17 @@ const BackupSuffix = ".previous"
 
 // Sum identifies the content of a file.
 func Sum(file []byte) string { return fmt.Sprintf("%x", sha256.Sum256(file)) }
+
+// MayChangeStore reports whether a node could find another store with the next key "nats". After its restart, it would then start the apps that
+// the other nodes still run. A node that has its external NATS from flags keeps it.
+func MayChangeStore(used, next config.NATS, external bool) bool {
+	if used.Server == "" {
+		return next.Server != "" && !external
+	}
+	urls := strings.Split(used.Server, ",")
+	sharesServer := slices.ContainsFunc(strings.Split(next.Server, ","), func(url string) bool { return slices.Contains(urls, url) })
+	return !sharesServer || used.Creds != next.Creds || used.NKey != next.NKey || used.Cert != next.Cert || used.Domain != next.Domain
+}
 
 // Target returns the file that a new one replaces: the one that has "remote_apply: true". sums has the present files of the node.
 // A node that has the new file already needs no such key, because nothing changes there. So a command can always be repeated.

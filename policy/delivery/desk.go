@@ -19,7 +19,11 @@ type Desk struct {
 	tickets []ticket // the oldest first
 	holder  string
 	until   time.Duration
+	tenure  int
 }
+
+// Tenure grows each time that the node gets a holder. A command that has lost its hold and taken it again sees another number.
+func (d *Desk) Tenure() int { return d.tenure }
 
 type ticket struct {
 	text  string
@@ -43,6 +47,9 @@ func (d *Desk) Redeem(text string, now time.Duration) bool {
 // Hold gives the node to a command, unless another one has it.
 func (d *Desk) Hold(command string, now time.Duration) bool {
 	if d.holder == "" || d.holder == command || now >= d.until {
+		if d.holder != command {
+			d.tenure++
+		}
 		d.holder, d.until = command, now+HoldFor
 	}
 	return d.Holds(command)

@@ -67,8 +67,9 @@ func changesApps(t *testing.T, all []*machine) {
 	all[1].awaits(t, "bash -c ': </dev/tcp/10.0.0.9/80'", "")
 	edit("sed -i s/10.0.0.9/10.0.0.8/ cluster.yaml")
 	all[1].awaits(t, "bash -c ': </dev/tcp/10.0.0.8/80'", "")
-	contains(t, edit("sed -i /web:/d cluster.yaml"), "stopped web")
+	contains(t, edit("sed -i /web:/d cluster.yaml"), "stopped web", "regent release nginx.service")
 	a.fails(t, "busybox pidof nginx", "")
+	atOnce(t, all, func(*machine) string { return "sudo regent release nginx.service" }) // an enabled unit would then start on each machine, so a person decides that
 	a.awaits(t, "sudo regent status --check", "all is well")
 }
 
@@ -147,7 +148,7 @@ func TestInstallOnThreeExternalServers(t *testing.T) {
 	serve(accounts)
 	contains(t, p.run(t, a, blocks[2]), "ssh c sudo regent join", "myapp runs on regent@a; standbys: regent@b, regent@c")
 	changesApps(t, all)
-	a.fails(t, "grep -v ^nats cluster.yaml | sudo regent apply /dev/stdin --yes", "can't gain or lose the key nats")
+	a.fails(t, "grep -v ^nats cluster.yaml | sudo regent apply /dev/stdin --yes", "may name another store")
 
 	t.Log("a viewer with the nats CLI")
 	a.run(t, "sudo sh -c 'cat >/usr/bin/nats; chmod +x /usr/bin/nats'", readFile(t, natscli.Path(t)))

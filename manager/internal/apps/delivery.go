@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -32,8 +33,9 @@ type reception struct {
 // replacement is a node's file with its present content, and the content that a command offers.
 type replacement struct {
 	configFile
-	command  string
+	tenure   int // of the command that has installed it
 	old, new []byte
+	backup   []byte // the one before old; nil: none
 }
 
 // Receive carries out one step. The caller has made sure that it comes from somebody with the cookie. checkSpecs() returns why
@@ -45,16 +47,17 @@ func (r *Reloader) Receive(step delivery.Request, checkSpecs func([]policy.Spec)
 	}
 	r.reception.writing.Lock()
 	defer r.reception.writing.Unlock()
-	if step.Step != delivery.Check && !r.reception.holds(step.Command) {
+	tenure, holds := r.reception.holds(step.Command)
+	if step.Step != delivery.Check && !holds {
 		return delivery.Answer{Busy: true}
 	}
 	switch step.Step {
 	case delivery.Check:
 		return r.check(step.File, checkSpecs)
 	case delivery.Install:
-		return r.install(step)
+		return r.install(step, tenure)
 	case delivery.Undo:
-		return r.undo(step.Command)
+		return r.undo(step, tenure)
 	}
 	return delivery.Answer{Refusal: "this node does not know the step " + string(step.Step), Hint: "upgrade the node"}
 }
@@ -79,16 +82,17 @@ func (e *reception) admit(step delivery.Request) (a delivery.Answer, done bool) 
 	return a, true
 }
 
-func (e *reception) holds(command string) bool {
+func (e *reception) holds(command string) (tenure int, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.desk.Holds(command)
+	return e.desk.Tenure(), e.desk.Holds(command)
 }
 
 // offer is what a node makes of a file. Without next, the answer is final.
 type offer struct {
 	replacement
 	name   string // of the file, as in the node's flags
+	open   bool   // the present file has remote_apply
 	next   *config.Config
 	answer delivery.Answer
 }
@@ -118,8 +122,8 @@ func (r *Reloader) read(file []byte) (o offer) {
 		return contents[name], err
 	}, time.LoadLocation)
 	if err != nil {
-		_, messages := config.DescribeErrors(err)
-		return refuse("correct the file on that machine", "the present file has an error: %s", messages[0])
+		positions, _ := config.DescribeErrors(err) // a message may quote a secret, and this node may lack remote_apply
+		return refuse("correct the file on that machine", "the present file has an error: %s", positions[0])
 	}
 	name, accepts := delivery.Target(present, sums, file)
 	if !accepts && r.Hidden { // such a node has files of its own
@@ -130,7 +134,7 @@ func (r *Reloader) read(file []byte) (o offer) {
 	if o.configFile, err = findConfigFile(name); err != nil {
 		return refuse("", "%v", err)
 	}
-	o.name, o.old, o.new = name, contents[name], file
+	o.open, o.name, o.old, o.new = present.RemoteApply, name, contents[name], file
 	o.answer = delivery.Answer{Path: o.path, Present: sums[name]}
 	o.next, err = present.LoadAgain(func(other string) ([]byte, error) {
 		if other == name {
@@ -145,7 +149,9 @@ func (r *Reloader) read(file []byte) (o offer) {
 	} else {
 		o.answer.Closes = present.RemoteApply && !o.next.RemoteApply
 		for _, w := range o.next.Warnings {
-			o.answer.Notes = append(o.answer.Notes, aboutFile(w, name)...)
+			if o.open {
+				o.answer.Notes = append(o.answer.Notes, aboutFile(w, name)...)
+			}
 		}
 	}
 	return o
@@ -178,8 +184,15 @@ func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) deli
 	}
 	plan, err := r.Plan(c)
 	if err = cmp.Or(err, checkSpecs(c.Specs), r.checkBoot(c)); err != nil {
-		a.Errors = aboutFile(err, o.name)
+		if a.Errors, _ = config.DescribeErrors(err); o.open {
+			a.Errors = aboutFile(err, o.name)
+		}
 		return a
+	}
+	for i := range plan.Changes {
+		if !o.open { // such a node tells no more than at a reload
+			plan.Changes[i].Detail = ""
+		}
 	}
 	a.Changes, a.Files = plan.Changes, r.survey(r.withOwnJobs(c), plan)
 	a.InUse = r.Agent.Config().OwnSettings().Hashed(keys.Hasher())
@@ -188,8 +201,16 @@ func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) deli
 
 // checkBoot finds what a reload ignores, and what would go wrong at the node's next start.
 func (r *Reloader) checkBoot(c *config.Config) error {
-	if has := c.NATS.Server != ""; has && !r.External || !has && r.Agent.Config().NATS.Server != "" {
-		return errors.New("a running cluster can't gain or lose the key nats: a restarted node would found a second cluster. See docs/maintenance.md, Backup and restore")
+	used, n := r.Agent.Config().NATS, c.NATS
+	if delivery.MayChangeStore(used, n, r.External) {
+		return errors.New("the key nats may name another store, where a restarted node would found a second cluster. For such a change, stop all nodes, and copy the file yourself")
+	}
+	if n != used && n.Server != "" {
+		a, err := cred.Access{Creds: n.Creds, NKey: n.NKey, CA: n.CA, Cert: n.Cert, Key: n.Key}.WithDir()
+		if err == nil {
+			_, err = a.At(n.Server).Checked()
+		}
+		return err
 	}
 	if r.External || c.ClientOnly(r.Roster.Self) {
 		return nil
@@ -198,7 +219,7 @@ func (r *Reloader) checkBoot(c *config.Config) error {
 	return err
 }
 
-func (r *Reloader) install(step delivery.Request) delivery.Answer {
+func (r *Reloader) install(step delivery.Request, tenure int) delivery.Answer {
 	o := r.consider(step.File)
 	switch {
 	case o.next == nil:
@@ -208,7 +229,8 @@ func (r *Reloader) install(step delivery.Request) delivery.Answer {
 	case o.answer.Present != step.Base:
 		return delivery.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}
 	}
-	o.command = step.Command
+	o.tenure = tenure
+	o.backup, _ = readRegular(o.path + delivery.BackupSuffix) // there may be none
 	r.reception.replaced = o.replacement
 	err := o.put(delivery.BackupSuffix, o.old)
 	if err == nil {
@@ -217,17 +239,26 @@ func (r *Reloader) install(step delivery.Request) delivery.Answer {
 	return r.noteWrite(err, "installed a new configuration file")
 }
 
-func (r *Reloader) undo(command string) delivery.Answer {
+// undo succeeds only if the node does not have the command's file afterwards.
+func (r *Reloader) undo(step delivery.Request, tenure int) delivery.Answer {
 	p := r.reception.replaced
-	if p.command != command {
+	if p.tenure != tenure { // the node has restarted, or another command was here, or the install has not happened
+		if now := r.consider(step.File).answer.Present; now == "" || now == delivery.Sum(step.File) {
+			return delivery.Answer{Refusal: "the node can't put its old file back"}
+		}
 		return delivery.Answer{}
 	}
-	if now, err := readRegular(p.path); err != nil || bytes.Equal(now, p.old) {
-		return r.noteWrite(err, "")
-	} else if !bytes.Equal(now, p.new) {
-		return r.noteWrite(errors.New("somebody has changed "+p.path+" meanwhile"), "")
+	now, err := readRegular(p.path)
+	switch {
+	case err == nil && bytes.Equal(now, p.new):
+		err = p.put("", p.old)
+	case err == nil && !bytes.Equal(now, p.old):
+		err = errors.New("somebody has changed " + p.path + " meanwhile")
 	}
-	return r.noteWrite(p.put("", p.old), "put the earlier configuration file back")
+	if err == nil && p.backup != nil {
+		err = p.put(delivery.BackupSuffix, p.backup)
+	}
+	return r.noteWrite(err, "put the earlier configuration file back")
 }
 
 // noteWrite writes what has happened into the history, which also puts it into the log.
@@ -235,8 +266,6 @@ func (r *Reloader) noteWrite(err error, done string) delivery.Answer {
 	if err != nil {
 		return delivery.Answer{Refusal: err.Error()}
 	}
-	if done != "" {
-		r.Agent.Note(audit.Event{Type: audit.Config, Node: r.Roster.Self, Detail: "regent apply has " + done})
-	}
+	r.Agent.Note(audit.Event{Type: audit.Config, Node: r.Roster.Self, Detail: "regent apply has " + done})
 	return delivery.Answer{}
 }

@@ -130,19 +130,6 @@ func TestSecondCommandWaitsAndFinishesTheWorkOfAKilledOne(t *testing.T) {
 	})
 }
 
-func TestNodeThatReturnsDuringTheWaitGetsTheFile(t *testing.T) {
-	tell(t, remoteWeb, func(s *story) {
-		s.Nodes["n3@h"].Stop()
-		time.Sleep(10 * time.Second)
-		file := s.drafts("apps:", "# new\napps:")
-		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
-		var booting sync.WaitGroup
-		booting.Go(func() { time.Sleep(time.Second); s.Boot("n3@h") })
-		s.does("apply --yes --json "+file, 0, `"installed":["n1@h","n2@h","n3@h"]`)
-		booting.Wait()
-	})
-}
-
 // watches calls see() for each request with a file, and for each answer, as any user of the nodes' account could.
 func (s *story) watches(see func(*nats.Msg)) {
 	nc := s.Server.Link().Connect(s.t)

@@ -1,13 +1,17 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
 )
@@ -25,6 +29,7 @@ import (
 type feed struct {
 	store    *Store
 	via      stream
+	created  time.Time // of the bucket
 	consumer string
 	messages chan *nats.Msg
 
@@ -42,9 +47,12 @@ const (
 // errNoFeed means that the snapshot must be read key by key.
 var errNoFeed = errors.New("the feed gives no exact snapshot")
 
+// errOtherBucket means that the snapshot must begin again.
+var errOtherBucket = fmt.Errorf("%w: the bucket was replaced or set back meanwhile, or two leaders have answered", ErrNoQuorum)
+
 // feedSnapshot is like fillSnapshot. It leaves snap as it is if it fails.
 func (s *Store) feedSnapshot(ctx context.Context, via stream, snap *snapshot, subjects map[string]uint64) error {
-	f := &feed{store: s, via: via, messages: make(chan *nats.Msg, feedBuffer), newest: map[string]message{}}
+	f := &feed{store: s, via: via, created: snap.created, messages: make(chan *nats.Msg, feedBuffer), newest: map[string]message{}}
 	sub, err := via.nc.ChanSubscribe(via.nc.NewInbox(), f.messages)
 	if err != nil {
 		return errNoFeed
@@ -63,12 +71,12 @@ func (s *Store) feedSnapshot(ctx context.Context, via stream, snap *snapshot, su
 				return err
 			}
 		}
-		info, err := via.info(ctx, s.prefix+">")
+		info, err := f.askLeader(ctx, s.prefix+">", f.seq)
 		if err != nil {
 			return err
 		}
 		end := policy.Revision(info.State.LastSeq)
-		if end < f.seq || !info.Created.Equal(snap.created) || !slices.Equal(s.feedFilters(info.State.Subjects), filters) {
+		if !slices.Equal(s.feedFilters(info.State.Subjects), filters) {
 			return errNoFeed
 		}
 		gap, err := f.readTo(ctx, end)
@@ -108,16 +116,31 @@ func (f *feed) open(ctx context.Context, inbox string, filters []string) error {
 	return err
 }
 
+// askLeader is like info, but fails unless the leader has the same bucket, at least up to a revision.
+func (f *feed) askLeader(ctx context.Context, filter string, least policy.Revision) (*jetstream.StreamInfo, error) {
+	info, err := f.via.info(ctx, filter)
+	if err == nil && (policy.Revision(info.State.LastSeq) < least || !info.Created.Equal(f.created)) {
+		return nil, errOtherBucket
+	}
+	return info, err
+}
+
 // readTo receives messages until it has reached a revision. gap is true if the consumer has skipped one on the way.
 func (f *feed) readTo(ctx context.Context, end policy.Revision) (gap bool, _ error) {
-	for f.seq < end {
-		before := f.seq
-		m := f.await(ctx)
-		if m == nil { // after a message that the bucket has dropped, the consumer may sleep until the next write
-			if _, err := f.store.Probe(ctx); err != nil {
+	for asked := time.Now(); f.seq < end; {
+		if time.Since(asked) > patienceMax { // another bucket could send its renewals for days before it has that revision
+			if _, err := f.askLeader(ctx, "", end); err != nil {
 				return gap, err
 			}
-			if m = f.await(ctx); m == nil {
+			asked = time.Now()
+		}
+		before := f.seq
+		m := f.await(ctx, f.via)
+		if m == nil { // after a message that the bucket has dropped, the consumer may sleep until the next write
+			if probe, err := f.store.Probe(ctx); err != nil || probe <= end {
+				return gap, cmp.Or(err, errOtherBucket)
+			}
+			if m = f.await(ctx, f.store.records); m == nil { // no more patience: the leader has just answered
 				return gap, ErrNoAnswer
 			}
 		}
@@ -130,11 +153,11 @@ func (f *feed) readTo(ctx context.Context, end policy.Revision) (gap bool, _ err
 }
 
 // await returns the next message, or nil if none comes in the time of one request.
-func (f *feed) await(ctx context.Context) *nats.Msg {
+func (f *feed) await(ctx context.Context, via stream) *nats.Msg {
 	if len(f.messages) > 0 {
 		return <-f.messages
 	}
-	ctx, cancel := f.via.limitAttempt(ctx)
+	ctx, cancel := via.limitAttempt(ctx)
 	defer cancel()
 	select {
 	case m := <-f.messages:

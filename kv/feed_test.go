@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +14,10 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
@@ -26,6 +30,7 @@ func ownAccount(o *kv.Options) { o.OwnAccount = true }
 // scribe writes the records of apps, and remembers each revision. Only one goroutine may write each app.
 type scribe struct {
 	t     *testing.T
+	nc    *nats.Conn
 	store *kv.Store
 
 	mu     sync.Mutex
@@ -34,7 +39,8 @@ type scribe struct {
 }
 
 func newScribe(t *testing.T, servers []*server.Server) *scribe {
-	s := &scribe{t: t, store: open(t, connect(t, servers)), writes: map[string][]policy.Revision{}}
+	nc := connect(t, servers)
+	s := &scribe{t: t, nc: nc, store: open(t, nc), writes: map[string][]policy.Revision{}}
 	s.writeMany("app", fedApps)
 	return s
 }
@@ -202,6 +208,19 @@ func TestFedSnapshotIsExactWhateverHappensMeanwhile(t *testing.T) {
 			}
 			return answer
 		}, true},
+		"a key is removed after it was sent": {create, 1, func(s *scribe, answer []byte, _ func() []byte) []byte {
+			stream, err := jetStream(s.t, s.nc).Stream(s.t.Context(), s.store.Stream())
+			if err == nil {
+				err = stream.Purge(s.t.Context(), jetstream.WithPurgeSubject("$KV.regent_test.app.app1"))
+			}
+			if err != nil {
+				s.t.Error(err)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.writes, "app1")
+			return answer
+		}, false},
 		"the answer is from another consumer": {create, 1, func(*scribe, []byte, func() []byte) []byte { return []byte(`{"name":"other"}`) }, true},
 		"the consumer is refused":             {create, 1, func(*scribe, []byte, func() []byte) []byte { return refusal }, true},
 		"one request gets no answer":          {create, 1, func(*scribe, []byte, func() []byte) []byte { return nil }, false},
@@ -231,6 +250,46 @@ func TestFedSnapshotIsExactWhateverHappensMeanwhile(t *testing.T) {
 			s.check(firstSnapshot(t, kv.Assume(nc, kv.Options{Cluster: "test", APIPrefix: "FAKE", OwnAccount: true, Attempt: 2 * time.Second})))
 			if seen.Load() < int64(c.nth) || gets.Load() > 0 != c.keyByKey {
 				t.Errorf("%d requests %s, and %d for single keys", seen.Load(), c.verb, gets.Load())
+			}
+		})
+	}
+}
+
+// One answer of the leader describes another bucket than the consumer has. The snapshot must begin again.
+func TestFeedNoticesAnotherBucket(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		nth          int64 // which answer
+		field, value string
+		renewals     bool
+	}{
+		"set back before the consumer":               {1, "last_seq", "2000000", false},
+		"set back before the consumer, never silent": {1, "last_seq", "2000000", true},
+		"replaced before the consumer":               {1, "created", `"2020-01-01T00:00:00Z"`, false},
+		"a deposed leader":                           {2, "last_seq", "50", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			servers := []*server.Server{startServer(t)}
+			s := newScribe(t, servers)
+			var infos, feeds atomic.Int64
+			proxy(t, servers, func(verb string, answer []byte) []byte {
+				if strings.HasPrefix(verb, "CONSUMER.CREATE.") {
+					feeds.Add(1)
+				}
+				if strings.HasPrefix(verb, "STREAM.INFO.") && infos.Add(1) == c.nth {
+					return regexp.MustCompile(`"`+c.field+`":[^,]+`).ReplaceAll(answer, []byte(`"`+c.field+`":`+c.value))
+				}
+				return answer
+			})
+			defer async.Start(t.Context(), func(ctx context.Context) {
+				for c.renewals && async.Sleep(ctx, 100*time.Millisecond) {
+					_, _ = s.store.Probe(ctx)
+				}
+			})()
+			s.check(firstSnapshot(t, kv.Assume(connect(t, servers), kv.Options{Cluster: "test", APIPrefix: "FAKE", OwnAccount: true, Attempt: 2 * time.Second})))
+			if feeds.Load() < 2 {
+				t.Error("the snapshot has not begun again")
 			}
 		})
 	}

@@ -17,7 +17,7 @@ const (
 	snapshotReaders = 32    // parallel requests; 1000 keys take 50 ms
 	catchUpMax      = 10000 // changes that may happen while a snapshot is loaded
 
-	patienceMax = 5 * time.Second // for one answer of a busy leader; if it dies, the node notices that only after this time
+	patienceMax = 5 * time.Second // for one answer of a busy leader; if it dies, the node needs at least this time to notice
 	silencesMax = 3               // after so many attempts without an answer, the next one uses no feed
 )
 

@@ -129,7 +129,7 @@ func (f *feed) askLeader(ctx context.Context, filter string, least policy.Revisi
 func (f *feed) readTo(ctx context.Context, end policy.Revision) (gap bool, _ error) {
 	for asked := time.Now(); f.seq < end; {
 		if time.Since(asked) > patienceMax { // another bucket could send its renewals for days before it has that revision
-			if _, err := f.askLeader(ctx, "", end); err != nil {
+			if _, err := f.askLeader(ctx, "", end); errors.Is(err, errOtherBucket) { // on a slow link, the answer may come too late
 				return gap, err
 			}
 			asked = time.Now()

@@ -43,7 +43,7 @@ type Options struct {
 	Remembered  policy.Identity // the identity that this node saw last; Open repairs a damaged identity with it
 
 	Recreate   bool // Watch creates the bucket or its identity again if they are gone
-	OwnAccount bool // only this cluster uses the NATS account, with all rights: no key is somebody else's, and the history is read in batches
+	OwnAccount bool // only this cluster uses the NATS account, with all rights: no key is somebody else's, the history is read in batches, and Watch uses a feed
 	Unsynced   bool // the servers may lose acknowledged writes in a power failure; see candidate.Term
 
 	// WaitFor is how long Open retries after "no JetStream" and "too few servers". Servers that are

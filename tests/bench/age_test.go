@@ -23,9 +23,9 @@ func ageTables() (memory, events *table) {
 		&table{name: "last events", head: []string{"events", "command", "time, ms", "CPU, ms", "memory, MB"}}
 }
 
-func newBaselineLab(t *testing.T) *lab {
+func newReleaseLab(t *testing.T, r rig.Released) *lab {
 	b := newLab(t, "tests/bench/stamp", "tests/bench/peak")
-	rig.Check(t, os.Symlink(rig.Release(t, baseline.Commit), b.path("regent")))
+	rig.Check(t, os.Symlink(rig.Release(t, r.Commit), b.path("regent")))
 	return b
 }
 
@@ -44,7 +44,7 @@ func TestAgeMemory(t *testing.T) {
 		tab.add(t, version, fmt.Sprint(count), series{before}.String(), series{after}.String())
 		return after - before
 	}
-	ours, old := newLab(t, "cmd/regent", "tests/bench/stamp"), newBaselineLab(t)
+	ours, old := newLab(t, "cmd/regent", "tests/bench/stamp"), newReleaseLab(t, baseline)
 	if growth := measure(ours, "this one", min(300**runs, 3500)); growth > growthMax {
 		t.Fatalf("the voter has grown by %.1f MB", growth)
 	}
@@ -77,7 +77,7 @@ func (c *cluster) checks(count int) series {
 func TestAgeEvents(t *testing.T) {
 	measures(t)
 	_, tab := ageTables()
-	b, old := newLab(t, "cmd/regent", "tests/bench/stamp", "tests/bench/peak"), newBaselineLab(t)
+	b, old := newLab(t, "cmd/regent", "tests/bench/stamp", "tests/bench/peak"), newReleaseLab(t, baseline)
 	var last []effort
 	for _, count := range []int{1000, min(10_000**runs, 100_000)} {
 		add := func(what string, e effort) effort {

@@ -3,78 +3,73 @@
 package bench
 
 import (
-	"context"
 	"fmt"
-	"sync"
-	"sync/atomic"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
-// After the voters were without a quorum, all nodes read all records at the same time.
+// slowReader is the last release that asks for each record alone, and for each event of an app.
+var slowReader = rig.Releases[3]
+
+func reloadTable() *table {
+	return &table{name: "reload", head: []string{
+		"clients", "until all have the records, ms", "with " + slowReader.Name, "CPU of the three voters together, ms", "with " + slowReader.Name,
+	}}
+}
+
+// After the voters were without a quorum, all nodes read all records at the same time. The clients of both versions take turns with the same voters.
 func TestAllNodesLoadAtOnce(t *testing.T) {
 	measures(t)
-	c := newLab(t, "cmd/regent", "tests/bench/stamp").regent(processApp)
+	const pkg = "tests/bench/loaders"
+	source := rig.Source(t, slowReader.Commit)
+	rig.Check(t, os.CopyFS(filepath.Join(source, pkg), os.DirFS(rig.Path(pkg))))
+	programs := [2]string{rig.Build(t, "./"+pkg), rig.BuildIn(t, source, "./"+pkg)}
+	c, tab := newLab(t, "cmd/regent", "tests/bench/stamp").regent(processApp), reloadTable()
 	c.calm(false)
-	tab := &table{name: "reload", head: []string{"clients", "until all have the records, ms", "CPU of the three voters together, ms"}}
-	var clients []*idleClient
+	var ours, old effort
 	for _, count := range []int{10, 30, 100} {
-		for len(clients) < count {
-			client := c.idleClient(len(clients))
-			defer client.conn.Close()
-			client.leaveRecord()
-			clients = append(clients, client)
+		ours, old = effort{}, effort{}
+		for range few(*runs) {
+			c.loadAtOnce(&ours, programs[0], count)
+			c.loadAtOnce(&old, programs[1], count)
 		}
-		var took, used series
-		for range 3 {
-			time.Sleep(quietAfter)
-			cpu := cpuTime(t, pidsOf(c.nodes))
-			took = append(took, millis(loadAtOnce(t, clients)))
-			used = append(used, millis(cpuTime(t, pidsOf(c.nodes))-cpu))
-		}
-		tab.add(t, fmt.Sprint(count), took.String(), fmt.Sprintf("%.0f", used.median()))
+		tab.add(t, fmt.Sprint(count), ours.time.String(), old.time.String(), ours.cpu.String(), old.cpu.String())
 	}
 	if starts := len(c.stamps.all()); starts != 1 {
 		t.Errorf("the app has started %d times", starts)
 	}
+	if ours.cpu.median() > old.cpu.median()/3 {
+		t.Fatalf("the voters need more than a third of the CPU time that they need for %s", slowReader.Name)
+	}
 	tab.write(t)
 }
 
-// leaveRecord writes the record of a session that needs no renewals.
-func (c *idleClient) leaveRecord() {
-	id := fmt.Sprintf("%036s", c.name.Base())
-	rec := policy.SessionRecord{Node: c.name, Session: policy.Session(id), Process: policy.Nonce(id), State: policy.SessionClosed, TTL: policy.Duration(policy.EmbeddedTTL), Seq: 1}
-	if _, outcome, err := c.store.CAS(c.t.Context(), policy.Write{Record: policy.Record{Key: policy.NodeKey(c.name), Node: &rec}, ID: id}); outcome != policy.OutcomeOK {
-		c.t.Fatalf("%s can't write its record: %v, %v", c.name, outcome, err)
+// loadAtOnce measures one load of some clients. The CPU time is that of the voters.
+func (c *cluster) loadAtOnce(e *effort, program string, count int) {
+	cmd := exec.Command(program, fmt.Sprint(count), cookieText)
+	for _, n := range c.nodes {
+		cmd.Args = append(cmd.Args, "tls://"+c.addresses[n.name].Client)
 	}
-}
-
-// loadAtOnce returns the time until all clients have current records at the same moment.
-func loadAtOnce(t *testing.T, clients []*idleClient) time.Duration {
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer stop()
-	var watchers sync.WaitGroup
-	var current atomic.Int64
-	begin := time.Now()
-	for _, client := range clients {
-		watchers.Go(func() {
-			has := false
-			_ = client.store.Watch(ctx, func(v policy.View) {
-				if v.Snapshot {
-					if has = true; current.Add(1) == int64(len(clients)) {
-						stop()
-					}
-				} else if v.Lost != "" && has {
-					has = false
-					current.Add(-1)
-				}
-			})
-		})
+	cmd.Stderr = c.t.Output()
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	rig.Check(c.t, errIn, errOut, rig.Spawn(cmd))
+	defer func() { _, _ = in.Close(), cmd.Wait() }()
+	answer := func() (took time.Duration) {
+		_, err := fmt.Fscanln(out, &took)
+		rig.Check(c.t, err)
+		return took
 	}
-	if watchers.Wait(); ctx.Err() == context.DeadlineExceeded {
-		t.Fatalf("only %d of %d clients have the records", current.Load(), len(clients))
-	}
-	return time.Since(begin)
+	answer() // the clients are connected
+	time.Sleep(quietAfter)
+	before := cpuTime(c.t, pidsOf(c.nodes))
+	_, err := fmt.Fprintln(in)
+	rig.Check(c.t, err)
+	took := answer()
+	e.add(took, cpuTime(c.t, pidsOf(c.nodes))-before, 0)
 }

@@ -59,7 +59,7 @@ func TestPagesFitTheTables(t *testing.T) {
 	r := newReport()
 	large, growth := scaleTables()
 	memory, events := ageTables()
-	for _, tab := range append(r.tables(), large, growth, memory, events) {
+	for _, tab := range append(r.tables(), large, growth, memory, events, reloadTable(), historyTable()) {
 		if page, _, old, _ := tab.cut(t); !strings.HasPrefix(old, tab.String()) {
 			t.Errorf("in %s, the table %q does not have the columns %q", page, tab.name, tab.head)
 		}

@@ -163,7 +163,7 @@ func (h *history) writeLog() {
 		level := slog.LevelInfo
 		if e.Type == audit.DoubleOwner { // this must never happen
 			level = slog.LevelError
-		} else if e.Warning {
+		} else if e.Warning || e.Type == audit.AppStartFailed {
 			level = slog.LevelWarn
 		}
 		h.log.Log(context.Background(), level, string(e.Type), "app", string(e.App), "node", string(e.Node), "from", string(e.From), "epoch", uint64(e.Epoch), "detail", e.Text())

@@ -38,6 +38,9 @@ func (e Example) AddTo(config string) string {
 		return config
 	}
 	distributed, apps, _ := strings.Cut(e.Config, "apps:\n")
+	if !strings.Contains(config, "distributed:\n") { // its apps name their own nodes
+		config = "distributed:\n" + config
+	}
 	return strings.NewReplacer("distributed:\n", distributed, "apps:\n", "apps:\n"+apps).Replace(config)
 }
 

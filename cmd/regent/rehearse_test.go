@@ -278,3 +278,62 @@ func TestWhyKnowsWhereAnAppHasRun(t *testing.T) {
 		s.does("why web", 0, "the app last ran there at "+lost.Format("2006-01-02 15:04"), "the app has never run there")
 	})
 }
+
+func TestRehearsalOfABetterNodeThatHadFailed(t *testing.T) {
+	onStage(t, webOnThree, func(s *stage) {
+		s.faults.Store("web on n1@h", failsToStart)
+		s.does("drain n1@h", 0)
+		s.does("undrain n1@h", 0)
+		s.runs("web", "n2@h")
+		s.faults.Clear()
+		if code, out := s.after("rehearse web --yes --on n1@h", "n1@h", func(interrupt func()) { interrupt() }); code != 1 || !strings.Contains(out, "web runs on n2@h") {
+			s.t.Fatalf("exit code %d:\n%s", code, out)
+		}
+		time.Sleep(20 * time.Second)
+		s.runs("web", "n2@h")
+		began := time.Now()
+		s.does("rehearse web --yes --on n1@h", 0, "may move there once it has passed", "n1@h  passed")
+		if took := time.Since(began); took > 15*time.Second {
+			s.t.Errorf("the nodes have fought for the app for %v", took)
+		}
+		s.runs("web", "n1@h")
+	})
+}
+
+func TestTrialEndsIfTheAppCannotReturn(t *testing.T) {
+	onStage(t, webOnThree, func(s *stage) {
+		s.does("drain n2@h", 0)
+		code, out := s.after("rehearse web --yes --on n2@h --drained", "n2@h", func(func()) { s.does("permit web false --on n1@h", 0) })
+		if code != 1 || !strings.Contains(out, "is not back on n1@h") {
+			s.t.Fatalf("exit code %d:\n%s", code, out)
+		}
+		time.Sleep(5 * time.Second)
+		s.runs("web", "n3@h")
+	})
+}
+
+func TestFreeAppReturnsToTheLeaderOfItsRehearsal(t *testing.T) {
+	onStage(t, webOnThree, func(s *stage) {
+		s.does("takeover web --to n2@h", 0)
+		s.starts.Clear()
+		s.after("rehearse web --yes --on n3@h", "n3@h", func(func()) { s.Nodes["n3@h"].Link.Cut() })
+		s.runs("web", "n2@h")
+		s.neverStarted("web on n1@h")
+	})
+}
+
+func TestJobDoesNotFollowARehearsal(t *testing.T) {
+	onStage(t, webOnThree+"apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n", func(s *stage) {
+		s.does("why dump", 0, "on n1@h")
+		code, out := s.after("rehearse web --yes --on n2@h", "n2@h", func(func()) {
+			if why := s.does("why dump", 0); strings.Contains(strings.SplitN(why, "\n", 2)[0], "on n2@h") {
+				s.t.Errorf("the standby has the job:\n%s", why)
+			}
+		})
+		if code != 0 {
+			s.t.Fatalf("exit code %d:\n%s", code, out)
+		}
+		time.Sleep(2 * time.Second)
+		s.does("why dump", 0, "next run on n1@h")
+	})
+}

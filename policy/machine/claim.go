@@ -59,6 +59,8 @@ func (m *Machine) mayClaim(a *app) bool {
 	switch rec := a.rec; {
 	case rec.Want != policy.WantRun || !a.listed(m.cfg.Self) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
+	case m.placer(a) != m.head(a) && !m.trialHere(m.placer(a)).home.Empty():
+		return false
 	case m.follows(a):
 		return m.groupStopReason(a) == "" && (m.head(a) != a || m.candidate(a, m.cfg.Self))
 	case m.awaitedApp(a) != nil:
@@ -69,6 +71,8 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	case rec.Owner.Node == m.cfg.Self || m.mine(rec.Next) || a.take == takeCommand:
 		return true
+	case m.goesToLender(a):
+		return m.lender(a) == m.cfg.Self
 	case m.heldOn(a) != "":
 		return m.heldOn(a) == m.cfg.Self
 	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfOthers(a):

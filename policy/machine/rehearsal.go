@@ -4,6 +4,8 @@ import (
 	"cmp"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/node"
 )
 
 // A rehearsal is two takeovers: to a standby, and back. The node that had the app gives both commands, and package rehearsal
@@ -11,9 +13,10 @@ import (
 //
 //   - On the standby the app is on trial. Any end there is a failed start, so it neither stops the app nor ends the node.
 //   - The standby's release names the old owner in Next, so no third node tries first.
-//   - The old owner claims the app with the placement that it had.
+//   - The old owner goes first for a free app, and claims it with the placement that it had. No better node asks meanwhile.
+//   - The jobs that follow the app stay away from the standby, because nobody has looked at their data there.
 
-// trial is the standby's part of a rehearsal. It ends with the claim, or with the session of the old owner.
+// trial is the standby's part of a rehearsal. It ends with the claim, or when the old owner no longer leads the rehearsal.
 type trial struct {
 	home    policy.Slot // the old owner; empty: the takeover is no rehearsal
 	drained bool        // a drain of this node does not count
@@ -43,6 +46,38 @@ func (in Lent) apply(m *Machine) {
 	m.markChanged()
 }
 
+// lender returns the node that leads a rehearsal of the app, or "".
+func (m *Machine) lender(a *app) node.Name {
+	if a.lent != nil {
+		return m.cfg.Self
+	}
+	for mb, ab := range m.reporters(a) {
+		if ab.Rehearses {
+			return mb.name
+		}
+	}
+	return ""
+}
+
+// goesToLender reports whether a free app must return to the leader of its rehearsal. Any other node may have only a copy of the data.
+func (m *Machine) goesToLender(a *app) bool {
+	n := m.lender(a)
+	return n != "" && m.candidate(a, n) && !m.failedOn(a, n)
+}
+
+// TrialFailed marks the app as failed here, after a trial in which it did start. Otherwise it would move back to this node by priority.
+type TrialFailed struct {
+	App policy.App
+	Why string
+}
+
+func (in TrialFailed) apply(m *Machine) {
+	if a := m.appOf[in.App]; a != nil && a.claim == nil && !a.fitness.Failed() {
+		m.failedHere(a, fitness.Failure{Why: in.Why})
+		m.touch(a)
+	}
+}
+
 func (c *call) trialOf(a *app) trial {
 	if !c.Trial || a.rec == nil {
 		return trial{}
@@ -59,7 +94,7 @@ func (m *Machine) trialHere(a *app) (t trial) {
 	case a.take == takeCommand, a.rec != nil && m.mine(a.rec.Next) && a.rec.Next.Command:
 		t = a.trial
 	}
-	if t.home.Empty() || !m.live(t.home) {
+	if t.home.Empty() || !m.live(t.home) || !a.reportBy(t.home.Node).Rehearses {
 		return trial{}
 	}
 	return t

@@ -9,18 +9,18 @@ import (
 
 // addStandbys adds to the status of an app when it last ran on each standby, and what the other nodes find when they connect to it.
 func (m *Machine) addStandbys(a *app, s *status.App) {
-	add := func(n node.Name, about About) {
+	add := func(n node.Name, about About, reach policy.Reach) {
 		s.Rehearsing = s.Rehearsing || about.Rehearses
-		if o := about.Outside; o != nil && o.Epoch == s.Epoch && n != s.Node {
+		if o := about.Outside; o != nil && o.Epoch == s.Epoch && n != s.Node && reach.Down+reach.Lost == 0 { // a node without its own link proves nothing
 			if s.Outside == nil {
 				s.Outside = standby.Sight{}
 			}
 			s.Outside[n] = o.Ports
 		}
 	}
-	add(m.cfg.Self, m.aboutOn(a, m.cfg.Self))
+	add(m.cfg.Self, m.aboutOn(a, m.cfg.Self), a.fitness.Reach())
 	for mb, ab := range m.reporters(a) {
-		add(mb.name, ab.About)
+		add(mb.name, ab.About, ab.Reach)
 	}
 	var ran policy.LastRuns
 	if head := m.head(a); head.rec != nil {

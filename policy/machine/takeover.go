@@ -153,7 +153,7 @@ func (m *Machine) judgeTakeover(a *app) takeoverVerdict {
 		return hasNoRight
 	case !command && !slices.Contains(m.failbackNodes(a), m.cfg.Self), m.heldByRemark(a):
 		return hasNoRight
-	case !command && m.failbackIsHeld(a):
+	case !command && (m.failbackIsHeld(a) || m.lender(a) != ""):
 		return isHeldBack
 	case m.awaitedApp(a) != nil:
 		return lacksDependency

@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,7 +81,9 @@ func unsettled(d *status.Document, a *status.App) string {
 	}
 	for _, n := range d.Nodes {
 		for _, r := range n.Remarks {
-			if r.App == a.Name && slices.Contains(blockingRemarks, r.Kind) {
+			if r.App == a.Name && r.Kind == status.RemarkStorage {
+				return fmt.Sprintf("might start on old volumes. On %s, %s", n.Name, r.Text)
+			} else if r.App == a.Name && slices.Contains(blockingRemarks, r.Kind) {
 				return fmt.Sprintf("might not start again. On %s, %s", n.Name, r.Text)
 			}
 		}
@@ -112,6 +115,28 @@ func WhySkip(a *status.App, r Request) string {
 		return ""
 	}
 	return status.OneLine(strings.TrimPrefix(c.Sentence(), string(r.On)+": "))
+}
+
+// Lack returns something that the owner of a group has and a standby lacks, or "".
+func Lack(d *status.Document, group []policy.App, n node.Name) string {
+	for _, name := range group {
+		a := cmp.Or(d.FindApp(name), &status.App{})
+		if i := slices.IndexFunc(a.Differences, func(o status.Difference) bool { return o.Node == n && o.Lacks }); i >= 0 {
+			return a.DifferenceText(a.Differences[i])
+		}
+	}
+	return ""
+}
+
+// Aftermath returns a note if only an earlier failure keeps the app from a better node. A pass ends that failure.
+func Aftermath(a *status.App, n node.Name) []string {
+	rank := func(n node.Name) int {
+		return slices.IndexFunc(a.Nodes, func(equals []node.Name) bool { return slices.Contains(equals, n) })
+	}
+	if a.Candidate(n).Standing != status.StandingFailed || rank(n) >= rank(a.Node) {
+		return nil
+	}
+	return []string{"it comes earlier in the list, so the app may move there once it has passed"}
 }
 
 // WhySkip returns what the inspection has found against a standby, or "".

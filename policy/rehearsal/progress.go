@@ -120,10 +120,10 @@ func (p Ports) Judge(row *Row, group []policy.App, before Ports, recordOf func(p
 	row.Reached, row.Untested = nil, nil
 	for _, app := range group {
 		record := recordOf(app)
-		for _, n := range listed { // the store may not have these yet
-			record = record.WithReached(n, before[app].Merge())
+		for _, n := range slices.Sorted(maps.Keys(before[app])) { // the store may not have these yet
+			record = record.WithReached(n, before[app][n])
 		}
-		lostHere := record.Lost(p[app], listed)
+		lostHere := record.Lost(p[app], row.Node, listed)
 		for _, port := range p[app].Merge() {
 			if port.Error == "" {
 				row.Reached = append(row.Reached, port.Address)

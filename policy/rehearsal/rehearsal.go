@@ -23,6 +23,7 @@ type Request struct {
 	Step    Step      `json:"step"`
 	On      node.Name `json:"on,omitempty"`      // the standby; for Plan, empty means all
 	Drained bool      `json:"drained,omitempty"` // the standby may be drained
+	Why     string    `json:"why,omitempty"`     // for Fail
 	Token   string    `json:"token,omitempty"`   // for Mark: names the mark that the owner has put into its data
 }
 
@@ -36,6 +37,7 @@ const (
 	Inspect Step = "inspect" // the reply is an Inspection
 	Mark    Step = "mark"    // the standby looks for the owner's mark, and answers with its own. The reply is an Inspection with Copy
 	Start   Step = "start"   // a takeover, with the app on trial
+	Fail    Step = "fail"    // the standby marks the app as failed there
 	Connect Step = "connect" // the reply is a Connections
 )
 
@@ -45,10 +47,12 @@ const TokenSize = 32
 // Check returns an error if the request is invalid.
 func (r Request) Check() error {
 	switch {
-	case !slices.Contains([]Step{Plan, Run, Inspect, Mark, Start, Connect}, r.Step):
-		return errors.New(`field "rehearse.step" must be "plan", "run", "inspect", "mark", "start" or "connect"`)
+	case !slices.Contains([]Step{Plan, Run, Inspect, Mark, Start, Fail, Connect}, r.Step):
+		return errors.New(`field "rehearse.step" must be "plan", "run", "inspect", "mark", "start", "fail" or "connect"`)
 	case r.Step == Mark && (len(r.Token) != TokenSize || strings.Trim(r.Token, "0123456789abcdef") != ""):
 		return fmt.Errorf(`field "rehearse.token" must have %d hexadecimal digits in lower case`, TokenSize)
+	case r.Step == Fail && r.Why == "":
+		return errors.New(`field "rehearse.why" is missing`)
 	case r.Step == Run && r.On == "":
 		return errors.New(`field "rehearse.on" is missing`)
 	case r.On == "":
@@ -60,7 +64,7 @@ func (r Request) Check() error {
 
 // Summary describes the request for the history. It is empty if the step moves nothing.
 func (r Request) Summary() string {
-	return map[Step]string{Run: "rehearse on " + string(r.On), Start: "takeover for a rehearsal"}[r.Step]
+	return map[Step]string{Run: "rehearse on " + string(r.On), Start: "takeover for a rehearsal", Fail: "mark as failed after a rehearsal"}[r.Step]
 }
 
 // Inspection is what a standby finds about a group just before its rehearsal.

@@ -28,15 +28,16 @@ func TestWhenIsAPortLost(t *testing.T) {
 		lost bool
 	}{
 		"it was never reached":           {Record{}.WithReached("b@h", closed), Sight{"b@h": closed}, false},
-		"under the same owner":           {byB, Sight{"b@h": closed}, true},
+		"under the same owner":           {Record{}.WithReached("a@h", open), Sight{"a@h": closed}, true},
 		"under another owner":            {byB, Sight{"a@h": closed}, true},
 		"one node still connects":        {byB, Sight{"a@h": closed, "far@h": open}, false},
 		"only a far arbiter tries":       {byB, Sight{"far@h": closed}, false},
 		"that arbiter has connected":     {byB.WithReached("far@h", open), Sight{"far@h": closed}, true},
+		"the only witness is down":       {Record{}.WithReached("d@h", open), Sight{"a@h": closed}, false},
 		"nobody tries":                   {byB, nil, false},
 		"the check has another port now": {byB, Sight{"b@h": {{"10.0.0.9:81", "no answer"}}}, false},
 	} {
-		if got := c.Lost(c.now, listed); len(got) > 0 != c.lost {
+		if got := c.Lost(c.now, "b@h", listed); len(got) > 0 != c.lost {
 			t.Errorf("%s: lost are %v", name, got)
 		}
 	}

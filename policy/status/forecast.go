@@ -214,7 +214,7 @@ const CrashLoopWords = "crash loop: "
 // After a crash loop, the app does start there.
 func (a *App) lastStop(load map[node.Name]int, without []node.Name) node.Name {
 	starts := func(c Candidate) bool {
-		return (c.isReady() || c.Retry && strings.HasPrefix(c.Error, CrashLoopWords)) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
+		return (c.isReady() || c.Retry && (strings.HasPrefix(c.Error, CrashLoopWords) || c.RepeatsRehearsal())) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
 	}
 	return cmp.Or(a.choose(load, without, starts), a.choose(load, without, Candidate.mayClaim))
 }

@@ -27,7 +27,7 @@ func (d *Document) AddStandbys(recordOf func(policy.App) standby.Record) {
 			}
 		}
 		if a.State == AppRunning && len(a.Outside) > 0 {
-			a.Unreachable = recordOf(a.Name).Lost(a.Outside, slices.Concat(a.Nodes...))
+			a.Unreachable = recordOf(a.Name).Lost(a.Outside, a.Node, slices.Concat(a.Nodes...))
 		}
 	}
 }

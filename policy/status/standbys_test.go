@@ -56,7 +56,7 @@ func TestAPortThatIsLostFailsTheCheck(t *testing.T) {
 	if d.AddStandbys(func(policy.App) standby.Record { return record }); d.Check().Level != AllWell {
 		t.Errorf("a port that was never reached is trouble: %q", d.Check().Reasons)
 	}
-	record = record.WithReached("a@h", []standby.Port{{Address: "10.0.0.9:80"}})
+	record = record.WithReached("b@h", []standby.Port{{Address: "10.0.0.9:80"}})
 	d.AddStandbys(func(policy.App) standby.Record { return record })
 	if v := d.Check(); v.Level != AppDown || len(v.Reasons) != 1 || !strings.Contains(v.Reasons[0], "no other node can connect to 10.0.0.9:80") || d.Headline().Tone != Alarm {
 		t.Errorf("the check says %+v", v)

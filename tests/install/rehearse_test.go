@@ -20,7 +20,7 @@ const (
 func (c *cluster) answers(t *testing.T) {
 	t.Helper()
 	c.runsOn(t, c.a)
-	c.hub.awaits(t, "busybox wget -T 2 -qO- http://10.0.0.9/", "nginx")
+	c.hub.awaits(t, `timeout 2 bash -c 'exec 3<>/dev/tcp/10.0.0.9/80; printf "GET / HTTP/1.0\r\n\r\n" >&3; cat <&3'`, "Server: nginx")
 }
 
 // knownAtRest checks that the status names a problem of b, that nothing stops the app for it, and that the status sees the repair.

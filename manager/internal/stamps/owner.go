@@ -26,6 +26,8 @@ type owner struct {
 	app  policy.App
 	turn chan struct{} // has a value while somebody works on the directories
 
+	stampsEnd atomic.Bool // see StampDisks
+
 	runs   atomic.Bool // an instance has the directories
 	job    atomic.Bool
 	remote atomic.Bool            // a directory is on a file system that other machines can mount at the same time
@@ -333,6 +335,10 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 		_ = o.inTurn(ctx, func(ctx context.Context) error {
 			if o.job.Load() {
 				o.noteLack(ctx, dirs)
+			}
+			if o.stampsEnd.Swap(false) {
+				o.last = time.Time{}
+				return o.refresh(ctx, dirs, running)
 			}
 			return o.refresh(ctx, dirs, ended)
 		})

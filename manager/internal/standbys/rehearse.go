@@ -72,7 +72,7 @@ func (s *Standbys) plan(ctx context.Context, name policy.App, r rehearsal.Reques
 		if _, why := l.inspectStandby(ctx); why != "" {
 			return rehearsal.Row{Node: n, Result: rehearsal.Skipped, Cause: why}
 		}
-		return rehearsal.Row{Node: n, Result: rehearsal.Planned, Notes: rehearsal.Differences(s.view(), l.group, n)}
+		return rehearsal.Row{Node: n, Result: rehearsal.Planned, Notes: append(rehearsal.Differences(s.view(), l.group, n), rehearsal.Aftermath(l.app, n)...)}
 	})}, nil
 }
 
@@ -163,7 +163,14 @@ func (l *lead) inspectStandby(ctx context.Context) (found rehearsal.Inspection, 
 	if err != nil {
 		return found, "it does not answer: " + reasonOf(err)
 	}
-	return found, found.WhySkip()
+	if why := found.WhySkip(); why != "" {
+		return found, why
+	}
+	l.await(ctx, newsMax, func(d *status.Document) bool { // the inspection has renewed the fingerprints
+		whySkip = rehearsal.Lack(d, l.group, l.request.On)
+		return whySkip == ""
+	})
+	return found, whySkip
 }
 
 // findCopy returns a directory that the standby does not share with this node, or "".
@@ -317,6 +324,15 @@ func (l *lead) conclude(out rehearsal.Leg, result standby.Result) {
 	l.row.Cause, l.row.Notes = cmp.Or(result.Failure, l.row.Cause), append(rehearsal.Differences(l.view(), l.group, out.To), l.row.Notes...)
 	if l.row.Result != rehearsal.Interrupted {
 		l.note(out.To, result)
+	}
+	why := result.Failure
+	if earlier := l.app.Candidate(out.To); l.row.Result == rehearsal.Interrupted && earlier.Standing == status.StandingFailed {
+		why = earlier.Error // the takeover has cleared that mark
+	}
+	if why != "" {
+		ctx, cancel := context.WithTimeout(l.life, service.AskMax)
+		defer cancel()
+		_ = l.Client.Call(ctx, out.To, l.step(rehearsal.Request{Step: rehearsal.Fail, Why: why}), nil) // the node may be down
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/standby"
@@ -60,6 +61,9 @@ func (s *Standbys) Serve(ctx context.Context, app policy.App, r rehearsal.Reques
 		return s.examine(ctx, group), nil
 	case rehearsal.Mark:
 		return s.answerMark(ctx, group, r.Token), nil
+	case rehearsal.Fail:
+		s.Agent.Post(machine.TrialFailed{App: group[0], Why: status.OneLine(r.Why)})
+		return nil, nil
 	case rehearsal.Start:
 		return nil, s.startOnTrial(ctx, group, r.Drained)
 	default:

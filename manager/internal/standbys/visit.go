@@ -5,11 +5,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/rehearsal"
+	"github.com/regent/regent/policy/status"
 )
 
 // The standby's part of a rehearsal.
@@ -67,5 +69,8 @@ func (s *Standbys) checked(group []policy.App) (withHealthCheck []policy.App) {
 }
 
 func (s *Standbys) startOnTrial(ctx context.Context, group []policy.App, despiteDrain bool) error {
+	if !s.await(ctx, newsMax, func(d *status.Document) bool { return cmp.Or(d.FindApp(group[0]), &status.App{}).Rehearsing }) {
+		return service.Errorf(service.CodeRefused, "%s has not heard that the owner leads a rehearsal", s.Self)
+	}
 	return s.Agent.Call(ctx, machine.Command{Verb: machine.VerbTakeover, App: group[0], Trial: true, DespiteDrain: despiteDrain})
 }

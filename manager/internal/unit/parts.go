@@ -65,8 +65,9 @@ func (p parts) mainProgram() string {
 
 // environment answers what the files can't tell.
 type environment struct {
-	hasAccount   func(database, name string) bool // the database is passwd or group
-	mountedLater func(file string) bool
+	hasAccount    func(database, name string) bool // the database is passwd or group
+	mountedLater  func(file string) bool
+	startsService func() bool // the unit pulls a service that does not run, and that may write its EnvironmentFile
 }
 
 // missing returns an error for each part that the machine lacks.
@@ -91,8 +92,8 @@ func (p parts) missing(unit string, env environment) (all []error) {
 	}
 	for _, file := range p.envFiles {
 		matches, _ := filepath.Glob(file)
-		if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(matches, func(m string) bool { return m != file }) && !comesLater(file) {
-			all = append(all, fmt.Errorf("%s lacks its EnvironmentFile: %w. Copy it to this machine", unit, err))
+		if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(matches, func(m string) bool { return m != file }) && !comesLater(file) && !env.startsService() {
+			all = append(all, fmt.Errorf("%s lacks its EnvironmentFile: %w. Copy it to this machine. If the start makes it, write EnvironmentFile=-FILE", unit, err))
 		}
 	}
 	return all

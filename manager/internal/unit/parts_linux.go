@@ -56,7 +56,16 @@ func (s service) missingParts(p parts) error {
 			return systemd.Property[string](all, "ActiveState") != "active" && strings.HasPrefix(file, systemd.Property[string](all, "Where")+"/")
 		})
 	}
-	return errors.Join(p.missing(s.Name, environment{func(database, name string) bool { return hasAccount(s.Ctx, database, name) }, mountedLater})...)
+	startsService := func() bool {
+		return slices.ContainsFunc(p.pulls, func(name string) bool {
+			if !strings.HasSuffix(name, ".service") {
+				return false
+			}
+			all, _ := s.GetAllPropertiesContext(s.Ctx, name)
+			return systemd.Property[string](all, "LoadState") == "loaded" && systemd.Property[string](all, "ActiveState") != "active"
+		})
+	}
+	return errors.Join(p.missing(s.Name, environment{func(database, name string) bool { return hasAccount(s.Ctx, database, name) }, mountedLater, startsService})...)
 }
 
 // hasAccount is false only if the account certainly does not exist. A program without cgo reads only the files in /etc, so getent

@@ -43,8 +43,10 @@ func TestMissingPartsOfAUnit(t *testing.T) {
 		"downloaded":          {parts{before: run(there, "-o", gone), start: run(gone)}, nil},
 		"in its own root":     {parts{start: run(gone), ownRoot: true}, nil},
 		"on a required mount": {parts{start: run("/srv/app/run"), envFiles: []string{"/srv/app/env"}}, nil},
+		"made by a service":   {parts{envFiles: []string{gone}, pulls: []string{"secrets.service"}}, nil},
 		"made at run time":    {parts{envFiles: []string{"/run/no-such-app/env"}}, nil},
 	} {
+		env.startsService = func() bool { return len(c.pulls) > 0 }
 		got := c.missing("app.service", env)
 		if len(got) != len(c.want) {
 			t.Errorf("%s: got %v, want %q", name, got, c.want)

@@ -31,6 +31,8 @@ type member struct {
 	passedAt   time.Time // the start of the last run whose healthcheck has passed
 	stopping   bool      // somebody has just told Docker to stop it
 	illSince   time.Time // since when it fails its healthcheck; zero: it does not
+
+	failedAt [3]time.Time // the last failures, oldest first
 }
 
 // settleTime is how long a restarted service must run until it counts as back. One that waits for another fails again sooner.
@@ -54,7 +56,12 @@ func (m *member) isChecked() bool {
 }
 
 // recovers reports whether the container has been restarted, and has not shown yet that it works.
-func (m *member) recovers(now time.Time, limit time.Duration) bool {
+// One without a healthcheck can never show that, so its time is short.
+func (m *member) recovers(now time.Time, startTimeout time.Duration) bool {
+	limit := cmp.Or(startTimeout, waitForOther)
+	if m.isChecked() {
+		limit = cmp.Or(startTimeout, waitForNeeded)
+	}
 	restarted := m.failure != nil || m.purpose.passed
 	return m.phase == down || m.phase == running && restarted && !m.passedAt.Equal(m.State.StartedAt) && now.Sub(m.State.StartedAt) < limit
 }
@@ -110,6 +117,7 @@ func (ms *members) fail(m *member, e containerEnd, now time.Time) (remedy, time.
 	if m.phase, m.failure = down, e.failure(); e.ran >= ms.Restart.Within {
 		m.steadyFrom = m.State.StartedAt
 	}
+	m.failedAt = [...]time.Time{m.failedAt[1], m.failedAt[2], now}
 	own := m.Labels.Service
 	if slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) }) {
 		return restartApp, 0
@@ -147,9 +155,15 @@ func (ms *members) isIll(m *member, now time.Time) bool {
 	return m.phase == running && !m.illSince.IsZero() && m.isChecked() && illness{
 		ownReady: ms.OwnReady, ownHealth: ms.OwnHealth, passed: m.purpose.passed, relapse: ms.relapse == m.Labels.Service, lasted: now.Sub(m.illSince),
 		recovers: slices.ContainsFunc(ms.all, func(other *member) bool {
-			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, cmp.Or(ms.StartTimeout, waitForNeeded))
+			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, ms.StartTimeout)
 		}),
 	}.endsApp()
+}
+
+// isRestlessSidecar reports whether nothing is known to need the container, and it restarts so often that the app's own health
+// check might never reach a verdict. The files alone can't tell a sidecar from a database that no depends_on names.
+func (ms *members) isRestlessSidecar(m *member, now time.Time) bool {
+	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.StartTimeout, waitForNeeded)
 }
 
 // unfinished returns the services that have work left.
@@ -174,7 +188,7 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 		states = append(states, name+": "+m.state(now))
 		r.Down, r.Forwards = cmp.Or(r.Down, m.downText(now)), append(r.Forwards, m.forwards()...)
 		if m.downText(now) != "" {
-			r.AllRun, r.OnlySidecars = false, r.OnlySidecars && ms.model.isSidecar(m.Labels.Service)
+			r.AllRun, r.OnlySidecars = false, r.OnlySidecars && ms.isRestlessSidecar(m, now)
 		}
 		if m.isChecked() {
 			r.StartTime, r.FirstCheck = r.StartTime+m.Healthcheck.verdictMax(), max(r.FirstCheck, cmp.Or(m.Healthcheck.Interval, 30*time.Second))
@@ -191,6 +205,8 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 		r.Awaited = cmp.Or(r.Awaited, m.downText(now), awaited)
 		if ms.isIll(m, now) {
 			r.Unhealthy = cmp.Or(r.Unhealthy, m.Labels.Service)
+		} else if m.purpose.passed && !m.illSince.IsZero() && !ms.OwnHealth { // excused, but not well
+			r.Down = cmp.Or(r.Down, "the service "+name+" is unhealthy")
 		}
 	}
 	if !ms.up {

@@ -169,18 +169,48 @@ func TestAHealthcheckThatNeverPassesKillsNothing(t *testing.T) {
 	if r := s.look(); !r.Ready || r.Unhealthy != "" {
 		t.Errorf("a worker in the image of a server: %+v", r)
 	}
-	r := newScene(t, "db: {healthcheck: {}}", StandIn{}, Report{}).look()
-	if r.Ready || r.MoreTime(0, false) == 0 || r.MoreTime(time.Minute, true) != 90*time.Second || r.MoreTime(time.Minute, false) != 0 {
-		t.Errorf("a project that only lacks a healthcheck: %+v", r)
+	s = newScene(t, "db: {healthcheck: {}}", StandIn{}, Report{})
+	for _, startTimeout := range []time.Duration{0, time.Second, time.Hour} {
+		if r := s.look(); r.Ready || r.MoreTime(startTimeout, true) < time.Minute || r.MoreTime(startTimeout, false) < time.Minute {
+			t.Errorf("a project that only lacks a healthcheck, with the start_timeout %v: %+v", startTimeout, r)
+		}
+	}
+	s.all[0].phase = unstarted
+	if r := s.look(); r.MoreTime(time.Minute, true) != 90*time.Second || r.MoreTime(time.Minute, false) != 0 {
+		t.Errorf("a project with a service that does not run: %+v", r)
 	}
 }
 
-func TestOnlyASidecarLeavesTheAppsOwnCheckOn(t *testing.T) {
-	s := newScene(t, "db: {restart: always}, shop: {restart: always, ports: [{}], depends_on: {db: {}}}, sync: {restart: always}", StandIn{}, Report{})
+func TestAnExcusedServiceIsNotWell(t *testing.T) {
+	for _, c := range []struct {
+		in     StandIn
+		excuse time.Duration
+	}{{StandIn{}, time.Minute}, {StandIn{StartTimeout: time.Hour}, time.Hour}} {
+		s := newScene(t, "redis: {restart: always}, shop: {healthcheck: {}, depends_on: {redis: {}}}", c.in, Report{})
+		redis, shop := s.all[0], s.all[1]
+		s.passes(shop)
+		s.run(redis, time.Hour)
+		shop.State.Health.Status, shop.illSince = "unhealthy", s.now
+		if s.now = s.now.Add(c.excuse - time.Second); s.look().Down != "the service shop is unhealthy" || s.look().Unhealthy != "" {
+			t.Errorf("within %v: %+v", c.excuse, s.look())
+		}
+		if s.now = s.now.Add(time.Second); s.look().Unhealthy != "shop" {
+			t.Errorf("after %v: %+v", c.excuse, s.look())
+		}
+		if s.OwnHealth = true; s.look().Down != "" {
+			t.Errorf("a healthcheck pauses the app's own check: %+v", s.look())
+		}
+	}
+}
+
+func TestOnlyARestlessSidecarLeavesTheAppsOwnCheckOn(t *testing.T) {
+	s := newScene(t, "db: {restart: always}, shop: {restart: always, ports: [{}], depends_on: {db: {}}}, unnamed: {restart: always}", StandIn{}, Report{})
 	for _, m := range s.all {
-		s.run(m, time.Minute)
-		if r := s.look(); r.Down == "" || r.OnlySidecars != (m.Labels.Service == "sync") {
-			t.Errorf("%s is down: %+v", m.Labels.Service, r)
+		for i, ran := range []time.Duration{time.Hour, time.Minute, time.Minute, time.Minute, time.Hour} {
+			s.run(m, ran)
+			if r := s.look(); r.Down == "" || r.OnlySidecars != (m.Labels.Service == "unnamed" && (i == 2 || i == 3)) {
+				t.Errorf("failure %d of %s: %+v", i+1, m.Labels.Service, r)
+			}
 		}
 	}
 }

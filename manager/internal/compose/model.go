@@ -206,8 +206,8 @@ func (m Model) livesIn(name, host string) bool {
 	return slices.Contains([]string{s.NetworkMode, s.IPC, s.PID}, "service:"+host)
 }
 
-// isSidecar reports whether neither clients nor other services can need the service.
-func (m Model) isSidecar(name string) bool {
+// maybeSidecar reports whether the files show no client and no other service that needs the service.
+func (m Model) maybeSidecar(name string) bool {
 	s := m.Services[name]
 	return len(s.Ports) == 0 && (s.NetworkMode == "" || s.NetworkMode == "none") && !m.purposeOf(name).needed && len(m.Services) > 1
 }

@@ -25,7 +25,7 @@ type Report struct {
 	FirstCheck time.Duration // how long Docker waits before the last of the first healthchecks
 
 	Down         string // names a service that has failed, and is not back yet
-	OnlySidecars bool   // no other service is down, so the app's own health check goes on
+	OnlySidecars bool   // only sidecars that restart again and again are down, so the app's own health check goes on
 	Unhealthy    string // the service whose healthcheck ends the app
 
 	Forwards []forward
@@ -84,17 +84,17 @@ func (f forward) connect(ctx context.Context) (err error) {
 	return fmt.Errorf("only docker-proxy answers on port %d: %w", f.Port, err)
 }
 
-// MoreTime returns how long the start of a project without checks may go on from now, or 0. Without a start_timeout,
-// a project whose services all run is never killed: plain compose would keep it, and its healthcheck may be wrong.
+// MoreTime returns how long the start of a project without checks may go on from now, or 0. A project whose services all run
+// is never killed, even with a start_timeout: plain compose would keep it, and its healthcheck may be wrong.
 func (r Report) MoreTime(startTimeout time.Duration, first bool) time.Duration {
 	switch {
 	case r.Ready:
+	case r.AllRun:
+		return max(waitForNeeded, r.StartTime)
 	case startTimeout > 0 && first && r.FirstCheck > 0:
 		return startTimeout + r.FirstCheck
 	case startTimeout == 0 && first:
 		return r.StartTime
-	case startTimeout == 0 && r.AllRun:
-		return waitForNeeded
 	}
 	return 0
 }

@@ -71,16 +71,17 @@ func (b projectBody) pastProxy(c policy.Check, probe run.Probe) run.Probe {
 func (b projectBody) followReports(i *run.Instance, standIn int) {
 	defer i.ShowServices("")
 	var extended time.Time
+	var allRan bool // a short start_timeout can't wait for the next regular extension
 	for async.Sleep(i.Ending(), 2*systemd.Tick) && !async.Closed(i.Gone()) {
 		r := compose.ReadReport(b.Unit)
 		if r.PID != standIn {
 			continue
 		}
-		if i.ShowServices(r.Services); b.awaitsServices() && time.Since(extended) > 30*time.Second {
+		if i.ShowServices(r.Services); b.awaitsServices() && (r.AllRun != allRan || time.Since(extended) > 30*time.Second) {
 			if more := r.MoreTime(b.Checks.StartTimeout, extended.IsZero()); more > 0 {
 				i.AllowStartTime(more)
 			}
-			extended = time.Now()
+			extended, allRan = time.Now(), r.AllRun
 		}
 	}
 }

@@ -79,16 +79,16 @@ func (s Sight) Merge() (all []Port) {
 }
 
 // Lost returns the endpoints that some node has reached before, and that none reaches now. The failure of a node counts only if
-// it has reached the endpoint itself, because a firewall may admit only some nodes. If only the present owner has reached it,
-// the nodes of the app's list count instead.
+// it has reached the endpoint itself, because a firewall may admit only some nodes. If the present owner has reached it, and no
+// other such node tries now, the nodes of the app's list count instead.
 func (r Record) Lost(now Sight, owner node.Name, listed []node.Name) []Port {
 	return slices.DeleteFunc(now.Merge(), func(p Port) bool {
-		earlier := r.Reached[p.Address]
-		if slices.Equal(earlier, []node.Name{owner}) {
-			earlier = listed
-		}
 		tried := func(n node.Name) bool {
 			return slices.ContainsFunc(now[n], func(o Port) bool { return o.Address == p.Address })
+		}
+		earlier := r.Reached[p.Address]
+		if slices.Contains(earlier, owner) && !slices.ContainsFunc(earlier, tried) {
+			earlier = listed
 		}
 		return p.Error == "" || !slices.ContainsFunc(earlier, tried)
 	})

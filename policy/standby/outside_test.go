@@ -34,6 +34,8 @@ func TestWhenIsAPortLost(t *testing.T) {
 		"only a far arbiter tries":       {byB, Sight{"far@h": closed}, false},
 		"that arbiter has connected":     {byB.WithReached("far@h", open), Sight{"far@h": closed}, true},
 		"the only witness is down":       {Record{}.WithReached("d@h", open), Sight{"a@h": closed}, false},
+		"the other witness is down":      {byB.WithReached("c@h", open), Sight{"a@h": closed}, true},
+		"and only a far arbiter tries":   {byB.WithReached("c@h", open), Sight{"far@h": closed}, false},
 		"nobody tries":                   {byB, nil, false},
 		"the check has another port now": {byB, Sight{"b@h": {{"10.0.0.9:81", "no answer"}}}, false},
 	} {

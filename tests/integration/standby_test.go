@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// The app fails to start on node1, and node3 has no command for it. "regent
+// node1 lacks the program of the app, and node3 has no command for it. "regent
 // status", "regent doctor" and the metrics must name both nodes.
 func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	rig.Slow(t)
@@ -30,7 +30,6 @@ func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	at := clients["node2@lxw"]
 	m.Until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
 	m.Ready(clients)
-	m.Run("takeover", "myapp", "--to", "node1@lxw") // force a failed start on node1, which may have booted too late to try
 	m.UntilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
 		unable := d.Apps[0].UnableStandbys()
 		return len(unable) == 2 && unable[0].Standing == status.StandingFailed && unable[1].Standing == status.StandingUndefined

@@ -20,6 +20,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
+// moveMax is how long the command waits for a move that it has not asked for.
+const moveMax = 2 * time.Minute
+
 type rehearseFlags struct {
 	target
 	app                  policy.App
@@ -97,7 +100,7 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 				return err
 			}
 		}
-		err = f.tryEach(ctx, c, &report)
+		err = f.tryEach(ctx, c, a, &report)
 		_, _ = io.WriteString(progress, "\n")
 	}
 	if failed := printResult(f.command, report, rehearsalTable(report, paletteFor(f.command.OutOrStdout()))); err != nil || failed != nil {
@@ -121,7 +124,8 @@ func (f *rehearseFlags) askOwner(ctx context.Context, c *client, owner node.Name
 }
 
 // tryEach replaces the planned rows by their results.
-func (f *rehearseFlags) tryEach(ctx context.Context, c *client, report *rehearsal.Report) (err error) {
+func (f *rehearseFlags) tryEach(ctx context.Context, c *client, a *status.App, report *rehearsal.Report) (err error) {
+	home, mayMove := report.Home, false
 	for i := range report.Rows {
 		row := &report.Rows[i]
 		if row.Result != rehearsal.Planned {
@@ -132,27 +136,46 @@ func (f *rehearseFlags) tryEach(ctx context.Context, c *client, report *rehearsa
 		}
 		fmt.Fprintf(f.command.ErrOrStderr(), "rehearsing %s on %s\n", f.app, row.Node)
 		quiet := waitsForUser(ctx) // the wait is expected, and Ctrl-C leaves nothing half done
+		if mayMove {
+			home = f.awaitRest(ctx, c, home)
+		}
 		var one rehearsal.Report
-		one, err = f.askOwner(ctx, c, report.Home, rehearsal.Run, row.Node)
+		one, err = f.askOwner(ctx, c, home, rehearsal.Run, row.Node)
 		quiet()
 		if refusal, ok := errors.AsType[*service.Error](err); ok && refusal.Code == service.CodeRefused {
 			row.Result, row.Cause, err = rehearsal.Skipped, refusal.Description, nil
 		} else if err == nil {
 			*row, report.Astray = one.Rows[0], one.Astray
+			mayMove = mayMove || row.Result == rehearsal.Passed && rehearsal.Aftermath(a, row.Node) != nil
 		} else {
-			row.Result, report.Astray = rehearsal.Interrupted, f.awaitReturn(ctx, c, report.Home)
+			row.Result, report.Astray = rehearsal.Interrupted, f.awaitReturn(ctx, c, home)
 			if ctx.Err() != nil {
-				err = failure("rehearse", "%s", cmp.Or(report.Astray, fmt.Sprintf("the rehearsal was interrupted, and %s runs on %s", f.app, report.Home)))
+				err = failure("rehearse", "%s", cmp.Or(report.Astray, fmt.Sprintf("the rehearsal was interrupted, and %s runs on %s", f.app, home)))
 			}
 		}
 	}
 	return err
 }
 
+// awaitRest returns the app's owner once a better node has had the time to take the app, and the app may be rehearsed again.
+func (f *rehearseFlags) awaitRest(ctx context.Context, c *client, owner node.Name) node.Name {
+	const restFor = 3 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, moveMax)
+	defer cancel()
+	for since := time.Now(); time.Since(since) < restFor && bus.Sleep(ctx, retryPause); {
+		doc := c.statusOf(ctx, owner)
+		if a := doc.FindApp(f.app); a == nil {
+			break
+		} else if a.Node != owner || rehearsal.Refusal(doc, a, "") != "" {
+			owner, since = cmp.Or(a.Node, owner), time.Now()
+		}
+	}
+	return owner
+}
+
 // awaitReturn follows the owner, which takes the app back by itself. It returns why the app is not back, or "".
 func (f *rehearseFlags) awaitReturn(ctx context.Context, c *client, home node.Name) (astray string) {
-	const returnMax = 2 * time.Minute
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), returnMax)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveMax)
 	defer cancel()
 	fmt.Fprintf(f.command.ErrOrStderr(), "waiting until %s is back on %s\n", f.app, home)
 	for silent := 0; silent < 3 && bus.Sleep(ctx, retryPause); {

@@ -300,6 +300,31 @@ func TestRehearsalOfABetterNodeThatHadFailed(t *testing.T) {
 	})
 }
 
+func TestPassOfABetterNodeDoesNotEndTheRehearsal(t *testing.T) {
+	for home, c := range map[string]struct{ failed, order []string }{
+		"n2@h": {[]string{"n1@h"}, []string{"n3@h", "n1@h"}},
+		"n3@h": {[]string{"n1@h", "n2@h"}, []string{"n2@h", "n1@h"}}, // n2 takes the app, and leads the rehearsal on n1
+	} {
+		t.Run(home, func(t *testing.T) {
+			onStage(t, webOnThree, func(s *stage) {
+				for _, n := range c.failed {
+					s.faults.Store("web on "+n, failsToStart)
+				}
+				s.does("drain n1@h", 0)
+				s.does("undrain n1@h", 0)
+				s.runs("web", home)
+				s.faults.Clear()
+				first, last := c.order[0]+"  passed", c.order[1]+"  passed"
+				if out := s.does("rehearse web --yes", 0, first, last); strings.Index(out, first) > strings.Index(out, last) {
+					s.t.Errorf("the best node is not the last:\n%s", out)
+				}
+				s.runs("web", "n1@h")
+				s.does("status --check", 0)
+			})
+		})
+	}
+}
+
 func TestTrialEndsIfTheAppCannotReturn(t *testing.T) {
 	onStage(t, webOnThree, func(s *stage) {
 		s.does("drain n2@h", 0)

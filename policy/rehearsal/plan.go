@@ -28,6 +28,20 @@ func Standbys(a *status.App) []node.Name {
 	return slices.DeleteFunc(slices.Concat(a.Nodes...), func(n node.Name) bool { return n == a.Node })
 }
 
+// Order returns the standbys in the order of their rehearsals. Those with an Aftermath come last, and the best at the very end,
+// because each may take the app when it has passed.
+func Order(a *status.App) []node.Name {
+	var first, last []node.Name
+	for _, n := range Standbys(a) {
+		if Aftermath(a, n) == nil {
+			first = append(first, n)
+		} else {
+			last = slices.Insert(last, 0, n)
+		}
+	}
+	return append(first, last...)
+}
+
 // Refusal returns why no rehearsal may begin now, or "". The app must run well, and must be able to return. on may be empty.
 func Refusal(d *status.Document, a *status.App, on node.Name) string {
 	switch {

@@ -65,7 +65,7 @@ func (s *Standbys) plan(ctx context.Context, name policy.App, r rehearsal.Reques
 	if err != nil {
 		return rehearsal.Report{}, err
 	}
-	nodes := slices.DeleteFunc(rehearsal.Standbys(l.app), func(n node.Name) bool { return r.On != "" && n != r.On })
+	nodes := slices.DeleteFunc(rehearsal.Order(l.app), func(n node.Name) bool { return r.On != "" && n != r.On })
 	return rehearsal.Report{Schema: status.Schema, App: name, Home: s.Self, Rows: async.Map(nodes, func(n node.Name) rehearsal.Row {
 		l := l
 		l.request.On = n

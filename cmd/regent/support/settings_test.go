@@ -42,7 +42,8 @@ func TestOnlyPublicKeysKeepTheirMarker(t *testing.T) {
 	public := strings.Fields(`Rules Sync.Mandatory Sync.Optional Hosts Addresses.Client Addresses.Cluster Watchdog Servers Arbiter Cookies.File Cookies.Cluster
 		Specs.App Specs.Groups Specs.Takeover Specs.StartPhases.Name Specs.StartPhases.Of Specs.OnCrashLoop Specs.Failback.Window Specs.Rules Specs.Together
 		Apps.Name Apps.Unit Apps.FloatingIPs.Interface Apps.Mounts.Device Apps.Mounts.Path Apps.Mounts.Type Apps.Dir Apps.User Apps.Group Apps.Type Apps.Stop.Signal Apps.Included Apps.With Apps.After
-		Apps.Compose Apps.Data Apps.Disposable Apps.Schedule.Cron Apps.Schedule.Zone Specs.Schedule.Cron Specs.Schedule.Zone
+		NATS.CA NATS.Cert NATS.Key NATS.Creds NATS.NKey NATS.Domain NATS.InboxPrefix
+		Apps.Compose Apps.VolumeDir Apps.Data Apps.Disposable Apps.Schedule.Cron Apps.Schedule.Zone Specs.Schedule.Cron Specs.Schedule.Zone
 		Apps.Takeover Apps.Failback.Window Apps.OnCrashLoop Apps.StartPhases.Name Apps.StartPhases.Of
 		Apps.Checks.Ready.TCP Apps.Checks.Health.TCP Apps.Checks.Eligible.TCP Apps.Checks.Ready.CAFile Apps.Checks.Health.CAFile Apps.Checks.Eligible.CAFile`)
 	var c config.Config

@@ -13,6 +13,7 @@ import (
 )
 
 func TestWhatAStandbyLacksOrHasDifferently(t *testing.T) {
+	t.Setenv("TMPDIR", "/tmp") // paths under /dev belong to the machine, and are not compared
 	dir := t.TempDir()
 	look := func(layer string, mayCome bool) *standby.Fingerprints {
 		m := modelOf(t, strings.ReplaceAll(`services: {shop: {image: shop, volumes: [{type: bind, source: D/site.conf}, {type: bind, source: D/conf, read_only: true},

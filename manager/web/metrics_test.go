@@ -56,7 +56,7 @@ regent_app_epoch{app="there"} 9
 regent_app_owned{app="here"} 1
 regent_app_owned{app="local"} 1
 regent_app_owned{app="there"} 0
-# HELP regent_deadline_seconds Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.
+# HELP regent_deadline_seconds Seconds until this node must freeze or kill its apps, unless it renews its lease; 0 without a lease.
 # TYPE regent_deadline_seconds gauge
 regent_deadline_seconds 2
 # HELP regent_nodes Nodes that this node knows, by state.

@@ -210,7 +210,7 @@ func TestRichConfigLoadsWithExpectedValues(t *testing.T) {
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
 		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
 		Failback: policy.Failback{Delay: policy.Duration(time.Second), HealthyFor: policy.Duration(time.Minute), Window: "02:00-05:00", MaxPerHour: 6},
-		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true,
+		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true, freeze: 2 * time.Minute, freezeGiven: true,
 	}
 	if !reflect.DeepEqual(*app, want) {
 		t.Errorf("myapp is\n%+v, want\n%+v", *app, want)

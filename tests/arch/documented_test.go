@@ -411,7 +411,7 @@ func TestSecurityClaimsAreTested(t *testing.T) {
 		t.Fatalf("docs/dev/security.md names %d tests", len(named))
 	}
 	for _, n := range named {
-		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./embedded", "./manager", "./manager/internal/keys", "./manager/web", "./manager/run/private"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
+		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./bus/cred", "./cmd/regent", "./embedded", "./manager", "./manager/internal/keys", "./manager/web", "./manager/run/private"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
 			t.Errorf("docs/dev/security.md: there is no test %s", n[1])
 		}
 	}

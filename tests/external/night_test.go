@@ -239,6 +239,11 @@ func (o *onCall) appOrders() {
 	o.sees("regent apply --dry-run", "restart myapp on node1@lxw")
 	o.types("regent apply --yes", "restarted myapp")
 	o.sees("regent apply", "nothing to apply")
+	o.happens("The operator allows remote_apply in the file of each node.")
+	o.config += "remote_apply: true\n"
+	o.configure("node1", "node2", "node3")
+	o.types("regent apply --yes")
+	o.sees("regent apply cluster.yaml", "nothing to apply")
 	o.sees("regent config show", "myapp")
 	o.types("regent cookie show")
 	o.allWell()

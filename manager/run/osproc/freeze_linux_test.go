@@ -16,8 +16,9 @@ import (
 
 // frozenScript freezes a script whose child, in a session of its own, writes to a file all the time.
 func frozenScript(t *testing.T) (r *rig, i *run.Instance, notes string) {
+	dir := t.TempDir() // first, so that it is removed after the script's child has ended
 	r = withCgroups(t, shell(`trap 'echo stopped >>notes; exit' TERM; setsid sh -c 'echo up; while :; do echo >>notes; sleep 0.01; done' & wait`), newID())
-	r.Command.Dir = t.TempDir()
+	r.Command.Dir = dir
 	notes = filepath.Join(r.Command.Dir, "notes")
 	i = r.up(t)
 	if ok, _ := i.CanFreeze(); !ok {

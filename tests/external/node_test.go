@@ -51,6 +51,7 @@ func newWorld(t *testing.T, extra string, names ...string) *world {
 	t.Helper()
 	w := &world{Host: rig.NewHost(t), cluster: "default", names: names}
 	t.Cleanup(func() { rig.NoOverlaps(t, w.File("overlaps")) })
+	rig.WatchThaws(t, w.Dir)
 	list := names[0] + "@lxw"
 	if others := names[1:]; len(others) > 0 {
 		list += ", [" + strings.Join(others, "@lxw, ") + "@lxw]"

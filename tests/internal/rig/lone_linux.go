@@ -3,10 +3,12 @@ package rig
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/internal/testkit/promise"
 )
@@ -22,12 +24,20 @@ exec "$@"
 `
 
 // TakeLock defines the shell function take_lock. It opens a file as descriptor 9, and fails if a running process has locked it.
-// A frozen copy keeps its lock, so each holder notes its cgroup, and its successor takes a new file.
+// A frozen copy keeps its lock, so each holder notes its cgroup, and its successor moves the file aside for [WatchThaws].
+// A frozen copy that was killed no longer counts as frozen, and gets time to go.
 const TakeLock = `take_lock() {
 	exec 9>>"$1"
 	flock -n 9 2>/dev/null || [ $? != 1 ] || {
 		holder=$(sed -n 's/^0:://p' "$1" | tail -n 1)
-		if grep -qsx 1 "/sys/fs/cgroup$holder/cgroup.freeze" "/sys/fs/cgroup/unified$holder/cgroup.freeze"; then rm "$1"; exec 9>>"$1"; fi
+		if [ -d /sys/fs/cgroup/unified ]; then holder=/unified$holder; fi
+		if grep -qsx 'frozen 1' "/sys/fs/cgroup$holder/cgroup.events"; then
+			echo "/sys/fs/cgroup$holder" >&9
+			mv "$1" "$1.$$.aside"
+			exec 9>>"$1"
+		elif grep -qsx 1 "/sys/fs/cgroup$holder/cgroup.freeze"; then
+			flock -w 10 9
+		fi
 		flock -n 9 || return
 	}
 	while read -r line; do echo "$line"; done </proc/self/cgroup >&9
@@ -49,6 +59,7 @@ func loneDir(t testing.TB) string {
 		NoOverlaps(t, filepath.Join(dir, "overlaps"))
 		_ = os.RemoveAll(dir)
 	})
+	WatchThaws(t, dir)
 	syscall.ForkLock.RLock() // a child that inherits the open file would make it "busy" for exec
 	defer syscall.ForkLock.RUnlock()
 	script, overlaps := filepath.Join(dir, "lone"), filepath.Join(dir, "overlaps")
@@ -63,4 +74,57 @@ func NoOverlaps(t testing.TB, path string) {
 	if text, _ := os.ReadFile(path); len(text) > 0 {
 		promise.Broken(t, "another copy was still running at these starts: %s", strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "; "))
 	}
+}
+
+// WatchThaws fails the test for good if a frozen copy runs again after a successor has moved its lock in dir aside.
+func WatchThaws(t testing.TB, dir string) {
+	const enough = 3 // looks in a row, because one look reads several files at different moments
+	over, looks := make(chan struct{}), map[string]int{}
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for {
+			select {
+			case <-over:
+				return
+			case <-time.After(200 * time.Millisecond):
+			}
+			files, _ := filepath.Glob(filepath.Join(dir, "*.aside"))
+			for _, file := range files {
+				if looks[file]++; looks[file] <= enough && !holderRuns(file) {
+					looks[file] = 0
+				}
+			}
+		}
+	})
+	t.Cleanup(func() {
+		close(over)
+		watcher.Wait()
+		for file, n := range looks {
+			if n >= enough {
+				promise.Broken(t, "a frozen copy ran again after its successor had started: %s", filepath.Base(file))
+			}
+		}
+	})
+}
+
+// holderRuns reports whether the holder of a moved lock has thawed, and lives. The file's last line is its cgroup.
+// A killed process may need long to go, but it does not sleep meanwhile, as the apps of tests do.
+func holderRuns(file string) bool {
+	read := func(path ...string) string {
+		text, _ := os.ReadFile(filepath.Join(path...))
+		return strings.TrimSpace(string(text))
+	}
+	lock, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer lock.Close()
+	if syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == nil {
+		return false
+	}
+	text := read(file)
+	cgroup := text[strings.LastIndex(text, "\n")+1:]
+	sleeps := func(pid string) bool { return strings.Contains(read("/proc", pid, "status"), "State:\tS") }
+	return read(cgroup, "cgroup.freeze") == "0" && strings.Contains(read(cgroup, "cgroup.events"), "frozen 0") &&
+		slices.ContainsFunc(strings.Fields(read(cgroup, "cgroup.procs")), sleeps)
 }

@@ -86,6 +86,7 @@ type plan struct {
 	before func(*cluster, *member) // called once before the node's first boot
 
 	external int     // number of external servers; their hosts follow those of the nodes
+	routes   string  // more settings for the routes of these servers
 	volumes  [][]int // for each volume, the hosts that have their data and logs on it
 
 	example string // a directory in examples; its regent.yaml replaces yaml, but gets the test's hosts and lease
@@ -164,7 +165,7 @@ func newCluster(t testing.TB, p plan) *cluster {
 	for _, hosts := range p.volumes {
 		c.newVolume(hosts)
 	}
-	c.startServers(c.net.hosts[p.nodes+1:])
+	c.startServers(c.net.hosts[p.nodes+1:], p.routes)
 	c.write("cookie", cookieText)
 	for i := 1; i <= p.nodes; i++ {
 		c.settle(i, &p)

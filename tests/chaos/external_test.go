@@ -27,8 +27,8 @@ type server struct {
 	end          chan struct{} // closed when the process has ended
 }
 
-// startServers starts an external NATS on these hosts.
-func (c *cluster) startServers(hosts []*host) {
+// startServers starts an external NATS on these hosts. The settings are for its routes.
+func (c *cluster) startServers(hosts []*host, settings string) {
 	c.t.Helper()
 	var routes []string
 	for _, h := range hosts {
@@ -43,7 +43,7 @@ func (c *cluster) startServers(hosts []*host) {
 		text := fmt.Sprintf("server_name: %s\nlisten: %s:4222\nlog_file: %q\njetstream { store_dir: %q }\n",
 			s.name, h.ip, filepath.Join(c.dir, s.name+".log"), filepath.Join(dir, s.name))
 		if len(hosts) > 1 {
-			text += fmt.Sprintf("cluster { name: stock, listen: %s:6222, routes: [%s] }\n", h.ip, strings.Join(routes, ", "))
+			text += fmt.Sprintf("cluster { name: stock, listen: %s:6222, routes: [%s]\n%s\n}\n", h.ip, strings.Join(routes, ", "), settings)
 		}
 		s.config = c.write(s.name+".conf", text)
 		c.servers = append(c.servers, s)

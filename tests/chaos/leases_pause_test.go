@@ -83,7 +83,8 @@ const thawMax = 3 * time.Second
 func TestLeaseFreezes(t *testing.T) {
 	needLeases(t)
 	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL},
-		{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true}}
+		{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true},
+		{lease: policy.ExternalTTL, external: true, pinging: true}}
 	freezeTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
 		var thaws []time.Duration
 		replaced := 0

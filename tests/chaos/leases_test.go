@@ -31,12 +31,16 @@ func needLeases(t *testing.T) {
 // baseline is the last release that wrote each renewal, and had no short leases.
 var baseline = rig.Releases[2]
 
+// quickPings is what docs/nats.md recommends for the routes of external servers.
+const quickPings = "ping_interval: 2s"
+
 // setup is a cluster of three nodes, of which each owns one app.
 type setup struct {
 	lease    time.Duration
 	external bool // with three stock NATS servers
 	old      bool // with the program of baseline
 	single   bool // the external NATS has only one server
+	pinging  bool // its servers have quickPings
 	unfrozen bool // with freeze: 0s
 }
 
@@ -48,6 +52,9 @@ func (s setup) name() string {
 	if s.single {
 		return "single-" + s.lease.String()
 	}
+	if s.pinging {
+		return "pinging-" + s.lease.String()
+	}
 	return "new-" + s.lease.String()
 }
 
@@ -55,6 +62,8 @@ func (s setup) String() string {
 	text := "voters"
 	if s.single {
 		text = "one NATS server"
+	} else if s.pinging {
+		text = "three NATS servers with `" + quickPings + "`"
 	} else if s.external {
 		text = "three NATS servers"
 	}
@@ -76,6 +85,9 @@ func (s setup) short() time.Duration {
 func (s setup) plan(t *testing.T) plan {
 	p := ownersPlan()
 	p.short = s.short()
+	if s.pinging {
+		p.routes = quickPings
+	}
 	if yaml := p.yaml; s.unfrozen {
 		p.yaml = func(app func(string) string) string {
 			return yaml(func(keys string) string { return app(keys + ", freeze: 0s") })

@@ -140,8 +140,11 @@ func (f *runFollower) print(ctx context.Context, log *nodeLog) {
 // result returns an empty result while the run has none, or the cluster does not tell.
 func (f *runFollower) result(ctx context.Context) (job.Result, error) {
 	doc, a, err := f.appStatus(ctx, f.app.Name)
-	if err != nil || !doc.Quorum.OK {
+	switch {
+	case doc == nil || doc.Node == "" && err != nil || !doc.Quorum.OK:
 		return job.Result{}, nil // the run may outlive the trouble
+	case err != nil: // the nodes don't know the job, so no result will come
+		return job.Result{}, f.exit(job.Result{Run: f.run, Outcome: job.Interrupted, Reason: "the job was removed"})
 	}
 	lost := failure("trigger", "the result of the run is unknown").withHint("run: regent why " + string(a.Name))
 	if a.Job == nil {

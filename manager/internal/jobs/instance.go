@@ -82,6 +82,8 @@ func (j *instance) live(self *run.Instance) (run.Result, error) {
 		j.conclude()
 	} else if j.current != nil {
 		j.current.handCleanupTo(self)
+		// The store does not get this result, so only the log has the real reason.
+		j.finish(j.timer.Ended(policy.TimeOf(time.Now()), job.Result{Outcome: job.Interrupted, Reason: j.whyStopped()}))
 	}
 	switch {
 	case !async.Closed(self.Started()):

@@ -181,6 +181,16 @@ func TestStopAndKillInterruptARun(t *testing.T) {
 	})
 }
 
+func TestKilledRunHasAnEndMark(t *testing.T) {
+	onBench(t, func(b *bench) {
+		b.Mark = func(_ run.Start, stream, text string) { b.see("%s: %s", stream, text) }
+		i := b.start()
+		b.until("01:00", "begin: .*", "run 01:00")
+		i.Kill(errors.New("the lease has run out"))
+		b.until("01:05", "end: .*01:00:00Z was interrupted: it was killed: .*the lease has run out")
+	})
+}
+
 func TestHeldJobFinishesItsRun(t *testing.T) {
 	onBench(t, func(b *bench) {
 		b.start()

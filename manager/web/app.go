@@ -122,7 +122,7 @@ func (v *appView) describe(p remote.Picture) {
 	}
 	for _, c := range v.Why.Candidates {
 		row := appNode{Name: c.Node, Standing: c.Text, Past: c.Past, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
-		if row.IfLost, _ = ifLost(p, a, c.Node); mayAct && !row.Owns {
+		if row.IfLost, _ = ifLost(p, a, c.Node); mayAct && !row.Owns && a.Follows == "" {
 			row.Move = new(offer(p, "Move here", "takeover", a, c.Node))
 		}
 		v.Nodes = append(v.Nodes, row)

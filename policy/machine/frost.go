@@ -80,7 +80,7 @@ func (m *Machine) lapse(cause string) {
 			m.dropClaim(a, ranOut)
 			continue
 		}
-		if m.forgetRequest(&a.record); a.run.frost.Freeze(m.now, m.freezeOf(a).Limit) {
+		if m.forgetRequest(&a.record); a.run.frost.Freeze(m.now, m.freezeOf(a).Limit, len(m.cfg.Voters) == 0) {
 			a.run.frozenWall = m.cfg.Wall()
 			m.do(FreezeApp{Run: a.run.id})
 		}

@@ -128,7 +128,9 @@ func (w *World) bound(app int) time.Duration {
 		d += 4 * w.Knobs.leaseMax() // nodes wait this long before they act on a new bucket or a lost record
 	}
 	if longest := w.Knobs.freezeMax(); longest > 0 && w.fewAreUp { // such nodes can't tell a pause from a loss
-		d += longest + 3*time.Second
+		if d += longest + 3*time.Second; w.Knobs.Voters == 0 { // external servers get time to regroup
+			d += min(longest, 45*time.Second)
+		}
 	} else if longest > 0 { // the head start
 		d += max(w.Knobs.leaseMax(), 3*time.Second)
 	}

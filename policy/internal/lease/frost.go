@@ -19,6 +19,10 @@ import (
 // reconnectMax is how long a node needs after a pause of the network until it can renew again.
 const reconnectMax = 3 * time.Second
 
+// regroupMax is how much longer stock NATS servers may need. TCP doubles the time between its repeats, so their routes stay
+// silent for up to the length of the pause. A route closes after 90 s at most, and then the servers elect a leader.
+const regroupMax = 45 * time.Second
+
 // lapse is the latest lapse of a session.
 type lapse struct {
 	rev   policy.Revision // of the session's record at that time; 0: the lease has never lapsed
@@ -67,10 +71,11 @@ func (l *State) Holder() policy.Session {
 
 // Frost is the freeze of one instance. The zero value belongs to an instance that runs. A kill does not change it.
 type Frost struct {
-	began  clock.Instant
-	limit  time.Duration
-	still  bool // the kernel has confirmed the freeze
-	proved bool // the store has acknowledged the app's record since the latest lapse
+	began    clock.Instant
+	limit    time.Duration
+	external bool // the store is on an external NATS
+	still    bool // the kernel has confirmed the freeze
+	proved   bool // the store has acknowledged the app's record since the latest lapse
 }
 
 // Holds reports whether the instance was told to freeze, and not to thaw.
@@ -86,9 +91,9 @@ func (f Frost) IsProved() bool { return f.proved }
 func (f Frost) Began() clock.Instant { return f.began }
 
 // Freeze is called at each lapse. It reports whether the instance must be told. A second lapse does not prolong a freeze.
-func (f *Frost) Freeze(now clock.Instant, limit time.Duration) (begins bool) {
+func (f *Frost) Freeze(now clock.Instant, limit time.Duration, external bool) (begins bool) {
 	if begins = !f.Holds(); begins {
-		*f = Frost{began: now, limit: limit}
+		*f = Frost{began: now, limit: limit, external: external}
 	}
 	f.proved = false
 	return begins
@@ -100,7 +105,14 @@ func (f *Frost) Confirm() { f.still = f.Holds() }
 // Prove is called when the store has acknowledged the app's record. That write must have left after a renewal.
 func (f *Frost) Prove() { f.proved = f.Holds() }
 
-func (f Frost) endsAt() clock.Instant { return f.began.Add(f.limit + reconnectMax) }
+// endsAt leaves the store time to come back after a pause as long as the limit.
+func (f Frost) endsAt() clock.Instant {
+	at := f.began.Add(f.limit + reconnectMax)
+	if f.external {
+		return at.Add(min(f.limit, regroupMax))
+	}
+	return at
+}
 
 // stillBy returns when an instance must stand still. The rest of Lease.Kill is for its kill.
 func (l *State) stillBy() clock.Instant { return l.goneBy.Add(l.terms.Kill * 3 / 4) }

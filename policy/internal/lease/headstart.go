@@ -13,6 +13,7 @@ import (
 
 // headStart is the time in which this node expires no session that may have frozen apps.
 type headStart struct {
+	external   bool // the store is on an external NATS
 	cutOff     bool
 	alone      bool
 	aloneUntil clock.Instant
@@ -40,7 +41,7 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	if alone || h.alone {
 		h.aloneUntil = now
 	}
-	h.cutOff, h.alone = alone || noLease, alone
+	h.cutOff, h.alone, h.external = alone || noLease, alone, !c.AreVoters
 }
 
 // Peer is what this node knows of another one whose lease is over.
@@ -57,7 +58,7 @@ func (l *State) HeadStartEnds(rec *policy.SessionRecord, p Peer) clock.Instant {
 		return 0
 	}
 	since := max(p.Renewed, p.Heard) // the record of a node that rests is older than its lease
-	killed := Frost{began: since.Add(l.Of(rec)), limit: p.Limit}.endsAt()
+	killed := Frost{began: since.Add(l.Of(rec)), limit: p.Limit, external: l.headStart.external}.endsAt()
 	if l.headStart.cutOff {
 		return killed
 	}

@@ -1,0 +1,34 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+func TestFreezeLeavesExternalServersTimeToRegroup(t *testing.T) {
+	for _, c := range []struct {
+		limit    time.Duration
+		external bool
+		want     time.Duration
+	}{
+		{time.Minute, false, 63 * time.Second},
+		{time.Minute, true, 108 * time.Second},
+		{5 * time.Second, true, 13 * time.Second},
+	} {
+		var f Frost
+		l, now := State{terms: terms}, at(0).At
+		f.Freeze(now, c.limit, c.external)
+		f.Confirm()
+		if kill, _ := l.KillsAt(now, f); kill.Sub(now) != c.want {
+			t.Errorf("%+v: the app is killed after %v", c, kill.Sub(now))
+		}
+		l.NoteContact(now, Contact{Size: 3, Heard: 1, AreVoters: !c.external})
+		l.headStart.cutOff = true
+		rec := &policy.SessionRecord{}
+		if ends := l.HeadStartEnds(rec, Peer{Renewed: now, Up: true, Limit: c.limit}); ends.Sub(now) != l.Of(rec)+c.want {
+			t.Errorf("%+v: the owner's head start ends after %v", c, ends.Sub(now))
+		}
+	}
+}

@@ -32,3 +32,18 @@ func TestFreezeLeavesExternalServersTimeToRegroup(t *testing.T) {
 		}
 	}
 }
+
+func TestLateRenewalOfASilentNodeDoesNotCostItsHeadStart(t *testing.T) {
+	l, began := State{terms: terms}, at(0).At
+	back := began.Add(30 * time.Second)
+	l.NoteContact(began.Add(2*time.Second), Contact{Size: 3, Heard: 1, AreVoters: true})
+	l.NoteContact(back, Contact{Size: 3, Heard: 2, AreVoters: true})
+	late := Peer{Renewed: back.Add(time.Second), Heard: began.Add(time.Second), Limit: time.Minute}
+	if ends := l.HeadStartEnds(&policy.SessionRecord{}, late); ends <= back {
+		t.Errorf("a node that was last heard before the pause has no head start: %v", ends)
+	}
+	lost := Peer{Renewed: late.Renewed, Heard: late.Renewed, Limit: time.Minute}
+	if ends := l.HeadStartEnds(&policy.SessionRecord{}, lost); ends != 0 {
+		t.Errorf("a node that fell silent after the pause has a head start until %v", ends)
+	}
+}

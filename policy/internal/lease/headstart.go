@@ -52,9 +52,10 @@ type Peer struct {
 }
 
 // HeadStartEnds returns when this node may expire a session. A silent node gets no head start if this node has heard
-// the others ever since its last renewal: then its machine is lost, even if that has cost this node its lease.
+// the others ever since its last renewal and its last heartbeat: then its machine is lost, even if that has cost this
+// node its lease. The renewal alone would not do, because one that was sent before a pause can arrive after it.
 func (l *State) HeadStartEnds(rec *policy.SessionRecord, p Peer) clock.Instant {
-	if p.Limit == 0 || !p.Up && l.headStart.aloneUntil < p.Renewed {
+	if p.Limit == 0 || !p.Up && l.headStart.aloneUntil < min(p.Renewed, p.Heard) {
 		return 0
 	}
 	since := max(p.Renewed, p.Heard) // the record of a node that rests is older than its lease

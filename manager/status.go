@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,7 +52,7 @@ type reporter struct {
 
 	noLeaderAt atomic.Pointer[time.Time] // when the last status found no leader; nil: it found one
 
-	mu       sync.Mutex // held while the shared status is built
+	turn     chan struct{} // full while the shared status is built; a wait for a mutex would stop virtual time
 	recent   status.Document
 	recentAt time.Time
 }
@@ -168,8 +167,8 @@ func (r *reporter) awaitFirstStatus(ctx context.Context) {
 // share one status, so many callers are cheap. Don't change the result.
 func (r *reporter) sharedStatus(maxAge time.Duration) status.Document {
 	oldest := time.Now().Add(-maxAge)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.turn <- struct{}{}
+	defer func() { <-r.turn }()
 	if !r.recentAt.After(oldest) {
 		r.recentAt = time.Now()
 		r.recent = r.status(context.Background())

@@ -122,7 +122,7 @@ upgrade-last: ## the same for the last release only
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
 long: ## wrong dates, attacks with messages, every change of the voters, long waits of regent run, and upgrades with the default lease
-	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
+	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile|TestBursts' -long $(TESTFLAGS)
 	go test ./tests/external -count=1 -run TestVotersChangeWhileEverythingRuns -long -v $(TESTFLAGS)
 	go test ./tests/run -count=1 -run 'AreQuick|IsLight|IsGone|AreGone|TestPeers$$' -long $(TESTFLAGS)
 	go test ./tests/upgrade -count=1 -run TestRolloutFromRelease -lease 3s $(TESTFLAGS)

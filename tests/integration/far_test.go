@@ -69,7 +69,9 @@ func TestLongHistoryIsReadFromFarAway(t *testing.T) {
 
 // The records and the history each fill the link for longer than the lease. The node must renew in between.
 func TestBurstsOnASlowLinkCostNoLease(t *testing.T) {
-	rig.Slow(t)
+	if !*long {
+		t.Skip("SKIPPED: takes three minutes, and a stall of the machine would cost a lease, too: make long")
+	}
 	t.Parallel()
 	for _, roundTrip := range []time.Duration{420 * time.Millisecond, 10 * time.Millisecond} {
 		t.Run(roundTrip.String(), func(t *testing.T) {

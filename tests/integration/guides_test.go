@@ -76,6 +76,7 @@ func (r reader) follow(page string) {
 		r.Write("cluster.yaml", example.AddTo(r.Read("cluster.yaml")))
 	}
 	for _, step := range example.Steps {
+		step.Output = strings.ReplaceAll(step.Output, "program /bin/sleep", "program /bin/sh") // as r.local has changed the file
 		try := func() (string, bool) {
 			var result rig.Result
 			wait.For(r.T, "the store has a leader for "+step.Line, func() bool {

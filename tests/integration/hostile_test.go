@@ -212,7 +212,7 @@ func (m *mallory) capture() {
 // hostileLease is the lease of the attacked cluster.
 const hostileLease = 3 * time.Second
 
-var long = flag.Bool("long", false, "run TestWrongDates and TestHostile, too")
+var long = flag.Bool("long", false, "also run the tests that need the machine for themselves")
 
 // TestHostile runs all attacks on one cluster, the harmless ones first.
 func TestHostile(t *testing.T) {

@@ -27,6 +27,7 @@ umount -l /old
 rm -rf /etc/systemd/system/* /lib/systemd/system/*.wants /lib/systemd/system-generators /var/log/journal
 mkdir /etc/systemd/system/multi-user.target.wants
 ln -s /lib/systemd/system/systemd-journald.service /etc/systemd/system/multi-user.target.wants
+rm -f /var/lib/man-db/auto-update # or each installation indexes all man pages
 rm -f /etc/fstab
 systemd-id128 new >/etc/machine-id # without an id, systemd would enable all services
 echo "$name" >/etc/hostname

@@ -26,7 +26,7 @@ var argsOf = map[string]string{
 	"why": "APP", "reset": "APP", "start": "APP --on NODE", "stop": "APP --on NODE", "takeover": "APP --to NODE", "permit": "APP true --on NODE",
 	"config apply": "cluster.yaml", "net allow": "NODE --on NODE", "net connect": "NODE --on NODE", "net disconnect": "NODE --on NODE",
 	"ping": "NODE", "rpc": "NODE apps", "spawn": "NODE apps", "send": "NODE/inbox hello", "remsh": "NODE",
-	"trigger": "APP", "accept": "APP --on NODE --yes", "restart": "APP --on NODE", "drain": "NODE", "undrain": "NODE", "forget": "NODE",
+	"trigger": "APP", "rehearse": "APP --yes", "accept": "APP --on NODE --yes", "restart": "APP --on NODE", "drain": "NODE", "undrain": "NODE", "forget": "NODE",
 	"logs": "APP", "reload": "--on NODE", "backup": "backup.json", "restore": "backup.json",
 	"cookie creds": "--role viewer --name x --dir x", "cookie revoke": "x",
 }

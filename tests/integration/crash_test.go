@@ -42,12 +42,12 @@ apps:
 	})
 	const crash = `crash loop: ended after .*s with status 3; last lines: no database`
 	for want, command := range map[string][]string{
-		`(?s)crasher +backoff \(next attempt in .*` + crash:                   {"status"},
-		`(?s)daemon +stopped.*status 0: it went to the background`:            {"status"},
-		`(?s)nouser +failed.*no-such-user`:                                    {"status"},
-		`(?s)next attempt at .*regent reset crasher.*exit.*` + crash:          {"why", "crasher"},
-		`ended by itself or could not start, .*\n.*it went to the background`: {"why", "daemon"},
-		`app_exited.*` + crash:                                                {"events"},
+		`(?s)crasher +backoff \(next attempt in .*` + crash:                                         {"status"},
+		`(?s)daemon +stopped.*status 0: it went to the background`:                                  {"status"},
+		`(?s)nouser +failed.*no-such-user`:                                                          {"status"},
+		`(?s)next attempt at .*regent reset crasher.*exit.*` + crash:                                {"why", "crasher"},
+		`ended by itself or could not start, .*\n  it consists of: .*\n.*it went to the background`: {"why", "daemon"},
+		`app_exited.*` + crash: {"events"},
 	} {
 		wait.For(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.Run(command...).Out) })
 	}

@@ -110,7 +110,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := viewer.SubscribeSync("regent.default.hb.>"); err != nil {
+	if _, err := viewer.SubscribeSync("regent.default.kv.>"); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, "subject", times+1)

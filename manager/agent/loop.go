@@ -259,7 +259,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		}
 	case machine.FreezeApp:
 		if i := l.instances[a.Run]; i != nil {
-			i.Freeze(func() { l.Post(machine.Frozen{Run: a.Run}) })
+			i.Freeze(func() { l.Post(machine.Frozen(a)) })
 		}
 	case machine.ThawApp:
 		if i := l.instances[a.Run]; i != nil {

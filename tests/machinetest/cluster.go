@@ -314,7 +314,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.FreezeApp:
 		n.after(n.slowFreeze, func() {
 			n.runs[a.Run].onIce = true
-			n.step(machine.Frozen{Run: a.Run})
+			n.step(machine.Frozen(a))
 		})
 	case machine.ThawApp:
 		n.runs[a.Run].onIce = false

@@ -98,7 +98,7 @@ func (b unit) problems() Problems {
 	fault, err := b.process().Examine(b.Hurry)
 	errs := []error{err}
 	if parts, ok := err.(interface{ Unwrap() []error }); ok { // some of them may lie on a disk of the app
-		if errs = parts.Unwrap(); (disks{b.Definition}).groupMayAttach() { // an earlier member may bring them
+		if errs = parts.Unwrap(); disks(b).groupMayAttach() { // an earlier member may bring them
 			return nil
 		}
 	}

@@ -131,12 +131,12 @@ func TestAnonymousVolumesOutliveTheirContainers(t *testing.T) {
 		if must(t, err, unreadable); len(noted) != 1 || noted[0].Name != test.volume {
 			t.Errorf("%s: the ledger has %v", test.name, noted)
 		}
-		var changes string
+		var changes strings.Builder
 		for len(d.changes) > 0 {
-			changes += <-d.changes
+			changes.WriteString(<-d.changes)
 		}
-		if !regexp.MustCompile("^" + test.changes + "$").MatchString(changes) {
-			t.Errorf("%s: Docker gets %s", test.name, changes)
+		if !regexp.MustCompile("^" + test.changes + "$").MatchString(changes.String()) {
+			t.Errorf("%s: Docker gets %s", test.name, changes.String())
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
 	b.do("type", "uler")
 	b.leaves("type", "\n")
-	b.sees("tbody tr[id]", "^scheduler running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
+	b.sees("tbody tr[id]", "^scheduler program /bin/sh running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
 
 	s.start("node1")
 	s.awaitAllWell()
@@ -55,7 +55,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	s.run("restart", "billing")
 	b.open(siteOf(link))
 	b.sees("#strip", "billing should run, but does not")
-	b.sees("tbody tr[id]", "^billing (failed|backoff).* can't open the database")
+	b.sees("tbody tr[id]", "^billing program /bin/sh (failed|backoff).* can't open the database")
 	b.picture("apps", 400)
 	b.isAccessible()
 	s.Remove(s.File("crash-billing"))
@@ -145,7 +145,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 		b.tabTo(step[0])
 		b.tabTo(step[0] + " scheduler")
 		b.sees("#result", "Done")
-		b.sees("#a-scheduler", "^scheduler "+step[1])
+		b.sees("#a-scheduler", "^scheduler program /bin/sh "+step[1])
 		b.tabTo("scheduler")
 	}
 

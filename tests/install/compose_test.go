@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/internal/guide"
 )
 
 var containerdStore = flag.Bool("containerd", false, "give Docker the containerd image store; needs a -root with a newer docker.io")
@@ -221,8 +222,8 @@ var composeFaults = []fault{
 // TestCompose runs the example of docs/compose.md. The app has no NATS login, whose missing files would also make "docker start" fail.
 func TestCompose(t *testing.T) {
 	t.Parallel()
-	web, _, _ := strings.Cut(webOf(read(t, "docs/compose.md")), "}")
-	c := newCluster(t, "worker", web+", nats: false, "+disposable+"}", withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
+	web := webOf(guide.Opening(read(t, "docs/compose.md")).Config)
+	c := newCluster(t, "worker", web+"    "+disposable, withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
 	c.serves(t)
 	c.suffer(t, composeFaults)
 	contains(t, c.b.run(t, "sudo regent verify"), "no violation")

@@ -165,7 +165,7 @@ func newDatabase(t *testing.T, fileSystem string) (_ *database, image string) {
 	if fileSystem == "xfs" { // otherwise the kernel, which all machines share, would refuse a second mount
 		config = strings.Replace(config, dataPath, dataPath+", options: nouuid", 1)
 	}
-	c.writeConfig(t, config)
+	c.edit(t, config)
 	for _, step := range example.Steps {
 		c.a.run(t, step.Line)
 	}

@@ -3,6 +3,7 @@
 package install
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,8 +30,12 @@ func recipe(t *testing.T, text string) string {
 	return ""
 }
 
-func webOf(recipe string) string {
+// webOf returns the keys of the app web in a block of the manual, without the named ones. The cluster has its own list of nodes.
+func webOf(recipe string, without ...string) string {
 	_, web, _ := strings.Cut(recipe, "  web:")
+	for _, key := range append(without, "nodes") {
+		web = regexp.MustCompile(`(?m)^    `+key+`:.*\n`).ReplaceAllString(web, "")
+	}
 	return web
 }
 

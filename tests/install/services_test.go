@@ -22,6 +22,10 @@ func installed(t *testing.T) (c *cluster, config string) {
 	return c, c.a.run(t, "cat cluster.yaml") + "\n"
 }
 
+// edit changes the reader's copy of the file, which is on a.
+func (c *cluster) edit(t *testing.T, config string) { c.a.run(t, "cat >cluster.yaml", config) }
+
+// writeConfig replaces the files of the nodes.
 func (c *cluster) writeConfig(t *testing.T, config string) {
 	for _, m := range c.all {
 		m.run(t, "sudo tee /etc/regent/cluster.yaml", config)
@@ -44,6 +48,8 @@ func TestServicesGuide(t *testing.T) {
 	c.a.fails(t, "sudo regent apply --yes", "the files of regent@b differ")
 	c.writeConfig(t, example.AddTo(config))
 	c.a.fails(t, "sudo regent reload --all", "nginx.service runs there, and will stop")
+	c.writeConfig(t, config)
+	c.edit(t, example.AddTo(config))
 	for _, step := range example.Steps {
 		equal(t, "the process of nginx before "+step.Line, c.a.run(t, process), before)
 		out, err := c.a.try(step.Line)
@@ -56,9 +62,13 @@ func TestServicesGuide(t *testing.T) {
 	}
 	c.hub.awaits(t, answers, "")
 	c.a.awaits(t, "sudo regent status --check", "all is well")
+	t.Run("the next steps", func(t *testing.T) {
+		rig.Slow(t)
+		c.addDataAndBackup(t, config)
+	})
 
-	c.writeConfig(t, config)
-	contains(t, c.a.run(t, "sudo regent apply --yes"), "regent release nginx.service")
+	c.edit(t, config)
+	contains(t, c.a.run(t, "sudo regent apply cluster.yaml --yes"), "regent release nginx.service")
 	c.a.awaits(t, "sudo regent status", "regent release nginx.service")
 	for _, m := range c.all {
 		m.run(t, recipe(t, "sudo regent release"))
@@ -71,4 +81,44 @@ func TestServicesGuide(t *testing.T) {
 	c.a.run(t, "sudo systemctl reload regent")
 	c.a.awaits(t, "sudo regent status", "a reload has stopped nginx.service")
 	c.a.run(t, "sudo regent apply --yes; sudo systemctl is-active nginx")
+}
+
+// addDataAndBackup goes on from nginx on a: it rehearses, keeps copies of a directory, adds the nightly backup, and restores it.
+func (c *cluster) addDataAndBackup(t *testing.T, config string) {
+	const apply = "sudo regent apply cluster.yaml --yes"
+	t.Log(c.a.run(t, "sudo regent rehearse web --yes"))
+
+	w := newSite(t, c.all...)
+	w.write(c.a, "first")
+	config = guide.Example{Config: w.config}.AddTo(config)
+	c.edit(t, config)
+	t.Log(c.a.run(t, apply))
+	c.c.asRoot(t, w.cron)
+	w.copies(c.a, c.b)
+	c.a.fails(t, "sudo regent rehearse web --yes", "skipped")
+
+	_, section, _ := strings.Cut(read(t, "docs/jobs.md"), "## How do I add a nightly backup?")
+	_, job, _ := strings.Cut(guide.Opening(section).Config, "  backup:")
+	for _, m := range c.all {
+		m.asRoot(t, "install -d -o www-data /mnt/backup")
+	}
+	process := c.a.run(t, "cat /run/nginx.pid")
+	c.edit(t, guide.Example{Config: "apps:\n  backup:" + job}.AddTo(config))
+	t.Log(c.a.run(t, apply))
+	contains(t, c.a.run(t, "sudo regent trigger backup --wait 2>&1"), "has succeeded on regent@a")
+	t.Log(c.a.run(t, "ls /mnt/backup; sudo regent status"))
+	equal(t, "the process of nginx", c.a.run(t, "cat /run/nginx.pid"), process)
+
+	t.Log("the job follows a move")
+	w.write(c.a, "before-the-move")
+	c.b.asRoot(t, w.move)
+	w.runsOn(c.b)
+	c.c.asRoot(t, w.cron)
+	w.copies(c.b, c.a)
+	contains(t, c.a.run(t, "sudo regent trigger backup --wait 2>&1"), "has succeeded on regent@b")
+
+	t.Log("a starts on its backup")
+	c.a.asRoot(t, "regent stop web; rm -r /srv/www; tar -C /srv -xf /mnt/backup/www-*.tar.gz; regent accept web --on regent@a --yes; regent start web")
+	w.rows = w.rows[:1]
+	w.runsOn(c.a)
 }

@@ -147,9 +147,10 @@ func (c *cluster) suffer(t *testing.T, faults []fault) {
 }
 
 // TestNginx runs the example of docs/services.md. As on Debian, nginx is enabled and runs on all machines at first.
+// The app lacks the check eligible, so that only a rehearsal can find a typo on a standby.
 func TestNginx(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, "nginx", webOf(recipe(t, "nginx.service")), "rm -f /usr/sbin/policy-rc.d; systemctl enable --now nginx")
+	c := newCluster(t, "nginx", webOf(recipe(t, "nginx.service"), "eligible"), "rm -f /usr/sbin/policy-rc.d; systemctl enable --now nginx")
 	c.c.awaits(t, "sudo journalctl -u regent", "the unit was already running")
 	forbidTwoHolders(t, c.hub)
 	c.breakStandby(t)

@@ -34,7 +34,7 @@ func TestGuides(t *testing.T) {
 	}
 	h.Ready(clients)
 	h.Must("start", "myapp")
-	for _, page := range []string{"monitoring", "recipes", "maintenance", "access", "operations", "api"} {
+	for _, page := range []string{"monitoring", "maintenance", "access", "operations", "api"} {
 		h.Ready(clients, "myapp")
 		h.UntilAll("myapp runs on a", clients, runsWhere("regent@a", ""))
 		switch page {
@@ -50,6 +50,8 @@ func TestGuides(t *testing.T) {
 		r.follow(page)
 	}
 	r.follow("apps")
+	_, deploy, _ := strings.Cut(r.Read(rig.Path("docs/apps.md")), "## How do I deploy a new version?")
+	r.types("apps", guide.Opening(deploy))
 	r.follow("jobs")
 	r.follow("run")
 }
@@ -68,7 +70,11 @@ var refusedInElection = regexp.MustCompile(`(?m)^regent: (apply: nothing was cha
 
 func (r reader) follow(page string) {
 	r.T.Helper()
-	example := guide.Opening(r.Read(rig.Path("docs/" + page + ".md")))
+	r.types(page, guide.Opening(r.Read(rig.Path("docs/"+page+".md"))))
+}
+
+func (r reader) types(page string, example guide.Example) {
+	r.T.Helper()
 	if len(example.Steps) == 0 {
 		r.T.Fatalf("%s.md does not open with an example", page)
 	}

@@ -47,7 +47,7 @@ func (t *target) localNATS() config.NATS {
 
 func (s *setup) external() bool { return s.config.NATS.Server != "" }
 
-const natsNeeds = "The NATS servers need version 2.12 or later, JetStream for the nodes' account, and sync_interval: always."
+const natsNeeds = "The NATS servers need version 2.12 or later, JetStream for the nodes' account, and sync_interval: always. Several servers should have ping_interval: 2s in their block cluster."
 
 // checkServers tries the login, before anything is installed. The invitation of "regent init" has no cookie.
 // It reports whether the servers must first learn a cookie that does not exist yet.

@@ -18,8 +18,9 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-func historyTable() *table {
-	return &table{name: "whole history", head: []string{"events", "reader", "time, ms", "CPU, ms", "times the CPU of the bare read", "memory, MB"}}
+func historyTables() (ours, old *table) {
+	head := []string{"events", "reader", "time, ms", "CPU, ms", "times the CPU of the bare read", "memory, MB"}
+	return &table{name: "whole history", head: head}, &table{name: "old history", head: head}
 }
 
 // The readers take turns in one cluster.
@@ -46,8 +47,8 @@ func TestWholeHistory(t *testing.T) {
 			}
 		}
 	}
-	tab := historyTable()
-	add := func(what string, e effort) (factor float64) {
+	tab, oldTab := historyTables()
+	add := func(tab *table, what string, e effort) (factor float64) {
 		factor = e.cpu.median() / bare.cpu.median()
 		memory := series{e.memory.median()}.String()
 		if e.memory.median() == 0 {
@@ -56,15 +57,16 @@ func TestWholeHistory(t *testing.T) {
 		tab.add(t, fmt.Sprint(count), what, series{e.time.median()}.String(), e.cpu.String(), fmt.Sprintf("%.1f", factor), memory)
 		return factor
 	}
-	add("bare read", bare)
+	add(tab, "bare read", bare)
 	for i, what := range []string{"`regent events`", "`regent events --app`"} {
-		if add(what, ours[i]) > 2 {
+		if add(tab, what, ours[i]) > 2 {
 			t.Errorf("%s needs more than twice the CPU time of the bare read", what)
 		}
-		add("the same of "+slowReader.Name, theirs[i])
+		add(oldTab, what+" of "+slowReader.Name, theirs[i])
 	}
 	if !t.Failed() {
 		tab.write(t)
+		oldTab.write(t)
 	}
 }
 

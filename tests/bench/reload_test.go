@@ -16,10 +16,10 @@ import (
 // slowReader is the last release that asks for each record alone, and for each event of an app.
 var slowReader = rig.Releases[3]
 
-func reloadTable() *table {
-	return &table{name: "reload", head: []string{
-		"clients", "until all have the records, ms", "with " + slowReader.Name, "CPU of the three voters together, ms", "with " + slowReader.Name,
-	}}
+func reloadTables() (ours, old *table) {
+	costs := []string{"until all have the records, ms", "CPU of the three voters together, ms"}
+	return &table{name: "reload", head: append([]string{"clients"}, costs...)},
+		&table{name: "old reload", head: append([]string{"clients of " + slowReader.Name}, costs...)}
 }
 
 // After the voters were without a quorum, all nodes read all records at the same time. The clients of both versions take turns with the same voters.
@@ -29,7 +29,8 @@ func TestAllNodesLoadAtOnce(t *testing.T) {
 	source := rig.Source(t, slowReader.Commit)
 	rig.Check(t, os.CopyFS(filepath.Join(source, pkg), os.DirFS(rig.Path(pkg))))
 	programs := [2]string{rig.Build(t, "./"+pkg), rig.BuildIn(t, source, "./"+pkg)}
-	c, tab := newLab(t, "cmd/regent", "tests/bench/stamp").regent(processApp), reloadTable()
+	c := newLab(t, "cmd/regent", "tests/bench/stamp").regent(processApp)
+	tab, oldTab := reloadTables()
 	c.calm(false)
 	var ours, old effort
 	for _, count := range []int{10, 30, 100} {
@@ -38,7 +39,8 @@ func TestAllNodesLoadAtOnce(t *testing.T) {
 			c.loadAtOnce(&ours, programs[0], count)
 			c.loadAtOnce(&old, programs[1], count)
 		}
-		tab.add(t, fmt.Sprint(count), ours.time.String(), old.time.String(), ours.cpu.String(), old.cpu.String())
+		tab.add(t, fmt.Sprint(count), ours.time.String(), ours.cpu.String())
+		oldTab.add(t, fmt.Sprint(count), old.time.String(), old.cpu.String())
 	}
 	if starts := len(c.stamps.all()); starts != 1 {
 		t.Errorf("the app has started %d times", starts)
@@ -47,6 +49,7 @@ func TestAllNodesLoadAtOnce(t *testing.T) {
 		t.Fatalf("the voters need more than a third of the CPU time that they need for %s", slowReader.Name)
 	}
 	tab.write(t)
+	oldTab.write(t)
 }
 
 // loadAtOnce measures one load of some clients. The CPU time is that of the voters.

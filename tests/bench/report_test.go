@@ -59,7 +59,9 @@ func TestPagesFitTheTables(t *testing.T) {
 	r := newReport()
 	large, growth := scaleTables()
 	memory, events := ageTables()
-	for _, tab := range append(r.tables(), large, growth, memory, events, reloadTable(), historyTable()) {
+	reload, oldReload := reloadTables()
+	history, oldHistory := historyTables()
+	for _, tab := range append(r.tables(), large, growth, memory, events, reload, oldReload, history, oldHistory) {
 		if page, _, old, _ := tab.cut(t); !strings.HasPrefix(old, tab.String()) {
 			t.Errorf("in %s, the table %q does not have the columns %q", page, tab.name, tab.head)
 		}

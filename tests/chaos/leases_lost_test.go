@@ -19,17 +19,17 @@ import (
 
 var lostTable = table{"short leases", []string{"cluster", newStart, "if the machine led the store, s", "healthy apps killed"}}
 
-// The limits of a failover with a short lease.
+// The limits of a failover. The last two are for an external NATS.
 const (
 	votersMedianMax  = 1200 * time.Millisecond
-	externalMax      = 6500 * time.Millisecond
+	afterLeaseMax    = 1500 * time.Millisecond
 	afterElectionMax = 3 * time.Second // applies if the election of the stock servers takes long
 )
 
 func TestLeaseLostMachine(t *testing.T) {
 	needLeases(t)
 	voters, external := setup{lease: time.Second}, setup{lease: 5 * time.Second, external: true}
-	setups := []setup{voters, {lease: policy.EmbeddedTTL, old: true}, external, {lease: policy.ExternalTTL, external: true, old: true}}
+	setups := []setup{voters, {lease: policy.EmbeddedTTL}, external, {lease: policy.ExternalTTL, external: true}}
 	trials := map[setup]int{voters: 30, external: 20}
 	lostTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
 		starts, killed := map[bool][]time.Duration{}, 0
@@ -38,10 +38,10 @@ func TestLeaseLostMachine(t *testing.T) {
 			l := r.loseMachine(s, r.nodes[trial%3+1], led)
 			r.t.Logf("%s, loss %d: leader %t, store back after %s s, new start after %s s", s.name(), trial+1, led, seconds(l.election), seconds(l.start))
 			starts[led], killed = append(starts[led], l.start), killed+len(l.killed)
-			if len(l.killed) > 0 && !s.old {
+			if len(l.killed) > 0 {
 				r.fail("healthy apps killed", "loss %d has ended %v; the test machine stood still for %v", trial+1, l.killed, r.lag.since(r.hitAt))
 			}
-			if s == external && l.start > max(externalMax, l.election+afterElectionMax) {
+			if s.external && l.start > max(s.lease+afterLeaseMax, l.election+afterElectionMax) {
 				r.fail("slow", "loss %d: the app began after %v, and the store was back after %v", trial+1, l.start, l.election)
 			}
 		}

@@ -40,7 +40,8 @@ func TestLeaseIdleWrites(t *testing.T) {
 	if ours, old := max(daily[0], daily[1]), daily[2]; old > 0 && ours > old/5 {
 		t.Errorf("an idle voter writes %.1f GB a day: more than a fifth of the %.1f GB of %s", ours, old, baseline.Name)
 	}
-	writesTable.publish(t, rows, len(setups))
+	t.Logf("%s writes %.1f GB a day", baseline.Name, daily[2])
+	writesTable.publish(t, slices.DeleteFunc(rows, func(cells []string) bool { return cells[0] == setups[2].String() }), len(setups)-1)
 }
 
 // written syncs a volume, and returns the counters of its device.

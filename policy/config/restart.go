@@ -12,10 +12,12 @@ func defaultRestart() policy.Restart {
 }
 
 // MovesIfUnhealthy reports whether failed health checks may move the app before it has used up its restarts.
-// A Compose project may have healthchecks of its own.
 func (a App) MovesIfUnhealthy() bool {
-	return (a.Checks.Health.IsSet() || a.Compose != "") && !a.RestartGiven && a.Restart == defaultRestart()
+	return a.mayBeUnhealthy() && !a.RestartGiven && a.Restart == defaultRestart()
 }
+
+// mayBeUnhealthy includes each Compose project, because it may have healthchecks of its own.
+func (a App) mayBeUnhealthy() bool { return a.Checks.Health.IsSet() || a.Compose != "" }
 
 // restartLimit returns the field for restart. It prints no defaults where writing them would change their meaning.
 func restartLimit(a *App, keys []key) field {
@@ -27,14 +29,14 @@ func restartLimit(a *App, keys []key) field {
 		keys[i].field = k.field.before(func(d *decoder, v *tree.Value) { d.entryAt[entryID{"restart." + k.name, string(a.Name)}] = v.At })
 	}
 	return f.printIfUnset(func() bool {
-		return a.Checks.Health.IsSet() && a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
+		return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
 	}, "")
 }
 
 // trimRestartGiven clears the flag where it makes no difference, so that such apps compare as equal.
 // For a job, checkRetries has set it.
 func (a *App) trimRestartGiven() {
-	a.RestartGiven = a.RestartGiven && (a.Schedule.IsSet() || a.Checks.Health.IsSet() && a.Restart == defaultRestart())
+	a.RestartGiven = a.RestartGiven && (a.Schedule.IsSet() || a.mayBeUnhealthy() && a.Restart == defaultRestart())
 }
 
 // checkRetries leaves RestartGiven set only if a file says how often the failed run of a job is tried again.

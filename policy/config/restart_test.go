@@ -10,6 +10,9 @@ func TestOnlyDefaultRestartsGiveWayToHealth(t *testing.T) {
 		checked + ", restart: {backoff: 1s}}}": false,
 		checked + "}}\nrules: erlang":          false,
 		"apps: {a: {command: [a]}}":            false,
+
+		"apps: {a: {compose: /a/compose.yaml}}":                    true,
+		"apps: {a: {compose: /a/compose.yaml, restart: {max: 3}}}": false,
 	} {
 		read := mustLoad(t, files{"c": text}, "c")
 		printed := mustLoad(t, files{"c": read.YAML()}, "c")

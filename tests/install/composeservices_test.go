@@ -87,6 +87,15 @@ func TestComposeServicesFailAndRecover(t *testing.T) {
 	m.asRoot(t, crash("db"))
 	m.awaits(t, "sudo regent events", "the service db has ended with the exit code 0")
 
+	t.Log("so has one in the machine's network")
+	m.project(t, "", `services:
+  dns: {<<: *c, network_mode: host, command: [sh, -c, "trap 'exit 0' USR2; httpd -p 8080; sleep 5; echo >/notes/seen; sleep 9999 & wait"]}
+  shop: {<<: *c, command: [sleep, "9999"]}`)
+	m.run(t, "sudo regent start web")
+	m.awaits(t, "ls /srv/web/notes", "seen")
+	m.asRoot(t, crash("dns"))
+	m.awaits(t, "sudo regent events", "the service dns has ended with the exit code 0")
+
 	t.Log("the restarts of a service count against the app's limit")
 	m.project(t, ", restart: {max: 2, within: 1h}", `services:
   shop: {<<: *c, restart: always, command: [sh, -c, "echo >>/notes/starts; sleep 1; exit 3"]}`)

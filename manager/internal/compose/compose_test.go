@@ -117,6 +117,24 @@ func TestTheOverlayKeepsTextAndAnOwnInit(t *testing.T) {
 	}
 }
 
+func TestAnInitBehindAScriptStaysTheFirstProcess(t *testing.T) {
+	for _, c := range []struct {
+		keys, entrypoint, cmd string
+		adds                  bool
+	}{
+		{"", "/entrypoint.sh", "/init", false}, {"command: [sh, -c, 'prepare && exec /sbin/init']", "", "", false},
+		{"command: [serve]", "/s6-init", "", false}, {"", "", "/usr/lib/systemd/systemd", false},
+		{"command: [work]", "/entrypoint.sh", "/init", true}, {"entrypoint: [work]", "/init", "/init", true},
+		{"command: [db, init]", "airflow", "", true}, {"command: [sh, /init/run.sh]", "", "", true},
+	} {
+		m := modelOf(t, "services: {s: {"+c.keys+"}}")
+		image := &m.Services["s"].image.Config
+		if image.Entrypoint, image.Cmd = strings.Fields(c.entrypoint), strings.Fields(c.cmd); m.AddsInit("s") != c.adds {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}
+
 func TestAnOldContainerMustKeepItsData(t *testing.T) {
 	m := Model{Project: Project{Slice: "s"}, resolved: decode[resolved](t, `{"name": "web", "volumes": {"data": {"name": "web_data"}},
 		"services": {"db": {"volumes": [{"source": "data", "target": "/n"}, {"source": "/srv/a/", "target": "/b"}, {"target": "/a"}]}}}`)}

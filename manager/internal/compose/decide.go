@@ -58,10 +58,35 @@ func (c oldContainer) obstacle() obstacle {
 	return noObstacle
 }
 
+// tolerated has the facts about a container of a project that runs without regent. Docker lets the other services go on
+// whatever happens to one, but the app would not.
+type tolerated struct {
+	rule       restartRule
+	exited     bool
+	code       int
+	ran        time.Duration
+	restarting bool
+	restarts   int
+}
+
+// restartsWhileWaitingMax is how many restarts Docker makes in about waitForNeeded.
+const restartsWhileWaitingMax = 14
+
+// hasFailed reports whether the service has probably failed at its start, and will again. Codes from 128 on stand for a signal.
+func (t tolerated) hasFailed() bool {
+	return t.exited && !t.rule.always && t.code > 0 && t.code < 128 && t.ran < time.Minute
+}
+
+// loops reports whether the service has crashed for longer than it may wait for another one. Longer runs stay within the default limit.
+func (t tolerated) loops() bool {
+	return t.restarting && t.restarts > restartsWhileWaitingMax && t.ran < time.Second
+}
+
 // purpose has the facts that tell a server from a task, such as a migration. A task often uses the image of a server.
 type purpose struct {
 	awaited  bool // another service waits for its completion
 	needed   bool // another service depends on it
+	onHost   bool // it is in the machine's network, so the files publish none of its ports
 	declared bool // the files give it ports, a healthcheck, or a restart after each exit
 
 	imageChecks  bool // it runs the default program of an image that has a healthcheck
@@ -70,7 +95,21 @@ type purpose struct {
 	borrowsCheck bool // only its image has a healthcheck, which is meant for another program
 
 	passed  bool // its healthcheck has passed
-	listens bool // it has listened on a port that its image exposes, or on any port if it is needed
+	listens bool // it has listened on a port for which servesOn is true
+}
+
+// socket has the facts about a port that a container has opened for clients from outside.
+type socket struct {
+	port    uint16
+	udp     bool
+	exposed bool // by the image
+}
+
+// servesOn reports whether an open port makes the service a server. A task may have one for a debugger,
+// and the socket of a UDP client looks like that of a server.
+func (p purpose) servesOn(s socket) bool {
+	const clientPortMin = 1024
+	return s.exposed || (p.needed || p.onHost) && (!s.udp || s.port < clientPortMin)
 }
 
 // mayFinish reports whether the exit code 0 means that the service has done its work.

@@ -56,6 +56,26 @@ func TestWhichContainersHaveFinished(t *testing.T) {
 	}
 }
 
+func TestWhichOpenPortsMakeAServer(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		purpose
+		socket
+		want bool
+	}{
+		{"the debugger of a task", purpose{}, socket{port: 5005}, false},
+		{"a port of the image", purpose{}, socket{port: 51820, udp: true, exposed: true}, true},
+		{"a database", purpose{needed: true}, socket{port: 5432}, true},
+		{"a web server in the machine's network", purpose{onHost: true}, socket{port: 8080}, true},
+		{"a name server there", purpose{onHost: true}, socket{port: 53, udp: true}, true},
+		{"its client", purpose{onHost: true, needed: true}, socket{port: 40000, udp: true}, false},
+	} {
+		if got := c.servesOn(c.socket); got != c.want {
+			t.Errorf("%s: got %v", c.name, got)
+		}
+	}
+}
+
 func TestExitCodeOfAStandIn(t *testing.T) {
 	for _, c := range []struct {
 		name string

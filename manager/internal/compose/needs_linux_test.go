@@ -2,7 +2,6 @@ package compose
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -84,6 +83,17 @@ func TestANetworkOfAnotherProject(t *testing.T) {
 	}
 }
 
+func TestAContainerOfAnotherProject(t *testing.T) {
+	d := newFakeDaemon(t, map[string]string{"/containers/present/json": "{}"}).Daemon
+	for keys, want := range map[string]string{
+		"network_mode: 'container:vpn'": "the external container vpn is missing", "volumes_from: ['container:files:ro']": "container files is missing",
+		"network_mode: 'container:present'": "", "network_mode: 'container:named'": "", "pid: 'container:web-plain-1'": "", "network_mode: 'service:plain'": "",
+	} {
+		m := modelOf(t, "{name: web, services: {s: {"+keys+"}, plain: {}, other: {container_name: named}}}")
+		says(t, keys, m.findExternals(t.Context(), d, nil), want)
+	}
+}
+
 func TestATCPCheckReachesTheContainer(t *testing.T) {
 	_, proxy := listen(t)
 	server, inside := listen(t)
@@ -116,7 +126,7 @@ func TestWhichUDPClientsGetANewWay(t *testing.T) {
 
 func TestALoopbackPortMakesNoServer(t *testing.T) {
 	_, local := listen(t)
-	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.Contains(got, fmt.Sprint(local.Port(), "/tcp")) {
+	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.ContainsFunc(got, func(l listener) bool { return l.AddrPort == local }) {
 		t.Errorf("the open ports are %v", got)
 	}
 }

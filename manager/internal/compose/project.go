@@ -73,7 +73,7 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 		return m, err
 	}
 	if err := cmp.Or(m.findImages(ctx, d), m.conflict(all), m.checkVolumes(ctx, d), m.checkAnonymous(ctx, d, all), m.checkNetworks(ctx, d),
-		m.checkNames(ctx, d), m.findPorts(all, sockets), m.findDevices()); err != nil {
+		m.checkNames(ctx, d), m.findPorts(all, sockets), m.findDevices(), m.checkRunning(ctx, d, all)); err != nil {
 		return m, err
 	}
 	return m, cmp.Or(m.checkInput(ctx), m.findExternals(ctx, d, m.findFiles()))

@@ -5,13 +5,14 @@ package compose
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // listener is a socket that waits for clients.
@@ -51,13 +52,12 @@ func parseListeners(protocol, table string) (all []listener) {
 	return all
 }
 
-// openPorts returns the TCP ports, such as 80/tcp, on which these processes of one container accept clients from outside.
-// A client's UDP socket looks like a server's, so UDP is left out.
-func openPorts(pids []string) (ports []string) {
+// openPorts returns the sockets on which these processes of one container accept packets from outside.
+func openPorts(pids []string) (ports []listener) {
 	if len(pids) == 0 {
 		return nil
 	}
-	sockets := slices.DeleteFunc(listeners("/proc/"+pids[0]), func(l listener) bool { return l.protocol != "tcp" || l.Addr().IsLoopback() })
+	sockets := slices.DeleteFunc(listeners("/proc/"+pids[0]), func(l listener) bool { return l.Addr().IsLoopback() })
 	for _, pid := range pids {
 		if len(sockets) == 0 {
 			break
@@ -66,7 +66,7 @@ func openPorts(pids []string) (ports []string) {
 		for _, file := range files {
 			target, _ := os.Readlink("/proc/" + pid + "/fd/" + file.Name())
 			if i := slices.IndexFunc(sockets, func(l listener) bool { return target == "socket:["+l.inode+"]" }); i >= 0 {
-				ports, sockets = append(ports, fmt.Sprint(sockets[i].Port(), "/tcp")), slices.Delete(sockets, i, i+1)
+				ports, sockets = append(ports, sockets[i]), slices.Delete(sockets, i, i+1)
 			}
 		}
 	}
@@ -119,4 +119,13 @@ func localAddresses() (all []netip.Addr) {
 		}
 	}
 	return all
+}
+
+// canBind reports whether a port could be published at this address. The kernel knows best, as with ip_nonlocal_bind.
+func canBind(ip netip.Addr) bool {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	if err == nil {
+		_ = conn.Close()
+	}
+	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }

@@ -229,13 +229,13 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 // listens stays true once it has been, because a server closes its port before it ends.
 func (w *watch) listens(c Container, p purpose) bool {
 	exposed := w.input.Services[c.Labels.Service].image.Config.ExposedPorts
-	if !p.needed && len(exposed) == 0 {
+	if !p.needed && !p.onHost && len(exposed) == 0 {
 		return false
 	}
 	pids, _ := os.ReadFile(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
-	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(port string) bool {
-		_, known := exposed[port]
-		return known || p.needed
+	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l listener) bool {
+		_, known := exposed[fmt.Sprint(l.Port(), "/", l.protocol)]
+		return p.servesOn(socket{port: l.Port(), udp: l.protocol == "udp", exposed: known})
 	})
 }
 

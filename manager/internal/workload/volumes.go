@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/netip"
 	"slices"
 
 	"github.com/regent/regent/internal/async"
@@ -76,5 +77,11 @@ func (d Definition) neighbours() (all []compose.Neighbour) {
 }
 
 func (d Definition) projectFingerprints() standby.Fingerprints {
-	return d.process().Project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") })
+	var floating []netip.Addr
+	for _, app := range d.Config.Apps {
+		for _, ip := range app.FloatingIPs {
+			floating = append(floating, ip.Address.Addr())
+		}
+	}
+	return d.process().Project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") }, floating)
 }

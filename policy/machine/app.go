@@ -28,8 +28,8 @@ type app struct {
 	followed  int64 // the serial of the last start or stop in the whole cluster that this node has followed
 	permission
 	takeover
-	trial trial      // of the last takeover command
-	lent  *placement // set while this node leads a rehearsal
+	trial trial // of the last takeover command
+	lent  *loan // set while this node leads a rehearsal
 
 	claim        *claim // the right to run the app; nil: none
 	hasClaimed   bool   // this process has owned the app

@@ -146,6 +146,7 @@ type (
 		Problem      string // takeover: why a start would fail here; empty: no reason is known
 		Trial        bool   // takeover: it is the first half of a rehearsal
 		DespiteDrain bool   // with Trial: this node may be drained
+		Returns      bool   // takeover: it is the second half of a rehearsal
 
 		AtBoot bool // the command comes from the node's boot options, and never times out
 	}

@@ -15,6 +15,7 @@ import (
 //   - The standby's release names the old owner in Next, so no third node tries first.
 //   - The old owner goes first for a free app, and claims it with the placement that it had. No better node asks meanwhile.
 //   - The jobs that follow the app stay away from the standby, because nobody has looked at their data there.
+//   - If an operator moves the app to a third node meanwhile, it does not return.
 
 // trial is the standby's part of a rehearsal. It ends with the claim, or when the old owner no longer leads the rehearsal.
 type trial struct {
@@ -22,15 +23,17 @@ type trial struct {
 	drained bool        // a drain of this node does not count
 }
 
-// placement is what decides whether an app moves back to a better node.
-type placement struct {
-	pinned bool
+// loan is the old owner's part of a rehearsal.
+type loan struct {
+	to     node.Name
+	pinned bool // these two decide whether the app moves back to a better node
 	spec   string
 }
 
 // Lent says that this node, the owner, begins or has ended a rehearsal of the app.
 type Lent struct {
 	App  policy.App
+	To   node.Name // the standby
 	Ends bool
 }
 
@@ -40,7 +43,7 @@ func (in Lent) apply(m *Machine) {
 		return
 	}
 	if a.lent, a.trial = nil, (trial{}); !in.Ends && a.claim != nil {
-		a.lent = &placement{a.claim.pinned, a.claim.spec}
+		a.lent = &loan{in.To, a.claim.pinned, a.claim.spec}
 	}
 	m.touch(a)
 	m.markChanged()
@@ -120,6 +123,19 @@ func (m *Machine) handBack(a *app, rec *policy.AppRecord) {
 	if home := m.trialHere(a).home; !home.Empty() && !m.follows(a) && !m.live(rec.Next) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
 		rec.Next = home
 	}
+}
+
+// overrulingNode returns the third node to which a command has moved or is moving an app that this node has lent, or "".
+func (m *Machine) overrulingNode(a *app) node.Name {
+	isThird := func(s policy.Slot) bool { return m.live(s) && s.Node != m.cfg.Self && s.Node != a.lent.to }
+	switch {
+	case a.lent == nil:
+	case a.rec.Next.Command && isThird(a.rec.Next):
+		return a.rec.Next.Node
+	case a.rec.Pinned && isThird(a.rec.Owner):
+		return a.rec.Owner.Node
+	}
+	return ""
 }
 
 // refuseByProblem keeps a takeover from stopping an app for a start that would fail. An app without an owner is tried all the same.

@@ -77,8 +77,12 @@ func (m *Machine) refuseTakeover(a *app, c *call) *Refusal {
 		return m.refuseUnfit(a)
 	case !runsSomewhere(a) && m.heldOn(a) == "":
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s", a.App)
+	case m.owns(a) && !c.Trial && !m.trialHere(a).home.Empty():
+		return refuse(RefuseUnfit, "%s runs on %s only for a rehearsal, and returns to %s. Repeat the command after that", a.App, m.cfg.Self, m.trialHere(a).home.Node)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
+	case c.Returns && m.overrulingNode(a) != "":
+		return refuse(RefuseOvertaken, "somebody has moved it to %s", m.overrulingNode(a))
 	case m.unclean(a) != nil:
 		return m.refuseUnclean(a)
 	case !a.permitted:

@@ -41,7 +41,7 @@ const (
 	Waiting   State = iota // the node has not claimed the app
 	Starting               // some member is not healthy yet
 	Healthy                // all members run, and have passed their health checks
-	Elsewhere              // the app has left the node, or another node has got it
+	Elsewhere              // the app is leaving the node or has left it, or another node has got it
 	Stopped                // somebody has stopped the app
 )
 
@@ -52,12 +52,18 @@ func (l Leg) State(d *status.Document) State {
 		return Stopped
 	case head.Epoch <= l.After:
 		return Waiting
-	case head.Node != l.To:
+	case head.Node != l.To || head.Next != "" && head.Next != l.To:
 		return Elsewhere
 	case l.Unwell(d) != "":
 		return Starting
 	}
 	return Healthy
+}
+
+// IsOnThirdNode reports whether the owner is neither the leg's node, nor the node whose status this is.
+func (l Leg) IsOnThirdNode(d *status.Document) bool {
+	head := d.FindApp(l.Group[0])
+	return head != nil && !slices.Contains([]node.Name{"", l.To, d.Node}, head.Node)
 }
 
 // Unwell says which member is not healthy on the node, or returns "".

@@ -86,7 +86,7 @@ func (s *Standbys) rehearse(ctx context.Context, name policy.App, r rehearsal.Re
 		return rehearsal.Report{}, service.Errorf(service.CodeRefused, "%s is in another rehearsal", name)
 	}
 	defer s.leading.Delete(l.app.Name)
-	s.Agent.Post(machine.Lent{App: l.app.Name})
+	s.Agent.Post(machine.Lent{App: l.app.Name, To: r.On})
 	l.row = rehearsal.Row{Node: r.On, Result: rehearsal.Skipped}
 	astray := l.run(ctx)
 	s.Agent.Post(machine.Lent{App: l.app.Name, Ends: true})
@@ -126,10 +126,10 @@ func (l *lead) run(ctx context.Context) (astray string) {
 	}
 	result := l.try(ctx, out, before, began)
 	left := time.Now()
-	astray = l.takeBack()
+	astray = l.takeBack(out)
 	if l.row.Result == rehearsal.Passed {
 		l.row.ReturnMS = time.Since(left).Milliseconds()
-	} else {
+	} else if astray == "" {
 		l.row.GapMS = time.Since(began).Milliseconds()
 	}
 	l.conclude(out, result)
@@ -284,7 +284,7 @@ func (l *lead) connectAll(ctx context.Context, owner node.Name) rehearsal.Ports 
 }
 
 // takeBack returns why the app is not healthy on this node again, or "".
-func (l *lead) takeBack() (astray string) {
+func (l *lead) takeBack(out rehearsal.Leg) (astray string) {
 	home := rehearsal.Leg{Group: l.group, To: l.Self, After: l.app.Epoch, Checked: l.checked(l.group)}
 	fail := func(why string) string {
 		return fmt.Sprintf("%s is not back on %s: %s. See: regent why %[1]s", l.app.Name, l.Self, strings.TrimSuffix(why, "."))
@@ -293,9 +293,11 @@ func (l *lead) takeBack() (astray string) {
 		if home.State(l.view()) == rehearsal.Stopped {
 			return fail("somebody has stopped it")
 		}
-		err := l.Agent.Call(l.life, machine.Command{Verb: machine.VerbTakeover, App: l.app.Name})
+		err := l.Agent.Call(l.life, machine.Command{Verb: machine.VerbTakeover, App: l.app.Name, Returns: true})
 		if errors.Is(err, machine.RefuseFailed) {
 			l.note(l.Self, standby.Result{Failure: reasonOf(err)})
+			return fail(reasonOf(err))
+		} else if errors.Is(err, machine.RefuseOvertaken) && out.IsOnThirdNode(l.view()) {
 			return fail(reasonOf(err))
 		}
 		if err == nil || errors.Is(err, machine.RefuseRunsHere) {

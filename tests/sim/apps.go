@@ -55,6 +55,7 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 		w.check.Fail("cleanup", "%s starts %s, although its cleanup has failed there", a.name, act.App)
 	}
 	w.checkStop(a, act.App)
+	w.checkRehearsalStart(a, act.App)
 	if act.Awaits == "" { // otherwise a job holds its runs
 		w.checkEligibleStart(a, act.App)
 	}

@@ -70,6 +70,9 @@ func (w *World) rest() {
 	if w.check.Err() == nil && !w.Knobs.ByFiles && w.work.happens(0.5) {
 		w.relist()
 	}
+	if w.check.Err() == nil && w.Knobs.Rehearsals {
+		w.rehearseAtRest()
+	}
 }
 
 // lastCrash is the period at the start of a calm in which nodes may still crash and stay down. These

@@ -147,6 +147,9 @@ func (w *World) begin(r round) {
 	if w.Knobs.freezeMax() > 0 && w.Knobs.Only == nil && w.frosts.happens(0.5) {
 		w.pauseNetworkNowAndThen(r.number, w.frosts.scale(30*time.Second, 10*time.Minute))
 	}
+	if w.Knobs.Rehearsals {
+		w.rehearseNowAndThen(r.number, w.rehearsals.scale(5*time.Second, 2*time.Minute))
+	}
 	for _, run := range w.allRuns() {
 		if run.up && !run.killed && run.end == endUp && run.knobs.CrashMean > 0 {
 			w.plan(run, w.apps.mean(run.knobs.CrashMean), endCrashed)

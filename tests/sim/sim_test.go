@@ -26,7 +26,16 @@ var (
 	flagFrom     = flag.Uint64("from", 1, "TestSim: the first seed")
 	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing simulation, and tell only its violation")
 	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
+	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
 )
+
+// knobsByFlags is NewKnobs with the settings that no seed selects.
+func knobsByFlags(seed uint64) *Knobs {
+	if *flagRehearse {
+		return withRehearsals(seed)
+	}
+	return NewKnobs(seed)
+}
 
 // TestMain lets the garbage collector run less often, since a simulation makes much garbage.
 func TestMain(m *testing.M) {
@@ -59,7 +68,7 @@ func TestSeed(t *testing.T) {
 	if testing.Verbose() {
 		out = os.Stdout
 	}
-	k := NewKnobs(*flagSeed)
+	k := knobsByFlags(*flagSeed)
 	w := New(*flagSeed, k)
 	fmt.Fprint(out, k.Describe())
 	w.Trace(out, *flagAll)
@@ -163,7 +172,7 @@ func simulateMany(t *testing.T, from uint64, hours float64, more func(n int) boo
 					return
 				}
 				seed := from + uint64(n)
-				w := New(seed, NewKnobs(seed))
+				w := New(seed, knobsByFlags(seed))
 				v := w.Simulate(hours)
 				mu.Lock()
 				sum.simulations++
@@ -175,7 +184,7 @@ func simulateMany(t *testing.T, from uint64, hours float64, more func(n int) boo
 					t.Errorf("seed %d at %v: %v", seed, w.Now(), v)
 				case v != nil:
 					failed.Store(true)
-					t.Error(failure(seed, hours, NewKnobs))
+					t.Error(failure(seed, hours, knobsByFlags))
 				}
 			}
 		})
@@ -193,6 +202,9 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	flags := ""
 	if hours != defaultHours {
 		flags = fmt.Sprintf(" -hours=%g", hours)
+	}
+	if k.Rehearsals {
+		flags += " -rehearse"
 	}
 	return fmt.Sprintf("seed %d at %v: %v\n%s%s\nreplay: go test ./tests/sim -run TestSeed$ -seed=%d%s -v", seed, w.Now(), v, k.Describe(), tail, seed, flags)
 }

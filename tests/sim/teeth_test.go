@@ -32,6 +32,7 @@ type tooth struct {
 	pkg   string // path relative to the module's root; empty means tests/sim
 
 	singleton bool // the simulation is that of tests/sim/singleton
+	rehearse  bool // the simulation has rehearsals
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -56,7 +57,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, rehearsalTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -75,7 +76,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, rehearsalTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -138,7 +139,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours))
+		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")

@@ -59,7 +59,7 @@ func withoutEditions(b machine.Heartbeat) machine.Heartbeat {
 	if b.Edition = 0; b.Full {
 		b.Apps = slices.Clone(b.Apps)
 		for i := range b.Apps {
-			b.Apps[i].Frozen, b.Apps[i].Survival = false, status.Survival{}
+			b.Apps[i].Frozen, b.Apps[i].Survival, b.Apps[i].Rehearses = false, status.Survival{}, false
 		}
 		return b
 	}

@@ -22,13 +22,16 @@ type call struct {
 	at    Time
 
 	inCluster bool
+	then      func(*machine.Refusal) // gets the answer; may be nil
 }
 
 // answerMax is how long a call may wait for its answer. A node gives up a write after 30 s. After
 // the loss of a bucket it waits longer.
 func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
 
-func (w *World) command(a *simNode, c machine.Command) {
+func (w *World) command(a *simNode, c machine.Command) { w.commandThen(a, c, nil) }
+
+func (w *World) commandThen(a *simNode, c machine.Command, then func(*machine.Refusal)) {
 	w.noteReset(a, c)
 	if a.pid == 0 || a.frozen {
 		return
@@ -36,7 +39,7 @@ func (w *World) command(a *simNode, c machine.Command) {
 	w.Stats.Commands++
 	c.ID = machine.CallID(w.Stats.Commands)
 	alone := w.round.faults && w.work.happens(0.05)
-	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now, c.Cluster}
+	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now, c.Cluster, then}
 	if c.Verb == machine.VerbStop {
 		a.stops[w.Knobs.headOf(c.App)]++
 	}
@@ -60,6 +63,9 @@ func (w *World) replied(a *simNode, r machine.Reply) {
 	}
 	w.noteConfirmed(c, r)
 	delete(w.calls, r.ID)
+	if c.then != nil {
+		w.after(0, func() { c.then(r.Err) })
+	}
 }
 
 // randomCommand gives a random command, as a user would.

@@ -24,7 +24,7 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data, frosts chance
+	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data, frosts, rehearsals chance
 
 	hosts     []*host
 	nodes     []*simNode
@@ -43,7 +43,8 @@ type World struct {
 	calls       map[machine.CallID]call
 	everStopped map[policy.App]bool // an operator has ordered a stop in the whole cluster
 	blocks      map[policy.App]block
-	confirmed   map[string]bool // see noteConfirmed
+	leads       map[policy.App]*lead // by the first app of the group
+	confirmed   map[string]bool      // see noteConfirmed
 	runs        map[uint64]*run
 	runID       uint64
 	moved       []bool // by app: whether a takeover command has moved the app
@@ -117,6 +118,7 @@ type Stats struct {
 	Alarms, Judged, Unjudged, Old, Corrupted                   int
 	Local, Switched, Loads, Refiled                            int
 	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
+	Rehearsals, Trials, Returns                                int
 }
 
 // Add adds the counts of another simulation.
@@ -140,6 +142,7 @@ func (s *Stats) all() []*int {
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
 		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
+		&s.Rehearsals, &s.Trials, &s.Returns,
 	}
 }
 
@@ -151,7 +154,7 @@ func New(seed uint64, k *Knobs) *World {
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
-		frosts:    newChance(seed, streamFrosts),
+		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
@@ -395,6 +398,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 	switch act := act.(type) {
 	case machine.Write:
 		w.checkTakeover(a, act)
+		w.checkRehearsalWrite(a, act)
 		w.send(a, act)
 	case machine.Read:
 		w.read(a, act)

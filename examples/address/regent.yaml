@@ -3,10 +3,6 @@ hosts: {h1: 10.77.0.101, h2: 10.77.0.102, h3: 10.77.0.103}
 servers: [node1@h1, node2@h2, node3@h3]
 lease: 6s # the usual 3 s, plus the timeout of the cleanup
 
-distributed:
-  # The nodes are equal, so the group does not move back when a node returns.
-  - {app: web, nodes: [[node1@h1, node2@h2, node3@h3]]}
-
 apps:
   files:
     # This is not safe for a shared disk. Use the key mount for that: see docs/disks.md.
@@ -18,6 +14,8 @@ apps:
       on_failure: block # if the unmount fails, no other machine mounts the files
 
   web:
+    # The nodes are equal, so the group does not move back when a node returns.
+    nodes: [[node1@h1, node2@h2, node3@h3]]
     command: [busybox, httpd, -f, -p, "10.77.0.9:8080", -h, /srv/www]
     floating_ip: 10.77.0.9/24
     user: nobody

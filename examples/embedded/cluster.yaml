@@ -7,6 +7,8 @@ sync:
   optional: [node1@lxw, node2@lxw, node3@lxw]
   timeout: 5s
 
-# node1 first; when it has been dead for two seconds, one of the others.
-distributed:
-  - {app: counter, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
+apps:
+  counter:
+    # node1 first; when it has been dead for two seconds, one of the others.
+    nodes: [node1@lxw, [node2@lxw, node3@lxw]]
+    failover_timeout: 2s

@@ -7,11 +7,10 @@ sync:
   optional: [node1@lxw, node2@lxw, node3@lxw]
   timeout: 5s
 
-# node1 first; when it has been dead for two seconds, one of the others.
-distributed:
-  - {app: ledger, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
-
 apps:
   ledger:
+    # node1 first; when it has been dead for two seconds, one of the others.
+    nodes: [node1@lxw, [node2@lxw, node3@lxw]]
+    failover_timeout: 2s
     command: [./fencing]
     args: {replicas: 3}

@@ -2,12 +2,10 @@
 hosts: {h1: 127.0.0.1, h2: 127.0.0.1, h3: 127.0.0.1} # for a trial on one machine
 servers: [node1@h1, node2@h2, node3@h3]
 
-distributed:
-  # The nodes are equal, so redis does not move back when a node returns.
-  - {app: redis, nodes: [[node1@h1, node2@h2, node3@h3]]}
-
 apps:
   redis:
+    # The nodes are equal, so redis does not move back when a node returns.
+    nodes: [[node1@h1, node2@h2, node3@h3]]
     # All nodes must see the same directory here. regent does not copy data.
     dir: redis-data
     command: [redis-server, --bind, 127.0.0.1, --port, "6390",

@@ -23,7 +23,7 @@ func TestHello(t *testing.T) {
 	if len(shown) != 2 {
 		t.Fatalf("the page shows %q, want two lines", shown)
 	}
-	addresses := rig.NewAddresses(t, "node1@here", "node2@here", "node3@here")
+	addresses := rig.NewAddresses(t, "node1@localhost", "node2@localhost", "node3@localhost")
 	h.Write("cluster.yaml", guide.Opening(page).Config+rig.LongLease+addresses.YAML())
 	nodes, clients := map[string]*rig.Process{}, map[string]string{}
 	for name, a := range addresses {
@@ -31,16 +31,16 @@ func TestHello(t *testing.T) {
 		cmd.Env = append(cmd.Env, "NODE="+name)
 		nodes[name], clients[name] = rig.Start(t, cmd), a.Client
 	}
-	nodes["node1@here"].Says(shown[0])
+	nodes["node1@localhost"].Says(shown[0])
 	h.Ready(clients, "hello")
-	nodes["node1@here"].Kill()
-	nodes["node2@here"].Says(shown[1])
+	nodes["node1@localhost"].Kill()
+	nodes["node2@localhost"].Says(shown[1])
 
 	line := regexp.MustCompile(`(?m)^regent status .*`).FindString(page)
-	line = strings.NewReplacer("127.0.0.1:4222", clients["node1@here"], "127.0.0.1:4223", clients["node2@here"], "127.0.0.1:4224", clients["node3@here"]).Replace(line)
+	line = strings.NewReplacer("127.0.0.1:4222", clients["node1@localhost"], "127.0.0.1:4223", clients["node2@localhost"], "127.0.0.1:4224", clients["node3@localhost"]).Replace(line)
 	wait.Seeing(t, line, func() (string, bool) {
 		r := rig.Run(t, h.Command(h.Program, strings.Fields(line)[1:]...))
-		return r.Out + r.ErrOut, regexp.MustCompile(`hello +running +node2@here`).MatchString(r.Out)
+		return r.Out + r.ErrOut, regexp.MustCompile(`hello +running +node2@localhost`).MatchString(r.Out)
 	})
 }
 

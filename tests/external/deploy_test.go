@@ -25,7 +25,7 @@ func sleepers(t *testing.T, names ...string) *world {
 	return w
 }
 
-// TestDeploySingle follows docs/nats.md for one external server.
+// TestDeploySingle runs two nodes on one external server, with flags in place of the key "nats".
 func TestDeploySingle(t *testing.T) {
 	t.Parallel()
 	w := sleepers(t, "node1", "node2")
@@ -47,7 +47,6 @@ func TestDeploySingle(t *testing.T) {
 	tr.run("regent cookie revoke alice")
 	tr.look("regent doctor --server nats://nats.example:4222")
 	tr.check()
-	tr.quotedIn("docs/nats.md")
 }
 
 // TestDeployOperator follows docs/nats.md for three external servers in operator
@@ -169,7 +168,6 @@ func rotates(machines []*computer) {
 	tr.at = machines[1]
 	tr.look("regent apps")
 	tr.check()
-	tr.quotedIn("docs/maintenance.md")
 }
 
 // newMachines makes network namespaces with the addresses 10.0.0.1, 10.0.0.2 and so on.

@@ -56,7 +56,6 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.open(siteOf(link))
 	b.sees("#strip", "billing should run, but does not")
 	b.sees("tbody tr[id]", "^billing program /bin/sh (failed|backoff).* can't open the database")
-	b.picture("apps", 400)
 	b.isAccessible()
 	s.Remove(s.File("crash-billing"))
 	s.must("reset", "billing")

@@ -161,19 +161,3 @@ func (tr *transcript) check() {
 		tr.t.Errorf("%s shows\n%s\nand it is\n%s\n(go test ./tests/external -run %s -rewrite)", tr.file(), masked(have), masked(got), tr.t.Name())
 	}
 }
-
-// quotedIn checks that the lines of a page's excerpt are in the transcript, in the same order.
-func (tr *transcript) quotedIn(page string) {
-	tr.t.Helper()
-	_, rest, ok := strings.Cut(tr.read("../../"+page), "<!-- transcript: "+tr.name+" -->\n```\n")
-	if !ok {
-		tr.t.Fatalf("%s has no transcript %q", page, tr.name)
-	}
-	excerpt, _, _ := strings.Cut(rest, "```")
-	rest = tr.text.String()
-	for line := range strings.Lines(excerpt) {
-		if _, rest, ok = strings.Cut(rest, line); !ok {
-			tr.t.Fatalf("%s shows %q, which the test does not run there", page, line)
-		}
-	}
-}

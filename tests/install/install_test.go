@@ -102,14 +102,26 @@ func property(name string) string { return "sudo systemctl show regent --value -
 // appProcess prints the process id of myapp, on the machine where it runs.
 const appProcess = "busybox pidof sleep"
 
+// from returns the sections of a page from one heading on, on the same machines.
+func (p *page) from(t *testing.T, name, heading string) *page {
+	sections := regexp.MustCompile(`\n###? `).Split(read(t, name), -1)
+	i := slices.IndexFunc(sections, func(s string) bool { return strings.HasPrefix(s, heading+"\n") })
+	if i < 0 {
+		t.Fatalf("%s lacks the heading %q", name, heading)
+	}
+	return &page{sections[i:], p.machines}
+}
+
 // TestInstall follows docs/install.md from its first line to its last, and checks what the page promises.
+// In between, it adds, replaces and removes a machine, and replaces the cookie, as docs/maintenance.md says.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	a, b, c, d, stranger := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "d"), boot(t, "stranger")
 	connect(t, stranger, a, b, c, d)
 	guide := read(t, "docs/install.md")
 	p := page{strings.Split(guide, "\n## "), map[string]*machine{"a": a, "b": b, "c": c, "d": d}}
-	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, unattended) || strings.HasPrefix(s, ownNATS) })
+	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, "What if I have only two machines?") }) // see TestTwoMachines
+	maintenance := p.from(t, "docs/maintenance.md", "Add a machine")
 	steps, _, _ := strings.Cut(guide, "\n## What if")
 	if n := countCommands(steps); n != 7 || strings.Count(steps, "```yaml") != 1 { // a paste needs one more
 		t.Errorf("the guide promises one file and seven commands, but has %d commands", n)
@@ -158,17 +170,17 @@ func TestInstall(t *testing.T) {
 
 	t.Run("examples", func(t *testing.T) { testExamples(t, map[string]*machine{"a": a, "b": b, "c": c}) })
 
-	p.follow(t, "How do I install the archive?")
+	p.follow(t, "How do I run a node without the packages?")
 	d.refuses(t, "sudo regent join", token, "the host name d is in no list")
 	a.run(t, "sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/' cluster.yaml")
 	was = a.run(t, processes) + b.run(t, processes)
-	contains(t, p.follow(t, "How do I add a fourth machine?"), "as seen by regent@d, quorum ok")
+	contains(t, maintenance.follow(t, "Add a machine"), "as seen by regent@d, quorum ok")
 	a.awaits(t, "sudo regent apps", "regent@c > regent@d")
 	a.awaits(t, "sudo regent status --check", "all is well")
 	equal(t, "the nodes after a machine was added", a.run(t, processes)+b.run(t, processes), was)
 
 	c.run(t, "sudo systemctl stop regent; sudo rm -r /etc/regent /var/lib/regent")
-	contains(t, p.follow(t, "How do I replace a lost machine?"), "as seen by regent@c, quorum ok", "regent@c  passed")
+	contains(t, maintenance.follow(t, "Replace a lost machine"), "as seen by regent@c, quorum ok", "regent@c  passed")
 	d.run(t, "sudo systemctl stop regent")
 
 	t.Log("an upgrade of the package leaves the node and the app alone")
@@ -202,6 +214,17 @@ func TestInstall(t *testing.T) {
 	contains(t, p.follow(t, "How do I change something?"), "regent@d does not answer")
 	a.awaits(t, "busybox ps", "sleep 888888")
 	c.run(t, "bash -c ': </dev/tcp/127.0.0.1/9180'")
+
+	d.run(t, "sudo systemctl start regent")
+	d.awaits(t, "sudo regent status", "as seen by regent@d, quorum ok")
+	a.run(t, "sed -i 's/, d: 10.0.0.4//' cluster.yaml")
+	maintenance.follow(t, "Remove a machine")
+	a.awaits(t, "sudo regent status --check", "all is well")
+	a.awaits(t, "! sudo regent apps | grep regent@d", "")
+	before = a.run(t, appProcess)
+	contains(t, maintenance.follow(t, "Replace the cookie"), "is refused now")
+	b.awaits(t, "sudo regent status --check", "all is well")
+	equal(t, "the app after the cookie was replaced", a.run(t, appProcess), before)
 
 	p.follow(t, "How do I remove regent?", func(m *machine) {
 		m.fails(t, "busybox pidof regent sleep", "")

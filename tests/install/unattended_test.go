@@ -16,21 +16,14 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// The sections of the guide that begin with empty machines.
-const (
-	unattended = "How do I install from a script?"
-	ownNATS    = "How do I use my own NATS?"
-)
-
-// freshMachines boots a, b and c with the package. It returns the blocks of a section of the guide, and of those after it.
-func freshMachines(t *testing.T, heading string) (p page, all []*machine, blocks []string) {
+// freshMachines boots a, b and c with the package. It returns the blocks of a page.
+func freshMachines(t *testing.T, name string) (p page, all []*machine, blocks []string) {
 	all = []*machine{boot(t, "a"), boot(t, "b"), boot(t, "c")}
 	connect(t, boot(t, "switch"), all...)
 	for _, m := range all {
 		m.run(t, "sudo dpkg -i regent_*.deb")
 	}
-	_, rest, _ := strings.Cut(read(t, "docs/install.md"), "\n## "+heading)
-	for _, b := range block.FindAllStringSubmatch(rest, -1) {
+	for _, b := range block.FindAllStringSubmatch(read(t, name), -1) {
 		blocks = append(blocks, b[3])
 	}
 	return page{machines: map[string]*machine{"a": all[0], "b": all[1], "c": all[2]}}, all, blocks
@@ -75,10 +68,16 @@ func changesApps(t *testing.T, all []*machine) {
 
 func TestUnattendedInstall(t *testing.T) {
 	t.Parallel()
-	_, all, blocks := freshMachines(t, unattended)
+	_, all, blocks := freshMachines(t, "docs/unattended.md")
+	makeCookie, setUp, apply := blocks[0], blocks[1], blocks[2]
+	for _, tool := range blocks[3:] { // Ansible and cloud-init run the same commands
+		commands := regexp.MustCompile(`(?m) regent .*\n`).FindAllString(strings.ReplaceAll(tool, "/root/", ""), -1)
+		equal(t, "the commands of\n"+tool, strings.Join(commands, ""), " regent init cluster.yaml\n"+strings.TrimPrefix(apply, "sudo"))
+		contains(t, setUp, commands[0])
+	}
 	a, b := all[0], all[1]
 	a.fails(t, "sudo regent status", "sudo regent init FILE")
-	cookie, file := a.run(t, "regent cookie init --cookie-file cookie >/dev/null; cat cookie"), ""
+	cookie, file := a.run(t, "{ "+makeCookie+"} >/dev/null; cat cookie"), ""
 	for _, b := range block.FindAllStringSubmatch(read(t, "docs/install.md"), -1) {
 		if b[2] == "yaml" && file == "" {
 			file = b[3]
@@ -88,11 +87,11 @@ func TestUnattendedInstall(t *testing.T) {
 		m.run(t, "rm -f cookie; cat >cookie", cookie+"\n")
 		m.run(t, "cat >cluster.yaml", file)
 	}
-	contains(t, b.run(t, blocks[0]), "All voters are needed at the very first boot. Start regent@a and regent@c")
+	contains(t, b.run(t, setUp), "All voters are needed at the very first boot. Start regent@a and regent@c")
 	var processes string
 	for round, changes := range []int{1, 0} {
-		atOnce(t, all, func(*machine) string { return blocks[0] })
-		if out := atOnce(t, all, func(*machine) string { return blocks[1] }); strings.Count(out, `"changed":true`) != changes {
+		atOnce(t, all, func(*machine) string { return setUp })
+		if out := atOnce(t, all, func(*machine) string { return apply }); strings.Count(out, `"changed":true`) != changes {
 			t.Fatalf("round %d:\n%s", round, out)
 		}
 		now := a.run(t, property("MainPID")+";"+appProcess)
@@ -101,6 +100,10 @@ func TestUnattendedInstall(t *testing.T) {
 		}
 		processes = now
 	}
+
+	t.Log("a round with an edited file")
+	contains(t, atOnce(t, all, func(*machine) string { return "sed -i s/infinity/999999/ cluster.yaml\n" + setUp + apply }), `"changed":true`)
+	a.awaits(t, "busybox ps", "sleep 999999")
 
 	t.Log("three commands at once, with three files")
 	atOnce(t, all, func(m *machine) string {
@@ -127,26 +130,26 @@ func TestUnattendedInstall(t *testing.T) {
 func TestInstallOnThreeExternalServers(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
-	p, all, blocks := freshMachines(t, ownNATS)
+	p, all, blocks := freshMachines(t, "docs/nats.md")
+	settings, file, first, rest := blocks[0], blocks[1], blocks[2], blocks[3]
 	if out, err := exec.Command("go", "build", "-o", "../../bin/nats-server", "github.com/nats-io/nats-server/v2").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	a, b := all[0], all[1]
 	serve := func(accounts string) {
 		for _, m := range all {
-			m.run(t, "sudo tee /etc/nats.conf", fmt.Sprintf("server_name: %s\njetstream {store_dir: /var/lib/nats, sync_interval: always}\n"+
-				"cluster {name: own, port: 6222, routes: [nats://10.0.0.1:6222, nats://10.0.0.2:6222, nats://10.0.0.3:6222]}\n%s\n", m.name, accounts))
+			m.run(t, "sudo tee /etc/nats.conf", fmt.Sprintf("server_name: %s\n%s%s\n", m.name, settings, accounts))
 			m.run(t, "sudo systemctl stop nats || true; sudo systemd-run --collect --unit nats /src/bin/nats-server -c /etc/nats.conf")
 		}
 	}
 	serve("accounts {other {users: [{user: u, password: p}]}}")
-	a.run(t, "cat >cluster.yaml", blocks[0])
-	contains(t, p.run(t, a, blocks[1]), "sync_interval: always", "sudo regent init cluster.yaml")
+	a.run(t, "cat >cluster.yaml", file)
+	contains(t, p.run(t, a, first), "sync_interval: always", "sudo regent init cluster.yaml")
 	a.refuses(t, "sudo regent init cluster.yaml", "", "add the accounts above")
 	b.refuses(t, "sudo regent join", a.run(t, "sudo regent invite")+"\n", "REGENT_default {")
 	accounts := a.run(t, "cat regent.conf")
 	serve(accounts)
-	contains(t, p.run(t, a, blocks[2]), "ssh c sudo regent join", "myapp runs on regent@a; standbys: regent@b, regent@c")
+	contains(t, p.run(t, a, rest), "ssh c sudo regent join", "myapp runs on regent@a; standbys: regent@b, regent@c")
 	changesApps(t, all)
 	a.fails(t, "grep -v ^nats cluster.yaml | sudo regent apply /dev/stdin --yes", "would found a second cluster")
 

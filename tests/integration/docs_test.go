@@ -21,9 +21,8 @@ import (
 )
 
 // TestTypedCommands runs the example of docs/erlang.md. In the same
-// cluster it runs the commands for the nats CLI in nats.md, and the everyday ones of
-// maintenance.md, in the order of the pages. If a page shows output, the real
-// output must match.
+// cluster it runs the commands of nats-cli.md, and the everyday ones of
+// maintenance.md, in the order of the pages.
 func TestTypedCommands(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
@@ -40,7 +39,9 @@ func TestTypedCommands(t *testing.T) {
 		d.Until("the cluster is at rest", d.at, rig.AtRest)
 		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
-	d.typed(readPage(t, "../../docs/nats.md"), "Looking inside with the nats CLI")
+	for _, heading := range []string{"The nats CLI", "What happens in the cluster?", "How do I see the servers?"} {
+		d.typed(readPage(t, "../../docs/nats-cli.md"), heading)
+	}
 	d.everyday(readPage(t, "../../docs/maintenance.md"))
 	for name, p := range d.nodes {
 		if code := p.Terminate(); code != 0 {
@@ -149,13 +150,10 @@ func (d *documented) typed(p page, heading string) {
 				continue
 			}
 			ran++
-			words := shellWords(command)
+			words := shellWords(strings.TrimPrefix(command, "sudo "))
 			path := map[string]string{"regent": d.Program, "nats": d.nats}[words[0]]
 			if path == "" {
 				d.T.Fatalf("%s: the test knows no program %q", heading, words[0])
-			}
-			if len(words) > 4 && words[3] == "stream" && words[4] == "view" {
-				continue // this needs a terminal; see TestNATSCLI
 			}
 			d.output(path, words[1:]...)
 		}
@@ -180,26 +178,9 @@ func (d *documented) everyday(p page) {
 			d.interrupted(args)
 			continue
 		}
-		if strings.Join(args, " ") == "cookie rotate" {
-			d.rotates(args)
-			continue
-		}
 		if r := d.host.Run(args...); r.Code != 0 {
 			d.T.Errorf("regent %v: exit code %d\n%s", args, r.Code, r.ErrOut)
 		}
-	}
-}
-
-// rotates replaces the cookie by following the documentation.
-func (d *documented) rotates(args []string) {
-	d.T.Helper()
-	for _, args := range [][]string{{"cookie", "init", "--cookie-file", d.File("cookie.next")}, args} {
-		if r := d.host.Run(args...); r.Code != 0 {
-			d.T.Errorf("regent %v: exit code %d\n%s", args, r.Code, r.ErrOut)
-		}
-	}
-	if err := os.Rename(d.File("cookie.next"), d.File("cookie")); err != nil {
-		d.T.Error(err)
 	}
 }
 
@@ -213,10 +194,10 @@ func (d *documented) interrupted(args []string) {
 	}
 }
 
-// TestTwoMachines runs the recipe for two machines and an arbiter. Here all addresses belong to this machine.
+// TestTwoMachines runs the file for two machines and an arbiter. Here all addresses belong to this machine.
 func TestTwoMachines(t *testing.T) {
 	t.Parallel()
-	recipe := readPage(t, "../../docs/recipes.md").blocks["What if I have only two machines?"][0]
+	recipe := readPage(t, "../../docs/install.md").blocks["What if I have only two machines?"][0]
 	h := newHost(t)
 	ports := port.Free(t, 6)
 	names := []string{"regent@a", "regent@b", "regent@c"}

@@ -34,14 +34,14 @@ func TestGuides(t *testing.T) {
 	}
 	h.Ready(clients)
 	h.Must("start", "myapp")
-	for _, page := range []string{"monitoring", "maintenance", "access", "operations", "api"} {
+	for _, page := range []string{"nats-cli", "monitoring", "maintenance", "access", "operations", "api"} {
 		h.Ready(clients, "myapp")
 		h.UntilAll("myapp runs on a", clients, runsWhere("regent@a", ""))
 		switch page {
 		case "operations":
 			h.Remove("myapp.conf")
 			h.Run("restart", "myapp") // may or may not see the first crash
-		case "api":
+		case "nats-cli", "api":
 			if testing.Short() {
 				continue // the nats CLI is a download
 			}

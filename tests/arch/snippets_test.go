@@ -33,7 +33,7 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 				if strings.TrimSpace(before) == notConfiguration {
 					continue
 				}
-				loads(t, name, text)
+				loads(t, name, withMachines(text))
 				loaded++
 			case "go":
 				if !inExample(t, text) {
@@ -50,6 +50,17 @@ func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 	if loaded < 5 {
 		t.Errorf("found only %d configurations: the test looks for the wrong thing", loaded)
 	}
+}
+
+var namesMachines = regexp.MustCompile(`(?m)^ *(servers|hosts):`)
+
+// withMachines completes a block whose apps the reader adds to the file of docs/install.md.
+func withMachines(text string) string {
+	if !strings.Contains(text, "nodes: all") || namesMachines.MatchString(text) {
+		return text
+	}
+	indent := text[:len(text)-len(strings.TrimLeft(text, " "))]
+	return text + indent + "servers: [regent@a, regent@b, regent@c]\n"
 }
 
 func inExample(t *testing.T, code string) (found bool) {

@@ -89,6 +89,9 @@ func (a *Authority) AccountJWTs(operator *Authority, revoked []string) map[strin
 	system.Name = "system"
 	nodes := jwt.NewAccountClaims(a.identity.Cluster)
 	nodes.Name, nodes.Exports = "regent", exports(a.cluster)
+	for _, r := range access.Roles {
+		nodes.Imports.Add(&jwt.Import{Name: pulls, Subject: pulls, LocalSubject: jwt.RenamingSubject(pullsOf(r, a.cluster)), Account: a.identity.RoleAccount(r), Type: jwt.Stream})
+	}
 	nodes.Limits.JetStreamLimits = anyStreamsOnDisk
 	nodes.Limits.MemoryStorage = jwt.NoLimit
 	tokens := map[string]string{

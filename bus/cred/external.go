@@ -48,12 +48,17 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 		}
 		line("      { %s: %q%s }", o.kind, o.subject, answers)
 	}
+	line("    ]\n    imports: [")
+	for _, r := range access.Roles {
+		line("      { stream: { account: %s, subject: %q }, to: %q }", ExternalAccount(a.cluster, r), pulls, pullsOf(r, a.cluster))
+	}
 	line("    ]\n  }")
 	for _, r := range access.Roles {
 		line("  %s {", ExternalAccount(a.cluster, r))
 		line("    users: [\n    ]")
 		line(`    default_permissions: { publish: { deny: ">" }, subscribe: { deny: ">" } }`) // each user's own line grants permissions
 		line("    limits: { max_connections: %d, max_subscriptions: %d }", roleConnsMax, roleSubsMax)
+		line("    exports: [\n      { stream: %q, accounts: [%s] }\n    ]", pulls, nodes)
 		line("    imports: [")
 		for _, o := range sharedSubjects(r, a.cluster, jsAPI) {
 			more := ", share: true" // the server tells the nodes who sends a request

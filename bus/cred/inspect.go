@@ -33,18 +33,23 @@ func inspectionSubjects(r access.Role, cluster string) []sharedSubject {
 	for _, subject := range []string{"INFO", "INFO.regent.*", "PING", "PING.regent", "STATS.regent", "STATS.regent.*"} {
 		all = append(all, sharedSubject{subject: "$SRV." + subject, kind: jwt.Service, answers: jwt.ResponseTypeStream, window: 3 * time.Second})
 	}
-	calls := []string{"INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.CREATE.>", "CONSUMER.INFO.>", "CONSUMER.DELETE.>", "CONSUMER.MSG.NEXT.>"}
+	calls := []string{"INFO", "STREAM.NAMES", "STREAM.LIST", "CONSUMER.CREATE.>", "CONSUMER.INFO.>", "CONSUMER.DELETE.>"}
 	if r != access.Admin { // an admin asks the server itself
 		calls = append(calls, "STREAM.MSG.GET.KV_regent_"+cluster)
 	}
 	for _, call := range calls {
-		o := sharedSubject{subject: inspectionOf(r, cluster) + ".api." + call, local: "$JS." + RoleDomain + ".API." + call, kind: jwt.Service}
-		if call == "CONSUMER.MSG.NEXT.>" {
-			o.answers, o.window = jwt.ResponseTypeStream, 10*time.Second
-		}
-		all = append(all, o)
+		all = append(all, sharedSubject{subject: inspectionOf(r, cluster) + ".api." + call, local: "$JS." + RoleDomain + ".API." + call, kind: jwt.Service})
 	}
 	return all
+}
+
+// pulls are the requests for the next messages of a consumer. A service would give them a reply subject that no client may pass on to
+// JetStream. So a role's account exports them as a stream, which keeps the person's own reply subject. The nodes must check that subject.
+const pulls = "$JS." + RoleDomain + ".API.CONSUMER.MSG.NEXT.>"
+
+// pullsOf returns where the pulls of a role arrive in the cluster's account.
+func pullsOf(r access.Role, cluster string) string {
+	return inspectionOf(r, cluster) + ".api.CONSUMER.MSG.NEXT.>"
 }
 
 // anyAck lets "nats stream view" acknowledge without an error. No account imports the subject, and these consumers need no acknowledgement.

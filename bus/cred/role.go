@@ -99,6 +99,8 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	claims.Limits.LeafNodeConn, claims.Limits.Exports = 0, 0
 	if r != access.Holder {
 		claims.Limits.Conn, claims.Limits.Subs = roleConnsMax, roleSubsMax
+		claims.Limits.Exports = 1
+		claims.Exports.Add(&jwt.Export{Name: pulls, Subject: pulls, Type: jwt.Stream})
 	}
 	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
 		claims.Imports.Add(&jwt.Import{
@@ -120,7 +122,7 @@ func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.Tags.Add(roleTag + string(r))
 	claims.Sub.Allow.Add("_INBOX.>")
 	if r != access.Holder {
-		claims.Pub.Allow.Add(anyAck)
+		claims.Pub.Allow.Add(anyAck, pulls)
 	}
 	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
 	api := "regent." + a.cluster + ".api.*."

@@ -127,6 +127,7 @@ func (c *cli) looksInsideAsAPerson() {
 		c.shows([]string{"kv", "ls", "regent_default"}, `(?m)^app\.myapp$`, `(?m)^config$`)
 		c.ownership()
 		c.shows([]string{"kv", "history", "regent_default", "app.myapp"}, `app\.myapp .* PUT .* \{"owner":"node1`)
+		c.viewsEvents()
 		c.shows([]string{"sub", "regent.default.hb.>", "--count", "1"}, `\{"v":1,"node":"node[123]@lxw",`)
 		c.shows([]string{"micro", "ls"}, `node node[123]@lxw`)
 		c.shows([]string{"micro", "info", "regent"}, `node: node[123]@lxw`)

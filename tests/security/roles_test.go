@@ -101,6 +101,7 @@ func TestRolesAreEnforced(t *testing.T) {
 		for _, request := range []string{
 			"regent.default.api.node1=40lxw.status." + p.key, "regent.default.node.node1=40lxw.ping", "$SRV.INFO.regent",
 			"$JS.regent.API.STREAM.INFO.KV_regent_default", "$JS.regent.API.STREAM.INFO.regent_default_events", "$JS.regent.API.DIRECT.GET.regent_default_events",
+			"$JS.regent.API.CONSUMER.MSG.NEXT.regent_default_events.none",
 		} {
 			body := ""
 			if strings.Contains(request, "DIRECT.GET") {
@@ -112,6 +113,7 @@ func TestRolesAreEnforced(t *testing.T) {
 				}
 			}
 		}
+		p.pullsOnlyItsOwn(t, node, r)
 		// Servers and nodes handle requests in order, so this one comes after the attacks.
 		if _, err := p.Request("regent.default.api.node1=40lxw.status."+p.key, nil, wait.Patience); err != nil {
 			t.Fatal(err)
@@ -129,6 +131,32 @@ func TestRolesAreEnforced(t *testing.T) {
 	doc, err := c.nodes[0].Status(t.Context())
 	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != status.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
 		t.Errorf("after the attacks: %+v, %v", doc, err)
+	}
+}
+
+// pullsOnlyItsOwn checks that a person gets the history through a consumer of the role, and nothing from a consumer of somebody else.
+func (p person) pullsOnlyItsOwn(t *testing.T, node *nats.Conn, r access.Role) {
+	t.Helper()
+	const stream, config = "regent_default_events", `{"stream_name":"regent_default_events","config":{"ack_policy":"none"}}`
+	for name, want := range map[string]string{"own": `"type":`, "foreign": "may only read"} {
+		creator, api := p.Conn, "$JS.regent.API"
+		if name == "foreign" {
+			creator, api = node, "$JS.API"
+		}
+		consumer := stream + "." + name + "-" + string(r)
+		inbox, err := p.SubscribeSync(cred.InspectionInbox(r, "default") + "." + name)
+		rig.Check(t, err)
+		wait.Seeing(t, "a pull from "+consumer+" gets "+want, func() (string, bool) {
+			_, _ = creator.Request(api+".CONSUMER.CREATE."+consumer, []byte(config), time.Second) // the pull shows the result
+			rig.Check(t, p.PublishRequest("$JS.regent.API.CONSUMER.MSG.NEXT."+consumer, inbox.Subject, nil))
+			m, err := inbox.NextMsg(time.Second)
+			if err != nil {
+				return err.Error(), false
+			} else if name == "foreign" && strings.Contains(m.Subject, ".event.") {
+				t.Fatalf("%s has taken a message from %s", r, consumer)
+			}
+			return string(m.Data), strings.Contains(string(m.Data), want)
+		})
 	}
 }
 

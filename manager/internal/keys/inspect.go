@@ -34,10 +34,11 @@ func (s Inspections) Start() error {
 	prefix := "regent." + s.Cluster + ".inspect."
 	sub, err := s.Conn.QueueSubscribe(prefix+"*.api.>", "nodes", func(m *nats.Msg) {
 		role, call, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".api.")
-		if !bus.Awaited(m.Reply) {
+		i := inspector{access.Role(role), s.Cluster}
+		if !bus.Awaited(m.Reply) || !i.mayGetAnswer(call, m.Reply) {
 			return
 		}
-		answer, err := s.answer(inspector{access.Role(role), s.Cluster}, call, m)
+		answer, err := s.answer(i, call, m)
 		if err != nil {
 			answer, _ = json.Marshal(apiReply{Error: &apiError{403, "regent: " + err.Error()}}) // texts and numbers can always be encoded
 		}

@@ -52,6 +52,17 @@ var (
 	inboxEnd     = regexp.MustCompile(`^(\.[\w-]{1,64}){1,4}$`)
 )
 
+func (i inspector) isInbox(subject string) bool {
+	end, ok := strings.CutPrefix(subject, cred.InspectionInbox(i.role, i.cluster))
+	return ok && inboxEnd.MatchString(end)
+}
+
+// mayGetAnswer reports whether anything may be sent to the reply subject of a request. The person chooses that of a pull, and it
+// counts in the cluster's account, where it could name a record. The server chooses all others.
+func (i inspector) mayGetAnswer(call, reply string) bool {
+	return !strings.HasPrefix(call, "CONSUMER.MSG.NEXT.") || i.isInbox(reply)
+}
+
 // consumerRequest creates a consumer.
 type consumerRequest struct {
 	Stream string                   `json:"stream_name"`
@@ -73,9 +84,9 @@ func (i inspector) consumer(stream, name string, body []byte) (consumerRequest, 
 		AckPolicy:      jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: 5 * time.Minute,
 		Metadata: map[string]string{inspectorKey: string(i.role)},
 	}
-	if inbox := cred.InspectionInbox(i.role, i.cluster); a.DeliverSubject != "" {
-		if end, ok := strings.CutPrefix(a.DeliverSubject, inbox); !ok || !inboxEnd.MatchString(end) {
-			return asked, fmt.Errorf("this login needs --inbox-prefix %s", inbox)
+	if a.DeliverSubject != "" {
+		if !i.isInbox(a.DeliverSubject) {
+			return asked, fmt.Errorf("this login needs --inbox-prefix %s", cred.InspectionInbox(i.role, i.cluster))
 		}
 		c.DeliverSubject, c.IdleHeartbeat, c.InactiveThreshold = a.DeliverSubject, 5*time.Second, 10*time.Second
 	}

@@ -39,3 +39,14 @@ func TestConsumerOfAViewerOnlyReadsOpenRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestPullIsAnsweredOnlyInTheInboxOfItsRole(t *testing.T) {
+	for reply, want := range map[string]bool{
+		"regent.c.inspect.viewer.inbox.x": true, "regent.c.inspect.admin.inbox.x": false, "regent.c.inspect.viewer.inbox.>": false,
+		"regent.c.inspect.viewer.inboxes.x": false, "$KV.regent_c.app.web": false, "_INBOX.x": false, "_R_.x": false,
+	} {
+		if got := (inspector{access.Viewer, "c"}).mayGetAnswer("CONSUMER.MSG.NEXT.s.n", reply); got != want {
+			t.Errorf("%s: %t", reply, got)
+		}
+	}
+}

@@ -24,6 +24,7 @@ type decoder struct {
 	// decoder.finish uses these fields after the last file.
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
 	strays     []stray
+	hostsAt    map[node.Name]Position // host names in the lists of apps
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // positions of the elements of App.Included
 

@@ -12,6 +12,8 @@ func TestAnAppIsOneBlock(t *testing.T) {
 		{"all in the order of servers", abc, "nodes: all", "nodes: [r@c, r@a, r@b]"},
 		{"all in distributed", abc, "nodes: [r@c, r@a, r@b]", "nodes: all"},
 		{"a new host comes last", abc + "hosts: {a: 10.0.0.1, A0: 10.0.0.4}\n", "nodes: all", "nodes: [r@c, r@a, r@b, r@A0]"},
+		{"host names", abc + "hosts: {d: 10.0.0.4}\n", "nodes: [b, [d, r@c], a]", "nodes: [r@b, [r@d, r@c], r@a]"},
+		{"host names in distributed", "hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}\n", "nodes: [regent@c, regent@a, regent@b]", "nodes: [c, a, b]"},
 		{"only hosts", "hosts: {b: 10.0.0.2, a: 10.0.0.1, c: 10.0.0.3}\n", "nodes: all", "nodes: [regent@b, regent@a, regent@c]"},
 		{"no arbiter", "servers: [r@a, r@b]\narbiter: r@c\nhosts: {c: 10.0.0.3}\nsync: {optional: [r@c, r@d], timeout: 1s}\n", "nodes: all", "nodes: [r@a, r@b, r@d]"},
 		{"no other cluster", abc + "hosts: {far: 10.9.0.1}\ncookies: {r@far: {file: f, server: far}}\n", "nodes: all", "nodes: [r@c, r@a, r@b]"},
@@ -40,6 +42,10 @@ func TestAllHasTheNodesOfOtherApps(t *testing.T) {
 func TestMistakesInTheNodesOfAnApp(t *testing.T) {
 	for text, want := range map[string]string{
 		"apps: {web: {nodes: all}}":                                            "f.yaml:1:21: all stands for no node",
+		"servers: [r@alpha]\napps: {web: {nodes: [alpha, alpah]}}":             "f.yaml:2:29: the file names no node on the host alpah",
+		"servers: [x@a, y@a, z@a]\napps: {web: {nodes: [a]}}":                  "the host a has several nodes: x@a, y@a, z@a",
+		"servers: [r@a]\napps: {web: {nodes: [a, r@a]}}":                       "f.yaml:2:22: node r@a is repeated",
+		"servers: [r@a]\narbiter: r@c\napps: {web: {nodes: [a, c]}}":           "arbiter r@c is also in distributed",
 		"apps: {web: {nodes: []}}":                                             "the list of nodes is empty",
 		"apps: {web: {nodes: r@a}}":                                            "expected a list of nodes",
 		"apps: {web: {nodes: [all]}}":                                          "all",

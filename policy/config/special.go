@@ -105,12 +105,12 @@ func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
 		if len(group) == 0 {
 			d.errorf(item.At, "expected a node name, found an empty group")
 		}
-		groups = append(groups, d.nodes(group, "the list", seen))
+		groups = append(groups, d.nodesOrHosts(group, seen))
 	}
 	if len(d.errors) > before {
 		return nil
 	}
-	d.config.at.mention(slices.Concat(groups...), seen)
+	d.config.at.mention(slices.DeleteFunc(slices.Concat(groups...), isHostOnly), seen)
 	return groups
 }
 

@@ -109,6 +109,26 @@ func TestNodeThatWasDownCatchesUp(t *testing.T) {
 	})
 }
 
+func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		s.Nodes["n3@h"].Stop()
+		time.Sleep(10 * time.Second)
+		file := s.drafts("remote_apply: true", "") // no plan compares this key
+		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
+		var out bytes.Buffer
+		code := make(chan int)
+		go func() {
+			code <- Main(s.Context(), []string{"apply", "--yes", "--json", file}, strings.NewReader(""), &out, &out)
+		}()
+		time.Sleep(2 * time.Second)
+		s.Boot("n3@h")
+		if got := <-code; got != 0 || !strings.Contains(out.String(), `"installed":["n1@h","n2@h","n3@h"]`) {
+			s.t.Fatalf("exit code %d:\n%s", got, &out)
+		}
+		s.allHave(s.read(file))
+	})
+}
+
 func TestSecondCommandWaitsAndFinishesTheWorkOfAKilledOne(t *testing.T) {
 	tell(t, remoteWeb, func(s *story) {
 		last := s.read(s.Nodes["n1@h"].File)

@@ -401,7 +401,7 @@ func TestRefusalsMapToExitCodes(t *testing.T) {
 		{&machine.Refusal{Kind: machine.RefuseNeedsApp, Reason: "db"}, 1, "regent: stop on node1@lxw: needed app not started: db\n"},
 		{&machine.Refusal{Kind: machine.RefuseNotLoaded, Reason: "any text"}, 1, "regent: stop on node1@lxw: there is no app \"myapp\" (not loaded)\nhint: " + hintNotLoaded + "\n"},
 		{&machine.Refusal{Kind: machine.RefuseNotRunning, Reason: "myapp runs nowhere. Start it"}, 1,
-			"regent: stop on node1@lxw: myapp runs nowhere (not running distributed). Start it\n"},
+			"regent: stop on node1@lxw: myapp runs nowhere. Start it\n"},
 		{refuse(machine.RefuseBadType), 2, "regent: stop on node1@lxw: bad type: myapp\n"},
 		{&service.Error{Code: service.CodeInternal, Description: "oops"}, 1, "regent: stop on node1@lxw: oops\n"},
 	} {

@@ -25,10 +25,10 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 	switch e.Kind {
 	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
 		text = fmt.Sprintf("%s is %s", app, e.Kind)
-	case machine.RefuseRemoved, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
+	case machine.RefuseRemoved, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")
 		text = fmt.Sprintf("%s (%s)%s", first, e.Kind, text[len(first):])
-	case machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
+	case machine.RefuseNotRunning, machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
 	case machine.RefuseStopped:
 		if text != string(app) {
 			return err

@@ -158,7 +158,7 @@ func (p *planner) noteNodes() {
 	}
 	for _, n := range absent {
 		if p.doc.FindNode(n).Name == "" {
-			p.note("%s has never joined this cluster. If the node is new, start it. Otherwise correct the name", n)
+			p.note("%s has never joined this cluster. If the machine is new, run: sudo regent invite | ssh %s sudo regent join. Otherwise correct the name", n, n.Host())
 		} else {
 			p.note("%s does not answer, so its files were not compared. Copy the file there. When the node is back, run: regent apply", n)
 		}

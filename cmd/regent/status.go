@@ -209,6 +209,9 @@ func statusText(d *status.Document, colours palette) string {
 	for _, p := range d.Files {
 		b.WriteString(colours.paint(status.Warning, oneLine(p.Text+". "+p.Hint)) + "\n")
 	}
+	for _, line := range d.RemarkLines(func(_ status.Node, r status.Remark) bool { return r.Kind == status.RemarkUnreleased }) {
+		b.WriteString(line + "\n")
+	}
 	nodes := d.Nodes
 	if !d.Quorum.OK { // a node that has just booted can't read which nodes there were
 		nodes = d.KnownNodes()

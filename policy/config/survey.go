@@ -17,13 +17,16 @@ type Survey struct {
 	JobsFollow   bool          `json:"jobs_follow,omitempty"` // the node counts no job as a member of a group; version 0.3.0 does
 	Hashes       Settings      `json:"hashes"`                // of OwnSettings
 
+	// ApplyPlan names the node's plan in a reload that is meant for all nodes, also for those that are down. Version 0.3.0 has none.
+	ApplyPlan string `json:"apply_plan,omitempty"`
+
 	Apps    []policy.App                `json:"apps,omitempty"` // the node could run these apps with the files
 	After   map[policy.App][]policy.App `json:"after,omitempty"`
 	Dropped []policy.App                `json:"dropped,omitempty"` // the node defines these apps, and the files don't
 	Waiting []policy.App                `json:"waiting,omitempty"` // their cleanups need a longer lease, and so a restart of the node
 
 	Running    []RunningUnit `json:"running,omitempty"`
-	Unreleased []string      `json:"unreleased,omitempty"` // units that regent has taken from systemd, and that the files don't name
+	Unreleased []string      `json:"unreleased,omitempty"` // units that the node has taken from systemd, and that the files no longer name
 
 	Storage map[policy.App]string `json:"storage,omitempty"` // what a Compose project fails to say about its data
 }
@@ -74,8 +77,8 @@ func IsSpecKey(key string) bool {
 	return findKey(new(App).specKeys(), key[strings.LastIndex(key, ".")+1:]) != nil
 }
 
-// UnreleasedText says what to do about units that are no longer apps.
+// UnreleasedText says what happens to units that are no longer apps.
 func UnreleasedText(units ...string) string {
 	words := strings.ReplaceAll(strings.Join(units, " "), `\`, `\\`) // for a shell
-	return fmt.Sprintf("regent still blocks %s, which the files no longer name. Run there: regent release %s", strings.Join(units, " and "), words)
+	return fmt.Sprintf("regent keeps %s stopped, so that a boot can't start a copy on each machine. To undo that, run there: regent release %s", strings.Join(units, " and "), words)
 }

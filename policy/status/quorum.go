@@ -174,7 +174,7 @@ func (d *Document) Notices() (lines []string) {
 	for _, n := range d.NodesWhere(func(n Node) bool { return n.WardenFails }) {
 		lines = append(lines, fmt.Sprintf("the warden of %s keeps failing. %s. See the log of the node", n, WithoutWarden))
 	}
-	lines = append(lines, d.RemarkLines(func(_ Node, r Remark) bool { return r.IsTrouble() })...)
+	lines = append(lines, d.RemarkLines(func(_ Node, r Remark) bool { return r.IsTrouble() && r.Kind != RemarkUnreleased })...)
 	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
 	for _, what := range d.Waiting {
 		if !explained || !strings.HasPrefix(what, WaitsForStore) {

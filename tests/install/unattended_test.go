@@ -62,8 +62,12 @@ func changesApps(t *testing.T, all []*machine) {
 	all[1].awaits(t, "bash -c ': </dev/tcp/10.0.0.8/80'", "")
 	contains(t, edit("sed -i /web:/d cluster.yaml"), "stopped web", "regent release nginx.service")
 	a.fails(t, "busybox pidof nginx", "")
-	atOnce(t, all, func(*machine) string { return "sudo regent release nginx.service" }) // an enabled unit would then start on each machine, so a person decides that
 	a.awaits(t, "sudo regent status --check", "all is well")
+	a.fails(t, "sudo regent doctor | grep nginx | grep -v ^ok", "")
+	a.fails(t, "sudo systemctl start nginx; busybox pidof nginx", "") // an enabled unit would start on each machine at its next boot
+	if again := a.run(t, "sudo regent apply cluster.yaml --yes"); strings.Contains(again, "nginx") {
+		t.Errorf("the next command still names the unit:\n%s", again)
+	}
 }
 
 func TestUnattendedInstall(t *testing.T) {
@@ -163,6 +167,7 @@ func TestInstallOnThreeExternalServers(t *testing.T) {
 	} {
 		a.awaits(t, "sudo nats --context bob "+command, want)
 	}
+	a.awaits(t, "sudo timeout 20 script -qec 'nats --context bob stream view regent_default_events 25 --subject regent.default.event.app_started.myapp' /dev/null", `"type":"app_started"`)
 	a.fails(t, "sudo nats --context bob kv get regent_default config", "role admin")
 	a.fails(t, "sudo nats --context bob kv put regent_default app.myapp x", "")
 }

@@ -14,7 +14,9 @@ import (
 // remarks returns the trouble that a running node has noticed by itself.
 func remarks(d *status.Document, n node.Name) (checks []Check) {
 	for _, r := range d.FindNode(n).Remarks {
-		if r.IsTrouble() {
+		if r.Kind == status.RemarkUnreleased {
+			checks = append(checks, ok("apps of "+string(n), "%s", status.OneLine(r.Text)))
+		} else if r.IsTrouble() {
 			checks = append(checks, trouble("apps of "+string(n), r.App, r.Text))
 		}
 	}

@@ -25,6 +25,9 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
+	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
+		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
+	})
 	<-storage
 	return &s
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -182,6 +183,11 @@ func sanitizeFiles(in *policy.Files) *policy.Files {
 	if len(f.Hashes) == 0 {
 		f.Hashes = nil
 	}
+	f.Replaced = maps.Clone(in.Replaced)
+	maps.DeleteFunc(f.Replaced, func(_ string, r policy.Replacement) bool {
+		return slices.ContainsFunc(r.Old, func(hash string) bool { return labelOrEmpty(hash, idMax) == "" })
+	})
+	f.KeepValidReplaced()
 	return f
 }
 

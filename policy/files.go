@@ -1,6 +1,9 @@
 package policy
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // FileState says how a node's configuration files on disk differ from what the node uses. Empty: they don't.
 type FileState string
@@ -21,6 +24,57 @@ type Files struct {
 	Unapplied bool              `json:"unapplied,omitempty"`  // like NewSpec, but the node would stay up
 	Cookie    string            `json:"cookie,omitempty"`     // fingerprint of the cookie that is the key of the hashes
 	Hashes    map[string]string `json:"hashes,omitempty"`     // of the settings in use, by key
+
+	Replaced map[string]Replacement `json:"replaced,omitempty"` // for the keys of Hashes that "regent apply" has changed on this node
+}
+
+// Replacement says which settings of an app "regent apply" has replaced. That command is meant for all nodes, unlike a reload.
+// So a node that still uses such settings has missed it, and does not differ on purpose.
+type Replacement struct {
+	At  Time     `json:"at"`
+	Old []string `json:"old"` // hashes, the latest last
+	New string   `json:"new"`
+}
+
+const replacedMax = 8 // hashes in Replacement.Old
+
+// NoteApply adds to Replaced how an apply has changed an app's key, whose hash was old. It changes no map in place.
+func (f *Files) NoteApply(key, old string, now Time) {
+	r, hash := f.Replaced[key], f.Hashes[key]
+	if old == "" || hash == "" || old == hash {
+		return
+	}
+	all := append(slices.DeleteFunc(slices.Clone(r.Old), func(h string) bool { return h == hash }), old)
+	next := map[string]Replacement{}
+	maps.Copy(next, f.Replaced)
+	next[key] = Replacement{At: max(now, r.At+1), Old: all[max(len(all)-replacedMax, 0):], New: hash}
+	f.Replaced = next
+}
+
+// KeepValidReplaced forgets the settings that have changed in another way since their apply. It changes no map in place.
+func (f *Files) KeepValidReplaced() {
+	f.Replaced = maps.Clone(f.Replaced)
+	maps.DeleteFunc(f.Replaced, func(key string, r Replacement) bool {
+		return r.New == "" || r.New != f.Hashes[key] || len(r.Old) == 0 || len(r.Old) > replacedMax || slices.Contains(r.Old, "")
+	})
+	if len(f.Replaced) == 0 {
+		f.Replaced = nil
+	}
+}
+
+// MissedApply returns the keys whose settings on this node an apply has replaced on some node, and no later apply has brought back. They are sorted.
+func (f *Files) MissedApply(all []*Files) (keys []string) {
+	for _, other := range all {
+		for _, key := range slices.Sorted(maps.Keys(other.Replaced)) {
+			r, hash := other.Replaced[key], f.Hashes[key]
+			restored := func(g *Files) bool { return g.Replaced[key].New == hash && g.Replaced[key].At > r.At }
+			if slices.Contains(r.Old, hash) && !slices.ContainsFunc(all, restored) {
+				keys = append(keys, key)
+			}
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // Equal reports whether two reports say the same. Both may be nil.
@@ -28,5 +82,6 @@ func (f *Files) Equal(g *Files) bool {
 	if f == nil || g == nil {
 		return f == g
 	}
-	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Unapplied == g.Unapplied && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes)
+	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Unapplied == g.Unapplied && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes) &&
+		maps.EqualFunc(f.Replaced, g.Replaced, func(a, b Replacement) bool { return a.At == b.At && a.New == b.New && slices.Equal(a.Old, b.Old) })
 }

@@ -310,7 +310,27 @@ func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rol
 	}
 	var due []nodePlan
 	for _, n := range plan.Reload {
-		due = append(due, reloads[slices.IndexFunc(reloads, func(p nodePlan) bool { return p.node == n })])
+		p := reloads[slices.IndexFunc(reloads, func(p nodePlan) bool { return p.node == n })]
+		p.Plan = cmp.Or(p.survey().ApplyPlan, p.Plan)
+		due = append(due, p)
 	}
-	return c.applyReloads(ctx, due)
+	if err := c.applyReloads(ctx, due); err != nil {
+		return err
+	}
+	c.awaitNewSettings(ctx, plan.Reload)
+	return nil
+}
+
+// awaitNewSettings waits a moment for the heartbeats of the reloaded nodes. Until then, they seem to have missed this command.
+func (c *client) awaitNewSettings(ctx context.Context, reloaded []node.Name) {
+	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
+	defer cancel()
+	lags := func(p status.FileProblem) bool {
+		return p.Kind == status.MissedApply && slices.ContainsFunc(p.Nodes, func(n node.Name) bool { return slices.Contains(reloaded, n) })
+	}
+	for len(reloaded) > 0 {
+		if doc, err := c.status(ctx); err != nil || !slices.ContainsFunc(doc.Files, lags) || !bus.Sleep(ctx, 100*time.Millisecond) {
+			return
+		}
+	}
 }

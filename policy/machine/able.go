@@ -92,6 +92,8 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return m.whyIneligible(a), a.fitness.CheckError()
 	case noData != "":
 		return noData, whyNoData
+	case m.leavesToNewerSettings(a):
+		return status.StandingOutdated, ""
 	case a.fitness.Failed(): // checked last: this reason is ignored on a retry, and must not hide others
 		return status.StandingFailed, a.fitness.WhyFailed()
 	}

@@ -106,6 +106,7 @@ func (m *Machine) decideAgenda() {
 		g.held, g.stirred, g.due, g.troubleAt = nil, false, 0, m.lease.TroubleAt()
 	}
 	if g.nodes {
+		m.findMissedApplies()
 		for _, a := range m.apps {
 			a.queue.skippable = false // the better node may have gone
 			if !a.onAgenda && a.rec != nil && (m.hasChanged(a.rec.Owner) || m.followsMountBar(a)) {
@@ -185,7 +186,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	switch rec := a.rec; {
 	case a.Spec == nil:
 		return a.run == nil && !a.started || a.run.works()
-	case a.HasAddresses && a.fitness.DependsOnPeers(), m.dataDependsOnPeers(a), m.diskDependsOnPeers(a):
+	case a.HasAddresses && a.fitness.DependsOnPeers(), m.dataDependsOnPeers(a), m.diskDependsOnPeers(a), m.files.missed.has(m.cfg.Self, a.App):
 		return false
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)

@@ -59,12 +59,14 @@ func (m *Machine) keepsIneligible(a *app) bool {
 	return m.heldOn(head) == self || stuck != nil
 }
 
-// refuseUnfit refuses to bring the app to this node while its check fails, while it lacks the data, or while a failed cleanup blocks it.
+// refuseUnfit refuses to bring the app to this node while its check fails, while it lacks the data or the new settings, or while a failed cleanup blocks it.
 func (m *Machine) refuseUnfit(a *app) *Refusal {
 	if why, text := m.groupObstacle(a); why == status.StandingIneligible {
 		return refuse(RefuseNowhere, "%s fails the check eligible of %s: %s. See: regent why %[2]s", m.cfg.Self, a.App, text)
 	} else if why == status.StandingNoData {
 		return refuse(RefuseNowhere, "%s lacks the data of %s: %s. See: regent why %[2]s", m.cfg.Self, a.App, text)
+	} else if why == status.StandingOutdated {
+		return refuse(RefuseUnfit, "%s has missed a regent apply, and would start %s with its old settings. %s", m.cfg.Self, a.App, status.CatchUpHint)
 	} else if a.rec.IsBlocked() {
 		return a.refuseByNote()
 	}

@@ -4,9 +4,10 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
-// FilesRead describes this node's configuration files. It is only for display.
+// FilesRead describes this node's configuration files. Only missed.go decides by it.
 type FilesRead struct {
 	Files policy.Files  // without OtherSpec, NewSpec and Unapplied, which the machine sets
 	Specs []policy.Spec // as in the files on disk; empty: the files leave this to the cluster
@@ -17,10 +18,12 @@ type files struct {
 	FilesRead
 	known        bool
 	comparedWith string // digest of the specification for which OtherSpec is valid; comparing many apps is slow
+	missed       missedApplies
 }
 
 func (in FilesRead) apply(m *Machine) {
-	m.files = files{FilesRead: in, known: true}
+	m.files = files{FilesRead: in, known: true, missed: m.files.missed}
+	m.findMissedApplies()
 	m.markChanged()
 }
 
@@ -37,4 +40,18 @@ func (m *Machine) filesReport() *policy.Files {
 		f.Files.NewSpec, f.Files.Unapplied = isNew && exits, isNew && !exits
 	}
 	return new(f.Files)
+}
+
+// filesReports returns what the nodes that are up say about their files.
+func (m *Machine) filesReports() map[node.Name]*policy.Files {
+	reports := map[node.Name]*policy.Files{}
+	if own := m.filesReport(); own != nil {
+		reports[m.cfg.Self] = own
+	}
+	for _, mb := range m.members {
+		if mb.isUp() && mb.heartbeat.Config != nil {
+			reports[mb.name] = mb.heartbeat.Config
+		}
+	}
+	return reports
 }

@@ -63,7 +63,7 @@ type Heartbeat struct {
 	Waiting    []string        `json:"waiting,omitempty"`     // what the node waits for; only for display
 	BadDisk    bool            `json:"bad_disk,omitempty"`    // the node can't write its state file; only for display
 	Held       []HeldMove      `json:"held,omitempty"`        // only for display
-	Config     *policy.Files   `json:"config,omitempty"`      // only for display
+	Config     *policy.Files   `json:"config,omitempty"`      // for display, and for missed.go
 	Heard      []Echo          `json:"heard,omitempty"`       // only while the node runs a distributed app
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display

@@ -180,16 +180,7 @@ func (m *Machine) downSince(mb *member) policy.Time {
 
 // fileProblems compares the files of all nodes that are up.
 func (m *Machine) fileProblems() []status.FileProblem {
-	reports := map[node.Name]*policy.Files{}
-	if own := m.filesReport(); own != nil {
-		reports[m.cfg.Self] = own
-	}
-	for _, mb := range m.members {
-		if mb.isUp() && mb.heartbeat.Config != nil {
-			reports[mb.name] = mb.heartbeat.Config
-		}
-	}
-	return status.CompareFiles(reports, func(n node.Name, key string) bool {
+	return status.CompareFiles(m.filesReports(), func(n node.Name, key string) bool {
 		if name, isApp := strings.CutPrefix(key, "apps."); isApp {
 			a := m.findApp(policy.App(name))
 			return a != nil && (a.Spec == nil || a.listed(n))

@@ -158,7 +158,7 @@ func (d *Document) weaknesses() []string {
 				continue
 			}
 			switch standby.Standing {
-			case StandingAbsent, StandingSyncing, StandingDrained: // listed above
+			case StandingAbsent, StandingSyncing, StandingDrained, StandingOutdated: // listed above
 			case StandingDenied, StandingHidden: // the operator wants this
 			default:
 				all = append(all, standbyLine(a, standby))

@@ -12,9 +12,9 @@ import (
 
 // FileProblem names nodes whose configuration files need attention.
 type FileProblem struct {
-	Kind  string      `json:"kind"` // a policy.FileState, DiffersFromCluster or DiffersFromNodes
+	Kind  string      `json:"kind"` // a policy.FileState, DiffersFromCluster, DiffersFromNodes or MissedApply
 	Nodes []node.Name `json:"nodes"`
-	Keys  []string    `json:"keys,omitempty"` // only with DiffersFromNodes
+	Keys  []string    `json:"keys,omitempty"` // only with DiffersFromNodes and MissedApply
 	Text  string      `json:"text"`
 	Hint  string      `json:"hint"`
 
@@ -26,7 +26,11 @@ type FileProblem struct {
 const (
 	DiffersFromCluster = "differs_from_cluster"
 	DiffersFromNodes   = "differs_from_nodes"
+	MissedApply        = "missed_apply"
 )
+
+// CatchUpHint is the advice for a node that has missed an apply.
+const CatchUpHint = "To catch up, run again: regent apply FILE. Without remote_apply, copy the file there, and run: regent apply"
 
 const hintApply = "If the files are old, replace them. If they are new, run: regent apply. With remote_apply, run for both: regent apply FILE"
 
@@ -52,7 +56,40 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 			problems = append(problems, p)
 		}
 	}
-	return append(problems, compareHashes(nodes, files, uses)...)
+	return slices.Concat(problems, describeMissed(MissedApplies(files), uses), compareHashes(nodes, files, uses))
+}
+
+// MissedApplies returns the outdated keys of each node that has any.
+func MissedApplies(files map[node.Name]*policy.Files) map[node.Name][]string {
+	nodes, missed := slices.Sorted(maps.Keys(files)), map[node.Name][]string{}
+	var witnesses []*policy.Files
+	for _, n := range nodes {
+		if f := files[n]; len(f.Replaced) > 0 {
+			witnesses = append(witnesses, f)
+		}
+	}
+	for _, n := range nodes {
+		if keys := files[n].MissedApply(witnesses); len(keys) > 0 {
+			missed[n] = keys
+		}
+	}
+	return missed
+}
+
+// describeMissed has one problem for all nodes that have missed the same changes.
+func describeMissed(missed map[node.Name][]string, uses func(node.Name, string) bool) (problems []FileProblem) {
+	for _, n := range slices.Sorted(maps.Keys(missed)) {
+		keys := slices.DeleteFunc(missed[n], func(key string) bool { return !uses(n, key) })
+		if i := slices.IndexFunc(problems, func(p FileProblem) bool { return slices.Equal(p.Keys, keys) }); i >= 0 {
+			problems[i].Nodes = append(problems[i].Nodes, n)
+		} else if len(keys) > 0 {
+			problems = append(problems, FileProblem{Kind: MissedApply, Nodes: []node.Name{n}, Keys: keys, Hint: CatchUpHint})
+		}
+	}
+	for i, p := range problems {
+		problems[i].Text = fmt.Sprintf("a regent apply has not reached %s: the settings of %s are outdated there", listOf(p.Nodes), listOf(p.Keys))
+	}
+	return problems
 }
 
 // compareHashes finds the most common value of each key, and names the nodes that have another value.
@@ -113,7 +150,7 @@ func appOfSharedKey(key string) string {
 // isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node,
 // and nothing protects a directory that only some nodes name.
 func (p FileProblem) isMistake() bool {
-	return p.RestartFails || p.Unapplied || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
+	return p.RestartFails || p.Unapplied || p.Kind == MissedApply || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
 }
 
 // FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings
@@ -146,7 +183,7 @@ func (d *Document) warnOfFailedReload() {
 	for k := range d.Apps {
 		failed := except(d.FailsWithOtherSettings(&d.Apps[k]), d.Files[i].Nodes)
 		for j, p := range d.Files {
-			if len(failed) > 0 && (j == i || p.Kind == DiffersFromNodes) {
+			if len(failed) > 0 && (j == i || p.Kind == DiffersFromNodes || p.Kind == MissedApply) {
 				d.Files[j].Hint = fmt.Sprintf("Don't reload yet: %s does not work on %s, which has the new settings. See: regent why %[1]s", d.Apps[k].Name, failed[0])
 			}
 		}

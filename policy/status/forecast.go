@@ -137,7 +137,7 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	homeless := func(format string, args ...any) Forecast {
 		return Forecast{App: a.Name, Fate: FateHomeless, Now: a.Node, Reason: fmt.Sprintf(format, args...)}
 	}
-	next := a.lastStop(load, without)
+	next := cmp.Or(a.lastStop(load, without), a.choose(load, without, func(c Candidate) bool { return c.Standing == StandingOutdated }))
 	switch {
 	case next == "":
 		return homeless("no other node can run it%s", a.obstacles(without))

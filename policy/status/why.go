@@ -398,6 +398,7 @@ const (
 	StandingNoRecords  Standing = "no_records"
 	StandingIneligible Standing = "not_eligible"
 	StandingNoData     Standing = "no_data"
+	StandingOutdated   Standing = "outdated"
 	StandingUnchecked  Standing = "not_checked"
 	StandingBlocked    Standing = "blocked"
 	StandingNewer      Standing = "newer"
@@ -429,6 +430,7 @@ var standingWords = map[Standing]wording{
 	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
 	StandingIneligible: {text: "it fails the check eligible: {error}"},
 	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there. To use what it has, run: regent accept {app} --on {node}"},
+	StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", CatchUpHint},
 	StandingUnchecked:  {text: "its check eligible has no result yet"},
 	StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
 	StandingFailed:     {"the app failed there: {error}", "Fix the cause, then run: regent reset {app}"},

@@ -34,6 +34,7 @@ import (
 const (
 	plansMax    = 16              // plans that wait for a confirmation
 	readFileMax = 5 * time.Second // a file may be on a mount that hangs
+	byApply     = "-apply"        // ends the name of a plan: see config.Survey.ApplyPlan
 	detailsFile = "reload.json"   // in the data directory; see service.ReloadReply.Details
 )
 
@@ -56,6 +57,8 @@ type Reloader struct {
 	told   machine.FilesRead // what the state machine knows
 	closed bool
 
+	replaced map[string]policy.Replacement // as in replacedFile
+
 	stopped []stoppedUnit // see remarkUnstarted
 
 	reception reception
@@ -72,7 +75,7 @@ type shownPlan struct {
 
 // NewReloader returns a Reloader. It changes the Runners, so call their method First before.
 func NewReloader(s ReloadSettings) *Reloader {
-	return &Reloader{ReloadSettings: s, planned: make(chan struct{}, 1)}
+	return &Reloader{ReloadSettings: s, planned: make(chan struct{}, 1), replaced: readReplaced(s.Runners)}
 }
 
 // Close makes later reloads fail with agent.ErrEnded.
@@ -177,14 +180,19 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 
 // Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.
 func (r *Reloader) Reload(ctx context.Context, c, from *config.Config) ([]config.Change, error) {
-	changes, await, err := r.apply(ctx, c, from)
+	return r.reload(ctx, c, from, false)
+}
+
+// reload is like Reload. A change that is meant for all nodes makes the old settings outdated everywhere.
+func (r *Reloader) reload(ctx context.Context, c, from *config.Config, everywhere bool) ([]config.Change, error) {
+	changes, await, err := r.apply(ctx, c, from, everywhere)
 	if err == nil {
 		err = await()
 	}
 	return changes, err
 }
 
-func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []config.Change, await func() error, _ error) {
+func (r *Reloader) apply(ctx context.Context, c, from *config.Config, everywhere bool) (_ []config.Change, await func() error, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	plan, err := r.Plan(c)
@@ -212,7 +220,11 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config) (_ []confi
 		r.Runners.Log.Warn("reload: "+w.Message, "at", w.Position.String(), "hint", w.Hint)
 	}
 	keepers := slices.Collect(maps.Values(r.Runners.units))
+	before := r.inUse()
 	restarted := r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
+	if everywhere {
+		r.noteApply(c, before)
+	}
 	r.tell(r.describe(c, nil))
 	return plan.Changes, func() error {
 		defer r.Agent.AwaitStatus(ctx) // the caller looks for the remarks of the keepers
@@ -266,11 +278,12 @@ func (r *Reloader) confirm(ctx context.Context, id string) ([]config.Change, err
 	r.mu.Lock()
 	shown := slices.Clone(r.shown)
 	r.mu.Unlock()
+	id, everywhere := strings.CutSuffix(id, byApply)
 	i := slices.IndexFunc(shown, func(p shownPlan) bool { return p.id == id })
 	if i < 0 {
 		return nil, service.Errorf(service.CodeRefused, "the node no longer has this plan. Run the command again")
 	}
-	return r.Reload(ctx, shown[i].files, shown[i].from)
+	return r.reload(ctx, shown[i].files, shown[i].from, everywhere)
 }
 
 // show puts a new plan into the reply. Values and error messages may quote secrets, so they go only into a file.
@@ -294,6 +307,7 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 		reply.Errors, details.Errors = config.DescribeErrors(err)
 	} else {
 		reply.Files = r.survey(r.withOwnJobs(p.files), plan)
+		reply.Files.ApplyPlan = p.id + byApply
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -323,6 +337,9 @@ func stampOf(c *config.Config, cookie string) (stamp string) {
 // WatchFiles keeps the state machine informed about the files on disk, and about the units that they leave stopped, until ctx ends.
 func (r *Reloader) WatchFiles(ctx context.Context) {
 	go r.watchUnits(ctx)
+	r.mu.Lock()
+	r.tell(r.describe(nil, nil)) // the node must know its hashes before it asks for an app, and the files may be slow
+	r.mu.Unlock()
 	var next, trusted time.Time
 	var shown []status.FileProblem
 	var seen string
@@ -353,8 +370,7 @@ func (r *Reloader) WatchFiles(ctx context.Context) {
 
 // describe compares the node with its files, which are nil if the node has none or can't read them.
 func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
-	used, a := r.Agent.Config(), r.Roster.Keys.Get()
-	d := machine.FilesRead{Files: policy.Files{Cookie: a.Fingerprint(), Hashes: used.Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}}
+	d := machine.FilesRead{Files: r.inUse()}
 	if files != nil && err == nil && r.ReadConfig != nil {
 		var plan config.Reload
 		plan, err = r.plan(files)
@@ -367,8 +383,17 @@ func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
 	return d
 }
 
+// inUse returns the hashes of the settings that the node uses.
+func (r *Reloader) inUse() policy.Files {
+	a := r.Roster.Keys.Get()
+	return policy.Files{Cookie: a.Fingerprint(), Hashes: r.Agent.Config().Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}
+}
+
 // tell passes news about the files to the state machine. The caller holds r.mu.
 func (r *Reloader) tell(d machine.FilesRead) {
+	d.Files.Replaced = r.replaced
+	d.Files.KeepValidReplaced()
+	r.saveReplaced(d.Files.Replaced)
 	if !reflect.DeepEqual(d, r.told) {
 		r.told = d
 		r.Agent.Post(d)

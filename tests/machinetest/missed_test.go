@@ -1,0 +1,148 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// versions has the settings of myapp on each node. They outlast a restart.
+type versions struct {
+	*checked
+	files map[string]*policy.Files
+}
+
+// afterMissedApply runs the test when n1, the best node, has returned with the settings that an apply has replaced.
+func afterMissedApply(t *testing.T, test func(versions)) {
+	aloneAndInGroup(t, func(*machine.AppConfig) {}, func(c *checked) {
+		v := versions{c, map[string]*policy.Files{}}
+		v.reloads("one", "n1", "n2", "n3")
+		c.run(10 * time.Second)
+		c.node("n1").kill()
+		c.run(20 * time.Second)
+		v.applies("two", "n2", "n3")
+		v.boots("n1")
+		c.run(time.Minute)
+		c.wantStarts("n1 n2", "n2")
+		test(v)
+	})
+}
+
+func (v versions) reloads(hash string, nodes ...string) {
+	for _, n := range nodes {
+		v.files[n] = &policy.Files{Hashes: map[string]string{"apps.myapp": hash}}
+		v.node(n).step(machine.FilesRead{Files: *v.files[n]})
+	}
+}
+
+func (v versions) applies(hash string, nodes ...string) {
+	for _, n := range nodes {
+		f, old := v.files[n], v.files[n].Hashes["apps.myapp"]
+		f.Hashes = map[string]string{"apps.myapp": hash}
+		f.NoteApply("apps.myapp", old, policy.Time(v.now))
+		v.node(n).step(machine.FilesRead{Files: *f})
+	}
+}
+
+func (v versions) boots(nodes ...string) {
+	for _, n := range nodes {
+		v.node(n).boot()
+		v.node(n).step(machine.FilesRead{Files: *v.files[n]})
+	}
+}
+
+// wantNamed checks which nodes the verdict of a node calls outdated.
+func (v versions) wantNamed(at, nodes string) {
+	v.t.Helper()
+	verdict := v.node(at).document().Check()
+	_, named, _ := strings.Cut(strings.Join(verdict.Reasons, "\n"), "a regent apply has not reached ")
+	if named, _, _ = strings.Cut(named, ": "); named != nodes || nodes == "" && verdict.Level != status.AllWell {
+		v.t.Errorf("verdict of %s: %+v, want %q", at, verdict, nodes)
+	}
+}
+
+func TestNodeThatHasMissedAnApplyWaitsUntilItCatchesUp(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.wantNamed("n1", "n1@h")
+		v.wantNamed("n3", "n1@h")
+		v.wantWhy("n3", "regent apply FILE")
+		v.wantReply("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "has missed a regent apply")
+		v.applies("three", "n2", "n3")
+		v.run(time.Minute)
+		v.wantStarts("", "n2")
+		v.applies("three", "n1")
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+		v.wantNamed("n3", "")
+	})
+}
+
+func TestFailoverPrefersNewSettingsButTakesOldOnes(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.node("n2").kill()
+		v.run(20 * time.Second)
+		v.wantStarts("n3", "n3")
+		v.boots("n2")
+		v.run(time.Minute)
+		v.wantStarts("n2", "n2")
+
+		v.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
+		v.run(5 * time.Second)
+		v.wantReply("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "has missed a regent apply")
+		v.node("n2").kill()
+		v.run(20 * time.Second)
+		v.wantStarts("n1", "n1")
+		v.boots("n2")
+		v.run(time.Minute)
+		v.wantStarts("", "n1") // a healthy app stays
+		v.wantNamed("n2", "n1@h")
+	})
+}
+
+func TestForecastKnowsThatAnOutdatedNodeIsTheLastResort(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		if f := v.node("n3").document().Forecast("n2@h")[0]; f.Then != "n3@h" || f.TriesFirst != "" {
+			t.Errorf("with another standby: %+v", f)
+		}
+		v.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
+		v.run(5 * time.Second)
+		if f := v.node("n3").document().Forecast("n2@h")[0]; f.Then != "n1@h" || !strings.Contains(f.Reason, "old settings") {
+			t.Errorf("without one: %+v", f)
+		}
+	})
+}
+
+func TestOutdatedNodeDoesNotWinAfterAPowerFailure(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.powerOff()
+		v.run(time.Minute)
+		v.boots("n1", "n2", "n3")
+		v.run(time.Minute)
+		v.wantStarts("n2", "n2")
+	})
+}
+
+func TestLaterApplyCanBringOldSettingsBack(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.node("n3").kill()
+		v.run(20 * time.Second)
+		v.applies("one", "n1", "n2")
+		v.boots("n3")
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+		v.wantNamed("n2", "n3@h")
+	})
+}
+
+func TestSettingsMayDifferOnPurpose(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.reloads("its own", "n1")
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+		v.wantNamed("n2", "")
+	})
+}

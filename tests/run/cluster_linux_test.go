@@ -220,7 +220,7 @@ func TestDocumentedLines(t *testing.T) {
 			line = strings.Replace(line, "regent run "+name+" ", runLine(name), 1)
 			if strings.Contains(line, "--peers") {
 				w.withCookie()
-				line = strings.Replace(line, "host1,host2,host3", w.peers(), 1)
+				line = regexp.MustCompile(`--peers \S+`).ReplaceAllLiteralString(line, "--peers "+w.peers())
 			} else {
 				w.startNode()
 			}

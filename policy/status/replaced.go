@@ -1,4 +1,0 @@
-package status
-
-// RemarkReplaced says that the app still runs a program that has been replaced on disk.
-const RemarkReplaced RemarkKind = "replaced"

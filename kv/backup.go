@@ -186,7 +186,7 @@ func specWarning(now *policy.SpecRecord, backup Entry) string {
 		return ""
 	}
 	return "the cluster keeps its own lists and rules. The backup has others: " + strings.Join(other, ", ") +
-		". To use them, write them into the configuration. Then run: regent config apply FILE"
+		". To use them, write them into the configuration. Then run: regent apply FILE"
 }
 
 // mergeLogins adds the logins and the revocations of the backup.

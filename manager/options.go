@@ -240,7 +240,7 @@ func (o *Options) warnIfNeverRuns(log *slog.Logger) {
 	}
 	if !o.Hidden && o.Config.IsUnlisted(self) {
 		log.Warn(fmt.Sprintf("%s is in the list of no app, so it will never run %s. %s", self, what, config.SuggestNode(self, o.Config.DistributedNodes())),
-			"hint", "start the node with a name from distributed (NAME@HOST), or add this name there and run: regent config apply FILE")
+			"hint", "start the node with a name from the nodes of an app (NAME@HOST), or add this name there and run: regent apply FILE")
 	}
 }
 

@@ -128,7 +128,7 @@ func (r *SpecRecord) TooLarge(loading bool) string {
 	specs, loaded := specsSize(r.Specs), specsSize(r.Loaded)
 	switch {
 	case loading && loaded > loadedMax:
-		return fmt.Sprintf("%d apps loaded at run time need %d bytes, and there is room for %d; put them into the configuration, then run: regent config apply FILE",
+		return fmt.Sprintf("%d apps loaded at run time need %d bytes, and there is room for %d; put them into the configuration, then run: regent apply FILE",
 			len(r.Loaded), loaded, loadedMax)
 	case specs+loaded > specsMax:
 		return fmt.Sprintf("%d apps with their lists of nodes need %d bytes, and there is room for %d", len(r.Specs)+len(r.Loaded), specs+loaded, specsMax)

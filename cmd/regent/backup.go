@@ -112,7 +112,7 @@ func newRestore() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Bring back lost records from a backup",
+		Short: "Load a backup, after all voters have lost their data",
 		Long: `Brings back what the cluster has lost: the epochs of apps, permissions given with --persist,
 logins and revocations, stops, drains and pauses. It starts no app. First start the nodes, then
 restore, then start the apps.

@@ -34,34 +34,48 @@ in two. There are known exceptions, such as a virtual machine that was paused.
 The manual lists them in docs/guarantee.md.
 
 On each machine you run a node. The nodes form a cluster, and your program is an app of that
-cluster. To see how it works, run: regent demo
-
-Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
+cluster. One file describes the machines and the apps. To see how it works, run: regent demo`,
 		Example: `  regent demo
-  regent run scheduler -- ./scheduler
-  regent node --sname regent@a --config cluster.yaml --start myapp
-  regent status --watch`,
+  regent init cluster.yaml
+  regent apply cluster.yaml
+  regent status
+  regent run scheduler -- ./scheduler`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	})
 	root.SetFlagErrorFunc(flagError)
-	section := func(heading string, cmds ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: heading, Title: heading})
-		for _, c := range cmds {
-			c.GroupID = heading
-			root.AddCommand(c)
-		}
-	}
-	section("Run one command, without configuration:", newRun())
-	section("Run a node:", newNode(), newErl(), newDemo())
-	section("Control apps:", newStart(), newStop(), newRestart(), newTrigger(), newTakeover(), newRehearse(), newPermit(), newReset(), newAccept())
-	section("Prepare for maintenance:", newDrain(), newUndrain(), newPause(), newResume(), newForget())
-	section("See what happens:", newStatus(), newUI(), newTop(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newNotify(), newVerify())
-	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
-	section("Set up and maintain:", newInit(), newInvite(), newJoin(), newDoctor(), newReport(), newApply(), newConfig(), newReload(), newVoters(), newRecover(), newCookie(), newBackup(), newRestore(), newRelease(), newVersion())
+	section(root, setUp, newDemo(), newInit(), newInvite(), newJoin(), newApply(), newConfig(), newCookie())
+	section(root, "See what happens:", newStatus(), newWhy(), newLogs(), newEvents(), newUI(), newTop(), newNodes(), newApps(), newPlan(), newNotify())
+	section(root, "Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newRehearse(), newTrigger(), newPermit())
+	section(root, "Maintain the machines:", newDrain(), newUndrain(), newPause(), newResume(), newVoters(), newForget(), newRelease(), newBackup())
+	section(root, troubleshoot, newDoctor(), newReset(), newAccept(), newRecover(), newRestore(), newVerify(), newReport(), newVersion())
+	section(root, "Without a configuration file:", newRun())
+	section(root, forExperts, newNode(), newReload())
+	section(root, "Erlang and messages:", newErl(), newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
+	root.SetCompletionCommandGroupID(setUp)
+	root.SetHelpCommandGroupID(troubleshoot)
 	root.AddCommand(newDemoApp(), newShare())
 	finish(root)
 	return root
+}
+
+// The headings of the help that are needed in several places.
+const (
+	setUp        = "Set up:"
+	troubleshoot = "Troubleshoot:"
+	forExperts   = "For experts:"
+)
+
+// The help lists commands in the order in which people need them, not by name.
+func init() { cobra.EnableCommandSorting = false }
+
+// section adds commands under a heading of the parent's help.
+func section(parent *cobra.Command, heading string, cmds ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: heading, Title: heading})
+	for _, c := range cmds {
+		c.GroupID = heading
+		parent.AddCommand(c)
+	}
 }
 
 // finish makes cmd and its subcommands check their arguments. It also lets them return plain errors: such an

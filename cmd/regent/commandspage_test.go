@@ -19,7 +19,11 @@ func commandIndex(root *cobra.Command) string {
 		fmt.Fprintf(&b, "| %s | meaning |\n|---|---|\n", strings.TrimSuffix(g.Title, ":"))
 		for _, top := range root.Commands() {
 			for _, c := range withSubcommands(top) {
-				if top.GroupID == g.ID && !c.HasSubCommands() {
+				heading := top.GroupID
+				if root.ContainsGroup(c.GroupID) { // a subcommand may be for experts
+					heading = c.GroupID
+				}
+				if heading == g.ID && !c.HasSubCommands() {
 					fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", title(c), strings.ReplaceAll(c.CommandPath(), " ", "-"), inMarkdown(c.Short))
 				}
 			}
@@ -44,7 +48,9 @@ func withSubcommands(c *cobra.Command) []*cobra.Command {
 func commandSections(root *cobra.Command) string {
 	var parts []string
 	connection := connectionFlagRows()
-	for _, c := range withSubcommands(root)[1:] {
+	commands := withSubcommands(root)[1:]
+	slices.SortFunc(commands, func(a, b *cobra.Command) int { return strings.Compare(a.CommandPath(), b.CommandPath()) })
+	for _, c := range commands {
 		parts = append(parts, "## "+c.CommandPath()+"\n")
 		if !c.HasSubCommands() {
 			parts = append(parts, "    "+c.Parent().CommandPath()+" "+c.Use+"\n")

@@ -17,13 +17,16 @@ import (
 )
 
 func newConfig() *cobra.Command {
-	return group(&cobra.Command{
+	cmd := group(&cobra.Command{
 		Use:   "config",
-		Short: "Check, show or apply configuration files",
+		Short: "Check or show configuration files",
+		Long:  `Checks or shows configuration files. To give the cluster a changed file, run: regent apply FILE`,
 		Example: `  regent config check cluster.yaml
-  regent config show cluster.yaml
-  regent config apply cluster.yaml`,
-	}, newConfigCheck(), newConfigShow(), newConfigApply(), newConfigSchema())
+  regent config show cluster.yaml`,
+	})
+	section(cmd, "Commands:", newConfigCheck(), newConfigShow(), newConfigSchema())
+	section(cmd, forExperts, newConfigApply())
+	return cmd
 }
 
 func newConfigCheck() *cobra.Command {
@@ -34,8 +37,8 @@ func newConfigCheck() *cobra.Command {
 		Annotations: reads(onlyCookie),
 		Short:       "Find errors in configuration files, and differences between them",
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
-the files with one another: all nodes of a cluster must have the same distributed apps,
-rules, servers and ports. If a file has no "distributed", only its "rules" are compared.
+the files with one another: all nodes of a cluster must have the same lists of nodes,
+rules, servers and ports. If no app of a file has nodes, only its "rules" are compared.
 Different commands, environments or leases are warnings.
 
 With --merge, the files belong to one node, and are checked as that node merges them.

@@ -21,12 +21,12 @@ func newConfigApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "apply FILE…",
 		Annotations: changes(access.Admin),
-		Short:       "Change node lists, failover timeouts and rules in the whole cluster",
+		Short:       "Do one step of apply: give the cluster the lists, timeouts and rules",
 		Long: `This is one step of "regent apply", which is the usual way to change a cluster.
 It changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
-  - for each distributed app: "takeover", "failback", "on_crash_loop", "start_phases",
-    "start_type" and "with"
+  - for each distributed app: "nodes", "failover_timeout", "takeover", "failback",
+    "on_crash_loop", "schedule", "start_phases", "start_type" and "with"
 Several files are merged. The command returns when every node that is up has the change.
 
 Running apps stay where they are. The new lists apply to the next start, failover or command,
@@ -36,7 +36,7 @@ The command does not apply the rest of FILE. Each node reads its commands, envir
 users from its own file. The output names such keys if they differ from what a node uses.
 To apply them, copy FILE to every machine and run: regent reload --all
 
-Stop an app before you remove it from "distributed". This command never changes the voters. If
+Stop an app before you remove it or its nodes. This command never changes the voters. If
 "servers" names other voters, the exit code is 6. To change them, run: regent voters NODE...`,
 		Example: `  regent config apply cluster.yaml
   regent config apply cluster.yaml apps.yaml --json`,

@@ -171,7 +171,7 @@ func newReset() *cobra.Command {
 	var f requestFlags
 	cmd := f.appCommand(service.VerbReset, "reset at", (*client).resetAll, &cobra.Command{
 		Use:   "reset APP [--on NODE]",
-		Short: "Forget the crashes and failures of an app",
+		Short: "Forget an app's crashes and failures, after you have fixed the cause",
 		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
 
 An app that waits for its next attempt starts at once. If the app has left a better node because

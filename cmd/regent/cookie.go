@@ -12,7 +12,7 @@ import (
 func newCookie() *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "cookie",
-		Short: "Manage the cluster's secret, and logins for people",
+		Short: "Make logins for people, and manage the cluster's secret",
 		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it controls the
 whole cluster. Nodes never send the cookie: each machine derives the same keys and
 certificates from it. The token of "regent invite" contains the cookie, so keep it secret too.`,

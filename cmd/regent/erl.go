@@ -30,9 +30,9 @@ regent. Both override the files.
 These flags of erl are ignored: -noshell, -noinput, -noinit, -pa, -pz, -mode, -smp
 and the emulator's flags, which begin with a plus. These are ignored with a warning:
 -detached, -heart, -boot, -proto_dist. All other flags are refused.`,
-		Example: `  regent erl -sname node1@lxw -config node1 -config apps -eval "application:start(myapp)"
-  regent erl -sname node2 -config node2 --data /var/lib/regent
-  regent erl -noshell -sname node3@lxw -config node3 -kernel sync_nodes_timeout 30000`,
+		Example: `  regent erl -sname regent@a -config a -config apps -eval "application:start(myapp)"
+  regent erl -sname regent -config b --data /var/lib/regent
+  regent erl -noshell -sname regent@c -config c -kernel sync_nodes_timeout 30000`,
 		Args:               cobra.ArbitraryArgs,
 		DisableFlagParsing: true, // flags of erl have one dash, which cobra can't parse
 		RunE: func(cmd *cobra.Command, args []string) error {

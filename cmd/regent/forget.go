@@ -66,7 +66,11 @@ func (c *client) forgetNode(ctx context.Context, cmd *cobra.Command, n node.Name
 		return err
 	}
 	if i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return slices.Contains(slices.Concat(a.Nodes...), n) }); i >= 0 {
-		warnf(cmd, "the list of %s still has %s. Remove the node from the file, then run: regent config apply FILE", doc.Apps[i].Name, n)
+		edit := "Remove the node from the file"
+		if doc.Apps[i].Job != nil { // without the key nodes, a job keeps the voters of the first boot
+			edit = "Give the job the key nodes, without that node"
+		}
+		warnf(cmd, "the list of %s still has %s. %s, then run: regent apply FILE", doc.Apps[i].Name, n, edit)
 	}
 	return nil
 }

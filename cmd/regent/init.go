@@ -33,8 +33,10 @@ func newInit() *cobra.Command {
 	return s.bindInstall(&cobra.Command{
 		Use:   "init FILE",
 		Short: "Make this the first machine of a new cluster",
-		Long: `Checks FILE, installs it with a new cookie, and starts the service. Without systemd, it prints
-the line to run. It overwrites nothing, so you can repeat it. If you have put a cookie in place, the
+		Long: `Checks FILE, installs it, and starts the service. Without systemd, it prints the line to run.
+It overwrites nothing, so you can repeat it.
+
+The command makes a cookie only if the machine has none. If you have put a cookie in place, the
 command keeps it, and joins the machines that have the same cookie.
 
 If FILE has the key "nats", the first run prints what the servers need. Add that, and run it again.`,

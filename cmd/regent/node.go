@@ -35,7 +35,7 @@ func newNode() *cobra.Command {
 	var f nodeFlags
 	cmd := &cobra.Command{
 		Use:   "node (--sname | --name) NAME --config FILE",
-		Short: "Run a node in the foreground until SIGTERM",
+		Short: "Run a node in the foreground, as the service does",
 		Long: `Runs a node in the foreground. On SIGTERM or Ctrl-C, the node stops its apps and exits. Other
 nodes then start these apps after their failover timeout. On SIGHUP, the node reads its
 configuration files again, like "regent reload --yes".

@@ -21,7 +21,7 @@ func newPause() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "pause [APP]",
 		Annotations: changes(access.Operator),
-		Short:       "Hold automatic moves for a while",
+		Short:       "Hold failovers and moves back for a while; the apps keep running",
 		Long: `Holds the automatic moves of one app, or of all apps. A paused app does not fail over, and does not
 move back to a better node. If its node dies, the app stays down until that node is back or the
 pause ends.
@@ -51,7 +51,7 @@ func newResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "resume [APP]",
 		Annotations: changes(access.Operator),
-		Short:       "End a pause",
+		Short:       "End a pause, so that apps fail over and move back again",
 		Long: `Ends the pause of one app, or the pause of the whole cluster. The command lists the moves that
 had to wait. If a move is still needed, it happens now.`,
 		Example: `  regent resume

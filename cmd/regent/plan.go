@@ -21,10 +21,12 @@ func newPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "plan --down NODE[,NODE...]",
 		Annotations: reads(access.Viewer),
-		Short:       "Show what would happen if nodes went down now",
+		Short:       "Forecast a failure: show where the apps would go if nodes went down",
 		Long: `Shows where each app would run if the given nodes went down now, and how long the app would be
 down. It also shows which apps no node could run, and whether the quorum would be lost.
-The command changes nothing.`,
+The command changes nothing.
+
+To preview a change of the configuration, run: regent apply FILE --dry-run`,
 		Example: `  regent plan --down regent@a
   regent plan --down regent@a,regent@b --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

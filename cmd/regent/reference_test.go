@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/regent/regent/policy/config"
 )
 
 // TestReferenceIsCurrent compares docs/commands.md and the tables of docs/reference.md with the code.
@@ -28,8 +30,24 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"node states": constantTable(t, "policy/status/document.go", "NodeState", "state"),
 		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),
 		"proofs":      constantTable(t, "policy/death.go", "Proof", "proof"),
+		"remarks":     constantTable(t, "policy/status/remark.go", "RemarkKind", "kind"),
 		"alerts":      alertTable(t),
 	})
+}
+
+func TestHelpOfConfigApplyNamesItsKeys(t *testing.T) {
+	seen := 0
+	for _, k := range config.Keys() {
+		path, ofApp := strings.CutPrefix(k.Path, "apps.APP.")
+		if name, _, _ := strings.Cut(path, "."); ofApp && config.IsSpecKey(name) {
+			if seen++; !strings.Contains(newConfigApply().Long, `"`+name+`"`) {
+				t.Errorf("the help lacks the key %s", name)
+			}
+		}
+	}
+	if seen == 0 {
+		t.Error("found no key of the specification")
+	}
 }
 
 func checkGenerated(t *testing.T, page string, tables map[string]string) {

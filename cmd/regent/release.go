@@ -16,7 +16,7 @@ func newRelease() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "release UNIT... | --all",
-		Short: "Give a unit back to systemd",
+		Short: "Give the unit of a removed app back to systemd",
 		Long: `A unit that has been an app can't start without regent. This command undoes that on this machine.
 First remove the app from the files, and run "regent apply". Then run this command as root on each machine.
 

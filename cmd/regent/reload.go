@@ -33,7 +33,7 @@ func newReload() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "reload [--on NODE | --all]",
 		Annotations: changes(access.Admin),
-		Short:       "Make nodes read their configuration files again",
+		Short:       "Do one step of apply: let nodes read their own files again",
 		Long: `Makes a node read its own configuration files again. Copy the files to the machines first.
 This is one step of "regent apply", which is the usual way to change a cluster.
   - The node adds new apps. It drops removed apps, unless they are started.

@@ -93,7 +93,7 @@ The exit code is that of the command, or:
 		Example: `  regent run scheduler -- ./scheduler --port 8080
   regent run migrate --once --server nats://nats.example:4222 -- ./migrate.sh
   regent run backup-job --or-skip -- ./backup.sh --all
-  regent run bot --peers host1,host2,host3 -- ./bot`,
+  regent run bot --peers a,b,c -- ./bot`,
 		Args:                  cobra.ArbitraryArgs,
 		DisableFlagsInUseLine: true,
 		RunE:                  func(cmd *cobra.Command, args []string) error { return asRunFailure(f.execute(cmd, args)) },

@@ -26,14 +26,16 @@ func newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "verify",
 		Annotations: reads(access.Admin),
-		Short:       "Check in the history that no app ever ran twice at once",
+		Short:       "Search the history for signs that an app ran twice at once",
 		Long: `Checks in the cluster's history that no app ever ran twice at once. If the command finds a
 violation, it prints the events as evidence, and exits with code 1. The summary also says
 which parts of the history are incomplete. Without a quorum, the command checks the files of the
 nodes that are up, and says that the check is incomplete.
 
 To compare events of two machines, the command uses their clocks. If the clocks may differ by
-more than half a second, raise --skew.`,
+more than half a second, raise --skew.
+
+To check a file, run "regent config check". To prove the standbys, run "regent rehearse".`,
 		Example: `  regent verify
   regent verify --since 24h --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -230,7 +230,7 @@ func newRecover() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Bring back a cluster whose majority of voters is lost for good",
+		Short: "Continue with the voters that are left, if most are lost for good",
 		Long: `Lets the voters that are left continue alone. The command lists the risks, and asks first.
 It needs the cookie.
 

@@ -347,7 +347,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		return
 	}
 	if app, ok := l.files.App(a.App); ok && app.Schedule.IsSet() && !a.Schedule.IsSet() {
-		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. List it under distributed, and run: regent apply"})
+		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. Give it the key nodes, and run: regent apply"})
 		return
 	}
 	if l.files.LosesOrder(a.App, a.Together) {

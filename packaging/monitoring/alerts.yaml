@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The configuration files of {{ $labels.node }} need attention ({{ $labels.kind }})
-          description: "Run: regent reload --all --dry-run"
+          description: "Run: regent apply --dry-run"
 
       - alert: RegentCloseToLimit
         expr: |

@@ -101,10 +101,10 @@ func (d *decoder) finishApps(c *Config) {
 		if e := FindEscape(a.Command); e != "" {
 			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = e.Hint()
 		} else if a.Local && a.Checks.Eligible.IsSet() {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s is not in distributed", a.Name)
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s has no key nodes", a.Name)
 		}
 		if a.Local && len(a.FloatingIPs) > 0 && len(c.Specs) > 0 {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with floating_ip must be in distributed", a.Name)
+			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with floating_ip needs the key nodes", a.Name)
 		}
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)

@@ -80,7 +80,7 @@ func (d *decoder) checkData(c *Config) {
 		case len(a.Data) == 0:
 			continue
 		case !distributed && len(c.Specs) > 0:
-			d.warnf(at, "%s can't start: an app with data must be in distributed", a.Name)
+			d.warnf(at, "%s can't start: an app with data needs the key nodes", a.Name)
 		}
 		if a.MaxLag == 0 {
 			c.Apps[i].MaxLag = defaultMaxLag

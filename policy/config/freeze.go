@@ -79,7 +79,7 @@ func (d *decoder) checkFreeze(c *Config) {
 		}
 		switch at, f := d.entryAt[entryID{"freeze", string(a.Name)}], c.Freeze(a); {
 		case a.Local && len(c.Specs) > 0:
-			d.errorf(at, "%s can't be frozen, because it is not in distributed", a.Name).Hint = "remove freeze. A local app runs on during a pause of the network"
+			d.errorf(at, "%s can't be frozen, because it has no key nodes", a.Name).Hint = "remove freeze. A local app runs on during a pause of the network"
 		case a.AsksForFreeze() && f.Bar != "":
 			d.errorf(at, "%s can't be frozen, because %s", a.Name, f.Bar).Hint = "remove freeze. The node kills such an app when its lease runs out"
 		case a.freeze != f.Limit:

@@ -65,7 +65,7 @@ func (c *Config) keys() []key {
 				"How long a starting node waits. By default it does not wait."},
 		}), ""},
 		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
-			"The apps that run on one node at a time. This is another place for the keys `nodes` and `failover_timeout` of an app."},
+			"Erlang's place for the keys `nodes` and `failover_timeout` of the apps. You don't need it if each app has `nodes`."},
 		{"permissions", permissions(&c.Permissions),
 			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
@@ -265,7 +265,7 @@ func (a *App) keys() []key {
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", restartLimit(a, []key{
 			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app within `restart.within`. Then `on_crash_loop` decides. Failed restarts count too."},
-			{"within", duration(&a.Restart.Within, time.Millisecond), "The period in which the node counts restarts. Its clock stands still during the pause before a restart, while the node waits for `ready`, and while the app hangs."},
+			{"within", duration(&a.Restart.Within, time.Millisecond), "The period in which the node counts restarts. It is measured in the app's working time, so pauses, slow starts and hangs don't use it up."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
 		}), ""},
 		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#when-may-an-app-with-after-start), on any node."},
@@ -283,7 +283,7 @@ func (a *App) keys() []key {
 func (a *App) specKeys() []key {
 	return []key{
 		{"nodes", a.entry.nodesField(),
-			"Where the app may run, best node first. Equal nodes form a nested list. `all` is [every machine of the file](#which-nodes-are-all) but an arbiter."},
+			"Where the app may run, best node first. Equal nodes form a nested list. `all` is [every machine of the file](#which-nodes-are-all) but an arbiter. An app without nodes is *local*: each node that starts it runs a copy."},
 		{"failover_timeout", a.entry.timeoutField(), "How long a dead node may take to return before the app moves. By default the app moves at once."},
 		{"takeover", takeoverMode(a),
 			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays. `overlap` acts as `exclusive`, with a warning."},

@@ -73,13 +73,13 @@ func defaultOf(k key) string {
 // under Erlang's rules.
 func table(prefix string, keys, withErlangRules []key) string {
 	var b strings.Builder
-	b.WriteString("| key | value | default | meaning | a change needs |\n|---|---|---|---|---|\n")
+	b.WriteString("| key | value | default | meaning | after a change |\n|---|---|---|---|---|\n")
 	for i, k := range keys {
 		value := defaultOf(k)
 		if other := defaultOf(withErlangRules[i]); other != value {
 			value += "; `rules: erlang`: " + other
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", k.name, k.allowed, value, k.meaning, stepFor(prefix, k.name))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", k.name, k.allowed, value, k.meaning, afterChange(prefix, k.name))
 	}
 	return b.String()
 }
@@ -88,14 +88,26 @@ func table(prefix string, keys, withErlangRules []key) string {
 type step string
 
 const (
-	byApply       step = "`config apply`"
-	byReload      step = "`reload`"
-	byAppRestart  step = "`reload`, restarts the app"
-	byNodeRestart step = "restart of the node"
-	byVoters      step = "`voters`"
-	byPermit      step = "`permit`"
-	byNothing     step = "nothing more"
+	byApply       step = "config apply"
+	byReload      step = "reload"
+	byNothing     step = "the file alone"
+	byAppRestart  step = "the app restarts"
+	byNodeRestart step = "the node must restart"
+	byVoters      step = "use `regent voters`"
+	byPermit      step = "use `regent permit`"
 )
+
+// afterChange says what a user of "regent apply" gets. That command does the steps that restart nothing.
+func afterChange(prefix, name string) string {
+	switch s := stepFor(prefix, name); {
+	case prefix != "" && name == "with": // package rollout stops and starts the group
+		return string(byAppRestart)
+	case s == byApply, s == byReload, s == byNothing:
+		return "nothing restarts"
+	default:
+		return string(s)
+	}
+}
 
 // stepFor asks the functions that decide a reload. The prefix is "apps.APP." for a key of a distributed app.
 func stepFor(prefix, name string) step {
@@ -116,14 +128,14 @@ func stepOfAdvice(advice string) step {
 	switch {
 	case advice == "":
 		return byReload
-	case strings.Contains(advice, "regent config apply"):
+	case strings.HasPrefix(advice, "The files change "):
 		return byApply
 	case strings.Contains(advice, "regent voters"):
 		return byVoters
 	case strings.Contains(advice, "regent permit"):
 		return byPermit
 	case strings.Contains(advice, "stop ALL nodes"):
-		return "restart of the node; for another NATS or account, stop all nodes first"
+		return byNodeRestart + "; for another NATS or account, stop all nodes first"
 	case advice == "Restart the node":
 		return byNodeRestart
 	}
@@ -199,12 +211,28 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 
 func keysTable() string {
 	keys := slices.DeleteFunc(flatten("", newConfig().keys()), func(k key) bool { return strings.HasPrefix(k.name, "apps.") })
+	keys = commonFirst(keys, "hosts", "servers", "arbiter", "remote_apply", "sync", "lease")
 	return table("", keys, keys)
 }
 
+// commonFirst moves the named keys and their nested keys to the top.
+func commonFirst(keys []key, names ...string) []key {
+	rank := func(k key) int {
+		name, _, _ := strings.Cut(k.name, ".")
+		if i := slices.Index(names, name); i >= 0 {
+			return i
+		}
+		return len(names)
+	}
+	slices.SortStableFunc(keys, func(a, b key) int { return rank(a) - rank(b) })
+	return keys
+}
+
 func appKeysTable() string {
-	regent, erlang := newApp("", policy.RegentRules), newApp("", policy.ErlangRules)
-	return table("apps.APP.", flatten("", regent.keys()), flatten("", erlang.keys()))
+	keys := func(rules policy.Rules) []key {
+		return commonFirst(flatten("", new(newApp("", rules)).keys()), "nodes", "command", "unit", "compose", "schedule")
+	}
+	return table("apps.APP.", keys(policy.RegentRules), keys(policy.ErlangRules))
 }
 
 func TestEveryConfigKeyIsDocumented(t *testing.T) {

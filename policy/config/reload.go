@@ -86,7 +86,7 @@ func PlanReload(node Running, files *Config) Reload {
 	}
 	if len(files.Specs) > 0 {
 		for _, d := range CompareSpecs(node.Specs, files.SpecsBeside(node.Specs, node.FirstVoters)) {
-			r.Changes = append(r.Changes, Change{Key: "distributed", Effect: NotApplied, Advice: "The files change " + d.Change() + ". Run: regent config apply FILE"})
+			r.Changes = append(r.Changes, Change{Key: "distributed", Effect: NotApplied, Advice: "The files change " + d.Change() + ". Run: regent apply"})
 		}
 	}
 	before, after, wanted := node.Config.nodeSettings(), r.Config.nodeSettings(), files.nodeSettings()
@@ -183,7 +183,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		changes = append(changes, Change{Key: appKey(a.Name) + ".schedule", Effect: Changed, Detail: fromTo(a.Schedule.String(), b.Schedule.String())})
 	}
 	if wanted.Local && !old.Local {
-		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Run \"regent config apply FILE\" if the cluster still distributes it. Then restart the node"})
+		changes = append(changes, Change{Key: appKey(old.Name), Effect: NotApplied, Advice: "The files make it a local app. Run \"regent apply\" if the cluster still distributes it. Then restart the node"})
 	}
 	return changes
 }
@@ -198,7 +198,7 @@ func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
 	losesCommand := old != nil && (wanted == nil || !wanted.Defined() && old.Defined())
 	switch {
 	case losesCommand && (slices.Contains(node.Started, old.Name) || slices.Contains(node.Runs, old.Name)):
-		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. Run: regent stop %[1]s. Then reload again", old.Name)}
+		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. To stop and remove it, run: regent apply", old.Name)}
 	case wanted == nil, old != nil && len(node.compareApp(old, wanted)) == 0:
 		return Change{}
 	case keepCleanups && wanted.cleanupTime() > old.cleanupTime():
@@ -207,7 +207,7 @@ func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
 	if err := node.Check(*wanted); errors.Is(err, ErrMachine) {
 		return Change{Effect: Unusable, Advice: fmt.Sprintf("%s could not start with the new settings %v", wanted.Name, err)}
 	} else if err != nil {
-		return Change{Effect: Unusable, Advice: string(wanted.Name) + " could not start with the new settings. Fix them, then reload again", Detail: err.Error()}
+		return Change{Effect: Unusable, Advice: string(wanted.Name) + " could not start with the new settings. Fix them, and run the command again", Detail: err.Error()}
 	}
 	return Change{}
 }

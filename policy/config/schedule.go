@@ -86,7 +86,7 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 			continue
 		}
 		if len(nodes) == 0 {
-			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no nodes for the job %s", a.Name).Hint = "unless this machine is a cluster of its own, add the job to distributed"
+			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no nodes for the job %s", a.Name).Hint = "unless this machine is a cluster of its own, give the job the key nodes"
 			continue
 		}
 		if MostSimilar(string(a.Name), withoutCommand) != "" {

@@ -167,7 +167,7 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 		}
 	}
 	if len(entries) == 0 {
-		d.errorf(at, "with joins %s, but none of them is in distributed", join(group, plain)).Hint = "add one of them to distributed, or use after"
+		d.errorf(at, "with joins %s, but none of them has nodes", join(group, plain)).Hint = "give one of them the key nodes, or use after"
 		return
 	}
 	first := entries[0]

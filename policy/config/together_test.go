@@ -22,7 +22,7 @@ func TestWithAndAfter(t *testing.T) {
 		"{a: {with: [b], after: [b]}, b: {after: [a]}}":            "cycle",
 		"{a: {with: [b], after: [far]}, b: {}, far: {after: [b]}}": "cycle",
 		"{a: {with: [far]}}":                                       "lists of nodes differ",
-		"{b: {with: [c]}, c: {}}":                                  "none of them is in distributed",
+		"{b: {with: [c]}, c: {}}":                                  "none of them has nodes",
 	} {
 		c, err := Load(func(string) ([]byte, error) { return []byte(entries + apps), nil }, "f")
 		got := fmt.Sprint(err)

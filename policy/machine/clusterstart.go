@@ -256,7 +256,7 @@ func (m *Machine) refuseClusterStart(a *app) *Refusal {
 	if len(without) == 0 {
 		return nil
 	}
-	return refuse(RefuseUndefined, "%s has no command on %s. Add the command under apps in the configuration, then run: regent reload --all", a.App, status.Join(without, ", "))
+	return refuse(RefuseUndefined, "%s has no command on %s. Add the command under apps in the configuration, then run: regent apply FILE", a.App, status.Join(without, ", "))
 }
 
 // clusterStartResult reports whether the app runs, or waiting longer is pointless. All nodes that are up

@@ -14,7 +14,7 @@ type Reload struct {
 	Renewed []policy.App // these apps restart if they run here
 }
 
-const notAppliedYet = "only the files have this app in distributed, but not the cluster. Run: regent config apply FILE"
+const notAppliedYet = "only the files have this app and its nodes, but not the cluster. Run: regent apply"
 
 func (m *Machine) commandReload(c *call) *Refusal {
 	c.list, c.lastRun = &m.spec.callers, m.runSeq

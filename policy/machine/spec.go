@@ -238,7 +238,7 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 // adoptDespiteFiles adopts a specification that this node's files don't have, and warns.
 func (m *Machine) adoptDespiteFiles(rec *policy.SpecRecord) {
 	detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
-		". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
+		". It uses the applied one. If its files are old, replace them. If they are new, run: regent apply"
 	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
 	newFiles := !m.spec.settled() && !slices.Contains(rec.Before, m.spec.current.Digest)
 	m.adopt(rec)

@@ -56,7 +56,7 @@ func (m *Machine) refuseInUse(a *app, what string) *Refusal {
 func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 	a := m.appOf[s.App]
 	if a != nil && !a.dropped && m.joined(a) != nil && a.Spec.Term() != s.Term() {
-		return refuse(RefuseMismatch, "%s runs with other apps, which share its nodes. Change the file, then run: regent config apply FILE", s.App)
+		return refuse(RefuseMismatch, "%s runs with other apps, which share its nodes. Change the file, then run: regent apply FILE", s.App)
 	}
 	if a == nil || a.dropped || !m.inUse(a) || a.Spec != nil && a.Spec.Term() == s.Term() {
 		return nil

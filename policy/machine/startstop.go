@@ -102,7 +102,7 @@ func (m *Machine) undefined(a *app) *Refusal {
 	if a.Defined || a.Spec != nil && !a.listed(m.cfg.Self) {
 		return nil
 	}
-	return refuse(RefuseUndefined, "%s has no command on this node. Add the command under apps in the configuration of this node, then run: regent reload --all", a.App)
+	return refuse(RefuseUndefined, "%s has no command on this node. Add the command under apps in the configuration of this node, then run: regent apply", a.App)
 }
 
 // endedHere reports whether the app has ended on this node, and the record still names this node as

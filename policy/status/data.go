@@ -13,7 +13,7 @@ import (
 const DataNotChecked = "the nodes have not looked at the app's data yet"
 
 // DataNotNamed is the error of a candidate with StandingNoData that could not check the app's data.
-const DataNotNamed = "its file lacks the key data, which other nodes have. Copy their file there, and run: regent reload --all"
+const DataNotNamed = "its file lacks the key data, which other nodes have. Copy their file there, and run: regent apply"
 
 const dataWords = "waits for its data. On "
 

@@ -25,13 +25,14 @@ const (
 	RemarkMount    RemarkKind = "mount"    // the start of the app's unit mounts a disk that nothing unmounts
 	RemarkAdopting RemarkKind = "adopting" // the unit ran before it became an app, and has not stopped yet
 	RemarkKilled   RemarkKind = "killed"   // a planned stop has ended in a kill
+	RemarkReplaced RemarkKind = "replaced" // the app still runs a program that has been replaced on disk
 
 	RemarkForeignMount RemarkKind = "foreign_mount" // somebody else has mounted the app's disk
 	RemarkSecondHolder RemarkKind = "second_holder" // another machine answers for a floating address of the app
 
 	RemarkStamp      RemarkKind = "stamp"      // the owner can't stamp a directory of the app
 	RemarkMounting   RemarkKind = "mounting"   // the mount of the app's disk takes long
-	RemarkUnstarted  RemarkKind = "unstarted"  // a reload has stopped the unit that ran before, and nobody has started its app
+	RemarkUnstarted  RemarkKind = "unstarted"  // the node has stopped the unit that ran before, and nobody has started its app
 	RemarkUnreleased RemarkKind = "unreleased" // units that are no longer apps still can't start
 
 	RemarkDiskFull  RemarkKind = "disk_full"  // a disk of the app has no room

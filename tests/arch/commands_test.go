@@ -16,6 +16,7 @@ var ranBy = map[string]string{
 	"docs/jobs.md":                "TestGuides in tests/integration",
 	"docs/recipes.md":             "TestGuides in tests/integration",
 	"docs/commands.md":            "not run: these are the examples of the help, which TestTypedCommandsParse in cmd/regent parses",
+	"docs/configuration.md":       "TestNight… in tests/external",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/quickstart.md":          "TestQuickstart in tests/integration",
 	"docs/operations.md":          "TestNight… in tests/external; see TestOperationsCommandsAreRun",

@@ -44,7 +44,7 @@ func TestReloadedDistributedAppWaitsForConfigApply(t *testing.T) {
 	c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
 	c.run(5 * time.Second)
 	c.wantCopies(0)
-	c.wantInTrace("Run: regent config apply FILE")
+	c.wantInTrace("Run: regent apply")
 	c.applyAt("n1", baseSpec, myappSpec)
 	c.run(5 * time.Second)
 	c.wantCopies(1)

@@ -87,7 +87,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 			t.Fatalf("load %s: %s", app, said)
 		}
 	}
-	if said := load("d", 40<<10); !strings.HasPrefix(said, "too many apps: 4 apps loaded ") || !strings.Contains(said, "regent config apply") {
+	if said := load("d", 40<<10); !strings.HasPrefix(said, "too many apps: 4 apps loaded ") || !strings.Contains(said, "regent apply FILE") {
 		t.Errorf("load one too many: %s", said)
 	}
 	config := service.Request{Verb: service.VerbConfig, Voters: []node.Name{nodeName}, Apps: []policy.Spec{

@@ -278,7 +278,7 @@ func standbyHint(d *status.Document, app policy.App, c status.Candidate) string 
 	case status.StandingFailed, status.StandingCleanup:
 		return fmt.Sprintf("fix the cause. Then run this, which may move the app there: regent reset %s --on %s", app, c.Node)
 	case status.StandingUndefined:
-		return fmt.Sprintf("add apps.%s.command to the file on machine %s. Then run there: regent reload", app, c.Node.Host())
+		return fmt.Sprintf("add apps.%s.command to the file on machine %s. Then run: regent apply", app, c.Node.Host())
 	case status.StandingDisk:
 		return "run: regent doctor --on " + string(c.Node)
 	}

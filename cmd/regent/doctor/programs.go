@@ -70,7 +70,7 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 
 func brokenProgram(name, host string, p checkup.Program) Check {
 	what, file := fmt.Sprintf("app %s, %s: %s", p.App, p.Key, p.Name), ShellWord(p.Name)
-	orFix := fmt.Sprintf("or correct apps.%s.%s there and run: regent reload", p.App, p.Key)
+	orFix := fmt.Sprintf("or correct apps.%s.%s and run: regent apply FILE", p.App, p.Key)
 	switch p.Fault {
 	case checkup.Missing:
 		if filepath.Base(p.Name) == p.Name {

@@ -37,6 +37,6 @@ func Check(t *testing.T, file string, names []string) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s lacks %q. If these names are meant to stay, add them to CHANGELOG.md, and run: make freeze", file, added)
+		t.Errorf("%s lacks %q. If these names are meant to stay, describe them in the manual, and run: make freeze", file, added)
 	}
 }

@@ -31,7 +31,7 @@ type Holder struct {
 // Take adds the addresses. They are removed when the instance is gone or killed, also after an error.
 func (h *Holder) Take(i *run.Instance, s run.Start) (awaitRemoval func() error, _ error) {
 	if s.Session == "" {
-		return nil, errors.New("an app with floating_ip must be distributed. Add it to the key distributed")
+		return nil, errors.New("an app with floating_ip must be distributed. Give it the key nodes")
 	}
 	var taking errgroup.Group
 	var holding sync.WaitGroup

@@ -74,7 +74,7 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 				continue
 			}
 			if use := v.use(table, mayOpen); use != "" && !l.isBare(v) && !v.isAmong(records(anyRecord)) { // a helper may have begun meanwhile
-				found[app] = fmt.Sprintf("%s is %s, but not by regent, so no node mounts that disk. %s, or correct mount.device and reload", m.Device, use, cureFor(use))
+				found[app] = fmt.Sprintf("%s is %s, but not by regent, so no node mounts that disk. %s, or correct mount.device and run: regent apply FILE", m.Device, use, cureFor(use))
 			}
 		}
 	}

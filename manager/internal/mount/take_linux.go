@@ -112,7 +112,7 @@ func (d Disks) retry(ctx context.Context) error {
 // Take mounts the disks. The caller must call release, if there is one, also after an error.
 func (d Disks) Take(i *run.Instance, s run.Start) (release func() error, _ error) {
 	if s.Session == "" {
-		return nil, errors.New("an app with mount must be distributed. Add it to the key distributed")
+		return nil, errors.New("an app with mount must be distributed. Give it the key nodes")
 	}
 	if err := d.retry(i.Ending()); err != nil {
 		return nil, err // the disk is from an earlier claim, so other nodes may have it

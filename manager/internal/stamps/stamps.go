@@ -87,7 +87,7 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 		return nil, nil
 	}
 	if s.Session == "" {
-		return nil, errors.New("an app with data must be distributed. Add it to the key distributed")
+		return nil, errors.New("an app with data must be distributed. Give it the key nodes")
 	}
 	found, _ := st.owners.LoadOrStore(s.App, &owner{Stamper: st, app: s.App, turn: make(chan struct{}, 1)})
 	o := found.(*owner)

@@ -71,7 +71,7 @@ func Use(ctx context.Context, name string) error {
 func LockUnused(name string) (*os.File, error) {
 	used, err := InUse.Lock(name, unix.LOCK_EX)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil, errors.New("a running node has this unit. Stop its app, remove the app from the configuration, and run: regent reload")
+		return nil, errors.New("a running node has this unit. Remove its app from the configuration, and run: regent apply FILE")
 	} else if err != nil {
 		return nil, fmt.Errorf("%w. Run the command with sudo", err)
 	}

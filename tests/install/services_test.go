@@ -89,6 +89,9 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 	t.Log(c.a.run(t, "sudo regent rehearse web --yes"))
 
 	w := newSite(t, c.all...)
+	for _, m := range c.all {
+		m.asRoot(t, "echo hello >/srv/www/index.html")
+	}
 	w.write(c.a, "first")
 	config = guide.Example{Config: w.config}.AddTo(config)
 	c.edit(t, config)

@@ -206,7 +206,7 @@ func (s *setup) inviteLine(host string) string {
 // isSample reports whether a file is the untouched packaging/cluster.yaml of any release. An upgrade keeps the old one.
 func isSample(file []byte) bool {
 	sum := fmt.Sprintf("%.8x", sha256.Sum256(file))
-	return sum == "5db6ef26a545ba86" || sum == "011c2c40e5db1014" || sum == "0ad0534ac06d5c81"
+	return sum == "5db6ef26a545ba86" || sum == "011c2c40e5db1014" || sum == "1a2ab51da32eaf9e"
 }
 
 // keepNew drops the files that are installed already. It fails if the machine belongs to another cluster.

@@ -15,11 +15,11 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
-	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 

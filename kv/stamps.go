@@ -6,9 +6,9 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 )
 
 const stampsPrefix = "data."

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
@@ -16,7 +17,6 @@ import (
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/delivery"
 	"github.com/regent/regent/policy/machine"
 )
 

@@ -15,7 +15,7 @@ import (
 	"io"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/policy/delivery"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/policy/node"
 )
 

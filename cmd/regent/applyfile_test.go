@@ -16,8 +16,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/policy/delivery"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -3,12 +3,12 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/crashes"
 	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/internal/sorted"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that

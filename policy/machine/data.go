@@ -1,9 +1,9 @@
 package machine
 
 import (
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

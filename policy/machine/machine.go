@@ -44,13 +44,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/internal/disk"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 

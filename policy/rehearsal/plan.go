@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/standby"
 )
 
 // Request asks a node for one step of a rehearsal. It names no address and no path: each node takes those from its own files.

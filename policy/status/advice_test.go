@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/policy/stamp"
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 func TestAdviceOffersAcceptanceOnlyWhereItHelps(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/standby"
 )
 
 // Schema is the version of every document.

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/standby"
 )
 
 // onThreeVoters has apps that run on a@h, with the given standby and a fit one after it.

@@ -7,11 +7,11 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
-	"github.com/regent/regent/policy/standby"
 )
 
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing

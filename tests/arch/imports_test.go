@@ -109,8 +109,12 @@ var libraries = map[string][]string{
 	"github.com/goreleaser/nfpm/v2/...":          {"packaging"},
 }
 
-// matches reports whether a path fits a pattern.
+// matches reports whether a path fits a pattern. The packages in internal/policy count as parts of policy: they are
+// outside of it only so that all our packages can import them, and no other program.
 func matches(pattern, path string) bool {
+	if strings.HasPrefix(path, "internal/policy/") {
+		path = strings.TrimPrefix(path, "internal/")
+	}
 	tree, all := strings.CutSuffix(pattern, "/...")
 	return path == tree || all && strings.HasPrefix(path, tree+"/")
 }
@@ -227,6 +231,8 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"policy/machine", module + "/internal/async"},
 		{"internal/async", module + "/policy"},
 		{"policy/machine", module + "/kv"},
+		{"internal/policy/stamp", module + "/internal/disk"},
+		{"embedded", module + "/internal/policy/stamp"},
 		{"bus", module + "/kv"},
 		{"kv", module + "/bus"},
 		{"embedded", module + "/bus"},

@@ -110,7 +110,7 @@ func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 
 // exportFiles returns the export data of the pure packages and of everything that they import.
 var exportFiles = sync.OnceValues(func() (map[string]string, error) {
-	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./policy/...")
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./policy/...", "./internal/policy/...")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -1,9 +1,9 @@
 package sim
 
 import (
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // With Knobs.Data, every app has directories. During faults, each node finds random things in them, and some starts are refused.

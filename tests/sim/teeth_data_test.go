@@ -1,8 +1,8 @@
 package sim
 
-// dataTooth is a bug in policy/stamp, which the simulation of the directories must notice.
+// dataTooth is a bug in internal/policy/stamp, which the simulation of the directories must notice.
 func dataTooth(name, file, old, broken string) tooth {
-	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"policy/stamp/" + file, old, broken}}}
+	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"internal/policy/stamp/" + file, old, broken}}}
 }
 
 var dataTeeth = []tooth{
@@ -17,13 +17,13 @@ var dataTeeth = []tooth{
 	dataTooth("an empty node makes the first start", "report.go", "case r.Blank == 0, p.State == Fit:", "case true:"),
 	dataTooth("without a record, old data passes", "report.go", "if p.Outdates(r) {", "if false {"),
 	{name: "data: a start ignores the reserved number", by: "TestTheNextStartOutdatesAStampWithoutARecord", pkg: "manager/internal/stamps", edits: []edit{
-		{"policy/stamp/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
+		{"internal/policy/stamp/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
 	}},
 	{name: "data: a node without the key takes the app", by: "TestAllNodesOrNoneNameTheData", pkg: "cmd/regent", edits: []edit{
 		{inMachine + "data.go", "case !a.HasData && !m.othersNameData(a),", "case !a.HasData,"},
 	}},
 	{name: "data: a node without the key starts after a failover", by: "TestNoFailoverToANodeThatDoesNotNameTheData", pkg: "cmd/regent", edits: []edit{
-		{"policy/stamp/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
+		{"internal/policy/stamp/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
 	}},
 	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/stamps", edits: []edit{
 		{"manager/internal/stamps/owner.go", "return e.Since == e.Start", "return false"},

@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/delivery"
 )
 
 // readRegular reads a file for config.Load. It refuses a pipe or a device, which might block.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/policy/delivery"
+	"github.com/regent/regent/internal/policy/delivery"
 )
 
 func TestNewFileKeepsTheLinkTheOwnerAndTheMode(t *testing.T) {

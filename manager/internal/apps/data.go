@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/delivery"
 )
 
 // reception is a Reloader's state for deliveries.

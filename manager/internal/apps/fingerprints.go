@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/standby"
 )
 
 // WatchFingerprints tells the state machine the fingerprints of each app that has this node and others in its list, until ctx ends.

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/systemd"
-	"github.com/regent/regent/policy/standby"
 )
 
 // Fingerprints returns nothing if the project can't be read now. It leaves out the files for which onDisk() is true, because

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/internal/policy/standby"
 )
 
 func TestWhatAStandbyLacksOrHasDifferently(t *testing.T) {

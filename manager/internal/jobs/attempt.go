@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
-	"github.com/regent/regent/policy/stamp"
 	"github.com/regent/regent/policy/status"
 )
 

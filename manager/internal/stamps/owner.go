@@ -15,9 +15,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // owner is one app that this node has started.

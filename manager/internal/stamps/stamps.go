@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // Store keeps the records of the apps' data. Package kv explains the methods.

@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // site is a store, and the nodes that share it.

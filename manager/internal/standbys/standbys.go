@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
@@ -21,7 +22,6 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/rehearsal"
-	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 

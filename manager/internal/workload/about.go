@@ -8,9 +8,9 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/regent/regent/internal/policy/standby"
 	systemdunit "github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/policy/checkup"
-	"github.com/regent/regent/policy/standby"
 )
 
 // What says what the app is. It does not look at the machine.

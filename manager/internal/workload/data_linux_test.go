@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/stamp"
 )
 
 // oneRecord is a store for one app.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/standby"
 )
 
 // Endpoints returns each of the app's floating addresses with the port of each of these checks. A node connects to nothing else.

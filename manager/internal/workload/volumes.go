@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/standby"
 )
 
 // volumeLocator finds a volume of the key "data". With d.Runs, it serves one instance. Otherwise the volume, or a file that

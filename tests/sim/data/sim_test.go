@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/stamp"
 )
 
 var seeds = flag.Uint64("seeds", 500, "how many histories to simulate")

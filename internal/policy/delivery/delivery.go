@@ -2,8 +2,6 @@
 //
 // The command holds all nodes, lets each check the file, and installs it only if none refuses. Each message is sealed with
 // a key from the cookie. Each request also needs a ticket of its node, which is valid once. So a copy of a request does nothing.
-//
-// This package is not meant for users.
 package delivery
 
 import (

@@ -1,7 +1,5 @@
 // Package standby says what is known about an app on its nodes without a failover: what it is, where the nodes differ,
 // whether its ports answer from outside, and how its rehearsals have ended. No decision of the protocol uses these facts.
-//
-// This package is not meant for users.
 package standby
 
 import (

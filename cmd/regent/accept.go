@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -89,7 +90,7 @@ func lossText(a *status.App, on node.Name) (text string) {
 	}
 	lost := "Whatever the app has written that is not in this data"
 	if c.Lag() > 0 {
-		lost += fmt.Sprintf(" (it is %s)", status.Behind(c.Lag()))
+		lost += fmt.Sprintf(" (it is %s)", phrase.Behind(c.Lag()))
 	}
 	return text + fmt.Sprintf("%s would start on the data that %s has. %s will be lost\nas soon as the other copies are overwritten. If another machine has newer data, save that first.\n", a.Name, on, lost)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -72,7 +73,7 @@ func lagText(before *status.App, n node.Name) string {
 	if before != nil {
 		for _, c := range before.Candidates {
 			if c.Node == n && c.Lag() > 0 {
-				return ", whose data was " + status.Behind(c.Lag())
+				return ", whose data was " + phrase.Behind(c.Lag())
 			}
 		}
 	}

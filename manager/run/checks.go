@@ -50,7 +50,7 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 			return
 		}
 		if c.Health.IsSet() {
-			i.WhileAwake(ctx, func(ctx context.Context) {
+			i.whileAwake(ctx, func(ctx context.Context) {
 				i.watchHealth(ctx, c, health)
 				c.StartTimeout, c.Ready = c.StartLimit(), policy.Check{} // after a thaw, the app gets the time of a start again
 			})

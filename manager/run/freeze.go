@@ -178,8 +178,8 @@ func (i *Instance) AwaitThaw(ctx context.Context) bool {
 	}
 }
 
-// WhileAwake calls work() now and after each thaw, until ctx ends. The context of each call ends at the next freeze.
-func (i *Instance) WhileAwake(ctx context.Context, work func(context.Context)) {
+// whileAwake calls work() now and after each thaw, until ctx ends. The context of each call ends at the next freeze.
+func (i *Instance) whileAwake(ctx context.Context, work func(context.Context)) {
 	for i.AwaitThaw(ctx) {
 		awake, end := context.WithCancel(i.Awake()) // so it ends before any process stands still
 		stop := context.AfterFunc(ctx, end)

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -70,7 +71,7 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 		}
 		changed = true
 	}
-	v.setMoves(status.WithNewest(v.known, v.Row.App))
+	v.setMoves(withNewest(v.known, v.Row.App))
 	if v.MayRead && !v.Row.Singleton && !p.Outdated && v.Log.Update(ctx, c, p.Document, v.Row.App, news) {
 		changed, v.lastLine = true, time.Now()
 	}
@@ -159,4 +160,13 @@ func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Off
 		o.Refusal = "the cluster does not answer"
 	}
 	return o
+}
+
+// withNewest adds the app's present epoch, if the history lacks it. That move has no steps.
+func withNewest(moves []status.Move, a *status.App) []status.Move {
+	if a.Node == "" || len(moves) > 0 && moves[len(moves)-1].Claim.Epoch >= a.Epoch {
+		return moves
+	}
+	claim := audit.Event{Type: audit.Claimed, App: a.Name, Node: a.Node, Epoch: a.Epoch, Time: a.Since.UTC()}
+	return append(slices.Clip(moves), status.Move{Claim: claim, Reason: "the recent history has no steps of this move"})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/fitness"
@@ -123,7 +124,7 @@ func (m *Machine) awaitsReset(a *app) bool {
 
 func describeUnclean(app policy.App, n node.Name, why string) string {
 	what := "cleanup"
-	if status.IsAboutUnmount(why) {
+	if phrase.IsAboutUnmount(why) {
 		what = "unmount"
 	}
 	return fmt.Sprintf("the %s failed on %s: %s. Fix the cause, then run: regent reset %s", what, n, why, app)
@@ -165,7 +166,7 @@ func (m *Machine) mayRemoveNote(a *app) bool {
 
 func (a *app) refuseByNote() *Refusal {
 	effect := " may have left something behind: "
-	if a.rec.IsBlocked() && status.IsAboutUnmount(a.rec.Unclean.Error) {
+	if a.rec.IsBlocked() && phrase.IsAboutUnmount(a.rec.Unclean.Error) {
 		effect = " starts nowhere, because its disk may still be mounted: "
 	} else if a.rec.IsBlocked() {
 		effect = status.StartsNowhere

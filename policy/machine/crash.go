@@ -11,9 +11,6 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// crashLoop is the prefix of an exit reason once the restart limit is exceeded.
-const crashLoop = status.CrashLoopWords
-
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -54,7 +55,7 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	case !a.HasData && !m.othersNameData(a), !a.listed(m.cfg.Self), m.head(a).claim != nil:
 		return "", ""
 	case !a.HasData:
-		return status.StandingNoData, status.DataNotNamed
+		return status.StandingNoData, phrase.DataNotNamed
 	}
 	var peers []stamp.Peer
 	for _, n := range a.Spec.Nodes() {
@@ -64,7 +65,7 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	}
 	switch state, why := a.dataReport().Among(peers); state {
 	case stamp.Pending:
-		return status.StandingUnchecked, status.DataNotChecked
+		return status.StandingUnchecked, phrase.DataNotChecked
 	case stamp.Unfit:
 		return status.StandingNoData, why
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/fitness"
@@ -20,7 +21,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 		a, f.Why = m.head(a), a.blame(f.Why)
 	}
 	if f.Kind == fitness.CrashLoop {
-		f.Why = crashLoop + f.Why
+		f.Why = phrase.CrashLoop + f.Why
 	}
 	a.fitness.Fail(m.now, f, m.jitter(a))
 	a.take, m.heartbeat.changed = takeNone, true

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -249,7 +250,7 @@ func (m *Machine) addData(a *app, s *status.App) {
 	}
 	i := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingNoData })
 	if i >= 0 && s.Cause == status.CauseNobody && s.State == status.AppWaiting {
-		s.Error = status.WaitsForData(s.Candidates[i])
+		s.Error = phrase.WaitsForData + string(s.Candidates[i].Node) + ": " + s.Candidates[i].Error
 	}
 }
 

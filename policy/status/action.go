@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -132,7 +133,7 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 	case a.Candidates[i].Standing.Unable():
 		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
 	case a.Candidates[i].Rehearsal.Failed():
-		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, AfterFailedRehearsal(a.Name, to))
+		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, phrase.AfterFailedRehearsal(a.Name, to))
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
 		for _, job := range d.followersOf(a) {

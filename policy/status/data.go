@@ -4,21 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/node"
 )
 
 // Words about the data of an app.
-
-// DataNotChecked is the error of a candidate with StandingUnchecked that can't tell yet whether it has the app's data.
-const DataNotChecked = "the nodes have not looked at the app's data yet"
-
-// DataNotNamed is the error of a candidate with StandingNoData that could not check the app's data.
-const DataNotNamed = "its file lacks the key data, which other nodes have. Copy their file there, and run: regent apply"
-
-const dataWords = "waits for its data. On "
-
-// WaitsForData is the error of an app that no node can run. The candidate has StandingNoData.
-func WaitsForData(c Candidate) string { return fmt.Sprintf(dataWords+"%s: %s", c.Node, c.Error) }
 
 // Lag returns how far the node's data is behind the owner's last stamp, or 0 if that is unknown.
 func (c Candidate) Lag() time.Duration {
@@ -36,12 +26,7 @@ func (c Candidate) LagWords() string {
 	case c.Lag() == 0:
 		return "as new as the last stamp"
 	}
-	return Behind(c.Lag())
-}
-
-// Behind returns a lag in words.
-func Behind(lag time.Duration) string {
-	return max(lag.Round(time.Second), time.Second).String() + " behind"
+	return phrase.Behind(c.Lag())
 }
 
 // WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.

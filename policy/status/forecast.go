@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -207,14 +208,11 @@ func (c Candidate) isReady() bool { return !c.Standing.Unable() }
 // mayClaim reports whether the node could get the app once the app is free.
 func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
 
-// CrashLoopWords begin the error of a node that has given an app up after too many crashes.
-const CrashLoopWords = "crash loop: "
-
 // lastStop returns the node on which a free app would end up. A node where its start has failed gets another try, but passes the app on.
 // After a crash loop, the app does start there.
 func (a *App) lastStop(load map[node.Name]int, without []node.Name) node.Name {
 	starts := func(c Candidate) bool {
-		return (c.isReady() || c.Retry && (strings.HasPrefix(c.Error, CrashLoopWords) || c.RepeatsRehearsal())) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
+		return (c.isReady() || c.Retry && (strings.HasPrefix(c.Error, phrase.CrashLoop) || c.RepeatsRehearsal())) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
 	}
 	return cmp.Or(a.choose(load, without, starts), a.choose(load, without, Candidate.mayClaim))
 }

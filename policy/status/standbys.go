@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -63,15 +64,10 @@ func (d *Document) RehearsalLines(a *App) (lines []string) {
 	for _, c := range a.Candidates {
 		if c.Rehearsal.Failed() && c.Node != a.Node && d.head(a) == a {
 			lines = append(lines, OneLine(fmt.Sprintf("%s has failed its rehearsal at %s: %s. %s",
-				c.Node, d.TimeText(c.Rehearsal.At), strings.TrimSuffix(c.Rehearsal.Failure, "."), AfterFailedRehearsal(a.Name, c.Node))))
+				c.Node, d.TimeText(c.Rehearsal.At), strings.TrimSuffix(c.Rehearsal.Failure, "."), phrase.AfterFailedRehearsal(a.Name, c.Node))))
 		}
 	}
 	return lines
-}
-
-// AfterFailedRehearsal is the advice for a node that has failed.
-func AfterFailedRehearsal(app policy.App, n node.Name) string {
-	return fmt.Sprintf("Fix the cause, then run: regent rehearse %s --on %s. To forget the result, run: regent reset %[1]s", app, n)
 }
 
 // pastText says when the app last ran on a standby, and how its rehearsal has ended. It is empty if nothing is known.

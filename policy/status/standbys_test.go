@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -35,7 +36,7 @@ func TestForecastNamesTheNodeWhereTheAppEndsUp(t *testing.T) {
 		says string
 	}{
 		"a missing user": {Candidate{Standing: StandingFailed, Retry: true, Error: "unknown user"}, "c@h", "b@h tries first"},
-		"a crash loop":   {Candidate{Standing: StandingFailed, Retry: true, Error: CrashLoopWords + "exit 1"}, "b@h", "may stay down"},
+		"a crash loop":   {Candidate{Standing: StandingFailed, Retry: true, Error: phrase.CrashLoop + "exit 1"}, "b@h", "may stay down"},
 		"a failed start": {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "exit 1"}}, "c@h", "b@h tries first"},
 		"a firewall":     {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "no answer", Closed: true}}, "b@h", "has failed its rehearsal"},
 	} {
@@ -76,13 +77,13 @@ func TestBannerNamesEachTroubleOnce(t *testing.T) {
 	}
 }
 
-func TestTimelineHasFailedStartsAndTheNewestEpoch(t *testing.T) {
+func TestTimelineHasFailedStarts(t *testing.T) {
 	event := func(what audit.EventType, epoch policy.Epoch) audit.Event {
 		return audit.Event{Type: what, App: "web", Node: "b@h", Epoch: epoch}
 	}
 	events := []audit.Event{event(audit.Claimed, 1), event(audit.AppStartFailed, 1), event(audit.Claimed, 2), event(audit.AppStarted, 2), event(audit.AppExited, 2)}
-	moves := WithNewest(Moves(events, "web"), &onThreeVoters(Candidate{}, "web").Apps[0])
-	if len(moves) != 3 || !moves[0].Failed() || moves[1].Failed() || moves[2].Claim.Epoch != 3 {
+	moves := Moves(events, "web")
+	if len(moves) != 2 || !moves[0].Failed() || moves[1].Failed() {
 		t.Errorf("the moves are %+v", moves)
 	}
 }

@@ -27,15 +27,6 @@ func (m Move) Failed() bool {
 	})
 }
 
-// WithNewest adds the app's present epoch, if the history lacks it. That move has no steps.
-func WithNewest(moves []Move, a *App) []Move {
-	if a.Node == "" || len(moves) > 0 && moves[len(moves)-1].Claim.Epoch >= a.Epoch {
-		return moves
-	}
-	claim := audit.Event{Type: audit.Claimed, App: a.Name, Node: a.Node, Epoch: a.Epoch, Time: a.Since.UTC()}
-	return append(slices.Clip(moves), Move{Claim: claim, Reason: "the recent history has no steps of this move"})
-}
-
 // Step is one event of a move. After is the time since the step before.
 type Step struct {
 	Name  string

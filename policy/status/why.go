@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
@@ -84,7 +85,7 @@ func (d *Document) Explain(a *App) Why {
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
 	for _, c := range a.Candidates {
 		text := d.standingText(c)
-		if IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
+		if phrase.IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
 			text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
 		}
 		if a.State == AppBackoff && c.Standing == StandingRuns {
@@ -340,7 +341,7 @@ func (a *App) rule(d *Document) string {
 		return OneLine(a.orderRule(d))
 	case a.Cause == CauseNobody && len(drained) > 0:
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
-	case a.Cause == CauseNobody && strings.HasPrefix(a.Error, dataWords):
+	case a.Cause == CauseNobody && strings.HasPrefix(a.Error, phrase.WaitsForData):
 		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
@@ -350,7 +351,7 @@ func (a *App) rule(d *Document) string {
 		words += ": " + OneLine(a.Error)
 	case a.Cause == CauseProof && (strings.HasPrefix(a.Error, localCopyWords) || strings.HasPrefix(a.Error, unmountWords)), a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
-	case a.Cause == CauseCleanup && (strings.Contains(a.Error, StartsNowhere) || IsAboutUnmount(a.Error)):
+	case a.Cause == CauseCleanup && (strings.Contains(a.Error, StartsNowhere) || phrase.IsAboutUnmount(a.Error)):
 		return OneLine(a.Error)
 	case a.Follows != "" && a.Cause == CauseTogether && a.State == AppWaiting && a.Error != "":
 		return OneLine(fmt.Sprintf("the job follows %s, and can't run on its node: %s", a.Follows, a.Error))
@@ -483,7 +484,7 @@ func (c Candidate) advice() string {
 }
 
 func (c Candidate) words() string {
-	if c.Error == DataNotChecked {
+	if c.Error == phrase.DataNotChecked {
 		return c.Error
 	}
 	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))

@@ -33,9 +33,9 @@ const (
 	Unfit   State = "unfit"
 )
 
-// Report judges the directories of a node.
-func (r Record) Report(self node.Name, found []Found) Report {
-	r = r.For(found)
+// Judge reports on the directories of a node.
+func Judge(r Record, self node.Name, found []Found) Report {
+	r = Renamed(r, found)
 	report := Report{State: Fit, IsCopy: true}
 	for _, f := range found {
 		if _, known := r.Dirs[f.Name]; !known && (f.IsBlank() || f.hasLostItsFiles()) && r.Accepted == "" {

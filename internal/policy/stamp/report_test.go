@@ -20,15 +20,15 @@ func TestANodeYieldsToDataThatTheRecordLacks(t *testing.T) {
 		"this node has filled it":           {filled, empty, Fit},
 		"only a start brings the directory": {nil, filled, Fit},
 	} {
-		if got, why := wasEmpty.Report("b@h", c.own).Among([]Peer{{"c@h", wasEmpty.Report("c@h", c.other)}}); got != c.want {
+		if got, why := Judge(wasEmpty, "b@h", c.own).Among([]Peer{{"c@h", Judge(wasEmpty, "c@h", c.other)}}); got != c.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got, why, c.want)
 		}
 	}
 }
 
 func TestADirectoryThatAStartMayBringCountsAtTheFirstStart(t *testing.T) {
-	blank := Record{}.Report("b@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true, Empty: true}})
-	filled := Record{}.Report("c@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true}})
+	blank := Judge(Record{}, "b@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true, Empty: true}})
+	filled := Judge(Record{}, "c@h", []Found{{Name: "/a", MaxLag: time.Hour, Late: true}})
 	for name, c := range map[string]struct {
 		other Report
 		want  State

@@ -28,9 +28,9 @@ type Found struct {
 // IsBlank reports whether the directory has neither data nor a stamp.
 func (f Found) IsBlank() bool { return f.Empty && f.Stamp == Stamp{} }
 
-// For returns the record with the names that this node uses. A path may differ between nodes, or may have been changed.
+// Renamed returns the record with the names that this node uses. A path may differ between nodes, or may have been changed.
 // A new name then stands for an entry that is left over: the one with its ID, or else the first of its kind.
-func (r Record) For(found []Found) Record {
+func Renamed(r Record, found []Found) Record {
 	left := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Dirs)), func(name string) bool {
 		return slices.ContainsFunc(found, func(f Found) bool { return f.Name == name })
 	})
@@ -72,7 +72,7 @@ func (r Record) refusal(self node.Name, f Found) string {
 	switch {
 	case f.Unreadable != "" && (known || !f.Mount):
 		return fmt.Sprintf("can't read %s: %s", f.Name, f.Unreadable)
-	case f.Unwritable != "" && r.NeedsStamp(self, f):
+	case f.Unwritable != "" && NeedsStamp(r, self, f):
 		return fmt.Sprintf(UnwritableWords+" %s: %s", f.Name, f.Unwritable)
 	case r.Accepted == self:
 		return ""
@@ -117,7 +117,7 @@ func (r Record) flaw(f Found) string {
 
 // WhyNotUnnamed returns why a node whose file lacks the key "data" must not start the app, or "". Only the last owner may
 // give up the protection of the directories, because no other node knows that it has them. A mount may stand for one.
-func (r Record) WhyNotUnnamed(self node.Name, mounts int) string {
+func WhyNotUnnamed(r Record, self node.Name, mounts int) string {
 	if mounts >= len(r.Dirs) {
 		return ""
 	}
@@ -131,7 +131,7 @@ func (r Record) WhyNotUnnamed(self node.Name, mounts int) string {
 
 // NeedsStamp reports whether the start must fail if the directory takes no stamp. A new owner of a copy must outdate
 // the other copies. Otherwise the old stamp is still true, and a full disk must not keep the app down.
-func (r Record) NeedsStamp(self node.Name, f Found) bool {
+func NeedsStamp(r Record, self node.Name, f Found) bool {
 	return !f.Mount && (r.Dirs[f.Name].Node != self || r.Accepted != "")
 }
 
@@ -147,8 +147,8 @@ type Start struct {
 }
 
 // Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
-func (r Record) Begin(s Start, found []Found) (entries []Entry, _ error) {
-	r = r.For(found)
+func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
+	r = Renamed(r, found)
 	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1, min(r.Reserved, policy.EpochMax/2)+1)
 	for _, f := range found {
 		if why := r.refusal(s.Node, f); why != "" {

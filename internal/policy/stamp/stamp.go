@@ -3,6 +3,8 @@
 // The owner of an app writes a [Stamp] into each of the app's directories, and then into the app's [Record] in the
 // store. So a directory may be ahead of the record, but the current one is never behind it. A copy of a directory
 // carries the stamp that it was made with.
+//
+// The rules are functions. Package kv exports the record, so a release would freeze its methods and their arguments.
 package stamp
 
 import (

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/status"
 )
 
 func TestADeviceMustHoldItsFileSystem(t *testing.T) {
@@ -68,7 +68,7 @@ func TestAStandbyDoesNotOpenADRBD(t *testing.T) {
 }
 
 func TestTheStatusKnowsAnUnmountThatHangs(t *testing.T) {
-	if !status.IsAboutUnmount(errHangs.Error()) {
+	if !phrase.IsAboutUnmount(errHangs.Error()) {
 		t.Errorf("%q counts as the error of a cleanup", errHangs)
 	}
 }

@@ -106,7 +106,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	if o.troubled != nil { // the app has run on without stamps
 		start.Unstamped = time.Since(o.born)
 	}
-	entries, err := stored.Begin(start, found)
+	entries, err := stamp.Begin(stored.Record, start, found)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			return err
 		}
 	}
-	stored.Record = stored.For(found)
+	stored.Record = stamp.Renamed(stored.Record, found)
 	o.epoch, o.held, o.written, o.last, o.troubled = 0, map[string]held{}, map[string]stamp.Entry{}, time.Now(), nil
 	o.began = o.last
 	for i, dir := range all {
@@ -126,7 +126,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			o.written[dir.Name] = last
 		}
 		o.held[dir.Name] = held{wasMissing: dir.root == nil}
-		if err := o.stamp(ctx, dir, entries[i]); err != nil && stored.NeedsStamp(o.Self, dir.Found) {
+		if err := o.stamp(ctx, dir, entries[i]); err != nil && stamp.NeedsStamp(stored.Record, o.Self, dir.Found) {
 			return err
 		}
 	}

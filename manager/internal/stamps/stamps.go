@@ -110,7 +110,7 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 // WhyNotUnnamed judges the record as the node has seen it last. Package stamp explains the method.
 func (st *Stamper) WhyNotUnnamed(app policy.App, mounts int) string {
 	stored, _ := st.Watched(app)
-	return stored.WhyNotUnnamed(st.Self, mounts)
+	return stamp.WhyNotUnnamed(stored.Record, st.Self, mounts)
 }
 
 // forget empties the record of an app that no longer has data. If the key returns later, the record would be outdated.
@@ -162,7 +162,7 @@ func (st *Stamper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.R
 			found = append(found, o.Found)
 		}
 	}
-	report := r.Report(st.Self, found)
+	report := stamp.Judge(r, st.Self, found)
 	report.IsCopy = report.IsCopy && len(found) == len(dirs)
 	return report
 }

@@ -20,7 +20,7 @@ import (
 // volumeLocator finds a volume of the key "data". With d.Runs, it serves one instance. Otherwise the volume, or a file that
 // describes it, may be on a disk that only a start brings.
 func (d Definition) volumeLocator(name config.Storage) func(context.Context) (string, error) {
-	volume := d.process().Project().Volume(name, d.Runs)
+	volume := d.project().Volume(name, d.Runs)
 	return func(ctx context.Context) (string, error) {
 		dir, err := volume.Dir(ctx)
 		file, hasPath := errors.AsType[*fs.PathError](err)
@@ -38,7 +38,7 @@ func (d Definition) checkProject(ctx context.Context) error {
 		return nil
 	}
 	var err error
-	if !async.Receive(ctx, async.Go(func() { err = d.process().Project().Check(false) })) { // a disk may hang
+	if !async.Receive(ctx, async.Go(func() { err = d.project().Check(false) })) { // a disk may hang
 		return context.Cause(ctx)
 	}
 	return err
@@ -50,7 +50,7 @@ func (d Definition) volumeProblems() Problems {
 	if len(names) == 0 {
 		return nil
 	}
-	return problemIf(d.process().Project().CheckVolumes(names, d.Hurry), "compose", d.Compose, checkup.BadUnit)
+	return problemIf(d.project().CheckVolumes(names, d.Hurry), "compose", d.Compose, checkup.BadUnit)
 }
 
 // StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.
@@ -61,7 +61,7 @@ func (w Workload) StorageGaps() (compose.Gaps, error) {
 	for _, m := range d.disksAtStart() {
 		declared.Mounts = append(declared.Mounts, m.Path)
 	}
-	return d.process().Project().Gaps(declared)
+	return d.project().Gaps(declared)
 }
 
 // neighbours returns the other Compose projects, which may make a network or a volume that this one uses.
@@ -70,7 +70,7 @@ func (d Definition) neighbours() (all []compose.Neighbour) {
 	earlier := group[:max(slices.Index(group, d.Name), 0)]
 	for _, app := range d.Config.Apps {
 		if app.Compose != "" && app.Name != d.Name {
-			all = append(all, compose.Neighbour{Name: app.Name, Project: Definition{App: app}.process().Project(), StartsFirst: slices.Contains(earlier, app.Name)})
+			all = append(all, compose.Neighbour{Name: app.Name, Project: Definition{App: app}.project(), StartsFirst: slices.Contains(earlier, app.Name)})
 		}
 	}
 	return all
@@ -83,5 +83,11 @@ func (d Definition) projectFingerprints() standby.Fingerprints {
 			floating = append(floating, ip.Address.Addr())
 		}
 	}
-	return d.process().Project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") }, floating)
+	return d.project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") }, floating)
+}
+
+// project returns the Compose project outside of an instance.
+func (d Definition) project() compose.App {
+	c := d.process()
+	return compose.NewApp(c.Unit, c.Compose, c.VolumeDir, c.IdleEnv())
 }

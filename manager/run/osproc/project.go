@@ -23,12 +23,17 @@ func (b projectBody) env(s run.Start, login NATS) []string {
 	return b.environment(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_") }), s, login).list()
 }
 
-// idle returns the project outside of an instance. Its file may require the variables of one, so they get placeholders.
-func (b projectBody) idle() compose.App {
+// idleEnv returns the environment outside of an instance. The file may require the variables of one, so they get placeholders.
+func (b projectBody) idleEnv() []string {
 	const none = "none"
 	app, _, _ := strings.Cut(b.Unit, ".")
 	s := run.Start{App: policy.App(app), Node: none, Cluster: none, Session: none, StartType: policy.StartNormal}
-	return compose.NewApp(b.Unit, b.Compose, b.VolumeDir, b.env(s, NATS{none, none, compose.NoFile, compose.NoFile, compose.NoFile, compose.NoFile}))
+	return b.env(s, NATS{none, none, compose.NoFile, compose.NoFile, compose.NoFile, compose.NoFile})
+}
+
+// idle returns the project outside of an instance.
+func (b projectBody) idle() compose.App {
+	return compose.NewApp(b.Unit, b.Compose, b.VolumeDir, b.idleEnv())
 }
 
 func (b projectBody) examine(_ identity, hurry bool) (checkup.Fault, error) {

@@ -28,8 +28,8 @@ func (c Command) MayRun() bool { return c.body().mayRun() }
 // UnitRestart returns the setting Restart in the files of the unit, or "".
 func (c Command) UnitRestart() string { return unit.OwnRestart(c.Unit) }
 
-// Project returns the Compose project outside of an instance. Only a node needs it.
-func (c Command) Project() compose.App { return projectBody{viaStandIn{c}}.idle() }
+// IdleEnv returns the environment of a Compose project outside of an instance. Only a node needs it.
+func (c Command) IdleEnv() []string { return projectBody{viaStandIn{c}}.idleEnv() }
 
 // UnitMayRun reports whether a systemd unit runs, or systemd does not tell.
 //

@@ -127,7 +127,7 @@ func (w *world) found(m *machine) []stamp.Found {
 	return []stamp.Found{{Name: "/" + string(m.name), Mount: w.isMount, MaxLag: time.Duration(w.maxLag) * time.Minute, Stamp: m.dir.stamp, Empty: m.dir.tenure == 0}}
 }
 
-func (w *world) report(m *machine) stamp.Report { return w.record.Report(m.name, w.found(m)) }
+func (w *world) report(m *machine) stamp.Report { return stamp.Judge(w.record, m.name, w.found(m)) }
 
 func (w *world) mayClaim(m *machine, up []*machine) bool {
 	var peers []stamp.Peer
@@ -157,14 +157,14 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 		w.now = w.now.Add(time.Hour) // the app was stopped
 	}
 	start := stamp.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }, Unstamped: time.Minute}
-	entries, err := w.record.Begin(start, w.found(m))
+	entries, err := stamp.Begin(w.record, start, w.found(m))
 	if err != nil {
 		w.fail("%s has reported that it is fit, but: %v", m.name, err)
 	}
 	if current := w.holder.dir.tenure; w.record.Accepted == "" && (m.dir.tenure != current || w.recorded-m.dir.minutes > w.maxLag) {
 		w.fail("%s starts on %+v, but the app has had %d owners and %d minutes", m.name, m.dir, current, w.recorded)
 	}
-	if lag := time.Duration(entries[0].Age - max(m.dir.stamp.Age, w.record.For(w.found(m)).Dirs[w.found(m)[0].Name].Age)); lag > time.Minute {
+	if lag := time.Duration(entries[0].Age - max(m.dir.stamp.Age, stamp.Renamed(w.record, w.found(m)).Dirs[w.found(m)[0].Name].Age)); lag > time.Minute {
 		w.fail("the start on %s leaves all copies %v further behind", m.name, lag)
 	}
 	if entries[0].Since == entries[0].Start {

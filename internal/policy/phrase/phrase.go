@@ -1,0 +1,39 @@
+// Package phrase has the words of the status that several packages write, or look for in an error.
+package phrase
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// DataNotChecked is the error of a candidate with status.StandingUnchecked that can't tell yet whether it has the app's data.
+const DataNotChecked = "the nodes have not looked at the app's data yet"
+
+// DataNotNamed is the error of a candidate with status.StandingNoData that could not check the app's data.
+const DataNotNamed = "its file lacks the key data, which other nodes have. Copy their file there, and run: regent apply"
+
+// WaitsForData begins the error of an app that no node can run. A node and its reason follow.
+const WaitsForData = "waits for its data. On "
+
+// CrashLoop begins the error of a node that has given an app up after too many crashes.
+const CrashLoop = "crash loop: "
+
+// Behind returns a lag in words.
+func Behind(lag time.Duration) string {
+	return max(lag.Round(time.Second), time.Second).String() + " behind"
+}
+
+// AfterFailedRehearsal is the advice for a node that has failed.
+func AfterFailedRehearsal(app policy.App, n node.Name) string {
+	return fmt.Sprintf("Fix the cause, then run: regent rehearse %s --on %s. To forget the result, run: regent reset %[1]s", app, n)
+}
+
+// IsAboutUnmount reports whether a text quotes the error of an unmount. Such an error is stored as that of a cleanup, so only
+// its words tell the two apart.
+func IsAboutUnmount(text string) bool {
+	return strings.Contains(text, "can't unmount /") || strings.Contains(text, "the unmount of a disk hangs")
+}

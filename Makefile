@@ -16,14 +16,14 @@ build: ## the program, bin/regent
 	go build -buildvcs=$(BUILDVCS) -ldflags "-s -w -X main.release=$(VERSION)" -o bin/regent ./cmd/regent
 
 # The packaged program is linked statically. With CGO=1 the build reuses what "make build" has compiled,
-# which saves CI a minute. Such a program needs this machine's libc for names of hosts and users: don't ship it.
+# which saves CI a minute. Such a program needs this machine's libc for names of hosts: don't ship it.
 ARCHS ?= amd64 arm64
 CGO   ?= 0
 package: packer ## deb, rpm, tar.gz and a container image, in bin/packages
 	rm -rf bin/packages && mkdir bin/packages
 	for arch in $(ARCHS); do \
 		CGO_ENABLED=$(CGO) GOOS=linux GOARCH=$$arch go build -buildvcs=$(BUILDVCS) -o bin/$$arch/regent \
-			-ldflags "-s -w -X main.release=$(VERSION) $(if $(filter 1,$(CGO)),-linkmode external -extldflags -static)" ./cmd/regent && \
+			-ldflags "-s -w -X main.release=$(VERSION) $(if $(filter 1,$(CGO)),-linkmode external -extldflags '-static $(CURDIR)/tests/install/testdata/filesonly.c')" ./cmd/regent && \
 		bin/packer -binary bin/$$arch/regent -arch $$arch -version '$(VERSION)' -out bin/packages || exit 1; \
 	done
 

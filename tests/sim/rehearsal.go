@@ -47,7 +47,7 @@ const (
 	appFails        // a member fails to start, crashes or exits
 	standbyDies
 	interrupted       // the return begins early
-	thirdReturns      // a third node gets a start command, which gives a better node the right to the app
+	thirdReturns      // the node that had the app before its owner is permitted again
 	thirdIsChosen     // an operator moves the app to a third node
 	abandoned         // the standby is drained, and the leader does not take the app back
 	mishaps       int = iota
@@ -77,12 +77,15 @@ func (w *World) instanceOn(a *simNode, app policy.App) *run {
 	return nil
 }
 
-// newLead picks a running app and any other node. It returns nil if that app can't be rehearsed now.
-func (w *World) newLead() *lead {
-	c, k := w.rehearsals, w.Knobs
-	app := k.Specs[k.head(c.IntN(len(k.Specs)))].App
+// anyLead picks an app and a node. It returns nil if the app does not run, or runs there.
+func (w *World) anyLead() *lead {
+	k := w.Knobs
+	return w.newLead(k.Specs[k.head(w.rehearsals.IntN(len(k.Specs)))].App, pick(w.rehearsals, w.nodes...))
+}
+
+func (w *World) newLead(app policy.App, standby *simNode) *lead {
 	rec := w.appRecord(app)
-	home, standby := w.nodeOf(rec.Owner.Node), pick(c, w.nodes...)
+	home := w.nodeOf(rec.Owner.Node)
 	if home == nil || home == standby || home.pid == 0 || home.frozen || home.old || standby.old || w.leads[app] != nil {
 		return nil
 	}
@@ -156,7 +159,6 @@ func (w *World) strikeTrial(l *lead) {
 		w.fall(l.standby)
 	case thirdReturns:
 		w.command(l.third, machine.Command{Verb: machine.VerbPermit, App: l.app(), Permitted: true})
-		w.command(l.third, machine.Command{Verb: machine.VerbStart, App: l.app()})
 	case thirdIsChosen:
 		w.commandThen(l.third, machine.Command{Verb: machine.VerbTakeover, App: l.app()}, func(err *machine.Refusal) {
 			if err != nil {
@@ -202,7 +204,7 @@ func (w *World) rehearseNowAndThen(round int, every time.Duration) {
 		if w.round.number != round {
 			return
 		}
-		if l := w.newLead(); l != nil {
+		if l := w.anyLead(); l != nil {
 			l.despiteDrain = w.rehearsals.happens(0.3)
 			w.noteMove(l.app()) // the app stays on the standby if its leader ends
 			w.beginLead(l)
@@ -218,13 +220,31 @@ func (w *World) noteMove(app policy.App) {
 // rehearseAtRest gives up after a mishap, because the cluster may need a whole calm to come to rest again.
 func (w *World) rehearseAtRest() {
 	for range 6 {
-		if l := w.newLead(); l != nil && w.isAtRest(l) {
-			w.planMishap(l)
-			if w.rehearseAndCheck(l); l.mishap != noMishap || w.check.Err() != nil {
+		if l := w.anyLead(); l != nil && w.isAtRest(l) {
+			if w.planMishap(l); l.mishap == thirdReturns {
+				w.rehearseWithout(l.home, l.app())
+			} else {
+				w.rehearseAndCheck(l)
+			}
+			if l.mishap != noMishap || w.check.Err() != nil {
 				return
 			}
 		}
 	}
+}
+
+// rehearseWithout moves an app off its owner, and lets that node return during a rehearsal.
+func (w *World) rehearseWithout(owner *simNode, app policy.App) {
+	w.command(owner, machine.Command{Verb: machine.VerbPermit, App: app})
+	w.runUntil(w.now + 10*time.Second)
+	for _, standby := range w.nodes {
+		if l := w.newLead(app, standby); l != nil && standby != owner && w.isAtRest(l) {
+			l.atRest, l.mishap, l.third = true, thirdReturns, owner
+			w.rehearseAndCheck(l)
+			break
+		}
+	}
+	w.command(owner, machine.Command{Verb: machine.VerbPermit, App: app, Permitted: true})
 }
 
 func (w *World) isAtRest(l *lead) bool {
@@ -237,7 +257,7 @@ func (w *World) isAtRest(l *lead) bool {
 func (w *World) planMishap(l *lead) {
 	l.atRest, l.mishap, l.third = true, mishap(w.rehearsals.IntN(mishaps)), pick(w.rehearsals, w.nodes...)
 	if l.third == l.home || l.third == l.standby || l.third.pid == 0 || l.third.name == w.Knobs.BadDisk {
-		if l.third = nil; l.mishap == thirdReturns || l.mishap == thirdIsChosen {
+		if l.third = nil; l.mishap == thirdIsChosen {
 			l.mishap = noMishap
 		}
 	}
@@ -245,7 +265,7 @@ func (w *World) planMishap(l *lead) {
 	if !viewOf(l.home).FindApp(l.app()).Candidate(l.To).Standing.Unable() && !ownsAny && !w.fewAreUp && !w.lacksWitness {
 		return
 	}
-	if l.mishap == standbyDies || l.mishap == abandoned || l.mishap == thirdReturns && !ownsAny {
+	if l.mishap == standbyDies || l.mishap == abandoned {
 		l.mishap = appFails
 	}
 }
@@ -269,6 +289,8 @@ func (w *World) rehearseAndCheck(l *lead) {
 		if w.runUntil(w.now + 10*time.Second); w.instanceOn(l.standby, l.app()) != nil {
 			w.check.Fail("R5", "%s stays on the drained %s after its rehearsal", l.app(), l.To)
 		}
+		return
+	case thirdReturns: // it may have asked by now
 		return
 	case thirdIsChosen:
 		w.noteMove(l.app())

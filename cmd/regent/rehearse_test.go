@@ -350,6 +350,7 @@ func TestFreeAppReturnsToTheLeaderOfItsRehearsal(t *testing.T) {
 func TestJobDoesNotFollowARehearsal(t *testing.T) {
 	onStage(t, webOnThree+"apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n", func(s *stage) {
 		s.does("why dump", 0, "on n1@h")
+		s.does("rehearse dump --yes", 1, "a rehearsal runs no job")
 		code, out := s.after("rehearse web --yes --on n2@h", "n2@h", func(func()) {
 			if why := s.does("why dump", 0); strings.Contains(strings.SplitN(why, "\n", 2)[0], "on n2@h") {
 				s.t.Errorf("the standby has the job:\n%s", why)
@@ -360,5 +361,20 @@ func TestJobDoesNotFollowARehearsal(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		s.does("why dump", 0, "next run on n1@h")
+	})
+}
+
+func TestTakeoverOverrulesARehearsal(t *testing.T) {
+	onStage(t, webOnThree, func(s *stage) {
+		code, out := s.after("rehearse web --yes", "n2@h", func(func()) {
+			s.does("takeover web --to n2@h", 1, "only for a rehearsal", "returns to n1@h")
+			s.does("takeover web --to n3@h", 0)
+		})
+		if code != 1 || !strings.Contains(out, "n2@h  interrupted") || !strings.Contains(out, "somebody has moved it to n3@h") {
+			s.t.Fatalf("exit code %d:\n%s", code, out)
+		}
+		time.Sleep(10 * time.Second)
+		s.runs("web", "n3@h")
+		s.does("status --check", 0)
 	})
 }

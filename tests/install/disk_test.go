@@ -288,6 +288,9 @@ func testPostgres(t *testing.T, fileSystem string, check ...string) {
 	if fileSystem == "ext4" && !t.Run("a job", d.survivesItsJob) {
 		t.FailNow()
 	}
+	if fileSystem == "ext4" && !t.Run("a rehearsal", d.rehearses) {
+		t.FailNow()
+	}
 	for n, event := range slices.Repeat(diskEvents, 3) {
 		if !t.Run(event.name, func(t *testing.T) {
 			if n >= 3 {

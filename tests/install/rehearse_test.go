@@ -133,3 +133,57 @@ func (c *cluster) breakStandby(t *testing.T) {
 		}
 	}
 }
+
+// rehearses moves a shared disk while a client commits, and offers a standby a clone of that disk.
+func (d *database) rehearses(t *testing.T) {
+	rig.Slow(t)
+	home, standby := d.owner, d.standbys[0]
+	contains(t, home.run(t, "sudo regent rehearse db --yes"), "regent@"+standby.name+"  passed", "regent@"+d.standbys[1].name+"  passed")
+	d.settle(t)
+	equal(t, "the owner", d.owner.name, home.name)
+
+	clone := newImage(t)
+	home.asRoot(t, "sync -f "+dataPath)
+	onHost(t, "cp", "/dev/"+d.loops[standby].name, clone)
+	standby.attach(t, clone, "clone")
+	standby.asRoot(t, "cd /dev/disk/by-id; mv shared right; mv clone shared")
+	home.fails(t, "sudo regent rehearse db --yes --on regent@"+standby.name, "regent accept")
+	standby.asRoot(t, "cd /dev/disk/by-id; mv right shared; regent reset db")
+	d.settle(t)
+	equal(t, "the owner", d.owner.name, home.name)
+}
+
+func TestRehearsalOfAComposeProject(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	const (
+		containers = "sudo docker ps --quiet --filter name=web-"
+		keys       = "{compose: /srv/web/compose.yaml, floating_ip: 10.0.0.9/24, health: {http: 'http://10.0.0.9/'}, " + disposable + "}"
+	)
+	c := newCluster(t, "worker", keys, withDocker(t, twoServices))
+	forbidTwoHolders(t, c.hub)
+	c.c.asRoot(t, `printf '#!/bin/sh\nexit 3\n' >image/bin/worker; tar -C image -c . | docker import - worker`)
+	c.a.fails(t, "sudo regent rehearse web --yes | tee rows; ! grep failed rows", "regent@c  failed")
+	contains(t, c.a.run(t, "cat rows"), "regent@b  passed", "another node has connected to 10.0.0.9:80")
+	t.Log(c.a.run(t, "cat rows"))
+	c.runsOn(t, c.a)
+	c.serves(t)
+
+	before := c.a.run(t, containers)
+	c.b.asRoot(t, "docker tag worker kept; docker rmi worker")
+	c.a.fails(t, rehearseB, "skipped")
+	c.b.asRoot(t, "docker tag kept worker")
+	equal(t, "the containers", c.a.run(t, containers), before)
+
+	t.Log("the volumes have no place")
+	for _, m := range c.all {
+		m.asRoot(t, "sed -i 's/, disposable:.*/}/' /etc/regent/cluster.yaml")
+	}
+	c.a.run(t, "sudo regent apply --yes")
+	c.a.awaits(t, checkSays, "db:/data")
+	c.serves(t)
+	before = c.a.run(t, containers)
+	c.a.fails(t, rehearseB, "might start on old volumes")
+	equal(t, "the containers", c.a.run(t, containers), before)
+	contains(t, c.b.run(t, "sudo regent verify"), "no violation")
+}

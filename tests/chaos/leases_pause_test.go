@@ -82,33 +82,37 @@ const thawMax = 3 * time.Second
 // TestLeaseFreezes pauses the whole network for up to 50 s. No app may be replaced.
 func TestLeaseFreezes(t *testing.T) {
 	needLeases(t)
-	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL},
-		{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true},
+	voters := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}}
+	external := []setup{{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true},
 		{lease: policy.ExternalTTL, external: true, pinging: true}}
-	freezeTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
-		var thaws []time.Duration
-		replaced := 0
-		for _, length := range rig.Pauses {
-			s.anyMoment()
-			before := r.rec.alive("")
-			r.hitAt = trace.Now()
-			r.must(r.net.cut(r.net.everybody(), r.net.everybody()))
-			time.Sleep(length)
-			r.heal()
-			if took, froze := r.thaw(); froze {
-				r.t.Logf("%s: after a pause of %v, the apps were frozen for another %s s", s.name(), length, seconds(took))
-				if thaws = append(thaws, took); (!s.external || s.single) && took > thawMax+r.lag.since(r.healed) {
-					r.fail("slow", "after a pause of %v, the apps were frozen for another %v", length, took)
-				}
-			}
-			r.atHome()
-			if gone := r.gone(before); len(gone) > 0 {
-				replaced += len(gone)
-				r.fail("healthy apps killed", "a pause of %v has ended %v; the test machine stood still for %v", length, gone, r.lag.since(r.hitAt))
+	// All five at once would overload two cores.
+	rows := slices.Concat(sideBySide(t, voters, nil, (*run).sufferPauses), sideBySide(t, external, nil, (*run).sufferPauses))
+	freezeTable.publish(t, rows, len(voters)+len(external))
+}
+
+func (r *run) sufferPauses(s setup) (cells []string) {
+	var thaws []time.Duration
+	replaced := 0
+	for _, length := range rig.Pauses {
+		s.anyMoment()
+		before := r.rec.alive("")
+		r.hitAt = trace.Now()
+		r.must(r.net.cut(r.net.everybody(), r.net.everybody()))
+		time.Sleep(length)
+		r.heal()
+		if took, froze := r.thaw(); froze {
+			r.t.Logf("%s: after a pause of %v, the apps were frozen for another %s s", s.name(), length, seconds(took))
+			if thaws = append(thaws, took); (!s.external || s.single) && took > thawMax+r.lag.since(r.healed) {
+				r.fail("slow", "after a pause of %v, the apps were frozen for another %v", length, took)
 			}
 		}
-		return []string{fmt.Sprint(len(rig.Pauses)), fmt.Sprint(len(thaws)), fmt.Sprint(replaced), spread(thaws)}
-	}), len(setups))
+		r.atHome()
+		if gone := r.gone(before); len(gone) > 0 {
+			replaced += len(gone)
+			r.fail("healthy apps killed", "a pause of %v has ended %v; the test machine stood still for %v", length, gone, r.lag.since(r.hitAt))
+		}
+	}
+	return []string{fmt.Sprint(len(rig.Pauses)), fmt.Sprint(len(thaws)), fmt.Sprint(replaced), spread(thaws)}
 }
 
 // thaw waits until no app is frozen, and returns the time since the faults have ended.

@@ -131,7 +131,7 @@ long: ## wrong dates, attacks with messages, every change of the voters, long wa
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
 RACELESS = ./tests/external ./tests/run ./tests/examples ./tests/gate ./examples/... ./cmd/regent/demo \
-	./policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
+	./policy/... ./internal/policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
 RACE    ?= ./...
 RACING   = $(filter-out $(shell go list $(RACELESS)),$(shell go list $(RACE)))
 RACE_PACKAGES = $(filter $(PACKAGES),$(RACING))

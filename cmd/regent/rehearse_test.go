@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/rehearsal"
 )
 
 // stage is a story whose apps can be broken on one node.

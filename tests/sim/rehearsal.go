@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -13,12 +13,12 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
@@ -22,7 +23,6 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 

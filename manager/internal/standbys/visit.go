@@ -7,10 +7,10 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -2,8 +2,6 @@
 //
 // The app's owner leads the rehearsal of one standby. It moves the app there, watches it, and takes it back. So the app returns
 // even if the command is killed. policy/machine/rehearsal.go makes a failure cheap, and manager/internal/standbys does the work.
-//
-// This package is not meant for users.
 package rehearsal
 
 import (

@@ -97,9 +97,10 @@ func (c *client) warnOfUnknownNodes(doc *status.Document, cfg *config.Config) {
 	known := namesOf(doc.Nodes)
 	for _, n := range cfg.DistributedNodes() {
 		if !slices.Contains(known, string(n)) {
-			hint := "if the node is new, start it. Otherwise correct the file, and apply it again"
+			join := "sudo regent invite | ssh " + n.Host() + " sudo regent join"
+			hint := "correct the file, and apply it again. Or, if the machine is new, run: " + join
 			if similar := config.MostSimilar(string(n), known); similar != "" {
-				hint = "did you mean " + similar + "? Then correct the file, and apply it again. If the node is new, start it"
+				hint = "did you mean " + similar + "? Then correct the file, and apply it again. If the machine is new, run: " + join
 			}
 			c.warn(string(n)+" has never joined this cluster, so it can't take an app over yet", hint)
 		}

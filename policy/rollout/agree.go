@@ -58,16 +58,7 @@ func (p *planner) compareSpecs() {
 	}
 	if len(usual) > 0 && !policy.SameSpecs(p.old, usual[0].Specs) {
 		p.wanted, p.Specs = usual[0].Specs, usual[0].Specs
-		for _, d := range config.CompareSpecs(p.old, p.wanted) {
-			switch {
-			case d.App != "" && policy.FindSpec(p.old, d.App) == nil:
-				p.effect("add %s, with the nodes %s", d.App, d.B)
-			case d.App != "" && policy.FindSpec(p.wanted, d.App) == nil:
-				p.effect("remove %s from the cluster's lists", d.App)
-			default:
-				p.effect("change %s", d.Change())
-			}
-		}
+		p.describeSpecs()
 	}
 }
 

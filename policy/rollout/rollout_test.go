@@ -84,6 +84,7 @@ func TestDecide(t *testing.T) {
 		"needs a stopped app":       {edits{stopDB(""), all("unit:", "after: [db], unit:")}, refused, "it needs db"},
 		"joins a stopped app":       {edits{stopDB(""), all("unit:", "with: [db], unit:")}, refused, "db was stopped"},
 		"joins a running app":       {edits{all("unit:", "with: [db], unit:")}, "-db c@h b@h a@h +db", "start db, web"},
+		"a job follows":             {edits{all(withWeb, onlyDB+"  dump: {command: [dump], schedule: '0 3 * * *', with: [db]}\n")}, "a@h b@h c@h +dump", "[add dump, with the nodes [a@h, b@h, c@h] start dump on the node of db]"},
 		"typo in a value":           {edits{on(0, "0.9", "0.8")}, refused, "a@h differ from those of b@h, c@h in apps.web.floating_ip"},
 		"typo that was reloaded":    {edits{on(1, "0.9", "0.8"), reloaded}, refused, "apps.web.floating_ip"},
 		"data in one file":          {edits{on(1, "unit:", "data: /srv/web, unit:"), reloaded}, refused, "apps.web.data"},

@@ -21,6 +21,7 @@ contents:
   - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/regent.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: "${LICENSES}", dst: /usr/share/doc/regent/copyright, expand: true, file_info: {mode: 0644}}
   - {src: "docs/*.md", dst: /usr/share/doc/regent/docs/, file_info: {mode: 0644}}
+  - {src: "docs/dev/*.md", dst: /usr/share/doc/regent/docs/dev/, file_info: {mode: 0644}}
   - {src: SECURITY.md, dst: /usr/share/doc/regent/SECURITY.md, file_info: {mode: 0644}}
   - {src: "${SHARE}/man/man1/*", dst: /usr/share/man/man1/, expand: true, file_info: {mode: 0644}}
   - {src: "${SHARE}/man/man5/*", dst: /usr/share/man/man5/, expand: true, file_info: {mode: 0644}}

@@ -171,6 +171,17 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 			_, _ = fmt.Fprint(w, `{"SecurityOptions": ["name=rootless"]}`)
 		}))
 	}()
+
+	t.Log("regent refuses a network that somebody else has made only if this version of compose does")
+	m.run(t, "sudo tee /srv/web/compose.yaml", "{services: {db: {image: worker, command: [worker], networks: [own]}}, networks: {own: {}}}")
+	m.configure(t, "web: {compose: /srv/web/compose.yaml}")
+	if m.asRoot(t, "docker network create web_own >/dev/null; "+byHand+"create >/dev/null 2>&1 || echo refused; docker rm -f web-db-1 >/dev/null 2>&1 || true") != "" {
+		m.awaits(t, "! sudo regent apply --dry-run", "docker network rm web_own")
+	} else {
+		m.awaits(t, "sudo regent apply --dry-run", "")
+	}
+
+	t.Log("other refusals")
 	for _, c := range []struct{ service, env, script, want string }{
 		{script: "rm /srv/web/compose.yaml", want: "Copy the project"},
 		{service: "nonsense: 1", want: "compose refuses"},
@@ -180,7 +191,7 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 		{service: "environment: {A: '${KEY:?}'}", want: "needs the variable KEY"},
 		{service: "devices: [/dev/ttyUSB7]", want: "the device /dev/ttyUSB7"},
 		{service: "container_name: taken", script: "docker create --name taken worker sh", want: "docker rename taken"},
-		{service: "networks: [own]", script: "docker network create web_own; printf '\\nnetworks: {own: {}}' >>/srv/web/compose.yaml", want: "docker network rm web_own"},
+		{service: "network_mode: 'container:vpn'", want: "the external container vpn is missing"},
 		{service: "volumes: ['vol:/v']", script: "docker volume create web_vol; printf '\\nvolumes: {vol: {driver_opts: {type: none, o: bind, device: /srv}}}' >>/srv/web/compose.yaml",
 			want: "the volume web_vol exists with another driver"},
 		{service: "profiles: [x]", want: "no active service"},

@@ -147,7 +147,7 @@ func (d *decoder) checkCluster(c *Config) {
 	case slices.Contains(c.Servers, c.Arbiter):
 		d.errorf(c.at.arbiter, "arbiter %s is also in servers", c.Arbiter)
 	case slices.Contains(c.DistributedNodes(), c.Arbiter):
-		d.errorf(c.at.arbiter, "arbiter %s is also in distributed", c.Arbiter).Hint = "an arbiter is only a voter and runs no app"
+		d.errorf(c.at.arbiter, "arbiter %s is also among the nodes of an app", c.Arbiter).Hint = "an arbiter is only a voter and runs no app"
 	}
 	if c.Ports.Client == c.Ports.Cluster {
 		d.errorf(cmp.Or(c.at.clusterPort, c.at.clientPort), "ports.client and ports.cluster are both %d", c.Ports.Client)

@@ -39,8 +39,8 @@ func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand [
 		w.Hint = "use the same name in distributed and in apps"
 		return
 	}
-	w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", name)
-	w.Hint = "if only one copy may run, give the app the key nodes, or add it to distributed"
+	w := d.warnf(c.at.distributed, "%s has no list of nodes: every node that starts it runs a copy", name)
+	w.Hint = "if only one copy may run, give the app the key nodes"
 }
 
 // synonyms has the names that other tools use for a key, without capitals, - and _.

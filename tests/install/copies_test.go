@@ -21,7 +21,12 @@ import (
 func (m *machine) has(program string) bool { return m.hasProcess(program, false) }
 
 func (m *machine) hasProcess(program string, frozen bool) bool {
-	proc := "/proc/" + m.process() + "/root/proc"
+	first := "/proc/" + m.process()
+	proc := first + "/root/proc"
+	own, _ := os.Readlink(first + "/ns/pid")
+	if shown, _ := os.Readlink(proc + "/1/ns/pid"); shown != own { // a machine that boots sees the processes of all machines at first
+		return false
+	}
 	entries, _ := os.ReadDir(proc)
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		if e.Name()[0] > '9' {

@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -94,7 +95,9 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return noData, whyNoData
 	case m.leavesToNewerSettings(a):
 		return status.StandingOutdated, ""
-	case a.fitness.Failed(): // checked last: this reason is ignored on a retry, and must not hide others
+	case a.fitness.IsUntried(): // failures come last: they are ignored on a retry, and must not hide other reasons
+		return status.StandingFailed, phrase.Untried + a.fitness.WhyFailed()
+	case a.fitness.Failed():
 		return status.StandingFailed, a.fitness.WhyFailed()
 	}
 	return "", ""

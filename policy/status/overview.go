@@ -140,7 +140,7 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	case a.Singleton:
 		r.Failover = "regent run, " + Counted(max(len(a.Candidates)-1, 0), "standby")
 	case f.Fate == FateMoves && f.Reason != "":
-		r.Failover = fmt.Sprintf("next: %s, but the app has failed there", f.Then)
+		r.Failover = fmt.Sprintf("next: %s, but it is not ready", f.Then)
 	case f.Fate == FateMoves && f.MinMS == 0:
 		r.Failover = fmt.Sprintf("next: %s at once", f.Then)
 	case f.Fate == FateMoves:

@@ -44,7 +44,7 @@ const DowntimeHelp = "The first time holds if only regent dies, the second if th
 // Sentence says what would happen to the app.
 func (f *Forecast) Sentence() string {
 	if f.TriesFirst != "" {
-		return fmt.Sprintf("%s. %s tries first, but the app has failed there", f.outcome(), f.TriesFirst)
+		return fmt.Sprintf("%s. %s tries first, but is not ready", f.outcome(), f.TriesFirst)
 	}
 	return f.outcome()
 }

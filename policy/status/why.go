@@ -484,7 +484,7 @@ func (c Candidate) advice() string {
 }
 
 func (c Candidate) words() string {
-	if c.Error == phrase.DataNotChecked {
+	if c.Error == phrase.DataNotChecked || c.Standing == StandingFailed && strings.HasPrefix(c.Error, phrase.Untried) {
 		return c.Error
 	}
 	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))

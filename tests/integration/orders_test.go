@@ -115,6 +115,6 @@ apps: {web: {command: [`+program+`]}}
 		t.Errorf("restart without the program: %v", r)
 	}
 	m.Until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
-		return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: the app failed there")
+		return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: a start would fail")
 	})
 }

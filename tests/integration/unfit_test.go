@@ -40,7 +40,7 @@ func TestMissingProgramOfACheckOrCleanupStopsNoApp(t *testing.T) {
 			var pid int
 			m.Until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
 				pid = d.Apps[0].PID
-				return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: the app failed there")
+				return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: a start would fail")
 			})
 			says("no other node", "drain", "node1@lxw")
 

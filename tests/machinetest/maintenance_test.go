@@ -324,7 +324,7 @@ func TestStandbyWithoutItsProgramIsNoTarget(t *testing.T) {
 	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n3@h"}, "ok")
 	c.node("n2").step(machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "no such file"}})
 	c.run(time.Minute)
-	c.wantWhy("n1", "the app failed there: no such file")
+	c.wantWhy("n1", "a start would fail: no such file")
 	c.order("n1", machine.Command{Verb: machine.VerbDrain, Node: "n1@h"}, "no other node can run myapp")
 	c.wantOn("n1")
 	c.node("n2").step(machine.ProgramsChecked{})

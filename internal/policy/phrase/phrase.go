@@ -22,6 +22,9 @@ const WaitsForData = "waits for its data. On "
 // CrashLoop begins the error of a node that has given an app up after too many crashes.
 const CrashLoop = "crash loop: "
 
+// Untried begins the error of a node that counts as failed, although it has only looked at what the app needs.
+const Untried = "a start would fail: "
+
 // Behind returns a lag in words.
 func Behind(lag time.Duration) string {
 	return max(lag.Round(time.Second), time.Second).String() + " behind"

@@ -15,6 +15,7 @@ type Failure struct {
 	Why  string // only for display
 
 	Curable bool          // a problem has caused it, and Examined learns when that is gone
+	Untried bool          // the node has only found a problem
 	EndedAt clock.Instant // when the instance ended; 0: there was none
 }
 
@@ -51,6 +52,9 @@ func (s *State) Failed() bool { return s.failure.Why != "" }
 
 // FailedBy reports whether the app has the mark for this kind of failure.
 func (s *State) FailedBy(k Kind) bool { return s.Failed() && s.failure.Kind == k }
+
+// IsUntried reports whether the mark comes from a problem, and not from a start.
+func (s *State) IsUntried() bool { return s.Failed() && s.failure.Untried }
 
 // WhyFailed returns the reason for the mark, or "".
 func (s *State) WhyFailed() string { return s.failure.Why }

@@ -26,7 +26,7 @@ func (s *State) HasProblem() bool { return s.problem.pending != "" }
 
 // TakeProblem turns the waiting problem into a Failure, for Fail.
 func (s *State) TakeProblem() Failure {
-	f := Failure{Why: s.problem.pending, Curable: s.problem.rechecked}
+	f := Failure{Why: s.problem.pending, Curable: s.problem.rechecked, Untried: true}
 	s.DropProblem()
 	return f
 }

@@ -45,6 +45,8 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 		return status.CauseUnstarted
 	case rec == nil && chosenNode == "":
 		return status.CauseNobody
+	case rec == nil && m.othersAwaitStart(a, chosenNode):
+		return status.CauseAwaited
 	case rec == nil && (a.damaged != "" || a.rev > 0 || a.seen > 0):
 		return status.CauseDamaged
 	case rec == nil:
@@ -97,6 +99,16 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseEqual
 	}
 	return status.CauseBest
+}
+
+// othersAwaitStart reports whether a record that this node rejects for its epoch makes the other nodes wait for a start command.
+// After a loss of the bucket, a node without a memory may have written it. This node repairs it only when it gets that command.
+func (m *Machine) othersAwaitStart(a *app, chosenNode node.Name) bool {
+	lacksCommand := func(n node.Name) bool {
+		return a.Spec.Better(n, chosenNode) && !m.reportOf(a, n).Started && m.isAble(a, n, status.StandingUnstarted)
+	}
+	rec := a.implausible()
+	return rec != nil && rec.First == policy.FirstWait && !a.started && slices.ContainsFunc(a.Spec.Nodes(), lacksCommand)
 }
 
 // hasEqual reports whether another node with the owner's priority could run the app.

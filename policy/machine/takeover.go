@@ -57,6 +57,9 @@ func runsSomewhere(a *app) bool {
 }
 
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
+	if home := m.trialHere(a).home; !c.Trial && !home.Empty() {
+		return refuse(RefuseUnfit, "%s has %s only for a rehearsal, and the app returns to %s. Repeat the command after that", m.cfg.Self, a.App, home.Node)
+	}
 	earlier, take := a.trial, a.take
 	a.trial, a.take = c.trialOf(a), takeCommand // a trial may lift a drain, which would hide other obstacles
 	if refusal := m.refuseTakeover(a, c); refusal != nil {
@@ -77,8 +80,6 @@ func (m *Machine) refuseTakeover(a *app, c *call) *Refusal {
 		return m.refuseUnfit(a)
 	case !runsSomewhere(a) && m.heldOn(a) == "":
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s", a.App)
-	case m.owns(a) && !c.Trial && !m.trialHere(a).home.Empty():
-		return refuse(RefuseUnfit, "%s runs on %s only for a rehearsal, and returns to %s. Repeat the command after that", a.App, m.cfg.Self, m.trialHere(a).home.Node)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
 	case c.Returns && m.overrulingNode(a) != "":

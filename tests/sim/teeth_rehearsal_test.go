@@ -33,6 +33,9 @@ var rehearsalTeeth = []tooth{
 	{name: "rehearsal: the return undoes a takeover", rehearse: true, by: `R4`, edits: []edit{
 		{fileTakeover, `case c.Returns && m.overrulingNode(a) != "":`, "case false:"},
 	}},
+	{name: "rehearsal: a takeover to the standby ends the trial", pkg: "tests/machinetest", by: "TestTakeoverToTheStandbyOfARehearsalIsRefused", edits: []edit{
+		{fileTakeover, "!c.Trial && !home.Empty() {", "!c.Trial && !home.Empty() && m.owns(a) {"},
+	}},
 	{name: "rehearsal: a trial outlasts its leader", rehearse: true, by: `R5`, also: `I5|why|R1`, edits: []edit{
 		{fileRehearsal, " || !a.reportBy(t.home.Node).Rehearses", ""},
 	}},

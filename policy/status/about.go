@@ -55,7 +55,7 @@ func (a *App) lackLines() (lines []string) {
 }
 
 func (a *App) lackText(n node.Name, names []string) string {
-	return OneLine(fmt.Sprintf("%s lacks the %s, which %s has. Provide that, or adapt the app's files there", n, JoinFirst(names, 5, ", the "), a.Node))
+	return OneLine(fmt.Sprintf("%s lacks the %s. Copy that from %s", n, JoinFirst(names, 5, ", the "), a.Node))
 }
 
 // serviceLines returns a line for each service of a Compose project.

@@ -76,7 +76,7 @@ services:
   guest: {<<: *idle, network_mode: "service:shop", pid: "service:shop", volumes_from: [shop], logging: {driver: none}}
   locked: {<<: *idle, read_only: true, tmpfs: [/run], user: "1000", mem_limit: 64m, stdin_open: true, tty: true}
   none: {<<: *idle, scale: 0}
-  seed: {<<: *c, command: [sh, -c, "exit $CODE"]}
+  seed: {<<: *c, volumes: ["files:/files"], command: [sh, -c, "[ -e /files/mended ]"]}
 configs: {inline: {content: "costs $$5"}}
 secrets: {token: {environment: TOKEN}}
 volumes: {files: {labels: {version: "1"}}}`
@@ -86,7 +86,7 @@ func TestComposeRunsAProjectOrRefusesItBeforeItStops(t *testing.T) {
 	t.Parallel()
 	const idle = "idle: {command: [sleep, infinity]}\n"
 	m := alone(t, idle)
-	m.asRoot(t, withDocker(t, manyKeys)+`systemctl start regent; mkdir /srv/web/parts; cd /srv/web; printf 'CODE=1\nTOKEN=secret\n' >.env
+	m.asRoot(t, withDocker(t, manyKeys)+`systemctl start regent; mkdir /srv/web/parts; cd /srv/web; echo TOKEN=secret >.env
 		echo 'services: {cache: {image: worker, cap_drop: [ALL], init: true, command: [sleep, "9999"]}}' >parts/cache.yaml
 		echo 'services: {base: {env_file: base.env}}' >parts/base.yaml; echo WORD=fine >parts/base.env
 		docker compose up --detach; docker exec web-shop-1 sh -c 'echo old >/files/x; busybox rm /files/hook'; docker wait web-seed-1`)
@@ -94,11 +94,11 @@ func TestComposeRunsAProjectOrRefusesItBeforeItStops(t *testing.T) {
 
 	t.Log("Docker goes on after a failed task, but the app would not")
 	m.configure(t, idle+"web: {compose: /srv/web/compose.yaml, disposable: files}")
-	said := m.advice(t, "sudo regent apply --yes", `the service seed has ended with the exit code 1.* run: (docker rm \S+)`)
+	said := m.advice(t, "sudo regent apply --yes", `the service seed has ended with the exit code 1.* run: (docker start \S+)`)
 	equal(t, "the process of shop", m.asRoot(t, pidOf("shop")), shop)
 
 	t.Log("compose offers to delete a volume whose labels have changed")
-	m.asRoot(t, said[0]+`; cd /srv/web; sed -i s/CODE=1/CODE=0/ .env; sed -i 's/version: "1"/version: "2"/' compose.yaml`)
+	m.asRoot(t, "docker exec web-shop-1 sh -c 'echo >/files/mended'; "+said[0]+`; sed -i 's/version: "1"/version: "2"/' /srv/web/compose.yaml`)
 	m.awaits(t, "sudo regent apply --dry-run", "stop web.compose")
 	m.run(t, "sudo regent apply --yes")
 	m.awaits(t, allWell+"; sudo regent why web | grep '^  service' | xargs",

@@ -191,7 +191,6 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 		{service: "environment: {A: '${KEY:?}'}", want: "needs the variable KEY"},
 		{service: "devices: [/dev/ttyUSB7]", want: "the device /dev/ttyUSB7"},
 		{service: "container_name: taken", script: "docker create --name taken worker sh", want: "docker rename taken"},
-		{service: "network_mode: 'container:vpn'", want: "the external container vpn is missing"},
 		{service: "volumes: ['vol:/v']", script: "docker volume create web_vol; printf '\\nvolumes: {vol: {driver_opts: {type: none, o: bind, device: /srv}}}' >>/srv/web/compose.yaml",
 			want: "the volume web_vol exists with another driver"},
 		{service: "profiles: [x]", want: "no active service"},

@@ -49,6 +49,10 @@ func TestWhichServicesMayFinish(t *testing.T) {
 			t.Errorf("after %v, %s must keep running, want %s", ran, got, want)
 		}
 	}
+	m = modelOf(t, `services: {dns: {network_mode: host}, task: {network_mode: host, restart: "no"}}`)
+	if !m.purposeOf("dns").servesOn(socket{port: 53}) || m.purposeOf("task").servesOn(socket{port: 53}) {
+		t.Error(`in the machine's network, an open port makes a server unless the file says restart: "no"`)
+	}
 	if (purpose{passed: true}).mayFinish(0) || (purpose{listens: true}).mayFinish(0) || !(purpose{listens: true, awaited: true}).mayFinish(0) {
 		t.Error("a service that has served must keep running, unless another waits for its completion")
 	}
@@ -125,7 +129,7 @@ func TestAnInitBehindAScriptStaysTheFirstProcess(t *testing.T) {
 		{"", "/entrypoint.sh", "/init", false}, {"command: [sh, -c, 'prepare && exec /sbin/init']", "", "", false},
 		{"command: [serve]", "/s6-init", "", false}, {"", "", "/usr/lib/systemd/systemd", false},
 		{"command: [work]", "/entrypoint.sh", "/init", true}, {"entrypoint: [work]", "/init", "/init", true},
-		{"command: [db, init]", "airflow", "", true}, {"command: [sh, /init/run.sh]", "", "", true},
+		{"command: [db, init]", "airflow", "", true}, {"command: [sh, -c, 'cp -r /init /data && exec serve']", "", "", true},
 	} {
 		m := modelOf(t, "services: {s: {"+c.keys+"}}")
 		image := &m.Services["s"].image.Config

@@ -33,10 +33,9 @@ type Container struct {
 		Ports    map[string][]struct{ HostIP, HostPort string } // by the container's port, such as 80/tcp
 		Networks map[string]struct{ IPAddress, GlobalIPv6Address string }
 	}
-	Mounts       []mounted
-	Created      time.Time
-	RestartCount int // by Docker's own policy
-	Config       `json:"Config"`
+	Mounts  []mounted
+	Created time.Time
+	Config  `json:"Config"`
 }
 
 type mounted struct {

@@ -61,32 +61,22 @@ func (c oldContainer) obstacle() obstacle {
 // tolerated has the facts about a container of a project that runs without regent. Docker lets the other services go on
 // whatever happens to one, but the app would not.
 type tolerated struct {
-	rule       restartRule
-	exited     bool
-	code       int
-	ran        time.Duration
-	restarting bool
-	restarts   int
+	rule   restartRule
+	exited bool
+	code   int
+	ran    time.Duration
 }
-
-// restartsWhileWaitingMax is how many restarts Docker makes in about waitForNeeded.
-const restartsWhileWaitingMax = 14
 
 // hasFailed reports whether the service has probably failed at its start, and will again. Codes from 128 on stand for a signal.
 func (t tolerated) hasFailed() bool {
 	return t.exited && !t.rule.always && t.code > 0 && t.code < 128 && t.ran < time.Minute
 }
 
-// loops reports whether the service has crashed for longer than it may wait for another one. Longer runs stay within the default limit.
-func (t tolerated) loops() bool {
-	return t.restarting && t.restarts > restartsWhileWaitingMax && t.ran < time.Second
-}
-
 // purpose has the facts that tell a server from a task, such as a migration. A task often uses the image of a server.
 type purpose struct {
 	awaited  bool // another service waits for its completion
 	needed   bool // another service depends on it
-	onHost   bool // it is in the machine's network, so the files publish none of its ports
+	onHost   bool // it is in the machine's network, so the files publish none of its ports. An explicit restart: "no" marks a task
 	declared bool // the files give it ports, a healthcheck, or a restart after each exit
 
 	imageChecks  bool // it runs the default program of an image that has a healthcheck

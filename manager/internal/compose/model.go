@@ -138,17 +138,13 @@ func (m Model) refusal() error {
 	return nil
 }
 
-// separator joins the parts of the names that compose gives to images and containers.
-func (m Model) separator() string {
-	if old, _ := strconv.ParseBool(m.chosen.Compatibility); old {
-		return "_"
-	}
-	return "-"
-}
-
 // imageOf returns the name of a service's image.
 func (m Model) imageOf(name string) string {
-	return cmp.Or(m.Services[name].Image, m.Name+m.separator()+name)
+	separator := "-"
+	if old, _ := strconv.ParseBool(m.chosen.Compatibility); old {
+		separator = "_"
+	}
+	return cmp.Or(m.Services[name].Image, m.Name+separator+name)
 }
 
 // AddsInit reports whether regent puts an init in front of the service's program. That of s6 or systemd must be the first process.
@@ -166,7 +162,7 @@ func (m Model) AddsInit(name string) bool {
 }
 
 // namesInit matches the arguments of a script that ends by executing an init.
-var namesInit = regexp.MustCompile(`\s(/init|(/usr)?/sbin/init|(/usr)?/lib/systemd/systemd)(\s|$)`)
+var namesInit = regexp.MustCompile(`\s(/init|(/usr)?/sbin/init|(/usr)?/lib/systemd/systemd)\s*$`)
 
 // restartRule returns what the files say about the restarts of a service.
 func (m Model) restartRule(name string) restartRule {
@@ -192,7 +188,7 @@ func (m Model) purposeOf(name string) purpose {
 		imageChecks:  !ownProgram && !unchecked && s.image.Config.Healthcheck.isSet(),
 		borrowsCheck: ownProgram && (check == nil || len(check.Test) == 0),
 		imageExposes: !ownProgram && len(s.image.Config.ExposedPorts) > 0,
-		onHost:       s.NetworkMode == "host",
+		onHost:       s.NetworkMode == "host" && s.Restart != "no",
 	}
 	for _, other := range m.Services {
 		need, needed := other.DependsOn[name]
@@ -220,17 +216,6 @@ func (m Model) dependsOn(name, other string) bool {
 func (m Model) livesIn(name, host string) bool {
 	s := m.Services[name]
 	return slices.Contains([]string{s.NetworkMode, s.IPC, s.PID}, "service:"+host)
-}
-
-// borrowed returns the containers from outside the project whose namespaces or volumes a service uses.
-func (s service) borrowed() (names []string) {
-	for _, entry := range append([]string{s.NetworkMode, s.IPC, s.PID}, s.VolumesFrom...) {
-		if rest, foreign := strings.CutPrefix(entry, "container:"); foreign {
-			name, _, _ := strings.Cut(rest, ":")
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // maybeSidecar reports whether the files show no client and no other service that needs the service.

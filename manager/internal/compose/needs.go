@@ -3,7 +3,6 @@ package compose
 // What must a machine have, or have free, so that the project can start?
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,23 +169,20 @@ func (m Model) checkNetworks(ctx context.Context, d Daemon) error {
 
 var checksLabels = regexp.MustCompile(`^v?(2\.|5\.[0-3]\.)`)
 
-// external is a network, a volume or a container that the project does not make.
+// external is a network or a volume that the project does not make.
 type external struct{ kind, name string }
 
 func (m Model) resources() map[string]map[string]resource {
 	return map[string]map[string]resource{"network": m.Networks, "volume": m.Volumes}
 }
 
-// Lack is the error for missing external networks, volumes and containers. Only Beside knows what other apps make.
+// Lack is the error for missing external networks and volumes. Only Beside knows what other apps make.
 type Lack struct {
 	missing []external
 	next    error // the problem that remains without them
 }
 
 func (l *Lack) Error() string {
-	if l.missing[0].kind == "container" {
-		return fmt.Sprintf("the external container %s is missing. Start it on this machine, or make its project an app that starts first in the same group", l.missing[0].name)
-	}
 	return fmt.Sprintf("the external %s %s is missing. If another project makes it, run compose create for that one. Otherwise run: docker %[1]s create %[2]s", l.missing[0].kind, l.missing[0].name)
 }
 
@@ -198,13 +194,6 @@ func (m Model) findExternals(ctx context.Context, d Daemon, next error) error {
 		for _, key := range slices.Sorted(maps.Keys(all)) {
 			if r := all[key]; r.External && errors.Is(d.get(ctx, "/"+kind+"s/"+r.Name, &struct{}{}), ErrNotFound) {
 				lack.missing = append(lack.missing, external{kind, r.Name})
-			}
-		}
-	}
-	for _, service := range m.names() {
-		for _, name := range m.Services[service].borrowed() {
-			if e := (external{"container", name}); !m.brings(e) && errors.Is(d.get(ctx, "/containers/"+url.PathEscape(name)+"/json", &struct{}{}), ErrNotFound) {
-				lack.missing = append(lack.missing, e)
 			}
 		}
 	}
@@ -236,7 +225,7 @@ func (l *Lack) Beside(others []Neighbour, hurry bool) error {
 		m, _ := other.Project.spec.load(ctx, d)
 		if i := slices.IndexFunc(l.missing, m.brings); other.StartsFirst {
 			missing = slices.DeleteFunc(missing, m.brings)
-		} else if i >= 0 && advice == nil && l.missing[i].kind != "container" { // a container must run, too
+		} else if i >= 0 && advice == nil {
 			advice = fmt.Errorf("the external %s %s is missing, which the app %s makes. To make it, %s", l.missing[i].kind, l.missing[i].name, other.Name, m.advice("create"))
 		}
 	}
@@ -249,11 +238,6 @@ func (l *Lack) Beside(others []Neighbour, hurry bool) error {
 }
 
 func (m Model) brings(e external) bool {
-	if e.kind == "container" {
-		return slices.ContainsFunc(m.names(), func(name string) bool {
-			return e.name == cmp.Or(m.Services[name].ContainerName, m.Name+m.separator()+name+m.separator()+"1")
-		})
-	}
 	for _, r := range m.resources()[e.kind] {
 		if !r.External && r.Name == e.name {
 			return true

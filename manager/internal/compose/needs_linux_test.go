@@ -83,17 +83,6 @@ func TestANetworkOfAnotherProject(t *testing.T) {
 	}
 }
 
-func TestAContainerOfAnotherProject(t *testing.T) {
-	d := newFakeDaemon(t, map[string]string{"/containers/present/json": "{}"}).Daemon
-	for keys, want := range map[string]string{
-		"network_mode: 'container:vpn'": "the external container vpn is missing", "volumes_from: ['container:files:ro']": "container files is missing",
-		"network_mode: 'container:present'": "", "network_mode: 'container:named'": "", "pid: 'container:web-plain-1'": "", "network_mode: 'service:plain'": "",
-	} {
-		m := modelOf(t, "{name: web, services: {s: {"+keys+"}, plain: {}, other: {container_name: named}}}")
-		says(t, keys, m.findExternals(t.Context(), d, nil), want)
-	}
-}
-
 func TestATCPCheckReachesTheContainer(t *testing.T) {
 	_, proxy := listen(t)
 	server, inside := listen(t)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/netip"
 	"os"
 	"path"
 	"regexp"
@@ -22,9 +21,8 @@ import (
 )
 
 // Fingerprints returns nothing if the project can't be read now. It leaves out the files for which onDisk() is true, because
-// only the owner sees them. A missing file is not lacking if mayCome() is true. Neither is a floating address.
-// The sums have no key, so the caller must hash them again.
-func (p App) Fingerprints(onDisk, mayCome func(file string) bool, floating []netip.Addr) standby.Fingerprints {
+// only the owner sees them. A missing file is not lacking if mayCome() is true. The sums have no key, so the caller must hash them again.
+func (p App) Fingerprints(onDisk, mayCome func(file string) bool) standby.Fingerprints {
 	if onDisk(p.spec.File) {
 		return nil
 	}
@@ -38,39 +36,7 @@ func (p App) Fingerprints(onDisk, mayCome func(file string) bool, floating []net
 	if err != nil || m.findImages(ctx, d) != nil {
 		return nil
 	}
-	files := m.fingerprints(func(file string) bool { return onDisk(file) || onDisk(withoutLinks(file, linksMax)) }, mayCome)
-	return append(files, m.equipment(floating)...)
-}
-
-// equipment names the devices and the addresses that the project uses and this machine has. Only their presence counts.
-// It has the devices that findDevices must leave out, because Docker starts a container without them.
-func (m Model) equipment(floating []netip.Addr) (all standby.Fingerprints) {
-	var names []string
-	paths := slices.Collect(maps.Keys(m.mountedFiles()))
-	for name, s := range m.Services {
-		for _, d := range s.Devices {
-			paths = append(paths, string(d))
-		}
-		lacksAddress := slices.ContainsFunc(s.Ports, func(p port) bool {
-			ip, err := netip.ParseAddr(p.HostIP)
-			return err == nil && !slices.Contains(floating, ip) && !canBind(ip)
-		})
-		if len(s.Ports) > 0 && !lacksAddress { // the name leaves out the address, which .env may choose for each machine
-			names = append(names, "address in the ports of the service "+name)
-		}
-	}
-	for _, file := range paths {
-		if !within(file, "/dev") {
-			continue
-		} else if info, err := os.Stat(file); err == nil && info.Mode()&os.ModeDevice != 0 {
-			names = append(names, "device "+file)
-		}
-	}
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		all = append(all, standby.Fingerprint{Name: name})
-	}
-	return all
+	return m.fingerprints(func(file string) bool { return onDisk(file) || onDisk(withoutLinks(file, linksMax)) }, mayCome)
 }
 
 func (m Model) fingerprints(onDisk, mayCome func(file string) bool) (all standby.Fingerprints) {

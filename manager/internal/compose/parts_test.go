@@ -5,7 +5,6 @@ package compose
 import (
 	"errors"
 	"maps"
-	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -42,24 +41,6 @@ func TestWhatAStandbyLacksOrHasDifferently(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("other contents", look("new", false).Unlike(owner), "mounted path /site.conf, variable KEY of .env")
-}
-
-func TestAStandbyLacksADeviceOrAnAddress(t *testing.T) {
-	const elsewhere = "192.0.2.201"
-	if canBind(netip.MustParseAddr(elsewhere)) {
-		t.Skip("SKIPPED: this machine binds any address")
-	}
-	m := modelOf(t, `services: {
-		zigbee: {privileged: true, devices: [{source: /dev/null}, {source: /dev/no-such}], volumes: [{type: bind, source: /dev/zero}, {type: bind, source: /dev}]},
-		all: {ports: [{}, {host_ip: 127.0.0.1}]}, one: {ports: [{}, {host_ip: `+elsewhere+`}]}}`)
-	const others = "device /dev/null, device /dev/zero"
-	for floating, want := range map[string]string{"192.0.2.9": "all, " + others, elsewhere: "all, one, " + others} {
-		has := m.equipment([]netip.Addr{netip.MustParseAddr(floating)})
-		got := strings.Join(new(standby.Fingerprints).Lacking(&has), ", ")
-		if got = strings.ReplaceAll(got, "address in the ports of the service ", ""); got != want {
-			t.Errorf("with the floating address %s, the machine has %s", floating, got)
-		}
-	}
 }
 
 func TestTheVariablesOfAnEnvFile(t *testing.T) {

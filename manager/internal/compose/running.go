@@ -23,15 +23,11 @@ func (m Model) checkRunning(ctx context.Context, d Daemon, all []Container) erro
 		name := c.Labels.Service
 		t := tolerated{
 			rule: m.restartRule(name), exited: c.State.Status == "exited", code: c.State.ExitCode, ran: c.State.FinishedAt.Sub(c.State.StartedAt),
-			restarting: c.State.Status == "restarting", restarts: c.RestartCount,
 		}
 		switch {
 		case t.hasFailed() && !d.WasSignalled(ctx, c, c.State.StartedAt): // the node may be stopping the project
 			return fmt.Errorf("the service %s has ended with the exit code %d. That would be a crash of the whole app. "+
-				"Let it exit with 0, or move it to an inactive profile. If it won't fail again, run: docker rm %s", name, t.code, c.Name)
-		case t.loops():
-			return fmt.Errorf("the service %s has crashed %d times. That would be a crash loop of the whole app. "+
-				"Repair it, or stop it and move it to an inactive profile. To see the cause, run: docker logs %s", name, t.restarts, c.Name)
+				"Let it exit with 0, or move it to an inactive profile. If it won't fail again, run: docker start %s", name, t.code, c.Name)
 		case c.State.Status == "running" && m.AddsInit(name) && firstOnly.Match(commandLine(c.State.Pid)):
 			return fmt.Errorf("the program of the service %s must be process 1, but regent would add an init. Give the service init: false", name)
 		}

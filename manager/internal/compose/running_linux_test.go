@@ -16,20 +16,18 @@ func TestARunningProjectThatCouldNotRunAsAnAppIsRefused(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, keys, status, others string
-		code, restarts, pid        int
+		code, pid                  int
 		ran                        time.Duration
 		events, want               string
 	}{
 		{name: "a task has finished", status: "exited"},
 		{name: "a task has failed", status: "exited", code: 1, want: "the service task has ended with the exit code 1"},
-		{name: "it has used up its attempts", keys: "restart: 'on-failure:2'", status: "exited", code: 1, want: "docker rm web-task-1"},
+		{name: "it has used up its attempts", keys: "restart: 'on-failure:2'", status: "exited", code: 1, want: "docker start web-task-1"},
 		{name: "the whole project is stopped", status: "exited", code: 1, others: "exited"},
 		{name: "the node has just stopped it", status: "exited", code: 1, events: "{}"},
 		{name: "somebody has stopped it long ago", status: "exited", code: 143},
 		{name: "a server has crashed once", status: "exited", code: 1, ran: time.Hour},
-		{name: "a service waits for its database", keys: "restart: always", status: "restarting", code: 1, restarts: 9},
-		{name: "a service has never worked", keys: "restart: always", status: "restarting", code: 1, restarts: 500, want: "has crashed 500 times"},
-		{name: "a job repeats by restarting", keys: "restart: always", status: "restarting", restarts: 500, ran: time.Hour},
+		{name: "a service waits for its database", keys: "restart: always", status: "restarting", code: 1},
 		{name: "a script has executed s6", status: "running", pid: s6.Process.Pid, want: "Give the service init: false"},
 		{name: "the same with the advised key", keys: "init: false", status: "running", pid: s6.Process.Pid},
 	} {
@@ -41,7 +39,7 @@ func TestARunningProjectThatCouldNotRunAsAnAppIsRefused(t *testing.T) {
 			all[0].State.Status = "running"
 		}
 		task := &all[1]
-		task.State.Status, task.State.ExitCode, task.State.Pid, task.RestartCount = c.status, c.code, c.pid, c.restarts
+		task.State.Status, task.State.ExitCode, task.State.Pid = c.status, c.code, c.pid
 		task.State.FinishedAt = task.State.StartedAt.Add(c.ran)
 		d := newFakeDaemon(t, map[string]string{"/events": c.events}).Daemon
 		says(t, c.name, m.checkRunning(t.Context(), d, all), c.want)

@@ -5,14 +5,12 @@ package compose
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 )
 
 // listener is a socket that waits for clients.
@@ -119,13 +117,4 @@ func localAddresses() (all []netip.Addr) {
 		}
 	}
 	return all
-}
-
-// canBind reports whether a port could be published at this address. The kernel knows best, as with ip_nonlocal_bind.
-func canBind(ip netip.Addr) bool {
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
-	if err == nil {
-		_ = conn.Close()
-	}
-	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }

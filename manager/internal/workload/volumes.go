@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/netip"
 	"slices"
 
 	"github.com/regent/regent/internal/async"
@@ -77,13 +76,7 @@ func (d Definition) neighbours() (all []compose.Neighbour) {
 }
 
 func (d Definition) projectFingerprints() standby.Fingerprints {
-	var floating []netip.Addr
-	for _, app := range d.Config.Apps {
-		for _, ip := range app.FloatingIPs {
-			floating = append(floating, ip.Address.Addr())
-		}
-	}
-	return d.project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") }, floating)
+	return d.project().Fingerprints(d.onDisk, func(file string) bool { return d.groupMayMount() && belowMountPoint(file+"/x") })
 }
 
 // project returns the Compose project outside of an instance.

@@ -142,6 +142,9 @@ func (f *applyFlags) endsEarly(plan rollout.Plan, installs bool) (done bool, _ e
 	switch f.result.Differed = installs || !plan.Empty(); {
 	case f.dryRun:
 		return true, printf(f.command, "This is a dry run: nothing was changed.\n")
+	case !f.result.Differed && len(plan.Behind) > 0:
+		return true, failure("apply", "nothing was changed: the files of %s are outdated", status.Join(plan.Behind, ", ")).
+			withHint("copy the new file there, and run the command again. With remote_apply, only run: regent apply FILE")
 	case !f.result.Differed:
 		return true, cmp.Or(unfinished(plan), printf(f.command, "There is nothing to apply.\n"))
 	}

@@ -186,7 +186,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	switch rec := a.rec; {
 	case a.Spec == nil:
 		return a.run == nil && !a.started || a.run.works()
-	case a.HasAddresses && a.fitness.DependsOnPeers(), m.dataDependsOnPeers(a), m.diskDependsOnPeers(a), m.files.missed.has(m.cfg.Self, a.App):
+	case a.HasAddresses && a.fitness.DependsOnPeers(), m.dataDependsOnPeers(a), m.diskDependsOnPeers(a), m.hasOldSettings(a, m.cfg.Self):
 		return false
 	case rec == nil:
 		return a.run == nil && a.claim == nil && (!m.bucket.ready || a.rev == 0 && a.seen == 0 && a.reported == 0)

@@ -33,19 +33,23 @@ func (m *Machine) findMissedApplies() {
 	}
 }
 
-// hasOldSettings reports whether node n has missed an apply that has changed the app or a member of its group.
+// hasOldSettings reports whether node n has missed an apply that has changed the app, a member of its group, or a job that follows it.
 func (m *Machine) hasOldSettings(a *app, n node.Name) bool {
-	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return m.files.missed.has(n, b.App) })
+	isOld := func(b *app) bool { return m.files.missed.has(n, b.App) }
+	return len(m.files.missed[n]) > 0 && (slices.ContainsFunc(m.groupOrSelf(a), isOld) || slices.ContainsFunc(m.jobsOf(a), isOld))
 }
 
 // leavesToNewerSettings reports whether this node must not take the app, because it has missed an apply.
 func (m *Machine) leavesToNewerSettings(a *app) bool {
 	self := m.cfg.Self
-	if a.Spec == nil || !m.files.missed.has(self, a.App) || m.serviceOf(a) != nil { // such a job follows its app
+	if a.Spec == nil || !m.hasOldSettings(a, self) || m.serviceOf(a) != nil { // such a job follows its app
 		return false
 	}
 	head := m.head(a)
-	if head.claim != nil || m.heldOn(head) == self || head.home() == self && head.Spec.Timeout == policy.Infinite { // no other node would start it
+	if head.claim != nil || head.lent != nil { // a rehearsal ends where it began
+		return false
+	}
+	if m.heldOn(head) == self || head.home() == self && head.Spec.Timeout == policy.Infinite { // no other node would start it
 		return false
 	}
 	var soon []status.Standing

@@ -36,6 +36,7 @@ type Plan struct {
 	Effects []string     // what happens to the lists and the apps
 	Notes   []string     // what the plan leaves to a person
 	Waiting []policy.App // these apps get their settings only when nodes restart
+	Behind  []node.Name  // these nodes have missed an apply, and their files are as old as their settings
 }
 
 // Stop stops an app and its group in the whole cluster.
@@ -91,7 +92,7 @@ type planner struct {
 // Decide returns the plan, or why there is none. It needs at least one node.
 func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 	p := planner{doc: doc, nodes: nodes, obstacles: map[policy.App]string{}}
-	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.planStops, p.planReloads, p.planStarts, p.planMoves, p.noteNodes} {
+	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.planStops, p.planReloads, p.planStarts, p.planMoves, p.noteNodes, p.noteBehind} {
 		if step(); len(p.refusals) > 0 {
 			return Plan{}, p.refusals
 		}

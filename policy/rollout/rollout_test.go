@@ -72,6 +72,7 @@ func TestDecide(t *testing.T) {
 		}
 	}
 	reloaded, cDown, noWeb := func(s *scene) { s.used = s.files }, func(s *scene) { s.doc.Nodes[2].State = status.NodeDown }, all(withWeb, onlyDB)
+	bMissed := func(s *scene) { s.doc.Files = []status.FileProblem{{Kind: status.MissedApply, Nodes: abc[1:2]}} }
 	const refused, adopt = "refused", "c@h b@h a@h +web"
 	for name, c := range map[string]struct {
 		edits       edits
@@ -93,13 +94,15 @@ func TestDecide(t *testing.T) {
 		"file not copied":           {edits{on(2, withWeb, onlyDB)}, refused, "c@h differ"},
 		"app missing in one file":   {edits{on(2, "  web:", "#")}, refused, "c@h lack apps.web"},
 		"an old difference":         {edits{noWeb, on(1, "[db]", "[db, b]"), reloaded}, "", "already use"},
+		"has missed an apply":       {edits{noWeb, on(1, "[db]", "[old]"), reloaded, bMissed}, "", "b@h have settings that an earlier apply has replaced. " + status.CatchUpHint},
+		"catches up":                {edits{noWeb, on(1, "[db]", "[old]"), reloaded, on(1, "[old]", "[db]"), bMissed}, "b@h", "[] []"},
 		"down, and may run a unit":  {edits{cDown}, refused, "may run on c@h"},
 		"down":                      {edits{cDown, noWeb, all("[db]", "[db2]")}, "a@h b@h", "c@h does not answer"},
 		"needs a longer lease":      {edits{all("unit:", "cleanup: [x], unit:")}, "a@h b@h c@h", "keeps running on a@h, b@h"},
 		"forgotten list":            {edits{all("- {app: web", "#"), all(", floating_ip: 10.0.0.9/24", "")}, refused, "each node would run a copy"},
 		"removed":                   {edits{all("- {app: db", "#"), all("  db:", "#")}, "-db " + adopt, "stop db"},
 		"removed only from apps":    {edits{all("  db:", "#")}, refused, "no longer in apps"},
-		"removed only from lists":   {edits{all("- {app: db", "#")}, refused, "no longer in distributed"},
+		"removed only from lists":   {edits{all("- {app: db", "#")}, refused, "give it no nodes"},
 		"the last app is removed":   {edits{all(withWeb, "apps: {}")}, "-db a@h b@h c@h", "keeps the list of db"},
 		"another order":             {edits{noWeb, all("a@h, b@h", "b@h, a@h")}, "a@h b@h c@h", "regent takeover db --to b@h"},
 		"the owner leaves the list": {edits{noWeb, all("a@h, b@h", "b@h")}, "a@h b@h c@h db>b@h", ""},

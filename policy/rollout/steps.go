@@ -63,7 +63,7 @@ func (p *planner) whyStop(a *status.App) string {
 	switch {
 	case !inUse(a):
 	case old != nil && wanted == nil && defined:
-		p.refuse("to remove the app, delete it from apps too. To make it a local app, "+stopFirst, "%s is started, and the files have it in apps, but no longer in distributed", a.Name)
+		p.refuse("to remove the app, delete it from apps too. To make it a local app, "+stopFirst, "%s is started, and the files have it in apps, but give it no nodes", a.Name)
 	case listed && dropped:
 		p.refuse("to remove the app, delete it from distributed too", "%s is started, and the files have it in distributed, but no longer in apps", a.Name)
 	case wanted != nil && a.Local():
@@ -191,6 +191,21 @@ func (p *planner) noteNodes() {
 	}
 	for _, unit := range collect(p.nodes, func(n Node) []string { return n.Unreleased }) {
 		p.note("on %s, %s", join(p.where(func(n Node) bool { return slices.Contains(n.Unreleased, unit) })), config.UnreleasedText(unit))
+	}
+}
+
+// noteBehind names the nodes that have missed an apply, and that this plan does not bring up to date.
+func (p *planner) noteBehind() {
+	for _, n := range p.nodes {
+		hasMissed := func(f status.FileProblem) bool {
+			return f.Kind == status.MissedApply && slices.Contains(f.Nodes, n.Name)
+		}
+		if slices.ContainsFunc(p.doc.Files, hasMissed) && !slices.ContainsFunc(n.Changes, func(c config.Change) bool { return config.AppOf(c.Key) != "" }) {
+			p.Behind = append(p.Behind, n.Name)
+		}
+	}
+	if p.Behind != nil {
+		p.note("the files of %s have settings that an earlier apply has replaced. %s", join(p.Behind), status.CatchUpHint)
 	}
 }
 

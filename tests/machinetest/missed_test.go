@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
@@ -34,8 +35,11 @@ func afterMissedApply(t *testing.T, test func(versions)) {
 
 func (v versions) reloads(hash string, nodes ...string) {
 	for _, n := range nodes {
-		v.files[n] = &policy.Files{Hashes: map[string]string{"apps.myapp": hash}}
-		v.node(n).step(machine.FilesRead{Files: *v.files[n]})
+		f := cmp.Or(v.files[n], &policy.Files{})
+		v.files[n], f.Hashes = f, map[string]string{"apps.myapp": hash}
+		f.NoteReturns(nil, policy.Time(v.now))
+		f.KeepValidReplaced()
+		v.node(n).step(machine.FilesRead{Files: *f})
 	}
 }
 
@@ -145,4 +149,57 @@ func TestSettingsMayDifferOnPurpose(t *testing.T) {
 		v.wantStarts("n1", "n1")
 		v.wantNamed("n2", "")
 	})
+}
+
+func TestNodeThatHasMissedAWayBackBarsNobody(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.node("n3").kill()
+		v.run(20 * time.Second)
+		v.reloads("one", "n2")
+		v.boots("n3")
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+		v.wantNamed("n3", "")
+	})
+}
+
+func TestRehearsalReturnsToAnOutdatedOwner(t *testing.T) {
+	afterMissedApply(t, func(v versions) {
+		v.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
+		v.run(5 * time.Second)
+		v.node("n2").kill()
+		v.run(20 * time.Second)
+		v.boots("n2")
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+
+		head := v.apps[len(v.apps)-1].App
+		v.node("n1").step(machine.Lent{App: head, To: "n2@h"})
+		v.run(time.Second)
+		v.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: head, Trial: true})
+		v.run(10 * time.Second)
+		v.wantStarts("n2", "n2")
+		v.node("n1").call(machine.Command{Verb: machine.VerbTakeover, App: head, Returns: true})
+		v.run(10 * time.Second)
+		v.node("n1").step(machine.Lent{App: head, Ends: true})
+		v.run(time.Minute)
+		v.wantStarts("n1", "n1")
+	})
+}
+
+func TestChangedJobKeepsItsAppOffAnOutdatedNode(t *testing.T) {
+	g, _, _ := bootJob(t)
+	v := versions{&checked{cluster: g.cluster}, map[string]*policy.Files{}}
+	v.reloads("one", "n1", "n2", "n3")
+	v.applies("two", "n2", "n3")
+	takeover := machine.Command{Verb: machine.VerbTakeover, App: "vip"}
+	g.node("n2").call(takeover)
+	g.run(time.Minute) // a move waits for the run of the job
+	g.wantOn("n2")
+	g.order("n1", takeover, "has missed a regent apply")
+	v.applies("two", "n1")
+	g.run(5 * time.Second)
+	g.node("n1").call(takeover)
+	g.run(time.Minute)
+	g.wantOn("n1")
 }

@@ -433,6 +433,9 @@ var teeth = []tooth{
 // packageTeeth are bugs that package tests must catch. The simulation does not run that code, or
 // notices the bug too rarely.
 var packageTeeth = []tooth{
+	{name: "an app moves to a node that has missed an apply", pkg: "tests/machinetest", by: "TestNodeThatHasMissedAnApplyWaitsUntilItCatchesUp", edits: []edit{
+		{inMachine + "able.go", "case m.leavesToNewerSettings(a):", "case false:"},
+	}},
 	{name: "an app starts while somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountDelaysClaimsWhileItsNodeIsUp", edits: []edit{
 		{inMachine + "remark.go", `return on != "" ||`, `return on != "" && false ||`},
 	}},

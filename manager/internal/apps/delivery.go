@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus/cred"
@@ -28,6 +29,8 @@ type reception struct {
 	// writing is locked while the file changes. Another command can take the node meanwhile, but its check waits.
 	writing  sync.Mutex
 	replaced replacement
+
+	delivered atomic.Bool // the next apply is that of a file which all nodes get
 }
 
 // replacement is a node's file with its present content, and the content that a command offers.
@@ -55,8 +58,10 @@ func (r *Reloader) Receive(step delivery.Request, checkSpecs func([]policy.Spec)
 	case delivery.Check:
 		return r.check(step.File, checkSpecs)
 	case delivery.Install:
+		r.reception.delivered.Store(true)
 		return r.install(step, tenure)
 	case delivery.Undo:
+		r.reception.delivered.Store(false)
 		return r.undo(step, tenure)
 	}
 	return delivery.Answer{Refusal: "this node does not know the step " + string(step.Step), Hint: "upgrade the node"}

@@ -58,6 +58,7 @@ type Reloader struct {
 	closed bool
 
 	replaced map[string]policy.Replacement // as in replacedFile
+	unloaded map[string]string             // see policy.Files.NoteReturns
 
 	stopped []stoppedUnit // see remarkUnstarted
 
@@ -368,14 +369,23 @@ func (r *Reloader) WatchFiles(ctx context.Context) {
 	}
 }
 
+// filesDescription is the result of a look at the files.
+type filesDescription struct {
+	machine.FilesRead
+	unloaded map[string]string // see policy.Files.NoteReturns
+}
+
 // describe compares the node with its files, which are nil if the node has none or can't read them.
-func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
-	d := machine.FilesRead{Files: r.inUse()}
+func (r *Reloader) describe(files *config.Config, err error) filesDescription {
+	d := filesDescription{FilesRead: machine.FilesRead{Files: r.inUse()}}
 	if files != nil && err == nil && r.ReadConfig != nil {
 		var plan config.Reload
 		plan, err = r.plan(files)
 		st := r.Agent.Status()
 		d.Files.State, d.Specs = plan.FileState(), files.SpecsBeside(st.Specs, st.FirstVoters)
+		if err == nil && d.Files.State == policy.FilesChanged {
+			d.unloaded = r.leftBy(plan.Config)
+		}
 	}
 	if err != nil {
 		d.Files.State = policy.FilesBroken
@@ -384,18 +394,24 @@ func (r *Reloader) describe(files *config.Config, err error) machine.FilesRead {
 }
 
 // inUse returns the hashes of the settings that the node uses.
-func (r *Reloader) inUse() policy.Files {
+func (r *Reloader) inUse() policy.Files { return r.hashesOf(r.Agent.Config()) }
+
+func (r *Reloader) hashesOf(c *config.Config) policy.Files {
 	a := r.Roster.Keys.Get()
-	return policy.Files{Cookie: a.Fingerprint(), Hashes: r.Agent.Config().Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}
+	return policy.Files{Cookie: a.Fingerprint(), Hashes: c.Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}
 }
 
 // tell passes news about the files to the state machine. The caller holds r.mu.
-func (r *Reloader) tell(d machine.FilesRead) {
+func (r *Reloader) tell(d filesDescription) {
 	d.Files.Replaced = r.replaced
+	d.Files.NoteReturns(r.unloaded, policy.TimeOf(time.Now()))
+	if d.Files.State == "" || d.Files.State == policy.FilesChanged {
+		r.unloaded = d.unloaded
+	}
 	d.Files.KeepValidReplaced()
 	r.saveReplaced(d.Files.Replaced)
-	if !reflect.DeepEqual(d, r.told) {
-		r.told = d
-		r.Agent.Post(d)
+	if !reflect.DeepEqual(d.FilesRead, r.told) {
+		r.told = d.FilesRead
+		r.Agent.Post(d.FilesRead)
 	}
 }

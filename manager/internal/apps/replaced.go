@@ -3,7 +3,9 @@ package apps
 // Which settings has "regent apply" replaced on this node? With that, the nodes recognize one that has missed the command.
 
 import (
+	"cmp"
 	"encoding/json"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -30,14 +32,22 @@ func (r *Reloader) noteApply(files *config.Config, before policy.Files) {
 	f, now := r.inUse(), policy.TimeOf(time.Now())
 	f.Replaced = r.replaced
 	f.NoteApply("apps", before.Hashes["apps"], now) // very many apps share this key
+	sameFile, specs := r.reception.delivered.Swap(false), r.Agent.Status().Specs
 	for _, a := range files.Apps {
 		// Unless all nodes get the same file, the command has compared only those in the app's list.
-		if spec, _ := files.Spec(a.Name); files.RemoteApply || spec == nil || slices.Contains(spec.Nodes(), r.Roster.Self) {
+		if spec := cmp.Or(policy.FindSpec(files.Specs, a.Name), policy.FindSpec(specs, a.Name)); sameFile || spec == nil || slices.Contains(spec.Nodes(), r.Roster.Self) {
 			key := "apps." + string(a.Name)
 			f.NoteApply(key, before.Hashes[key], now)
 		}
 	}
 	r.saveReplaced(f.Replaced)
+}
+
+// leftBy returns the hashes in use that a reload to next would change.
+func (r *Reloader) leftBy(next *config.Config) map[string]string {
+	left, after := r.inUse().Hashes, r.hashesOf(next).Hashes
+	maps.DeleteFunc(left, func(key, hash string) bool { return after[key] == hash })
+	return left
 }
 
 // saveReplaced writes only a change. The caller holds r.mu.

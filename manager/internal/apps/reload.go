@@ -404,6 +404,9 @@ func (r *Reloader) hashesOf(c *config.Config) policy.Files {
 // tell passes news about the files to the state machine. The caller holds r.mu.
 func (r *Reloader) tell(d filesDescription) {
 	d.Files.Replaced = r.replaced
+	if len(r.unloaded) > 0 {
+		r.unloaded = withoutMissed(r.unloaded, r.Roster.Self, r.Agent.Status().Files)
+	}
 	d.Files.NoteReturns(r.unloaded, policy.TimeOf(time.Now()))
 	if d.Files.State == "" || d.Files.State == policy.FilesChanged {
 		r.unloaded = d.unloaded

@@ -15,6 +15,8 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 const replacedFile = "replaced.json" // in the data directory
@@ -47,6 +49,17 @@ func (r *Reloader) noteApply(files *config.Config, before policy.Files) {
 func (r *Reloader) leftBy(next *config.Config) map[string]string {
 	left, after := r.inUse().Hashes, r.hashesOf(next).Hashes
 	maps.DeleteFunc(left, func(key, hash string) bool { return after[key] == hash })
+	return left
+}
+
+// withoutMissed leaves out the keys in which the node is outdated. If its old file returns, the other nodes still have the new one.
+func withoutMissed(unloaded map[string]string, self node.Name, problems []status.FileProblem) map[string]string {
+	left := maps.Clone(unloaded)
+	for _, p := range problems {
+		if p.Kind == status.MissedApply && slices.Contains(p.Nodes, self) {
+			maps.DeleteFunc(left, func(key, _ string) bool { return slices.Contains(p.Keys, key) })
+		}
+	}
 	return left
 }
 

@@ -147,7 +147,7 @@ func (d *database) rehearses(t *testing.T) {
 	onHost(t, "cp", "/dev/"+d.loops[standby].name, clone)
 	standby.attach(t, clone, "clone")
 	standby.asRoot(t, "cd /dev/disk/by-id; mv shared right; mv clone shared")
-	home.fails(t, "sudo regent rehearse db --yes --on regent@"+standby.name, "regent accept")
+	home.fails(t, "sudo regent rehearse db --yes --on regent@"+standby.name, "is an older copy of the disk")
 	standby.asRoot(t, "cd /dev/disk/by-id; mv right shared; regent reset db")
 	d.settle(t)
 	equal(t, "the owner", d.owner.name, home.name)

@@ -141,7 +141,8 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 		}
 		reason := w.reason(ctx, c, steps)
 		same := timesInText.ReplaceAllString(reason, "")
-		if now, _ := w.current(); ctx.Err() != nil || now != c || same == lastReason {
+		now, left := w.current()
+		if over := len(steps) > 0 && len(left) == 0; over || ctx.Err() != nil || now != c || same == lastReason {
 			continue
 		}
 		lastReason = same

@@ -61,6 +61,7 @@ type Reloader struct {
 	unloaded map[string]string             // see policy.Files.NoteReturns
 
 	stopped []stoppedUnit // see remarkUnstarted
+	applies atomic.Int32  // see expectStart
 
 	reception reception
 
@@ -140,7 +141,9 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 			return problems.Err()
 		})
 	}
-	return config.PlanReload(running, c), nil
+	plan := config.PlanReload(running, c)
+	plan.Changes = append(plan.Changes, unusableJoins(self, running, c, plan.Changes)...)
+	return plan, nil
 }
 
 func (r *Reloader) withOwnJobs(c *config.Config) *config.Config {
@@ -186,6 +189,9 @@ func (r *Reloader) Reload(ctx context.Context, c, from *config.Config) ([]config
 
 // reload is like Reload. A change that is meant for all nodes makes the old settings outdated everywhere.
 func (r *Reloader) reload(ctx context.Context, c, from *config.Config, everywhere bool) ([]config.Change, error) {
+	if everywhere {
+		defer r.expectStart()()
+	}
 	changes, await, err := r.apply(ctx, c, from, everywhere)
 	if err == nil {
 		err = await()

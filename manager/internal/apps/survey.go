@@ -84,11 +84,20 @@ func (r *Reloader) remarkUnstarted(u stoppedUnit) (over bool) {
 	a := r.statusOf(u.App)
 	over = !r.Agent.Config().TakesUnit(r.Roster.Self, u.Unit) || a.Wanted || a.Order != nil && a.Order.At.UTC().After(u.at)
 	remark := machine.Remarked{App: u.App, Kind: status.RemarkUnstarted}
-	if !over {
+	if !over && r.applies.Load() == 0 {
 		remark.Text = fmt.Sprintf("a reload has stopped %s, and nobody has started the app. Run: regent apply", u.Unit)
 	}
 	r.Runners.Remark(remark)
 	return over
+}
+
+// startFollowsMax is how long "regent apply" may take from a reload to the start of the app.
+const startFollowsMax = 10 * time.Second
+
+// expectStart holds the remark back during a reload of "regent apply", and shortly after it. The command may have died by then.
+func (r *Reloader) expectStart() (reloaded func()) {
+	r.applies.Add(1)
+	return func() { time.AfterFunc(startFollowsMax, func() { r.applies.Add(-1) }) }
 }
 
 // stoppedUnit is a unit that ran until a reload made it an app.

@@ -211,7 +211,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	stanza := w.must("cookie", "creds", "--stanza")
-	const ours = "    jetstream: enabled\n"
+	const ours = "{ stream: { account: REGENT_default/viewer" // an import of the nodes' account
 	s := rig.StartServer(t, rig.JetStream+strings.NewReplacer(
 		"accounts {\n", `accounts {
   GOOD { users: [ { user: good, password: p } ] }
@@ -219,8 +219,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
   LEAK { users: [ { user: leak, password: p } ], exports: [ { stream: "regent.default.>" } ] }
 `,
 		"    exports: [\n", "    exports: [\n      { service: \"regent.default.api.*.stop\" }\n",
-		ours, ours+`    imports: [ { stream: { account: LEAK, subject: "regent.default.>" } } ]
-`,
+		ours, `{ stream: { account: LEAK, subject: "regent.default.>" } }`+"\n"+ours,
 		"    users: [\n      { nkey", "    users: [\n      { user: same, password: p }\n      { nkey").Replace(stanza))
 	w.node("node1", "--server", s.URL(""), "--start", app)
 	w.waitStart(1, []string{"node1"}, "normal")

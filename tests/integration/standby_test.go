@@ -43,7 +43,7 @@ func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	}
 	for _, command := range []string{"status", "doctor"} {
 		has(command, m.Run(command, "--server", "tls://"+at).Out,
-			"node1@lxw is not ready to take over: a start would fail", "node3@lxw is not ready to take over: its configuration has no command")
+			"node1@lxw is not ready to take over: ", "stat /no/such/program", "node3@lxw is not ready to take over: its configuration has no command")
 	}
 	reply, err := http.Get("http://" + web[1] + "/metrics")
 	if err != nil {

@@ -43,5 +43,5 @@ apps:
 	b.open(link)
 	b.sees("#strip", "^All is well")
 	b.sees("#a-web", "next: regent@b")
-	b.picture("apps", 400)
+	b.picture("apps", 580) // the browser paints only the rows in its window
 }

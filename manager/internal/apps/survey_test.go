@@ -2,12 +2,13 @@ package apps
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestAnApplyHasTimeToStartAUnit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var r Reloader
 		after := func(pause time.Duration, want bool) {
 			t.Helper()

@@ -23,7 +23,7 @@ type site struct {
 const siteMachine = `mkdir -p /srv/www /etc/systemd/system/nginx.service.d; cd /etc/systemd/system
 printf '[Socket]\nListenStream=22\nAccept=yes\n[Install]\nWantedBy=multi-user.target\n' >shell.socket
 printf '[Service]\nStandardInput=socket\nStandardError=journal\nExecStart=-/bin/sh -c "read line; exec $$line"\n' >shell@.service
-printf '#!/bin/bash -e\nexec 3<>/dev/tcp/$1/22; shift; echo "$*" >&3; cat <&0 >&3 2>&- & cat <&3; kill $! 2>&- || true\n' >/usr/local/bin/ssh; chmod +x /usr/local/bin/ssh
+printf '#!/bin/bash -e\n[ $1 != -o ] || shift 2\nexec 3<>/dev/tcp/$1/22; shift; echo "$*" >&3; cat <&0 >&3 2>&- & cat <&3; kill $! 2>&- || true\n' >/usr/local/bin/ssh; chmod +x /usr/local/bin/ssh
 systemctl enable --now shell.socket`
 
 const twoMachines = `hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -187,7 +188,7 @@ func sanitizeFiles(in *policy.Files) *policy.Files {
 	maps.DeleteFunc(f.Replaced, func(_ string, r policy.Replacement) bool {
 		return slices.ContainsFunc(r.Old, func(hash string) bool { return labelOrEmpty(hash, idMax) == "" })
 	})
-	f.KeepValidReplaced()
+	missed.KeepValid(f)
 	return f
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
@@ -361,7 +362,7 @@ func FuzzDecode(f *testing.F) {
 
 func TestReportAboutFilesArrivesWhole(t *testing.T) {
 	files := &policy.Files{State: policy.FilesChanged, OtherSpec: true, NewSpec: true, Unapplied: true, Cookie: "c", Hashes: map[string]string{"apps.web": "h"}}
-	files.NoteApply("apps.web", "old", 1767366245123)
+	missed.NoteApply(files, "apps.web", "old", 1767366245123)
 	data, _ := encodeHeartbeat(machine.Heartbeat{Node: "a@h", Process: "p", Full: true, Config: files})
 	if b, err := decodeHeartbeat("a@h", data); err != nil || !files.Equal(b.Config) {
 		t.Errorf("%+v, %v", b.Config, err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -32,7 +33,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	a := doc.FindApp(name)
 	if a == nil {
 		return service.Errorf(service.CodeUnknown, "there is no app %q", name)
-	} else if why := a.WhyNotAccept(n.Name()); why != "" {
+	} else if why := accept.WhyNot(a, n.Name()); why != "" {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
 	var members []policy.App

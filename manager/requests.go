@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/viewer"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
@@ -96,7 +97,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			return h.examiner.ReadClock(), nil
 		}
 		if who.Name != access.CookieHolder && !who.Role.Includes(access.Operator) && who.Role != access.Holder {
-			return h.node.reporter.sharedStatus(0).WithoutArguments(), nil
+			return viewer.WithoutArguments(h.node.reporter.sharedStatus(0)), nil
 		}
 		return h.node.reporter.sharedStatus(0), nil
 	case service.VerbTakeover:

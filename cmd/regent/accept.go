@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -56,8 +57,8 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 	switch {
 	case !doc.Quorum.OK:
 		return &ExitError{Code: exitNoCluster, What: "accept", Err: errors.New(doc.Quorum.Problem())}
-	case a.WhyNotAccept(on) != "":
-		return cmp.Or(checkNodesExist(doc, []node.Name{on}), error(failure("accept", "%s", a.WhyNotAccept(on))))
+	case accept.WhyNot(a, on) != "":
+		return cmp.Or(checkNodesExist(doc, []node.Name{on}), error(failure("accept", "%s", accept.WhyNot(a, on))))
 	case !doc.FindNode(on).State.Alive():
 		return failure("accept", "%s is not up", on).withHint("start regent there")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/filechange"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -350,7 +351,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. Give it the key nodes, and run: regent apply"})
 		return
 	}
-	if l.files.LosesOrder(a.App, a.Together) {
+	if filechange.LosesOrder(l.files, a.App, a.Together) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/viewer"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -94,7 +95,7 @@ func (w *Watcher) ask(ctx context.Context, p Picture) {
 	}
 	doc, err := w.Status(ctx, preferred)
 	if err == nil {
-		doc = new(doc.WithoutArguments()) // viewers may share this picture
+		doc = new(viewer.WithoutArguments(*doc)) // viewers may share this picture
 	}
 	switch {
 	case err != nil:

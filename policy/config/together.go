@@ -19,16 +19,6 @@ func (c *Config) Together(app policy.App) []policy.App {
 	return nil
 }
 
-// LosesOrder reports whether the files lack a member of the app's group in the cluster, and that matters. The order of
-// cleanups and unmounts comes from the files.
-func (c *Config) LosesOrder(app policy.App, group []policy.App) bool {
-	lacks := slices.ContainsFunc(group, func(member policy.App) bool { return !slices.Contains(c.Together(app), member) })
-	return lacks && slices.ContainsFunc(group, func(member policy.App) bool {
-		a, ok := c.App(member)
-		return ok && (len(a.Mounts) > 0 || len(a.Cleanup.Command) > 0)
-	})
-}
-
 // otherApps returns the field for a list of apps to which app a refers.
 func otherApps(a *App, dst *[]policy.App) field {
 	return bind(dst, "list of apps", quoteListIfSet, func(d *decoder, v tree.Value, key string) []policy.App {

@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -66,7 +67,7 @@ func (m *Machine) refuseUnfit(a *app) *Refusal {
 	} else if why == status.StandingNoData {
 		return refuse(RefuseNowhere, "%s lacks the data of %s: %s. See: regent why %[2]s", m.cfg.Self, a.App, text)
 	} else if why == status.StandingOutdated {
-		return refuse(RefuseUnfit, "%s has missed a regent apply, and would start %s with its old settings. %s", m.cfg.Self, a.App, status.CatchUpHint)
+		return refuse(RefuseUnfit, "%s has missed a regent apply, and would start %s with its old settings. %s", m.cfg.Self, a.App, missed.Hint)
 	} else if a.rec.IsBlocked() {
 		return a.refuseByNote()
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -25,7 +26,7 @@ func (m *Machine) findMissedApplies() {
 	var now missedApplies
 	tells := func(mb *member) bool { return mb.heartbeat.Config != nil && len(mb.heartbeat.Config.Replaced) > 0 }
 	if len(m.files.Files.Replaced) > 0 || m.anyMember(tells) {
-		now = status.MissedApplies(m.filesReports())
+		now = missed.ByNode(m.filesReports())
 	}
 	if !maps.EqualFunc(now, m.files.missed, slices.Equal) {
 		m.files.missed, m.heartbeat.changed = now, true

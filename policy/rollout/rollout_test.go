@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -94,7 +95,7 @@ func TestDecide(t *testing.T) {
 		"file not copied":           {edits{on(2, withWeb, onlyDB)}, refused, "c@h differ"},
 		"app missing in one file":   {edits{on(2, "  web:", "#")}, refused, "c@h lack apps.web"},
 		"an old difference":         {edits{noWeb, on(1, "[db]", "[db, b]"), reloaded}, "", "already use"},
-		"has missed an apply":       {edits{noWeb, on(1, "[db]", "[old]"), reloaded, bMissed}, "", "b@h have settings that an earlier apply has replaced. " + status.CatchUpHint},
+		"has missed an apply":       {edits{noWeb, on(1, "[db]", "[old]"), reloaded, bMissed}, "", "b@h have settings that an earlier apply has replaced. " + missed.Hint},
 		"catches up":                {edits{noWeb, on(1, "[db]", "[old]"), reloaded, on(1, "[old]", "[db]"), bMissed}, "b@h", "[] []"},
 		"down, and may run a unit":  {edits{cDown}, refused, "may run on c@h"},
 		"down":                      {edits{cDown, noWeb, all("[db]", "[db2]")}, "a@h b@h", "c@h does not answer"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -205,7 +206,7 @@ func (p *planner) noteBehind() {
 		}
 	}
 	if p.Behind != nil {
-		p.note("the files of %s have settings that an earlier apply has replaced. %s", join(p.Behind), status.CatchUpHint)
+		p.note("the files of %s have settings that an earlier apply has replaced. %s", join(p.Behind), missed.Hint)
 	}
 }
 

@@ -1,11 +1,9 @@
 package status
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/policy/node"
 )
 
 // Words about the data of an app.
@@ -27,19 +25,4 @@ func (c Candidate) LagWords() string {
 		return "as new as the last stamp"
 	}
 	return phrase.Behind(c.Lag())
-}
-
-// WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.
-func (a *App) WhyNotAccept(n node.Name) string {
-	switch {
-	case a.rank(n) < 0:
-		return fmt.Sprintf("%s is not in the list of %s", n, a.Name)
-	case a.Node == n && a.Job == nil:
-		return fmt.Sprintf("%s is %s on %s, so that data is the current one already", a.Name, a.State, n)
-	case a.Node != "" && a.Node != n:
-		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)
-	case a.Cause == CauseProof:
-		return fmt.Sprintf("%s may still run. See: regent why %[1]s", a.Name)
-	}
-	return ""
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -28,9 +29,6 @@ const (
 	DiffersFromNodes   = "differs_from_nodes"
 	MissedApply        = "missed_apply"
 )
-
-// CatchUpHint is the advice for a node that has missed an apply.
-const CatchUpHint = "To catch up, run again: regent apply FILE. Without remote_apply, copy the file there, and run: regent apply"
 
 const hintApply = "If the files are old, replace them. If they are new, run: regent apply. With remote_apply, run for both: regent apply FILE"
 
@@ -56,34 +54,17 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 			problems = append(problems, p)
 		}
 	}
-	return slices.Concat(problems, describeMissed(MissedApplies(files), uses), compareHashes(nodes, files, uses))
-}
-
-// MissedApplies returns the outdated keys of each node that has any.
-func MissedApplies(files map[node.Name]*policy.Files) map[node.Name][]string {
-	nodes, missed := slices.Sorted(maps.Keys(files)), map[node.Name][]string{}
-	var witnesses []*policy.Files
-	for _, n := range nodes {
-		if f := files[n]; len(f.Replaced) > 0 {
-			witnesses = append(witnesses, f)
-		}
-	}
-	for _, n := range nodes {
-		if keys := files[n].MissedApply(witnesses); len(keys) > 0 {
-			missed[n] = keys
-		}
-	}
-	return missed
+	return slices.Concat(problems, describeMissed(missed.ByNode(files), uses), compareHashes(nodes, files, uses))
 }
 
 // describeMissed has one problem for all nodes that have missed the same changes.
-func describeMissed(missed map[node.Name][]string, uses func(node.Name, string) bool) (problems []FileProblem) {
-	for _, n := range slices.Sorted(maps.Keys(missed)) {
-		keys := slices.DeleteFunc(missed[n], func(key string) bool { return !uses(n, key) })
+func describeMissed(outdated map[node.Name][]string, uses func(node.Name, string) bool) (problems []FileProblem) {
+	for _, n := range slices.Sorted(maps.Keys(outdated)) {
+		keys := slices.DeleteFunc(outdated[n], func(key string) bool { return !uses(n, key) })
 		if i := slices.IndexFunc(problems, func(p FileProblem) bool { return slices.Equal(p.Keys, keys) }); i >= 0 {
 			problems[i].Nodes = append(problems[i].Nodes, n)
 		} else if len(keys) > 0 {
-			problems = append(problems, FileProblem{Kind: MissedApply, Nodes: []node.Name{n}, Keys: keys, Hint: CatchUpHint})
+			problems = append(problems, FileProblem{Kind: MissedApply, Nodes: []node.Name{n}, Keys: keys, Hint: missed.Hint})
 		}
 	}
 	for i, p := range problems {

@@ -5,33 +5,12 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/checkup"
 )
 
 // Nobody tells the cluster whether a singleton should run. So it is trouble if its last run has failed, or if a check names it.
 
 // isFailedSingleton looks at the error, because a node of version 0.2.0 calls a failed command "stopped".
 func (a *App) isFailedSingleton() bool { return a.Singleton && a.State != AppRunning && a.Error != "" }
-
-// WithoutArguments returns the document for a viewer. It leaves d as it is.
-func (d Document) WithoutArguments() Document {
-	hide := func(apps []App) []App {
-		apps = slices.Clone(apps)
-		for i := range apps {
-			if !apps[i].Singleton {
-				continue
-			}
-			apps[i].Candidates = slices.Clone(apps[i].Candidates)
-			for j := range apps[i].Candidates {
-				c := &apps[i].Candidates[j]
-				c.Command = checkup.ProgramName([]string{c.Command})
-			}
-		}
-		return apps
-	}
-	d.Apps, d.Singletons = hide(d.Apps), hide(d.Singletons)
-	return d
-}
 
 func (d *Document) singletonFailure(a *App) string {
 	return OneLine(fmt.Sprintf("%s has failed at %s: %s. See: regent why %[1]s", a.Name, d.TimeText(a.Since), a.Error))

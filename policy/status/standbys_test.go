@@ -87,10 +87,3 @@ func TestTimelineHasFailedStarts(t *testing.T) {
 		t.Errorf("the moves are %+v", moves)
 	}
 }
-
-func TestAViewerSeesNoArguments(t *testing.T) {
-	d := Document{Singletons: []App{{Singleton: true, Candidates: []Candidate{{Command: "worker --token=secret"}}}}}
-	if got := d.WithoutArguments().Singletons[0].Candidates[0].Command; got != "worker…" || !strings.Contains(d.Singletons[0].Candidates[0].Command, "secret") {
-		t.Errorf("the viewer sees %q, and the others %q", got, d.Singletons[0].Candidates[0].Command)
-	}
-}

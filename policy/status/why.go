@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
@@ -431,7 +432,7 @@ var standingWords = map[Standing]wording{
 	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
 	StandingIneligible: {text: "it fails the check eligible: {error}"},
 	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there. To use what it has, run: regent accept {app} --on {node}"},
-	StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", CatchUpHint},
+	StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", missed.Hint},
 	StandingUnchecked:  {text: "its check eligible has no result yet"},
 	StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
 	StandingFailed:     {"the app failed there: {error}", "Fix the cause, then run: regent reset {app}"},

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -37,8 +38,8 @@ func (v versions) reloads(hash string, nodes ...string) {
 	for _, n := range nodes {
 		f := cmp.Or(v.files[n], &policy.Files{})
 		v.files[n], f.Hashes = f, map[string]string{"apps.myapp": hash}
-		f.NoteReturns(nil, policy.Time(v.now))
-		f.KeepValidReplaced()
+		missed.NoteReturns(f, nil, policy.Time(v.now))
+		missed.KeepValid(f)
 		v.node(n).step(machine.FilesRead{Files: *f})
 	}
 }
@@ -47,7 +48,7 @@ func (v versions) applies(hash string, nodes ...string) {
 	for _, n := range nodes {
 		f, old := v.files[n], v.files[n].Hashes["apps.myapp"]
 		f.Hashes = map[string]string{"apps.myapp": hash}
-		f.NoteApply("apps.myapp", old, policy.Time(v.now))
+		missed.NoteApply(f, "apps.myapp", old, policy.Time(v.now))
 		v.node(n).step(machine.FilesRead{Files: *f})
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/filechange"
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/internal/workload"
@@ -58,7 +60,7 @@ type Reloader struct {
 	closed bool
 
 	replaced map[string]policy.Replacement // as in replacedFile
-	unloaded map[string]string             // see policy.Files.NoteReturns
+	unloaded map[string]string             // see missed.NoteReturns
 
 	stopped []stoppedUnit // see remarkUnstarted
 	applies atomic.Int32  // see expectStart
@@ -142,7 +144,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		})
 	}
 	plan := config.PlanReload(running, c)
-	plan.Changes = append(plan.Changes, unusableJoins(self, running, c, plan.Changes)...)
+	plan.Changes = append(plan.Changes, filechange.UnusableJoins(self, running, c, plan.Changes)...)
 	return plan, nil
 }
 
@@ -378,7 +380,7 @@ func (r *Reloader) WatchFiles(ctx context.Context) {
 // filesDescription is the result of a look at the files.
 type filesDescription struct {
 	machine.FilesRead
-	unloaded map[string]string // see policy.Files.NoteReturns
+	unloaded map[string]string // see missed.NoteReturns
 }
 
 // describe compares the node with its files, which are nil if the node has none or can't read them.
@@ -411,13 +413,13 @@ func (r *Reloader) hashesOf(c *config.Config) policy.Files {
 func (r *Reloader) tell(d filesDescription) {
 	d.Files.Replaced = r.replaced
 	if len(r.unloaded) > 0 {
-		r.unloaded = withoutMissed(r.unloaded, r.Roster.Self, r.Agent.Status().Files)
+		r.unloaded = filechange.WithoutMissed(r.unloaded, r.Roster.Self, r.Agent.Status().Files)
 	}
-	d.Files.NoteReturns(r.unloaded, policy.TimeOf(time.Now()))
+	missed.NoteReturns(&d.Files, r.unloaded, policy.TimeOf(time.Now()))
 	if d.Files.State == "" || d.Files.State == policy.FilesChanged {
 		r.unloaded = d.unloaded
 	}
-	d.Files.KeepValidReplaced()
+	missed.KeepValid(&d.Files)
 	r.saveReplaced(d.Files.Replaced)
 	if !reflect.DeepEqual(d.FilesRead, r.told) {
 		r.told = d.FilesRead

@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 const replacedFile = "replaced.json" // in the data directory
@@ -33,13 +32,13 @@ func readReplaced(r *Runners) (all map[string]policy.Replacement) {
 func (r *Reloader) noteApply(files *config.Config, before policy.Files) {
 	f, now := r.inUse(), policy.TimeOf(time.Now())
 	f.Replaced = r.replaced
-	f.NoteApply("apps", before.Hashes["apps"], now) // very many apps share this key
+	missed.NoteApply(&f, "apps", before.Hashes["apps"], now) // very many apps share this key
 	sameFile, specs := r.reception.delivered.Swap(false), r.Agent.Status().Specs
 	for _, a := range files.Apps {
 		// Unless all nodes get the same file, the command has compared only those in the app's list.
 		if spec := cmp.Or(policy.FindSpec(files.Specs, a.Name), policy.FindSpec(specs, a.Name)); sameFile || spec == nil || slices.Contains(spec.Nodes(), r.Roster.Self) {
 			key := "apps." + string(a.Name)
-			f.NoteApply(key, before.Hashes[key], now)
+			missed.NoteApply(&f, key, before.Hashes[key], now)
 		}
 	}
 	r.saveReplaced(f.Replaced)
@@ -49,17 +48,6 @@ func (r *Reloader) noteApply(files *config.Config, before policy.Files) {
 func (r *Reloader) leftBy(next *config.Config) map[string]string {
 	left, after := r.inUse().Hashes, r.hashesOf(next).Hashes
 	maps.DeleteFunc(left, func(key, hash string) bool { return after[key] == hash })
-	return left
-}
-
-// withoutMissed leaves out the keys in which the node is outdated. If its old file returns, the other nodes still have the new one.
-func withoutMissed(unloaded map[string]string, self node.Name, problems []status.FileProblem) map[string]string {
-	left := maps.Clone(unloaded)
-	for _, p := range problems {
-		if p.Kind == status.MissedApply && slices.Contains(p.Nodes, self) {
-			maps.DeleteFunc(left, func(key, _ string) bool { return slices.Contains(p.Keys, key) })
-		}
-	}
 	return left
 }
 

@@ -1,9 +1,10 @@
-package config
+package filechange
 
 import (
 	"testing"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 func TestOnlyALostOrderOfCleanupsBarsAStart(t *testing.T) {
@@ -20,11 +21,11 @@ func TestOnlyALostOrderOfCleanupsBarsAStart(t *testing.T) {
 		{"an added with", "cleanup: [x]", "with: [db]", nil, false},
 	} {
 		text := "distributed: [{app: db, nodes: [a@h]}, {app: web, nodes: [a@h]}]\napps: {db: {command: [x], " + c.db + "}, web: {command: [x], " + c.web + "}}"
-		files, err := Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
+		files, err := config.Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		if got := files.LosesOrder("web", c.group); got != c.bars {
+		if got := LosesOrder(files, "web", c.group); got != c.bars {
 			t.Errorf("%s: got %v", c.name, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package apps
+package filechange
 
 // Could this node run an app whose list it joins?
 
@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// unusableJoins checks the apps whose lists get this node with the files. A plan checks only the apps whose settings change.
-func unusableJoins(self node.Name, running config.Running, files *config.Config, planned []config.Change) (changes []config.Change) {
+// UnusableJoins checks the apps whose lists get this node with the files. A plan checks only the apps whose settings change.
+func UnusableJoins(self node.Name, running config.Running, files *config.Config, planned []config.Change) (changes []config.Change) {
 	for _, spec := range files.SpecsBeside(running.Specs, running.FirstVoters) {
 		old := policy.FindSpec(running.Specs, spec.App)
 		if old == nil || slices.Contains(old.Nodes(), self) || !slices.Contains(spec.Nodes(), self) {

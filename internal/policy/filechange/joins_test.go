@@ -1,4 +1,4 @@
-package apps
+package filechange
 
 import (
 	"errors"
@@ -37,7 +37,7 @@ func TestANodeThatJoinsAListIsChecked(t *testing.T) {
 		{"was checked for another change", "n@b", device, []config.Change{{Key: "apps.web.command", Effect: config.Unusable}}, ""},
 	} {
 		running := config.Running{Specs: cluster.Specs, Check: func(config.App) error { return c.problem }}
-		got := unusableJoins(c.self, running, files, c.planned)
+		got := UnusableJoins(c.self, running, files, c.planned)
 		if c.want == "" && len(got) == 0 {
 			continue
 		}

@@ -1,0 +1,25 @@
+// Package accept has the rule of "regent accept" that the command and the node share.
+package accept
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// WhyNot says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.
+func WhyNot(a *status.App, n node.Name) string {
+	switch {
+	case !slices.Contains(slices.Concat(a.Nodes...), n):
+		return fmt.Sprintf("%s is not in the list of %s", n, a.Name)
+	case a.Node == n && a.Job == nil:
+		return fmt.Sprintf("%s is %s on %s, so that data is the current one already", a.Name, a.State, n)
+	case a.Node != "" && a.Node != n:
+		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)
+	case a.Cause == status.CauseProof:
+		return fmt.Sprintf("%s may still run. See: regent why %[1]s", a.Name)
+	}
+	return ""
+}

@@ -169,7 +169,8 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 // biteTest runs a test of the broken package, which must fail.
 func biteTest(t *testing.T, tt *tooth) {
 	t.Helper()
-	run := tt.goTest(t, "-count=1", "-timeout=10m", "-run", "^"+tt.by+"$", "./"+tt.pkg)
+	const unoptimized = "-gcflags=./...=-N -l -dwarf=false" // such a test is much shorter than its build
+	run := tt.goTest(t, unoptimized, "-count=1", "-timeout=10m", "-run", "^"+tt.by+"$", "./"+tt.pkg)
 	run.Dir = "../.."
 	out, err := run.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("--- FAIL: "+tt.by)) {

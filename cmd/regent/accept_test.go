@@ -190,6 +190,22 @@ func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
 	})
 }
 
+// The cleanup of such an app waits for the apps that rely on it.
+func TestARefusedStartEndsAlthoughOtherAppsFollow(t *testing.T) {
+	for name, db := range map[string]string{"an app": "with: [web]", "a job": "with: [web], schedule: '@yearly'"} {
+		t.Run(name, func(t *testing.T) {
+			tellOfCopies(t, "}, db: {"+db, func(s *copies) {
+				s.fill("n1@h")
+				s.boot("n1@h", "n2@h", "n3@h")
+				s.copy("n1@h", "n2@h", "n3@h")
+				s.check(os.RemoveAll(s.dir("n1@h")))
+				s.does("restart web --timeout 20s", 1, "is empty or missing")
+				s.runs("web", "n2@h")
+			})
+		})
+	}
+}
+
 func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
 	tellOfCopies(t, "", func(s *copies) {
 		s.fill("n1@h")

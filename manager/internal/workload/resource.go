@@ -46,7 +46,6 @@ func (c cleanup) Problems() Problems {
 
 func (cleanup) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if h.cleanup == nil {
-		i.AllowCleanup() // the other releases wait for this, and the node allows no cleanup that it does not know
 		return nil, nil
 	}
 	return h.cleanup.Arrange(i, s)

@@ -68,6 +68,9 @@ func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err er
 	if _, onlyResources := bodyOf(s.def).(none); onlyResources {
 		i.AllowFreeze(nil)
 	}
+	if s.cleanup == nil {
+		i.AllowCleanup() // all releases wait for this, and the node allows no cleanup that it does not know
+	}
 	var releases []func() error
 	for _, r := range s.resources {
 		var release func() error

@@ -38,13 +38,17 @@ func (m *machine) hasProcess(program string, frozen bool) bool {
 	})
 }
 
-// isFrozen looks only at the process's own cgroup, so the freeze of a whole machine does not count.
-// A process whose cgroup is gone does not run either.
+// isFrozen looks at the process's cgroup and at those above it, because podman makes its own below the app's.
+// The freeze of a whole machine does not count. A process whose cgroup is gone does not run either.
 func (m *machine) isFrozen(process string) bool {
 	text, _ := os.ReadFile(filepath.Join(process, "cgroup"))
 	_, own, found := strings.Cut(string(text), "0::")
-	state, _ := os.ReadFile(filepath.Join(filepath.Dir(m.cgroup), strings.TrimSpace(own), "cgroup.freeze"))
-	return !found || string(state) != "0\n"
+	for dir := filepath.Join(filepath.Dir(m.cgroup), strings.TrimSpace(own)); strings.HasPrefix(dir, m.cgroup+"/"); dir = filepath.Dir(dir) {
+		if state, _ := os.ReadFile(filepath.Join(dir, "cgroup.freeze")); string(state) != "0\n" {
+			return true
+		}
+	}
+	return !found
 }
 
 // copies returns the machines that have the program at the same moment.

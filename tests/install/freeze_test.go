@@ -44,7 +44,7 @@ func survivesPause(script string) func(*testing.T, *cluster) {
 	}
 }
 
-// staysStill returns a fault that runs a script on a, while nginx is frozen there and has a successor.
+// staysStill returns a fault that runs a script on a, while a web server is frozen there and has a successor.
 // A request waits for the frozen copy, so that would answer if it ran for a moment.
 func staysStill(script string) func(*testing.T, *cluster) {
 	return cutOffWhile(answersNothing(script))

@@ -41,6 +41,7 @@ func webOf(recipe string, without ...string) string {
 
 func TestPodman(t *testing.T) {
 	rig.Slow(t)
+	t.Parallel()
 	for name, r := range map[string]struct{ web, prepare string }{
 		"command": {web: webOf(recipe(t, "command: [podman"))},
 		"unit":    {"{unit: web.service}", "cat >/etc/systemd/system/web.service <<EOF\n" + recipe(t, "ExecStart=/usr/bin/podman") + "EOF"},
@@ -48,6 +49,10 @@ func TestPodman(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "httpd", r.web, withImage+r.prepare)
 			c.suffer(t, machineFaults)
+			c.suffer(t, []fault{
+				{"pause of the network", true, survivesPause("")},
+				{"frozen: SIGCONT", true, staysStill("pkill -CONT -x httpd")},
+			})
 			c.b.run(t, "sudo regent stop web")
 			if len(copies("httpd", c.all)) > 0 {
 				t.Error("the container runs after regent stop")

@@ -228,7 +228,7 @@ examples: ## redis and a floating address on three hosts, with faults
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
-# nginx, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
+# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
@@ -280,7 +280,7 @@ NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address confor
 NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
 NIGHT_ALONE     = long bench-quick
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
-night: build ## runs everything above
+night: build ## runs everything above, except bench
 	@rm -rf bin/night && mkdir bin/night
 	@$(call IN_TURN,$(NIGHT_ALONE))
 	@$(MAKE) -s -j2 night-waiting night-computing

@@ -1,0 +1,46 @@
+//go:build linux
+
+package install
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
+)
+
+// TestRestoreOfTheNightlyBackup follows docs/jobs.md, for the site of docs/data.md. The operator forgets "regent accept" at first.
+func TestRestoreOfTheNightlyBackup(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	a, b, c, hub := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "hub")
+	connect(t, hub, a, b, c)
+	w := newSite(t, a, b)
+	_, job, _ := strings.Cut(read(t, "docs/jobs.md"), "# keep yours as it is\n")
+	job, _, _ = strings.Cut(job, "```")
+	for _, m := range []*machine{a, b, c} {
+		m.asRoot(t, "dpkg -i *.deb; install -d -o www-data /mnt/backup")
+	}
+	a.run(t, "cat >cluster.yaml; sudo regent init cluster.yaml", twoMachines+w.config+job)
+	for _, m := range []*machine{b, c} {
+		m.run(t, "sudo regent join", a.run(t, "sudo regent invite 2>/dev/null"))
+	}
+	w.write(a, "saved")
+	a.awaits(t, "sudo regent start web", "")
+	w.runsOn(a)
+	w.copies(a, b)
+	a.run(t, "sudo regent trigger backup --wait")
+	b.asRoot(t, w.move)
+	w.runsOn(b)
+	w.copies(b, a)
+
+	b.asRoot(t, "regent stop web; rm -r /srv/www")
+	a.asRoot(t, "rm -r /srv/www; tar -C /srv -xf /mnt/backup/www-*")
+	a.fails(t, "sudo regent start web", "The current data was last on regent@b")
+	w.waitsOn(a, "The current data was last on regent@b")
+	a.awaits(t, "sudo regent why web", "regent accept web")
+
+	a.run(t, "sudo regent accept web --on regent@a --yes")
+	w.runsOn(a)
+	w.copies(a, b)
+}

@@ -399,7 +399,7 @@ var teeth = []tooth{
 	{name: "a host that slept stops nothing", by: `sleep|I[14]`, edits: []edit{
 		{inParts + "lease/deadline.go", "min(d.At, now.At.Add(time.Duration(d.Wall-now.Wall)*time.Millisecond))", "d.At"},
 	}},
-	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
+	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, also: `I2`, edits: []edit{
 		{inMachine + "session.go", "Wall: r.wall}", "Wall: int64(m.cfg.Wall())}"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{

@@ -11,7 +11,7 @@ var witnessTeeth = []tooth{
 	{name: "pulse: counts for ever", by: `I[14]`, edits: []edit{
 		{inParts + "lease/deadline.go", "l.pulsesFor()", "100*l.pulsesFor()"},
 	}},
-	{name: "pulse: the witnesses of an unanswered write are not asked", by: `I[14]`, edits: []edit{
+	{name: "pulse: the witnesses of an unanswered write are not asked", by: `I[14]`, also: `I2`, edits: []edit{
 		{inParts + "lease/pulse.go", "p.needed = p.needed.with(chosen)", ""},
 	}},
 	{name: "pulse: counts although an unanswered write names no witnesses", by: `I[14]`, edits: []edit{
@@ -80,7 +80,7 @@ var witnessTeeth = []tooth{
 	{name: "short: the node needs no answers", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/short.go", "if len(s.needed) == 0 {", "if true {"},
 	}},
-	{name: "short: an unanswered write takes the promise back", by: `I[12489]|sleep`, edits: []edit{
+	{name: "short: an unanswered write takes the promise back", pkg: "policy/internal/lease", by: "TestOnlyAnAcknowledgedWriteEndsTheShortLease", edits: []edit{
 		{inParts + "lease/short.go", "s.needed.with(paired)", "s.needed.only(paired)"},
 	}},
 	{name: "short: it is promised under a far deadline", pkg: "tests/machinetest", by: "TestShortLeaseBeginsAfterTheLongOne", edits: []edit{

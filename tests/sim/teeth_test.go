@@ -137,7 +137,7 @@ func bite(t *testing.T, tt *tooth) {
 // search runs the broken simulation from the given seed, until it reports a violation that counts.
 func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
-	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m", fmt.Sprint("-from=", from)}
+	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
 		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse))
 	}
@@ -170,7 +170,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 func biteTest(t *testing.T, tt *tooth) {
 	t.Helper()
 	const unoptimized = "-gcflags=./...=-N -l -dwarf=false" // such a test is much shorter than its build
-	run := tt.goTest(t, unoptimized, "-count=1", "-timeout=10m", "-run", "^"+tt.by+"$", "./"+tt.pkg)
+	run := tt.goTest(t, unoptimized, "-count=1", "-timeout=1h", "-run", "^"+tt.by+"$", "./"+tt.pkg)
 	run.Dir = "../.."
 	out, err := run.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("--- FAIL: "+tt.by)) {

@@ -290,6 +290,7 @@ night: build ## runs everything above, except bench
 night-waiting:   ; @$(call IN_TURN,$(NIGHT_WAITING))
 night-computing: ; @nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
 night-%:
+	@mkdir -p bin/night && rm -f bin/night/$*.ok
 	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 AGAIN=0 RAPID_SEED=0 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"
 

@@ -736,7 +736,10 @@ var packageTeeth = []tooth{
 	{name: "orders: two drains at once stop an app", pkg: "tests/machinetest", by: "TestTwoDrainsAtOnceStopNoApp", edits: []edit{
 		{inMachine + "drain.go", "return a.home() != n ||", "return true ||"},
 	}},
-	{name: "orders: a dry run sees only the apps that run on the node", by: "preview", edits: []edit{
+	{name: "orders: a dry run sees no obstacle", by: "preview", edits: []edit{
+		{inMachine + "drain.go", "range append(a.Spec.Nodes(), a.home())", "range []node.Name{}"},
+	}},
+	{name: "orders: a dry run sees only the apps that run on the node", pkg: "tests/machinetest", by: "TestDryRunKnowsAnAppThatWaitsForItsFailover", edits: []edit{
 		{inMachine + "drain.go", "range append(a.Spec.Nodes(), a.home())", "range []node.Name{a.home()}"},
 	}},
 	{name: "exits: a shutdown counts as the end of an app", pkg: "tests/machinetest", by: "TestShutdownIsNotTheEndOfAnApp", edits: []edit{

@@ -9,7 +9,8 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// TestRestoreOfTheNightlyBackup follows docs/jobs.md, for the site of docs/data.md. The operator forgets "regent accept" at first.
+// TestRestoreOfTheNightlyBackup follows docs/jobs.md, for the site of docs/data.md. All copies are lost,
+// and the operator forgets "regent accept" at first.
 func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
@@ -32,15 +33,17 @@ func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	a.run(t, "sudo regent trigger backup --wait")
 	b.asRoot(t, w.move)
 	w.runsOn(b)
+	w.write(b, "after-the-backup")
 	w.copies(b, a)
 
 	b.asRoot(t, "regent stop web; rm -r /srv/www")
-	a.asRoot(t, "rm -r /srv/www; tar -C /srv -xf /mnt/backup/www-*")
-	a.fails(t, "sudo regent start web", "The current data was last on regent@b")
+	a.asRoot(t, "rm -r /srv/www; tar -C /srv -xf $(ls -t /mnt/backup/www-* | head -n 1)")
+	contains(t, a.run(t, "sudo regent start web || echo status $?"), "status 1") // its words depend on whether a has looked already
 	w.waitsOn(a, "The current data was last on regent@b")
 	a.awaits(t, "sudo regent why web", "regent accept web")
 
 	a.run(t, "sudo regent accept web --on regent@a --yes")
+	w.rows = []string{"saved"}
 	w.runsOn(a)
 	w.copies(a, b)
 }

@@ -52,12 +52,14 @@ var notRun = map[string]string{
 	"make external":     "a part of make system",
 	"make chaos":        "CI runs its short form: make chaos-short",
 	"make chaos-leases": "a part of make chaos",
+	"make chaos-pauses": "a part of make chaos",
 	"make bench-run":    "a part of make bench",
 	"make package":      "CI runs it as a part of make installation",
 	"make pictures":     "CI runs the same tests without writing: make screens",
 	"make freeze":       "make test runs the same tests without writing",
 	"make soak":         "of any length, by hand",
 	"make night":        "hours; it calls the other verbs",
+	"make night-SUITE":  "a part of make night",
 	"export":            "the test gives the variable to what it runs",
 }
 

@@ -195,6 +195,8 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return fail(true, m.refuseStoppedDependency(a)) // the dependency was stopped while this start waited
 	case a.Spec == nil:
 		return a.run != nil && a.run.up || !a.permitted || m.isDrained(m.cfg.Self), nil
+	case a.order.starts() && a.intent == nil && !c.AtBoot && m.hasBadDisk() && m.passed(c.at.Add(commandTimeout)):
+		return fail(true, &Refusal{RefuseFailed, noStateFile}) // the call has joined the start from the boot, which is never given up
 	case a.order.starts() || a.rec == nil || a.req != nil:
 		return false, nil
 	case a.isStopped() && a.rec.Error != "":

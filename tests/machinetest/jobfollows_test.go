@@ -213,3 +213,21 @@ func TestHalfAStartLeavesNoJobStopped(t *testing.T) {
 	g.order("n2", everywhere(machine.VerbStart, "vip"), "ok")
 	g.wantSteps(groupOnN1)
 }
+
+// Such a node gets no session, so the start of vip from its boot stays unwritten.
+func TestStartOfAJobIsAnsweredAfterABootWithAFullDisk(t *testing.T) {
+	g, _, _ := bootJob(t)
+	n2 := g.node("n2")
+	n2.kill()
+	for i := range g.apps {
+		g.apps[i].Start = true
+	}
+	n2.diskFull, n2.memory = true, machine.Memory{}
+	n2.boot()
+	g.run(10 * time.Second)
+	n2.step(machine.Command{ID: 91, Verb: machine.VerbStart, App: "myapp"})
+	g.run(time.Minute)
+	g.wantInTrace("n2 reply 91")
+	g.wantInTrace("its state file can't be written")
+	g.wantSteps("")
+}

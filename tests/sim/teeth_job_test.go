@@ -38,6 +38,9 @@ var jobTeeth = []tooth{
 	{name: "schedule follows: a node ignores the rule of 0.3.0 beside it", by: "TestJobIsAMemberBesideAnOlderNode", pkg: "tests/machinetest", edits: []edit{
 		{inMachine + "jobfollows.go", "n < 0 || m.agenda.basis.olderGroups", "n < 0"},
 	}},
+	{name: "schedule follows: its start waits for a full disk for ever", by: "TestStartOfAJobIsAnsweredAfterABootWithAFullDisk", pkg: "tests/machinetest", edits: []edit{
+		{inMachine + "startstop.go", "!c.AtBoot && m.hasBadDisk()", "false"},
+	}},
 	{name: "schedule 8: the node stops a held job at once", by: "TestMoveWaitsForTheRunOfAJob", pkg: "tests/machinetest", edits: []edit{
 		{inMachine + "run.go", " && !m.awaitsJob(a)", ""},
 	}},

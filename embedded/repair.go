@@ -110,8 +110,8 @@ func (s *Server) RestartJetStream() error {
 // LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone. The
 // result is also true for a moment while a stream is being deleted.
 func (s *Server) LacksFiles(stream string) bool {
-	group := s.detail(stream).RaftGroup
-	return natsd.Group(s.nats, group) != nil && (disk.Missing(s.files().LogDir(group)) || disk.Missing(s.files().MessagesDir(stream)))
+	found := s.detail(stream)
+	return natsd.HasStartedRaft(found) && (disk.Missing(s.files().LogDir(found.RaftGroup)) || disk.Missing(s.files().MessagesDir(stream)))
 }
 
 // checkLogs finds the raft logs with a damaged snapshot. nats-server neither starts nor repairs

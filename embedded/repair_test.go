@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
 	"github.com/regent/regent/internal/testkit/scope"
@@ -250,5 +251,43 @@ func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	wait.For(t, "the copy is complete again", func() bool { return s.RestartJetStream() == nil && s.Ready() && s.WhyIncomplete() == "" })
+	embeddedtest.Stop(t, s)
+}
+
+// A raft group stops for good when it can't truncate its log after an election. That may happen before the voter looks.
+func TestDeletedLogIsNoticedAfterRaftHasStopped(t *testing.T) {
+	scope.Slow(t)
+	if ownprocess.Done(t) {
+		return
+	}
+	embeddedtest.RestartsJetStream(t)
+	c := embeddedtest.StartCluster(t, 3)
+	nc := c.Client()
+	bucket(t, nc, 3)
+	c.WaitCurrent("KV_b")
+	const bad = 2
+	c.Stop(bad)
+	s := embeddedtest.StartWith(t, c.Options(bad))
+	complete := func() bool {
+		return s.Ready() && s.WhyIncomplete() == "" && s.StreamLeader("KV_b") != "" && !s.LacksFiles("KV_b")
+	}
+	wait.For(t, "the copy is complete", complete)
+	logs, _ := filepath.Glob(filepath.Join(c.Options(bad).DataDir, "jetstream/*/_js_/S-*"))
+	if len(logs) != 1 {
+		t.Fatalf("the raft logs are %q", logs)
+	}
+	wait.For(t, "the log is gone", func() bool { return os.RemoveAll(logs[0]) == nil })
+	group := filepath.Base(logs[0])
+	if member := natsd.Group(s.NATS(), group); member != nil {
+		member.Stop()
+	}
+	wait.For(t, "raft has stopped", func() bool { return natsd.Group(s.NATS(), group) == nil })
+	if !s.LacksFiles("KV_b") {
+		t.Fatalf("the voter misses no files, and says %q", s.WhyIncomplete())
+	}
+	if err := s.Reopen(); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "the copy is complete again", complete)
 	embeddedtest.Stop(t, s)
 }

@@ -37,6 +37,12 @@ var ErrJetStreamOff = errors.New("JetStream is off")
 // for the end of a member.
 func Group(ns *server.Server, name string) server.RaftNode { return lookupRaftNode(ns, name) }
 
+// HasStartedRaft reports whether the server has started its member of a stream's group. That stays true when
+// a failed write has stopped the member, and Group returns nil.
+func HasStartedRaft(stream server.StreamDetail) bool {
+	return stream.Cluster != nil && stream.Cluster.TrafficAcc != ""
+}
+
 // Meta returns the server's member of MetaGroup, or nil.
 func Meta(ns *server.Server) server.RaftNode { return Group(ns, MetaGroup) }
 

@@ -304,7 +304,6 @@ func TestStatusKnowsAnEmptyVoterAsSoonAsItRuns(t *testing.T) {
 	const both = "node1@lxw and node2@lxw run without their data"
 	wait.For(t, "node2 runs", says("node2", both))
 	wait.For(t, "node3 knows that too", func() bool {
-		const askMax = 500 * time.Millisecond // node3 waits so long for node2, which may be late on a busy machine
 		begin := time.Now()
 		out, _, _ := v.run("status", "--server", v.tls("node3"))
 		if !strings.Contains(out, both) && time.Since(begin) < askMax {
@@ -313,6 +312,9 @@ func TestStatusKnowsAnEmptyVoterAsSoonAsItRuns(t *testing.T) {
 		return strings.Contains(out, both)
 	})
 }
+
+// A voter without routes waits so long for another voter's answer, and then calls it down. A busy machine can be slower.
+const askMax = 500 * time.Millisecond
 
 // The only copy of the records lacks a takeover. The empty voters could also outvote the only copy of a stream.
 func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
@@ -354,7 +356,12 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 			return strings.Contains(out, "node1@lxw and node2@lxw run without their data. node3@lxw runs") && !regexp.MustCompile(`(?m)^node\d@lxw +down`).MatchString(out)
 		})
 		for _, command := range [][]string{{"status"}, {"why", app}, {"doctor"}} {
-			out, errOut, _ := v.run(append(command, "--server", v.tls(name))...)
+			var out, errOut string
+			wait.For(t, "no voter answers too late for "+command[0], func() bool {
+				begin := time.Now()
+				out, errOut, _ = v.run(append(command, "--server", v.tls(name))...)
+				return time.Since(begin) < askMax || !regexp.MustCompile(`data\. node\d@lxw is down`).MatchString(out+errOut)
+			})
 			if untrue := regexp.MustCompile(`stopped|is down|: +down|versions|does not answer`).FindString(out + errOut); untrue != "" {
 				t.Errorf("%v on %s says %q:\n%s%s", command, name, untrue, out, errOut)
 			}

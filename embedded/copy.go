@@ -97,6 +97,9 @@ func (s *Server) StreamLeader(stream string) string {
 	if found.RaftGroup == "" || found.Cluster == nil {
 		return "" // after its start the server reports itself as leader until it knows the group
 	}
+	if natsd.HasStartedRaft(found) && natsd.Group(s.nats, found.RaftGroup) == nil {
+		return "" // a member that has stopped remembers its last leader for ever
+	}
 	return found.Cluster.Leader
 }
 

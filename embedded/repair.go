@@ -27,12 +27,15 @@ import (
 func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
-	group := s.detail(stream).RaftGroup
-	node := natsd.Group(s.nats, group)
-	if node == nil {
+	found := s.detail(stream)
+	if !natsd.HasStartedRaft(found) {
 		return fmt.Errorf("this server has no copy of %s", stream)
 	}
-	return s.restartAfterRemoving(ctx, node.WaitForStop, safe, func() error {
+	group, waitForRaft := found.RaftGroup, func() { time.Sleep(raftStop) }
+	if node := natsd.Group(s.nats, group); node != nil {
+		waitForRaft = node.WaitForStop
+	}
+	return s.restartAfterRemoving(ctx, waitForRaft, safe, func() error {
 		// Remove the raft log too. Its snapshot would say that the stream begins after the lost messages.
 		return errors.Join(s.files().RemoveLogs(group), os.RemoveAll(s.files().MessagesDir(stream)))
 	})
@@ -108,7 +111,7 @@ func (s *Server) RestartJetStream() error {
 }
 
 // LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone. The
-// result is also true for a moment while a stream is being deleted.
+// result is also true for a moment while a stream is being deleted, or gets another raft group.
 func (s *Server) LacksFiles(stream string) bool {
 	found := s.detail(stream)
 	return natsd.HasStartedRaft(found) && (disk.Missing(s.files().LogDir(found.RaftGroup)) || disk.Missing(s.files().MessagesDir(stream)))

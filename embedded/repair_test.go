@@ -255,7 +255,13 @@ func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
 }
 
 // A raft group stops for good when it can't truncate its log after an election. That may happen before the voter looks.
-func TestDeletedLogIsNoticedAfterRaftHasStopped(t *testing.T) {
+func TestRefetchAfterRaftHasStopped(t *testing.T) {
+	repairStoppedRaft(t, func(s *embedded.Server) error { return s.Refetch(t.Context(), "KV_b", func() bool { return true }) })
+}
+
+func TestReopenAfterRaftHasStopped(t *testing.T) { repairStoppedRaft(t, (*embedded.Server).Reopen) }
+
+func repairStoppedRaft(t *testing.T, repair func(*embedded.Server) error) {
 	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
@@ -285,9 +291,13 @@ func TestDeletedLogIsNoticedAfterRaftHasStopped(t *testing.T) {
 	if !s.LacksFiles("KV_b") {
 		t.Fatalf("the voter misses no files, and says %q", s.WhyIncomplete())
 	}
-	if err := s.Reopen(); err != nil {
+	if leader := s.StreamLeader("KV_b"); leader != "" {
+		t.Errorf("the stopped member names the leader %s", leader)
+	}
+	putSoon(t, nc, "missed")
+	if err := repair(s); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, "the copy is complete again", complete)
+	wait.For(t, "the copy has the missed write", func() bool { return complete() && copyOf(t, s)["$KV.b.key"] > 0 })
 	embeddedtest.Stop(t, s)
 }

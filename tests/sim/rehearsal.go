@@ -28,8 +28,7 @@ type lead struct {
 	round         int
 	before        policy.AppRecord
 	despiteDrain  bool
-	answered      bool   // the standby has answered its command
-	asked         string // the ID of its latest request. A write without an answer is sent again
+	answered      bool // the standby has answered its command
 	over          bool
 
 	// These are only for a rehearsal at rest.
@@ -337,12 +336,16 @@ func (w *World) checkRehearsalStart(a *simNode, app policy.App) {
 
 func (w *World) checkRehearsalWrite(a *simNode, act machine.Write) {
 	rec := act.Write.Record.App
-	if rec == nil || w.leads[rec.App] == nil {
+	if rec == nil {
 		return
 	}
+	asks := act.Op == machine.OpAsk && !w.asks[act.Write.ID]
+	if asks {
+		w.asks[act.Write.ID] = true
+	}
 	switch l := w.leads[rec.App]; {
-	case act.Op == machine.OpAsk && a == l.standby && l.asked != act.Write.ID:
-		l.asked = act.Write.ID
+	case l == nil:
+	case asks && a == l.standby:
 		d := viewOf(a)
 		if c := d.FindApp(rec.App).Candidate(a.name); c.Standing.Unable() && c.Standing != status.StandingNoSession {
 			w.check.Fail("R1", "%s asks for %s, but says: %s", a.name, rec.App, c.Sentence())

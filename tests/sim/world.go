@@ -44,6 +44,7 @@ type World struct {
 	everStopped map[policy.App]bool // an operator has ordered a stop in the whole cluster
 	blocks      map[policy.App]block
 	leads       map[policy.App]*lead // by the first app of the group
+	asks        map[string]bool      // by the ID of the write. Without an answer it is sent again, even during the next rehearsal
 	confirmed   map[string]bool      // see noteConfirmed
 	runs        map[uint64]*run
 	runID       uint64
@@ -154,7 +155,7 @@ func New(seed uint64, k *Knobs) *World {
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
-		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{},
+		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{}, asks: map[string]bool{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},

@@ -360,7 +360,11 @@ func TestMajorityReturnsWithEmptyDisks(t *testing.T) {
 			wait.For(t, "no voter answers too late for "+command[0], func() bool {
 				begin := time.Now()
 				out, errOut, _ = v.run(append(command, "--server", v.tls(name))...)
-				return time.Since(begin) < askMax || !regexp.MustCompile(`data\. node\d@lxw is down`).MatchString(out+errOut)
+				late := time.Since(begin) >= askMax && regexp.MustCompile(`data\. node\d@lxw is down`).MatchString(out+errOut)
+				if late {
+					t.Logf("%v on %s says after %v:\n%s%s", command, name, time.Since(begin), out, errOut)
+				}
+				return !late
 			})
 			if untrue := regexp.MustCompile(`stopped|is down|: +down|versions|does not answer`).FindString(out + errOut); untrue != "" {
 				t.Errorf("%v on %s says %q:\n%s%s", command, name, untrue, out, errOut)

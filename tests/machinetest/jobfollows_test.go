@@ -227,7 +227,6 @@ func TestStartOfAJobIsAnsweredAfterABootWithAFullDisk(t *testing.T) {
 	g.run(10 * time.Second)
 	n2.step(machine.Command{ID: 91, Verb: machine.VerbStart, App: "myapp"})
 	g.run(time.Minute)
-	g.wantInTrace("n2 reply 91")
-	g.wantInTrace("its state file can't be written")
+	g.wantInTrace("n2 reply 91: start failed: the data directory: its state file can't be written")
 	g.wantSteps("")
 }

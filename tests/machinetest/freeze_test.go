@@ -131,6 +131,32 @@ func TestLostMachineIsReplacedAsFastWithAFreeze(t *testing.T) {
 	}
 }
 
+// The pause ends between the deadlines of the nodes, so only the owner loses its lease. The store returns much later.
+func TestHeadStartBeginsWhenTheStoreIsBack(t *testing.T) {
+	for _, voters := range []int{0, 3} {
+		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			c := runningOnN1(t, voters, freezable, func(c *cluster) {
+				if voters == 0 {
+					c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
+				}
+			})
+			n1 := c.node("n1")
+			n1.cut = true
+			c.run(c.lease.TTL / 3)
+			c.stall(c.lease.Renew) // the open renewals still name witnesses
+			c.cutAll(n1.m.Fence().Sub(c.now))
+			c.bringBack(10*time.Second, "n1", "n2", "n3")
+			c.stalled, n1.storeless = false, true
+			c.bringBack(c.lease.TTL/6, "n2", "n3")
+			n1.storeless = false
+			c.bringBack(time.Minute, "n1")
+			c.wantTracedTimes(0, "fenced")
+			c.wantTracedTimes(1, "app_thawed myapp at n1 epoch 1")
+			c.wantTracedTimes(0, "START")
+		})
+	}
+}
+
 func TestOwnerThatNeverReturnsIsReplacedAfterItsHeadStart(t *testing.T) {
 	c := runningOnN1(t, 3, freezable)
 	c.cutAll(10 * time.Second)

@@ -35,13 +35,15 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	if noLease && !c.AreVoters { // stock servers find each other one by one, as TCP repeats their packets
 		h.length = l.terms.TTL
 	}
-	if h.cutOff && !alone && !noLease {
+	// Witnesses can save this node's lease long before the store is back, but a frozen owner needs the store.
+	cutOff := alone || noLease || h.cutOff && l.session.stalledAt != 0
+	if h.cutOff && !cutOff {
 		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0
 	}
 	if alone || h.alone {
 		h.aloneUntil = now
 	}
-	h.cutOff, h.alone, h.external = alone || noLease, alone, !c.AreVoters
+	h.cutOff, h.alone, h.external = cutOff, alone, !c.AreVoters
 }
 
 // Peer is what this node knows of another one whose lease is over.

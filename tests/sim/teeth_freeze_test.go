@@ -42,7 +42,7 @@ var freezeTeeth = []tooth{
 		{inFrost, "p.changes == 2", "p.changes == 0"},
 	}},
 	{name: "freeze: the head start passes without a store", pkg: "tests/machinetest", by: "TestHeadStartBeginsWhenTheStoreIsBack", edits: []edit{
-		{inParts + "lease/headstart.go", " || h.cutOff && l.session.stalledAt != 0", ""},
+		{inParts + "lease/headstart.go", " || h.cutOff && awaitsStore", " || false && awaitsStore"},
 	}},
 	{name: "freeze: a lost machine gets a head start", pkg: "tests/machinetest", by: "TestLostMachineIsReplacedAsFastWithAFreeze", edits: []edit{
 		{inParts + "lease/headstart.go", "2*c.Heard <= c.Size", "c.Heard < c.Size"},

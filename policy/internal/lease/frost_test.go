@@ -33,6 +33,24 @@ func TestFreezeLeavesExternalServersTimeToRegroup(t *testing.T) {
 	}
 }
 
+// The next renewal is due before the answer to the last one comes.
+func TestOneAnswerOfASlowStoreBeginsTheHeadStart(t *testing.T) {
+	l, began := State{terms: terms}, at(0).At
+	l.Begin(began, "s", 1)
+	l.Renewed(began, Renewal{Sent: at(0), Rev: 1})
+	l.NoteContact(began.Add(time.Second), Contact{Size: 3, Heard: 1, AreVoters: true})
+	lost, back, most := Peer{Renewed: began, Heard: began, Limit: time.Minute}, began.Add(2*time.Second), Contact{Size: 3, Heard: 2, AreVoters: true}
+	l.NoteContact(back, most)
+	if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(back); left < time.Minute {
+		t.Errorf("without a store, the head start ends after %v", left)
+	}
+	l.Renewed(back, Renewal{Sent: at(0).add(terms.Renew), Rev: 2})
+	l.NoteContact(back, most)
+	if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(back); left != 3*time.Second {
+		t.Errorf("after an answer, the head start ends after %v", left)
+	}
+}
+
 func TestLateRenewalOfASilentNodeDoesNotCostItsHeadStart(t *testing.T) {
 	l, began := State{terms: terms}, at(0).At
 	back := began.Add(30 * time.Second)

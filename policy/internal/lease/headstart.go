@@ -15,6 +15,7 @@ import (
 type headStart struct {
 	external   bool // the store is on an external NATS
 	cutOff     bool
+	revAtCut   policy.Revision // of the last renewal that was acknowledged before this node's return
 	alone      bool
 	aloneUntil clock.Instant
 	length     time.Duration // for the present cut
@@ -35,8 +36,12 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	if noLease && !c.AreVoters { // stock servers find each other one by one, as TCP repeats their packets
 		h.length = l.terms.TTL
 	}
+	if alone || noLease {
+		h.revAtCut = l.session.rev
+	}
 	// Witnesses can save this node's lease long before the store is back, but a frozen owner needs the store.
-	cutOff := alone || noLease || h.cutOff && l.session.stalledAt != 0
+	awaitsStore := l.Valid(now) && now >= l.session.renewAt && l.session.rev == h.revAtCut
+	cutOff := alone || noLease || h.cutOff && awaitsStore
 	if h.cutOff && !cutOff {
 		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0
 	}

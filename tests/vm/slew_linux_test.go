@@ -93,7 +93,7 @@ ip addr add `+ownersAddress+"/32 dev lo")
 	s.begin(t)
 	slewedFrom, from := time.Now(), trueTime()
 
-	wait.For(t, "the end of the first copy", func() bool { return !runs("owner") })
+	wait.For(t, "the end or the freeze of the first copy", func() bool { return !runs("owner") })
 	ended := trueTime() - last
 	wait.For(t, "the second copy", func() bool { return runs("standby") })
 	began := trueTime() - last
@@ -104,6 +104,8 @@ ip addr add `+ownersAddress+"/32 dev lo")
 	switch {
 	case speed < s.speed-0.015 || speed > s.speed+0.015:
 		t.Errorf("want a speed of %.3f", s.speed)
+	case runs("owner"):
+		promise.Broken(t, "the first copy runs again")
 	case ended > lease:
 		t.Error("the first copy has outlived its lease")
 	case began < lease-10*time.Millisecond && !proved:
@@ -174,7 +176,14 @@ func runs(role string) bool {
 	text, _ := os.ReadFile(role)
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	p, err := samehost.Find(pid)
-	return err == nil && !p.Gone()
+	return err == nil && !p.Gone() && !inFrozenCgroup(pid)
+}
+
+func inFrozenCgroup(pid int) bool {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	_, own, _ := strings.Cut(string(text), "0::")
+	events, _ := os.ReadFile("/sys/fs/cgroup" + strings.TrimSpace(own) + "/cgroup.events")
+	return strings.Contains(string(events), "frozen 1")
 }
 
 func sh(t *testing.T, script string) {

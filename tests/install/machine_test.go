@@ -74,7 +74,7 @@ func boot(t *testing.T, name string) *machine {
 	m.start(t, cmd)
 	t.Cleanup(func() {
 		if m.checkJournal(t); t.Failed() {
-			log, _ := m.try("sudo journalctl -n 300 | grep -v -e sudo -e 'stat device' | tail -n 40")
+			log, _ := m.try("sudo journalctl | grep -v -e sudo -e 'stat device' | tail -n 40")
 			t.Logf("the journal of %s:\n%s", name, log)
 		}
 	})

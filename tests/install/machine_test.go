@@ -123,6 +123,8 @@ func (m *machine) reboot(t *testing.T, halt, whileOff func()) {
 	halt()
 	_ = m.systemd.Load().Wait()
 	rig.Check(t, inside(args[:1], "ip link set eth0 down; ip address flush eth0; nft flush ruleset").Run())
+	// The old mounts keep the namespaces of dead containers, which would answer for the addresses of the new ones.
+	rig.Check(t, inside(args[:1], `for link in $(ip -br link | grep -oE '^(veth|br-|docker)\w+'); do ip link delete $link || ! ip link show $link; done`).Run())
 	entries, err := os.ReadDir(m.cgroup)
 	rig.Check(t, err)
 	for _, e := range entries {

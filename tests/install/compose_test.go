@@ -47,9 +47,9 @@ const disposable = `disposable: [/srv/web/notes, "db:/data", "front:/data"]`
 // The daemon may change only the settings of the machine's own network.
 func withDocker(t *testing.T, project string) string {
 	program := cmp.Or(os.Getenv("COMPOSE"), "/opt/compose/bin/docker-compose")
-	onHost := filepath.Join(*root, program)
+	onHost, install := filepath.Join(*root, program), "ln -s "+program
 	if source, _ := filepath.Abs("../.."); strings.HasPrefix(program, source+"/") {
-		onHost, program = program, "/src"+strings.TrimPrefix(program, source)
+		onHost, install = program, "cp /src"+strings.TrimPrefix(program, source) // a reboot unmounts /src
 	}
 	for _, file := range []string{onHost, filepath.Join(*root, "usr/sbin/dockerd")} {
 		if _, err := os.Stat(file); err != nil && *enabled {
@@ -58,7 +58,7 @@ func withDocker(t *testing.T, project string) string {
 	}
 	return `rm -rf /usr/local/bin/docker* /usr/local/lib*/docker /root/.docker /etc/docker /var/lib/docker /var/lib/containerd
 mkdir -p /usr/local/lib/docker/cli-plugins /etc/docker /srv/web/notes image/bin /etc/systemd/system/docker.service.d
-ln -s ` + program + ` /usr/local/lib/docker/cli-plugins/docker-compose
+` + install + ` /usr/local/lib/docker/cli-plugins/docker-compose
 ` + daemonSettings("") + `cat >/etc/systemd/system/docker.service.d/test.conf <<'END'
 [Unit]
 Wants=dbus.service

@@ -115,7 +115,7 @@ func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		file := s.drafts("remote_apply: true", "") // no plan compares this key
 		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
-		var out bytes.Buffer
+		var out bothStreams
 		code := make(chan int)
 		go func() {
 			code <- Main(s.Context(), []string{"apply", "--yes", "--json", file}, strings.NewReader(""), &out, &out)

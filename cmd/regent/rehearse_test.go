@@ -92,7 +92,7 @@ func (s *stage) neverStarted(key string) {
 func (s *stage) after(line, node string, do func(interrupt func())) (code int, out string) {
 	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()
-	var text bytes.Buffer
+	var text bothStreams
 	var command sync.WaitGroup
 	command.Go(func() { code = Main(ctx, strings.Fields(line), strings.NewReader(""), &text, &text) })
 	for range 1000 {

@@ -10,7 +10,7 @@ import (
 func TestWaitForARunEndsWhenItsJobIsRemoved(t *testing.T) {
 	const dump = "apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n"
 	tell(t, "remote_apply: true\n"+webOnThree+dump, func(s *story) {
-		var out strings.Builder
+		var out bothStreams
 		var code int
 		var waiting sync.WaitGroup
 		waiting.Go(func() {

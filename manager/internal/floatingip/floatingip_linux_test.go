@@ -40,7 +40,7 @@ func inOwnNetwork(t *testing.T) bool {
 			t.Skip("SKIPPED: only root can make network namespaces")
 		}
 		t.Parallel()
-		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", fmt.Sprint("-test.timeout=", 2*wait.Patience))
 		cmd.Env, cmd.SysProcAttr = append(os.Environ(), "TEST_OWN_NETWORK=1"), &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 		if out, err := cmd.CombinedOutput(); errors.Is(err, os.ErrPermission) {
 			t.Skipf("SKIPPED: no network namespace: %v", err)
@@ -141,6 +141,20 @@ func started(t *testing.T, i *run.Instance) *run.Instance {
 	return i
 }
 
+// refusal returns why an app with these addresses does not start.
+func refusal(ips ...config.FloatingIP) string {
+	i := start(renewed, func() {}, ips...)
+	select {
+	case <-i.Started():
+		i.Stop()
+	case <-i.Done():
+	}
+	if r := i.Result(); !r.Started {
+		return r.Reason
+	}
+	return ""
+}
+
 func nothingLeft(t *testing.T) {
 	t.Helper()
 	if names, err := new(nftables.Conn).ListTables(); has("10.0.0.9") || has("fd00::9") || len(names) > 0 || err != nil {
@@ -162,8 +176,8 @@ func TestAddressesLastAsLongAsTheApp(t *testing.T) {
 			t.Errorf("a connection to %s comes from the floating address, or fails: %v", to, err)
 		}
 	}
-	if second := start(renewed, func() {}, both[0]).Result(); !strings.Contains(second.Reason, "another node on this machine") {
-		t.Errorf("a second holder: %s", second.Reason)
+	if got := refusal(both[0]); !strings.Contains(got, "another node on this machine") {
+		t.Errorf("a second holder: %q", got)
 	}
 	RemoveLeftovers()
 	if !has("10.0.0.9") {
@@ -332,6 +346,8 @@ func TestBadAddressesFailTheStart(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return
 	}
+	// The kernel sets up IPv6 on a new link in the background.
+	wait.For(t, "the neighbour answers", func() bool { return answers("10.0.0.2") && answers("fd00::2") })
 	var all sync.WaitGroup
 	for ip, want := range map[config.FloatingIP]string{
 		floating("10.9.0.9/24", ""):     "floating_ip 10.9.0.9: the address is outside every subnet",
@@ -343,13 +359,13 @@ func TestBadAddressesFailTheStart(t *testing.T) {
 		floating("fd00::2/64", ""):      "answers for it on eth0",
 	} {
 		all.Go(func() {
-			if r := start(renewed, func() {}, ip).Result(); r.Started || !strings.Contains(r.Reason, want) {
-				t.Errorf("%v: got %q, want %q", ip, r.Reason, want)
+			if got := refusal(ip); !strings.Contains(got, want) {
+				t.Errorf("%v: got %q, want %q", ip, got, want)
 			}
 		})
 	}
 	all.Wait()
-	if r := start(renewed, func() {}, both[0], floating("10.9.0.9/24", "")).Result(); r.Started {
+	if refusal(both[0], floating("10.9.0.9/24", "")) == "" {
 		t.Error("the app has started with one of two addresses")
 	}
 	if r := (run.Go{Cleanup: beforeStart{Holder: &Holder{IPs: both}}}).Start(run.Start{}).Result(); !strings.Contains(r.Reason, "must be distributed") {

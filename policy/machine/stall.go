@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/internal/lease"
 )
 
-// What does the operator hear of a stalled store? No decision reads this file.
+// What does the operator hear of a stalled store? No rule of safety reads this file.
 
 // noteStall notes when a stall begins, and reports its end. An election is too short to count.
 func (m *Machine) noteStall() {

@@ -34,19 +34,27 @@ func TestFreezeLeavesExternalServersTimeToRegroup(t *testing.T) {
 }
 
 // The next renewal is due before the answer to the last one comes.
-func TestOneAnswerOfASlowStoreBeginsTheHeadStart(t *testing.T) {
+func TestOneFreshAnswerOfASlowStoreBeginsTheHeadStart(t *testing.T) {
 	l, began := State{terms: terms}, at(0).At
 	l.Begin(began, "s", 1)
 	l.Renewed(began, Renewal{Sent: at(0), Rev: 1})
 	l.NoteContact(began.Add(time.Second), Contact{Size: 3, Heard: 1, AreVoters: true})
 	lost, back, most := Peer{Renewed: began, Heard: began, Limit: time.Minute}, began.Add(2*time.Second), Contact{Size: 3, Heard: 2, AreVoters: true}
-	l.NoteContact(back, most)
-	if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(back); left < time.Minute {
-		t.Errorf("without a store, the head start ends after %v", left)
+	mustWait := func(when string) {
+		l.NoteContact(back, most)
+		if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(back); left < time.Minute {
+			t.Errorf("%s, the head start ends after %v", when, left)
+		}
 	}
+	mustWait("without a store")
+	l.SawRecord(&policy.SessionRecord{Session: "s"}, 2)
+	mustWait("with a record from before the pause")
 	l.Renewed(back, Renewal{Sent: at(0).add(terms.Renew), Rev: 2})
-	l.NoteContact(back, most)
-	if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(back); left != 3*time.Second {
+	mustWait("with an answer from before the pause")
+	answered := back.Add(2 * terms.Renew)
+	l.Renewed(answered, Renewal{Sent: at(0).add(back.Sub(began)), Rev: 3})
+	l.NoteContact(answered, most)
+	if left := l.HeadStartEnds(&policy.SessionRecord{}, lost).Sub(answered); left != 3*time.Second {
 		t.Errorf("after an answer, the head start ends after %v", left)
 	}
 }

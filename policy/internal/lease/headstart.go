@@ -15,7 +15,7 @@ import (
 type headStart struct {
 	external   bool // the store is on an external NATS
 	cutOff     bool
-	revAtCut   policy.Revision // of the last renewal that was acknowledged before this node's return
+	cutUntil   clock.Instant // when this node was last alone, or without a lease
 	alone      bool
 	aloneUntil clock.Instant
 	length     time.Duration // for the present cut
@@ -37,10 +37,11 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 		h.length = l.terms.TTL
 	}
 	if alone || noLease {
-		h.revAtCut = l.session.rev
+		h.cutUntil = now
 	}
 	// Witnesses can save this node's lease long before the store is back, but a frozen owner needs the store.
-	awaitsStore := l.Valid(now) && now >= l.session.renewAt && l.session.rev == h.revAtCut
+	// Only a new renewal shows that it is back: the pause may have held up the answer to an older one.
+	awaitsStore := l.Valid(now) && now >= l.session.renewAt && l.session.acked.At < h.cutUntil
 	cutOff := alone || noLease || h.cutOff && awaitsStore
 	if h.cutOff && !cutOff {
 		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0

@@ -9,7 +9,7 @@
 //   - witness.go: the leases of other nodes.
 //   - pair.go: their short leases.
 //   - headstart.go: their time to return after a pause of the network.
-//   - stall.go: what the operator hears of a stall. No decision reads it.
+//   - stall.go: what the operator hears of a stall. No rule of safety reads it.
 //
 // The durations are in policy.Lease.
 package lease

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/testkit/output"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/node"
 )
@@ -115,7 +116,7 @@ func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		file := s.drafts("remote_apply: true", "") // no plan compares this key
 		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
-		var out bothStreams
+		var out output.Buffer
 		code := make(chan int)
 		go func() {
 			code <- Main(s.Context(), []string{"apply", "--yes", "--json", file}, strings.NewReader(""), &out, &out)

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/internal/testkit/output"
 )
 
 var someInvitation = invitation{[]byte("the cookie\n"), []byte("servers: [regent@a] # \xff\n")}
@@ -56,7 +58,7 @@ func TestNoErrorShowsAToken(t *testing.T) {
 		{token}, {"join", token}, {"join", "--token", token}, {"join", "--token=" + token}, {"join", "--timeout", token},
 		{"invite", token}, {"init", token}, {"join"},
 	} {
-		var out bothStreams
+		var out output.Buffer
 		code := Main(t.Context(), append(args, "--dir", dir), strings.NewReader(token[:len(token)-1]), &out, &out)
 		if code != exitUsage || strings.Contains(out.String(), strings.Split(token, ".")[1]) {
 			t.Errorf("%v: exit code %d:\n%s", args, code, &out)
@@ -67,7 +69,7 @@ func TestNoErrorShowsAToken(t *testing.T) {
 func TestJoinDoesNotWaitForTheRestOfACutPaste(t *testing.T) {
 	silent, w := io.Pipe()
 	defer func() { _ = w.Close() }()
-	var out bothStreams
+	var out output.Buffer
 	in := io.MultiReader(strings.NewReader(someInvitation.token()[:30]+"\n"), silent)
 	if Main(t.Context(), []string{"join", "--dir", t.TempDir()}, in, &out, &out); !strings.Contains(out.String(), "the token is damaged or cut off") {
 		t.Error(&out)

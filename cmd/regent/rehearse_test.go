@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/rehearsal"
+	"github.com/regent/regent/internal/testkit/output"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 )
@@ -92,7 +93,7 @@ func (s *stage) neverStarted(key string) {
 func (s *stage) after(line, node string, do func(interrupt func())) (code int, out string) {
 	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()
-	var text bothStreams
+	var text output.Buffer
 	var command sync.WaitGroup
 	command.Go(func() { code = Main(ctx, strings.Fields(line), strings.NewReader(""), &text, &text) })
 	for range 1000 {

@@ -2,10 +2,10 @@ package main
 
 import (
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/output"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/policy"
 )
@@ -15,24 +15,6 @@ type story struct {
 	*nodes.Cluster
 	t     *testing.T
 	input string // what the operator types during the next command
-}
-
-// bothStreams takes a command's output and its errors. Another goroutine writes the notices about a long wait.
-type bothStreams struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *bothStreams) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *bothStreams) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
 }
 
 // tell boots n1@h, n2@h and n3@h with this configuration and the lease that voters have by default, and lets them settle.
@@ -50,7 +32,7 @@ func tell(t *testing.T, yaml string, test func(*story)) {
 // does runs a command, which must end with the code and print all the words. It then lets the cluster settle.
 func (s *story) does(line string, code int, words ...string) string {
 	s.t.Helper()
-	var out bothStreams
+	var out output.Buffer
 	got := Main(s.Context(), strings.Fields(line), strings.NewReader(s.input), &out, &out)
 	s.input = ""
 	ok := got == code

@@ -5,12 +5,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/output"
 )
 
 func TestWaitForARunEndsWhenItsJobIsRemoved(t *testing.T) {
 	const dump = "apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n"
 	tell(t, "remote_apply: true\n"+webOnThree+dump, func(s *story) {
-		var out bothStreams
+		var out output.Buffer
 		var code int
 		var waiting sync.WaitGroup
 		waiting.Go(func() {

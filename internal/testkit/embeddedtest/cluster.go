@@ -2,7 +2,6 @@ package embeddedtest
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/testkit/output"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/scope"
@@ -35,7 +35,7 @@ type Cluster struct {
 
 type process struct {
 	config memberConfig
-	log    syncBuffer // standard error since the first start
+	log    output.Buffer // standard error since the first start
 
 	cmd   *exec.Cmd // nil while the server is not running
 	stdin io.WriteCloser
@@ -346,22 +346,4 @@ func (c *Cluster) jetStream() jetstream.JetStream {
 		c.api = js
 	}
 	return c.api
-}
-
-// syncBuffer is a buffer that is safe for concurrent use.
-type syncBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
 }

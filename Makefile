@@ -169,8 +169,8 @@ sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim/schedule -v -count=1 -timeout 0 -years=100
 	go test ./tests/sim/data -v -count=1 -timeout 0 -seeds=20000
 
-sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes ten minutes and needs 16 GB
-	GOGC=50 go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
+sim-large: ## 100 nodes and 10,000 apps, with the cost of a step; takes ten minutes and needs 20 GB
+	GOGC=50 GOMEMLIMIT=18GiB go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=10000 -from=$(FROM)
 
 TOOTH ?=
 teeth: ## checks that the tests notice a broken protocol; takes minutes
@@ -277,8 +277,8 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
 NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
-NIGHT_COMPUTING = teeth sim model lint api sim-large fuzz
-NIGHT_ALONE     = long bench-quick
+NIGHT_COMPUTING = teeth sim model lint api fuzz
+NIGHT_ALONE     = long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## runs everything above, except bench
 	@rm -rf bin/night && mkdir bin/night

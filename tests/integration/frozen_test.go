@@ -59,6 +59,13 @@ func (m *host) awaitStart(n int) (pid int) {
 	return pid
 }
 
+// startInOwnSession lets a node take its full priority, as under systemd. It has only 50 ms to act at its deadline,
+// and the kernel prefers the sessions of other tests' wardens to the session of this test.
+func startInOwnSession(t *testing.T, cmd *exec.Cmd) *rig.Process {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return rig.Start(t, cmd)
+}
+
 // The other voters are gone, so the node loses its lease. It must then confirm the end of its app without the disk.
 func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 	rig.Slow(t)
@@ -78,14 +85,14 @@ func TestNodeSurvivesAFrozenDisk(t *testing.T) {
 			m.Configure("one.yaml", "servers: [node1@lxw, node2@lxw, node3@lxw]\n"+appOfOne(c.lease, c.keys), three...)
 			var others []*rig.Process
 			for _, name := range three[1:] {
-				others = append(others, m.Begin("node", "--sname", name, "--config", "one.yaml", "--new-cluster"))
+				others = append(others, startInOwnSession(t, m.Command(m.Program, "node", "--sname", name, "--config", "one.yaml", "--new-cluster")))
 			}
 			signalOthers := func(s syscall.Signal) { others[0].Signal(s); others[1].Signal(s) }
 			log, err := os.Create(m.File("disk/log"))
 			rig.Check(t, err)
 			cmd := m.Command(m.Program, append(args, "--data", "disk/data", "--log-level", "debug")...)
 			cmd.Stdout, cmd.Stderr = log, log
-			node := rig.Start(t, cmd)
+			node := startInOwnSession(t, cmd)
 			app := m.awaitStart(1)
 			wait.For(t, "the app runs", func() bool { return strings.Contains(m.Read("disk/log"), "app_started") })
 

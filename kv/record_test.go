@@ -335,6 +335,7 @@ func TestOnlyABlockedAppStopsOlderNodes(t *testing.T) {
 		{Node: "a@h", Epoch: 3, Error: "busy"}: false,
 		{Node: "a@h", Epoch: 2, Error: "busy", Blocks: true}: false,
 		{Node: "a@h", Epoch: 3, Error: "busy", Blocks: true}: true,
+		{Node: "a@h", Epoch: 3, Disk: "0a1b2", Blocks: true}: true,
 	} {
 		rec := policy.Record{Key: policy.AppKey("a"), Rev: 1, App: &policy.AppRecord{App: "a", Want: policy.WantRun, High: 3, Owner: policy.Slot{Epoch: 3}, Unclean: note}}
 		value, err := encode(rec)

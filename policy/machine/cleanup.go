@@ -144,7 +144,7 @@ func (m *Machine) unclean(a *app) *app {
 func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 	for _, b := range m.groupOrSelf(a) {
 		if b.fitness.CleanupError() != "" && !note.Blocks && m.head(a) == a && a.rec != nil {
-			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks}
+			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks, Disk: m.cfg.Disk}
 		}
 	}
 	return note
@@ -156,12 +156,18 @@ func (m *Machine) owesBlock(a *app) bool {
 }
 
 // mayRemoveNote reports whether the cleanup has now succeeded here, or an operator resets the app although its node is dead.
+// A node with the same name but another data directory knows nothing of the failure, so it lifts a block only for a reset.
 func (m *Machine) mayRemoveNote(a *app) bool {
-	if !a.rec.LeftUnclean() || a.rec.Unclean.Node == m.cfg.Self {
-		return a.rec.LeftUnclean() && m.unclean(a) == nil
+	if !a.rec.LeftUnclean() {
+		return false
 	}
-	mb, resets := m.memberOf[a.rec.Unclean.Node], func(b *app) bool { return b.caller(VerbReset) != nil }
-	return slices.ContainsFunc(m.groupOrSelf(a), resets) && (mb == nil || !mb.isUp() && mb.liveSession() == nil)
+	note, resets := a.rec.Unclean, slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.caller(VerbReset) != nil })
+	if note.Node == m.cfg.Self {
+		sameDisk := note.Disk == "" || note.Disk == m.cfg.Disk
+		return m.unclean(a) == nil && (sameDisk || resets || !note.Blocks)
+	}
+	mb := m.memberOf[note.Node]
+	return resets && (mb == nil || !mb.isUp() && mb.liveSession() == nil)
 }
 
 func (a *app) refuseByNote() *Refusal {

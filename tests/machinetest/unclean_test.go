@@ -98,3 +98,26 @@ func TestBlockOutlivesItsNode(t *testing.T) {
 		c.wantWhy("n2", "regent reset")
 	})
 }
+
+// A reboot ends a mount, so the node may come back clean. But with another data directory, it can't know of the failure.
+func TestOnlyTheSameDataDirectoryLiftsABlockWithoutAReset(t *testing.T) {
+	for name, replaced := range map[string]int{"same": 0, "other": 1} {
+		t.Run(name, func(t *testing.T) {
+			aloneAndInGroup(t, withBlock, func(c *checked) {
+				c.cleanupFailsOnN1()
+				c.wantReply("n2", plannedStops["takeover"].Command, "starts nowhere")
+				n1 := c.node("n1")
+				n1.kill()
+				n1.unclean, n1.disks = "", n1.disks+replaced
+				n1.boot()
+				if c.run(3 * time.Minute); replaced > 0 {
+					c.wantStarts("", "")
+					c.wantWhy("n1", "regent reset")
+					c.wantReply("n1", machine.Command{Verb: machine.VerbReset, App: "myapp"}, "ok")
+					c.run(time.Minute)
+				}
+				c.wantCopies(1)
+			})
+		})
+	}
+}

@@ -78,7 +78,7 @@ type block struct {
 	round int
 }
 
-// noteBlock remembers a failed cleanup. If its node is down in a calm, an operator resets the app on the others.
+// noteBlock remembers a failed cleanup. If its node is down in a calm, or has a new disk, an operator resets the app.
 func (w *World) noteBlock(r *run) {
 	if !w.Knobs.Blocks {
 		return
@@ -88,7 +88,7 @@ func (w *World) noteBlock(r *run) {
 	reset = func() {
 		rec := w.store.register(policy.AppKey(w.Knobs.headOf(r.app))).asOf(w.now).App
 		for _, a := range w.nodes {
-			if !w.round.faults && r.node.pid == 0 && a.pid != 0 && rec != nil && rec.Unclean.Node == r.node.name && rec.IsBlocked() {
+			if !w.round.faults && a.pid != 0 && rec.IsBlocked() && rec.Unclean.Node == r.node.name && (r.node.pid == 0 || a == r.node && rec.Unclean.Disk != a.diskID()) {
 				w.command(a, machine.Command{Verb: machine.VerbReset, App: r.app})
 			}
 		}

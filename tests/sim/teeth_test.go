@@ -470,6 +470,9 @@ var packageTeeth = []tooth{
 	{name: "eligible: the owner leaves although nobody else passes", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
 		{inMachine + "eligible.go", "stuck != nil", "false"},
 	}},
+	{name: "cleanups: another data directory lifts a block", pkg: "tests/machinetest", by: "TestOnlyTheSameDataDirectoryLiftsABlockWithoutAReset", edits: []edit{
+		{inMachine + "cleanup.go", "note.Disk == m.cfg.Disk", "true"},
+	}},
 	{name: "cleanups: a node that shuts down writes no block", pkg: "tests/machinetest", by: "TestFailedCleanupBlocksEveryMove", edits: []edit{
 		{inMachine + "exit.go", " || slices.ContainsFunc(m.apps, m.owesBlock)", " || slices.ContainsFunc(m.apps[:0], m.owesBlock)"},
 	}},

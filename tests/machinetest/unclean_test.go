@@ -1,9 +1,11 @@
 package machinetest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -96,6 +98,11 @@ func TestBlockOutlivesItsNode(t *testing.T) {
 		c.run(2 * time.Minute)
 		c.wantStarts("", "")
 		c.wantWhy("n2", "regent reset")
+		for _, a := range c.node("n2").m.Status().Apps {
+			if why := accept.WhyNot(&a, "n2@h"); !strings.Contains(why, "failed cleanup") {
+				c.t.Errorf("regent accept %s would lift the block: %q (%s)", a.Name, why, a.Cause)
+			}
+		}
 	})
 }
 

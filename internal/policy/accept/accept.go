@@ -20,6 +20,8 @@ func WhyNot(a *status.App, n node.Name) string {
 		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)
 	case a.Cause == status.CauseProof:
 		return fmt.Sprintf("%s may still run. See: regent why %[1]s", a.Name)
+	case a.Cause == status.CauseCleanup: // the request is also a reset, which would lift a block
+		return fmt.Sprintf("%s is blocked by a failed cleanup or unmount. Resolve that first. See: regent why %[1]s", a.Name)
 	}
 	return ""
 }

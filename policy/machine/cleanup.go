@@ -173,7 +173,7 @@ func (m *Machine) mayRemoveNote(a *app) bool {
 func (a *app) refuseByNote() *Refusal {
 	effect := " may have left something behind: "
 	if a.rec.IsBlocked() && phrase.IsAboutUnmount(a.rec.Unclean.Error) {
-		effect = " starts nowhere, because its disk may still be mounted: "
+		effect = phrase.MayStillBeMounted
 	} else if a.rec.IsBlocked() {
 		effect = status.StartsNowhere
 	}

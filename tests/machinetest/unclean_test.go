@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 func withBlock(a *machine.AppConfig) { a.CleanupBlocks = true }
@@ -101,6 +102,21 @@ func TestBlockOutlivesItsNode(t *testing.T) {
 		for _, a := range c.node("n2").m.Status().Apps {
 			if why := accept.WhyNot(&a, "n2@h"); !strings.Contains(why, "failed cleanup") {
 				c.t.Errorf("regent accept %s would lift the block: %q (%s)", a.Name, why, a.Cause)
+			}
+		}
+	})
+}
+
+func TestFailedCleanupWithoutABlockAllowsAccept(t *testing.T) {
+	aloneAndInGroup(t, func(*machine.AppConfig) {}, func(c *checked) {
+		c.cleanupFailsOnN1()
+		c.node("n2").kill()
+		c.node("n3").kill()
+		c.node("n1").crash("myapp", false)
+		c.run(time.Minute)
+		for _, a := range c.node("n1").m.Status().Apps {
+			if why := accept.WhyNot(&a, "n2@h"); why != "" || a.Cause != status.CauseCleanup {
+				c.t.Errorf("%s has the cause %s, and regent accept says %q", a.Name, a.Cause, why)
 			}
 		}
 	})

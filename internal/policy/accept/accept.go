@@ -4,7 +4,9 @@ package accept
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -20,8 +22,14 @@ func WhyNot(a *status.App, n node.Name) string {
 		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)
 	case a.Cause == status.CauseProof:
 		return fmt.Sprintf("%s may still run. See: regent why %[1]s", a.Name)
-	case a.Cause == status.CauseCleanup: // the request is also a reset, which would lift a block
+	case isBlocked(a): // the request is also a reset, which would lift a block
 		return fmt.Sprintf("%s is blocked by a failed cleanup or unmount. Resolve that first. See: regent why %[1]s", a.Name)
 	}
 	return ""
+}
+
+// isBlocked reports whether a failed cleanup or unmount keeps the app from all nodes. The cause alone does not say so: an app
+// also has it if the failure bars only one node, and no other is able.
+func isBlocked(a *status.App) bool {
+	return a.Cause == status.CauseCleanup && (strings.Contains(a.Error, status.StartsNowhere) || strings.Contains(a.Error, phrase.MayStillBeMounted))
 }

@@ -35,6 +35,9 @@ func AfterFailedRehearsal(app policy.App, n node.Name) string {
 	return fmt.Sprintf("Fix the cause, then run: regent rehearse %s --on %s. To forget the result, run: regent reset %[1]s", app, n)
 }
 
+// MayStillBeMounted follows the name of an app in its error, if a failed unmount blocks it on all nodes.
+const MayStillBeMounted = " starts nowhere, because its disk may still be mounted: "
+
 // IsAboutUnmount reports whether a text quotes the error of an unmount. Such an error is stored as that of a cleanup, so only
 // its words tell the two apart.
 func IsAboutUnmount(text string) bool {

@@ -29,6 +29,7 @@ type process struct {
 	seen   policy.Epoch     // the highest epoch that a Look has shown
 	rev    policy.Revision  // the last revision that the process has heard of
 	bucket policy.Identity  // the last bucket that a Look has shown
+	term   candidate.Term   // the last term that a Look has shown
 	result candidate.Result // of a job that is neither recorded nor warned about
 
 	second time.Duration // wakes counts the timers in this second
@@ -80,7 +81,7 @@ func (w *world) deliver(p *process, in candidate.Input) {
 			p.rev = in.Rev
 		case candidate.Looked:
 			if in.Error == "" {
-				p.rev, p.bucket = in.Rev, in.Bucket
+				p.rev, p.bucket, p.term = in.Rev, in.Bucket, in.Term
 			}
 			if in.Record != nil {
 				p.seen = max(p.seen, in.Record.Epoch)
@@ -173,7 +174,10 @@ func (w *world) start(p *process, s candidate.Start) {
 		w.require(!w.job.Skip || w.starts == 0, "job: it runs twice in one window")
 	}
 	r := &run{process: p, epoch: s.Epoch}
-	w.running, w.highest = r, s.Epoch
+	w.running = r
+	if p.term == w.term { // otherwise the power has failed since the claim; see losePower
+		w.highest = s.Epoch
+	}
 	w.starts++
 	started := candidate.Started{At: w.clock(p).Boot}
 	w.after(0, func() { w.deliver(p, started) })

@@ -82,9 +82,11 @@ func TestWardenLeavesTheServerOfItsOwnNode(t *testing.T) {
 		t.Helper()
 		wait.For(t, what, func() bool {
 			port := peerPort(warden)
-			return port != 0 && strings.HasSuffix(own, fmt.Sprint(":", port)) == atOwn
+			time.Sleep(200 * time.Millisecond) // a warden that can't open the store connects only for moments
+			return port != 0 && port == peerPort(warden) && strings.HasSuffix(own, fmt.Sprint(":", port)) == atOwn
 		})
 	}
+	awaitWarden("the warden has opened the store through another server", false)
 	g.nodes["node2@lxw"].Kill()
 	g.nodes["node3@lxw"].Kill()
 	awaitWarden("the warden uses the only server that is left", true)

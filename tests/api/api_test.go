@@ -14,6 +14,7 @@ var releases = map[string]string{
 	"0.1.0": "6410a8deadd2c256e631d4c1bc53de6294982907",
 	"0.2.0": "f42c8d479903fddbcee8d14c4a67f17c5fee125c",
 	"0.3.0": "edc83e0f37b21b7d59fad49880b1a59e4dbdd569",
+	"0.4.0": "8b30b1c2b46d27c29d3159598a17303942c0eb90",
 }
 
 const root = "../.."

@@ -113,10 +113,15 @@ func TestJobFollowsItsAppAfterAnUpgrade(t *testing.T) {
 		triggerOn(best)
 		s.do("takeover", "web", "--to", standby)
 		triggerOn(standby)
-		s.do("stop", "dump") // by the old rule, that stops both
+		s.do("stop", "dump") // by the rule of 0.3.0, that stops both
 		s.halt()
 		s.boot()
 		s.do("start", "web")
+		if r.Name != "0.3.0" {
+			s.do("start", "dump")
+			s.do("stop", "web") // the takeover may still hold it
+			s.do("start", "web")
+		}
 		triggerOn(best)
 		before := s.awaitRun(best, 0)
 		s.do("stop", "dump")

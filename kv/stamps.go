@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/policy/stamp"
@@ -30,6 +31,7 @@ func decodeStamps(app policy.App, m message) (stamp.Stored, error) {
 		return empty, nil
 	}
 	maps.DeleteFunc(r.Dirs, func(_ string, e stamp.Entry) bool { return !e.Valid() })
+	r.Undone = slices.DeleteFunc(r.Undone, func(u stamp.Undone) bool { return !u.Stamp.Valid() || !u.Was.Valid() })
 	return stamp.Stored{Record: r, Rev: m.Seq}, nil
 }
 
@@ -59,7 +61,7 @@ func (s *Store) WriteStamps(ctx context.Context, r stamp.Record, expect policy.R
 	return rev, err
 }
 
-// restoredStamps keeps only the stamps of a backup. An acceptance, or a directory that was empty then, would let old data pass.
+// restoredStamps keeps only the stamps of a backup. An acceptance, a final stamp, or a directory that was empty then would let old data pass.
 func restoredStamps(e Entry) ([]byte, Restored, error) {
 	app, _ := node.Untoken(strings.TrimPrefix(e.Key, stampsPrefix))
 	stored, err := decodeStamps(policy.App(app), message{Seq: e.Revision, Data: e.Value})
@@ -68,6 +70,10 @@ func restoredStamps(e Entry) ([]byte, Restored, error) {
 	}
 	stored.Accepted = ""
 	maps.DeleteFunc(stored.Dirs, func(_ string, e stamp.Entry) bool { return e.Empty })
+	for name, e := range stored.Dirs {
+		e.Final = 0
+		stored.Dirs[name] = e
+	}
 	value, err := policy.EncodeObject(stored.Record, stored.Extra)
 	return value, Restored{Changed: true, What: "written: the app starts on the data of that time, or on newer data"}, err
 }

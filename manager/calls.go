@@ -36,6 +36,7 @@ var (
 	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
 	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
 	ErrUnfit                 error = machine.RefuseUnfit          // from Takeover: the start would fail here, so the app stays where it is
+	ErrLosesData             error = machine.RefuseLosesData      // the app would start on an incomplete copy of its data
 	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
 	ErrStopped               error = machine.RefuseStopped        // the app is stopped in the cluster, or was stopped while this call waited
 	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one

@@ -7,9 +7,12 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/accept"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -20,6 +23,10 @@ func (n *Node) newStamps() *stamps.Stamper {
 		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },
 		Highest: func(app policy.App) policy.Epoch {
 			return cmp.Or((&status.Document{Apps: n.agent.Status().Apps}).FindApp(app), &status.App{}).LastStamped
+		},
+		GivenUp: func(app policy.App) node.Name { return n.agent.GivenUp(app) },
+		Lost: func(app policy.App, epoch policy.Epoch, loss stamp.Loss) {
+			n.agent.Note(audit.Event{Type: audit.DataLost, App: app, Node: n.Name(), From: loss.Holder, Epoch: epoch, Detail: loss.String(), Warning: true})
 		},
 		Remark: func(app policy.App, trouble string) {
 			n.agent.Post(machine.Remarked{App: app, Kind: status.RemarkStamp, Text: trouble})

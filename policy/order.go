@@ -28,6 +28,8 @@ type Order struct {
 	Force  bool        `json:"force,omitempty"`  // drain: also stop apps that no other node can run
 	Run    string      `json:"run,omitempty"`    // forget: the node's last session, or else its last process
 
+	LoseData bool `json:"lose_data,omitempty"` // drain: also move apps to incomplete copies of their data
+
 	Node   node.Name    `json:"node"`   // the node that wrote the order
 	ID     Nonce        `json:"id"`     // lets that node recognise its write
 	Serial int64        `json:"serial"` // grows with each order; unlike a revision, it survives the loss of the bucket

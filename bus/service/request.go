@@ -67,11 +67,11 @@ var verbs = map[string]struct {
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
-	VerbTakeover:   {[]string{"app", "type", "rehearse"}, checkTakeover},
+	VerbTakeover:   {[]string{"app", "type", "rehearse", "lose_data"}, checkTakeover},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
 	VerbReset:      {[]string{"app", "accept_data", "forget_ports"}, checkApp},
 	VerbRestart:    {[]string{"app", "trigger"}, checkApp},
-	VerbDrain:      {[]string{"node", "for_ms", "force", "reason", "user"}, checkNode},
+	VerbDrain:      {[]string{"node", "for_ms", "force", "lose_data", "reason", "user"}, checkNode},
 	VerbUndrain:    {[]string{"node", "user"}, checkNode},
 	VerbPause:      {[]string{"app", "for_ms", "reason", "user"}, checkOptionalApp},
 	VerbResume:     {[]string{"app", "user"}, checkOptionalApp},
@@ -116,7 +116,7 @@ type Request struct {
 	Apps   policy.StrictSpecs `json:"apps,omitempty"`
 
 	Plan     string      `json:"plan,omitempty"`      // reload: apply this plan; empty: only make a plan
-	LoseData bool        `json:"lose_data,omitempty"` // remove dead voters even if they have the only copy of a stream
+	LoseData bool        `json:"lose_data,omitempty"` // move apps to incomplete copies, or remove dead voters that have the only copy of a stream
 	Lost     []node.Name `json:"lost,omitempty"`      // the voters that a recovery gives up; empty: only say what would happen
 
 	Sealed []byte `json:"sealed,omitempty"`
@@ -167,6 +167,9 @@ func (r Request) Summary() string {
 	if r.Force {
 		text += " by force"
 	}
+	if r.LoseData {
+		text += ", even if data is lost"
+	}
 	return text
 }
 
@@ -186,8 +189,6 @@ func (r Request) action() string {
 		return fmt.Sprintf("%s %t", r.Verb, *r.Permitted)
 	case r.Node != "":
 		return r.Verb + " " + string(r.Node)
-	case r.Verb == VerbSetVoters && r.LoseData:
-		return "change the voters to " + voters.List(r.Voters) + ", even if data is lost"
 	case r.Verb == VerbSetVoters:
 		return "change the voters to " + voters.List(r.Voters)
 	case r.Verb == VerbRecover && len(r.Lost) == 0:
@@ -329,6 +330,8 @@ func checkTakeover(r Request) error {
 	switch err := checkApp(r); {
 	case err != nil || r.Rehearse == nil:
 		return err
+	case r.LoseData:
+		return errors.New(`expected the field "lose_data" or the field "rehearse", not both`)
 	case r.Type != "":
 		return errors.New(`expected the field "type" or the field "rehearse", not both`)
 	}

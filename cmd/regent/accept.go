@@ -27,7 +27,7 @@ func newAccept() *cobra.Command {
 		Annotations: changes(access.Operator),
 		PreRunE:     readApp(&r.App),
 		Short:       "Let an app start on the data that one node has",
-		Long: `Declares the data on one node to be the app's current data, although it is missing, foreign or old.
+		Long: `Declares the data on one node to be the app's current data, although it is missing, foreign, old or incomplete.
 Use it after you have restored a backup or replaced a disk, or if the last owner is lost for good.
 The command says what may be lost, and asks.
 
@@ -86,7 +86,7 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 // lossText says what is known of a node's data, and what its acceptance may cost.
 func lossText(a *status.App, on node.Name) (text string) {
 	c := a.Candidates[max(slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == on }), 0)]
-	if c.Standing == status.StandingNoData || c.Standing == status.StandingFailed {
+	if c.Standing == status.StandingNoData || c.Standing == status.StandingIncomplete || c.Standing == status.StandingFailed {
 		text = oneLine(c.Sentence()) + ".\n"
 	}
 	lost := "Whatever the app has written that is not in this data"

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/fsclock"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run"
@@ -18,7 +19,9 @@ import (
 type copies struct {
 	*story
 	root, keys string
-	failsOn    string // the node on which web does not start
+	failsOn    string   // the node on which web does not start
+	writes     bool     // it writes before it fails
+	changes    []string // pairs of old and new text in the configuration
 }
 
 // tellOfCopies boots no node. The keys follow the data of web, and may define the app db. A minute has five stamps.
@@ -42,13 +45,19 @@ func (s *copies) boot(names ...string) {
 	for _, name := range names {
 		file := s.dir(name) + ".yaml"
 		s.check(os.MkdirAll(s.dir(name), 0o755))
-		s.check(os.WriteFile(file, []byte("lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n"+webOnThree+
-			"apps: {web: {data: '"+s.dir(name)+"', max_lag: 1m, takeover: never, "+s.keys+"}}"), 0o600))
+		text := "lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n" + webOnThree +
+			"apps: {web: {data: '" + s.dir(name) + "', max_lag: 1m, takeover: never, " + s.keys + "}}"
+		s.check(os.WriteFile(file, []byte(strings.NewReplacer(s.changes...).Replace(text)), 0o600))
 		config, err := manager.LoadConfig(file)
 		s.check(err)
 		s.Boot(name, func(o *manager.Options) {
 			if name == s.failsOn {
-				o.Apps["web"] = func() manager.Application { return neverStarts{} }
+				o.Apps["web"] = func() manager.Application {
+					if s.writes {
+						return neverStarts{file: s.dir(name) + "/rows"}
+					}
+					return neverStarts{}
+				}
 			}
 			o.ReadConfig = func() (*manager.Config, error) { return manager.LoadConfig(file) }
 			if o.Config = config; len(config.Apps) > 1 {
@@ -61,9 +70,17 @@ func (s *copies) boot(names ...string) {
 	time.Sleep(10 * time.Second)
 }
 
-type neverStarts struct{ manager.Application }
+type neverStarts struct {
+	manager.Application
+	file string // it writes there first
+}
 
-func (neverStarts) Start(context.Context, manager.Start) error { return errors.New("a bad setting") }
+func (a neverStarts) Start(context.Context, manager.Start) error {
+	if a.file != "" {
+		_ = os.WriteFile(a.file, []byte("more"), 0o644) // the test notices a failure
+	}
+	return errors.New("a bad setting")
+}
 
 func (s *copies) fill(node string) {
 	s.check(os.MkdirAll(s.dir(node), 0o755))
@@ -75,6 +92,7 @@ func (s *copies) copy(from string, to ...string) {
 		s.check(os.RemoveAll(s.dir(node)))
 		s.check(os.CopyFS(s.dir(node), os.DirFS(s.dir(from))))
 	}
+	fsclock.Tick(s.t)
 	time.Sleep(2 * time.Second)
 }
 
@@ -235,11 +253,11 @@ func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
 
 func TestTheWayBackFromANodeWhoseStartHasFailed(t *testing.T) {
 	tellOfCopies(t, "", func(s *copies) {
-		s.failsOn = "n2@h"
+		s.failsOn, s.writes = "n2@h", true
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
 		s.copy("n1@h", "n2@h")
-		s.does("takeover web --to n2@h", 1)
+		s.does("takeover web --to n2@h --lose-data", 1, "a bad setting")
 		time.Sleep(10 * time.Second)
 		s.does("why web", 0, "regent accept web --on n1@h")
 		s.does("accept web --on n1@h --yes", 0)

@@ -39,7 +39,8 @@ func newTakeover() *cobra.Command {
 		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
 the app moves to the best of the other nodes that can run it. A node that is known to be unfit, or
-that has failed its rehearsal, refuses before the app stops.
+that has failed its rehearsal, refuses before the app stops. So does a node with an incomplete copy
+of the app's data, unless you add --lose-data.
 
 The app stays there until you move it again or the node goes down. The app also moves back if
 it is started again on the best node of its list, for example when that node restarts.`,
@@ -48,6 +49,7 @@ it is started again on the best node of its list, for example when that node res
 	})
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
 	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
+	cmd.Flags().BoolVar(&f.request.LoseData, "lose-data", false, "move the app even to an incomplete copy, and lose its latest writes")
 	f.target.bind(cmd)
 	return cmd
 }
@@ -100,6 +102,7 @@ func newPermit() *cobra.Command {
 		Long: `Permits or forbids a node to run an app, like application:permit in Erlang.
 
 false: if the node runs the app, the app moves to a standby. Without a standby, the app stops.
+       If the standbys have only incomplete copies of its data, the command refuses.
 true:  the app moves back, unless it runs on a node of the same or a higher priority.
 
 The setting lasts until the node restarts. To keep it, add --persist.`,

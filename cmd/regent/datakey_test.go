@@ -16,7 +16,9 @@ func TestAPlannedMoveSaysWhatItHasLost(t *testing.T) {
 		for _, move := range [][3]string{{"takeover web --to n3@h", "n1@h", "n3@h"}, {"takeover web", "n3@h", "n1@h"}, {"drain n1@h", "n1@h", "n2@h"}} {
 			s.copy(move[1], move[2])
 			time.Sleep(24 * time.Second)
-			s.does(move[0], 0, move[2]+", whose data was ", "s behind\n")
+			s.does(move[0], 1, "incomplete cop", "--lose-data")
+			s.runs("web", move[1])
+			s.does(move[0]+" --lose-data", 0, move[2]+", whose data was ", "s behind\n")
 		}
 	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -19,7 +22,6 @@ func newDrain() *cobra.Command {
 	var duration days
 	var dryRun bool
 	r := service.Request{Verb: service.VerbDrain}
-	drain := t.giveOrder(&r, func(before, after *status.Document) string { return drainedText(before, after, r.Node) })
 	cmd := &cobra.Command{
 		Use:         "drain NODE",
 		Annotations: changes(access.Operator),
@@ -32,24 +34,41 @@ for one hour if it has none. With --force, the run stops at once.
 
 The node stays drained, even if it restarts, until you run "regent undrain" or --for is over.
 
-If no other node can run one of the apps, the command changes nothing, unless you add --force.`,
+If no other node can run one of the apps, the command changes nothing, unless you add --force.
+
+An app stays if the other nodes have only incomplete copies of its data, unless you add --lose-data.
+The command moves the other apps, names the one that stays, and exits with 1.`,
 		Example: `  regent drain regent@a --dry-run
   regent drain regent@a --for 2h --reason "new disk"`,
 		PreRunE: cobra.MatchAll(readNode(&r), readDuration(&r, &duration)),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dryRun {
 				return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error { return printDrainPlan(cmd, doc, r) })
 			}
-			return drain(cmd, args)
+			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error { return c.drain(ctx, doc, r) })
 		},
 	}
 	fs := cmd.Flags()
 	fs.Var(&duration, "for", "end the drain by itself after `DUR`, for example 2h (default: never)")
 	fs.BoolVar(&dryRun, "dry-run", false, "only say where each app would go")
 	fs.BoolVar(&r.Force, "force", false, "also stop the apps that no other node can run")
+	fs.BoolVar(&r.LoseData, "lose-data", false, "also move apps to incomplete copies, and lose their latest writes")
 	addReasonFlag(cmd, &r)
 	t.bind(cmd)
 	return cmd
+}
+
+func (c *client) drain(ctx context.Context, before *status.Document, r service.Request) error {
+	after, err := c.order(ctx, before, r)
+	if err == nil {
+		return printf(c.command, "%s", drainedText(before, after, r.Node))
+	}
+	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved
+		if after, _ = c.status(ctx); after != nil {
+			_ = printf(c.command, "%s%s", movesText(before, after, r.Node), quorumWarning(after, r.Node)) // err matters more
+		}
+	}
+	return err
 }
 
 func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request) error {
@@ -59,7 +78,7 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	if !doc.Quorum.OK {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
-	steps, cause := doc.DrainSteps(r.Node, r.Force)
+	steps, cause := doc.StepsOfDrain(policy.Order{Name: string(r.Node), Force: r.Force, LoseData: r.LoseData})
 	err := printf(cmd, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
@@ -67,8 +86,8 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	return err
 }
 
-// drainedText says where the apps of node n have gone. The status after the drain may be nil.
-func drainedText(before, after *status.Document, n node.Name) string {
+// movesText says where the apps of node n have gone. The status after the drain may be nil.
+func movesText(before, after *status.Document, n node.Name) string {
 	var text strings.Builder
 	unseen := after != nil && mayRunLocalAppsUnseen(after, n)
 	for _, was := range before.Apps {
@@ -83,8 +102,15 @@ func drainedText(before, after *status.Document, n node.Name) string {
 			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(&was, now.Node))
 		}
 	}
+	return text.String()
+}
+
+// drainedText is the answer to a drain that has moved all apps.
+func drainedText(before, after *status.Document, n node.Name) string {
+	var text strings.Builder
+	text.WriteString(movesText(before, after, n))
 	state := "it runs no app"
-	if unseen {
+	if after != nil && mayRunLocalAppsUnseen(after, n) {
 		state = "it does not answer. If it is only cut off, its local apps run until it is back"
 	}
 	fmt.Fprintf(&text, "%s is drained: %s. To end that, run: regent undrain %[1]s\n", n, state)

@@ -28,7 +28,7 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 	case machine.RefuseRemoved, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")
 		text = fmt.Sprintf("%s (%s)%s", first, e.Kind, text[len(first):])
-	case machine.RefuseNotRunning, machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
+	case machine.RefuseNotRunning, machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseLosesData, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
 	case machine.RefuseStopped:
 		if text != string(app) {
 			return err

@@ -109,6 +109,7 @@ type Agent struct {
 	byStore  atomic.Int64
 	byWall   atomic.Int64
 	active   sync.Map      // policy.App → func() bool
+	givenUp  sync.Map      // policy.App → node.Name
 	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
@@ -236,6 +237,13 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 			}
 		}
 	}
+}
+
+// GivenUp returns that field of the app's latest machine.StartApp.
+func (a *Agent) GivenUp(app policy.App) node.Name {
+	found, _ := a.givenUp.Load(app)
+	holder, _ := found.(node.Name)
+	return holder
 }
 
 // Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -28,6 +29,8 @@ func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (stat
 		return p, fmt.Errorf("nothing was done, because this is no longer possible: %s", p.Refusal)
 	case Seal(p) != seal:
 		return p, ErrChanged
+	case p.LosesData && !a.LoseData:
+		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", phrase.ToMoveData(a.App, a.Node))
 	default:
 		return p, request(a, "").CheckOrder()
 	}
@@ -59,7 +62,9 @@ func (c Client) Do(ctx context.Context, a status.Action, p status.Preview, user 
 func request(a status.Action, user string) service.Request {
 	r := service.Request{Verb: a.Verb, App: a.App, User: user}
 	switch a.Verb {
-	case service.VerbTakeover, service.VerbRestart:
+	case service.VerbTakeover:
+		r.User, r.LoseData = "", a.LoseData
+	case service.VerbRestart:
 		r.User = ""
 	case "trigger":
 		r.Verb, r.Trigger, r.User = service.VerbRestart, true, ""

@@ -41,6 +41,7 @@ func readAction(v *visit) *confirmView {
 	field := func(name string) string { return strings.TrimSpace(v.request.FormValue(name)) }
 	c := &confirmView{Time: field("for")}
 	c.Action = status.Action{Verb: field("do"), App: policy.App(field("app")), Node: node.Name(field("node")), Reason: field("reason")}
+	c.LoseData = v.request.PostFormValue("lose_data") == "true"
 	if c.Time != "" {
 		var err error
 		if c.For, err = parseDuration(c.Time); err != nil || c.For < time.Second {

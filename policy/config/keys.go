@@ -284,7 +284,7 @@ func (a *App) specKeys() []key {
 	return []key{
 		{"nodes", a.entry.nodesField(),
 			"Where the app may run, best node first. Equal nodes form a nested list. `all` is [every machine of the file](#which-nodes-are-all) but an arbiter. An app without nodes is *local*: each node that starts it runs a copy."},
-		{"failover_timeout", a.entry.timeoutField(), "How long a dead node may take to return before the app moves. By default the app moves at once."},
+		{"failover_timeout", a.entry.timeoutField(), "How long a dead node may take to return before the app moves. By default, and with `0s`, the app moves at once, unless [it would lose data](data.md#when-does-the-app-start-on-a-copy)."},
 		{"takeover", takeoverMode(a),
 			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays. `overlap` acts as `exclusive`, with a warning."},
 		{"failback", failback(&a.Failback), ""},

@@ -40,6 +40,8 @@ func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (sta
 		return status.StandingBlocked, ""
 	case !r.hasSession && counts(status.StandingNoSession):
 		return status.StandingNoSession, ""
+	case counts(status.StandingIncomplete) && m.awaitsHolder(a, n):
+		return status.StandingIncomplete, ""
 	}
 	return "", ""
 }
@@ -61,6 +63,9 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 		}
 	} else if mb := m.memberOf[n]; mb.isUp() {
 		r = report{a.reportBy(n), mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
+		if r.Unable == status.StandingIncomplete { // see tellsIncomplete
+			r.Unable = ""
+		}
 	}
 	return r
 }

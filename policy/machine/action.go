@@ -45,6 +45,7 @@ type (
 		Schedule  policy.Schedule // set for a job, also from there
 		Together  []policy.App    // the app's group in start order, also from there; for a job, its service and itself
 		Awaits    string          // see SteerJob
+		GivenUp   node.Name       // the app may start on an incomplete copy of the data that this node has
 
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}
@@ -174,6 +175,7 @@ const (
 	RefuseBlocked        RefusalKind = "blocked" // a cleanup has failed on this node
 	RefuseNowhere        RefusalKind = "no node can run the app"
 	RefuseUnfit          RefusalKind = "not ready to take over"
+	RefuseLosesData      RefusalKind = "would lose data"
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"

@@ -111,6 +111,8 @@ func (m *Machine) decideAgenda() {
 			a.queue.skippable = false // the better node may have gone
 			if !a.onAgenda && a.rec != nil && (m.hasChanged(a.rec.Owner) || m.followsMountBar(a)) {
 				m.touch(a)
+			} else if !a.onAgenda && m.anyHolder(a, func(mb *member) bool { return mb != nil && mb.changed }) {
+				m.touch(a)
 			}
 		}
 		for _, mb := range m.members {

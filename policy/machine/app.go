@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy/internal/crashes"
 	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/internal/sorted"
+	"github.com/regent/regent/policy/node"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that
@@ -39,6 +40,7 @@ type app struct {
 	attempt      attempt
 	fitness      fitness.State
 	data         stamp.Report // see DataChecked
+	givenUp      node.Name    // see noteGivenUp
 	about        About        // without What
 	local
 

@@ -99,6 +99,9 @@ func (m *Machine) begin(c *call) *Refusal {
 	case VerbTakeover:
 		return m.commandTakeover(a, c)
 	case VerbPermit:
+		if !c.Permitted && m.owns(a) && m.staysWithData(a, m.cfg.Self) {
+			return m.refuseLoss(a, m.bestIncomplete(a))
+		}
 		m.commandPermit(a, c)
 		return nil
 	case VerbRestart:

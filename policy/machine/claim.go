@@ -21,6 +21,7 @@ type claim struct {
 	spec          string // version of the specification that placed the app here
 	trial         trial
 	countsAsStart bool // the owner is dead, but the claim is a normal start, not a failover
+	losesData     bool // see acceptsLoss
 
 	state      claimState
 	progress   startProgress
@@ -113,6 +114,8 @@ func (m *Machine) sendClaim(a *app) {
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
 	c.startType, c.from = m.startType(a)
+	c.losesData = a.acceptsLoss()
+	m.noteGivenUp(a)
 	if a.waited.rev == a.rev {
 		c.waitedFor = a.waited.dependency
 	}

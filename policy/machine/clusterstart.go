@@ -285,6 +285,8 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 		return false, nil
 	case m.refuseWaitForDependency(a) != nil:
 		return true, m.refuseWaitForDependency(a)
+	case m.onlyCopiesCouldRun(a):
+		return m.startOnCopyResult(a, c)
 	case !m.anyMayRun(a), m.awaitsReturn(a):
 		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as a node can run it. See: regent why %[1]s", a.App)
 	}

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"slices"
+
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
@@ -22,7 +24,7 @@ func (in DataChecked) apply(m *Machine) {
 	if a == nil || !a.HasData || a.data == in.Report {
 		return
 	}
-	if a.data.State == stamp.Unfit && in.State == stamp.Fit {
+	if in.State == stamp.Fit && (a.data.State == stamp.Unfit || a.data.Incomplete || in.Incomplete) {
 		m.head(a).fitness.DataArrived(a.App)
 	}
 	a.data = in.Report
@@ -72,13 +74,21 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	return "", ""
 }
 
+// isAcceptedHere reports whether an operator has chosen the data of this node for the app's group.
+func (m *Machine) isAcceptedHere(a *app) bool {
+	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.data.Accepted })
+}
+
 // othersNameData reports whether a node that is up has the key "data" for the app, and knows of a stamp.
 func (m *Machine) othersNameData(a *app) bool {
 	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool { return ab.Data.Start > 0 && mb.isUp() })
 }
 
-// dataDependsOnPeers reports whether lacksData may change when a node comes or goes.
+// dataDependsOnPeers reports whether lacksData may change when a node comes or goes, or awaitsHolder as time passes.
 func (m *Machine) dataDependsOnPeers(a *app) bool {
+	if m.anyHolder(a, func(mb *member) bool { return !mb.isUp() }) {
+		return true
+	}
 	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
 	return !a.HasData && m.othersNameData(a) || a.data.State == stamp.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
 }

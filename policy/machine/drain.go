@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -16,6 +17,8 @@ import (
 // A drain never stops a distributed app that no other node can run, unless the operator forces it. Such a
 // drain is refused. If two operators drain the last two nodes at the same moment, both orders are written.
 // The app then stays where it is, and moves as soon as it can.
+//
+// An app of whose data the other nodes have only incomplete copies stays too, but does not keep the other apps from moving.
 
 func (m *Machine) isDrained(n node.Name) bool {
 	return orderAbout(m, policy.KeyDrain, n).Is(policy.OrderDrain)
@@ -54,10 +57,10 @@ func (a *app) home() node.Name {
 func (m *Machine) canLeave(a *app, n node.Name) bool { return m.cannotRunWithout(a, n) == nil }
 
 // cannotRunWithout returns the app itself or one of its dependencies, if that can't run without node n. Otherwise it returns nil.
-func (m *Machine) cannotRunWithout(a *app, n node.Name) *app {
+func (m *Machine) cannotRunWithout(a *app, n node.Name, ignore ...status.Standing) *app {
 	toStart := []*app{a}
 	for i := 0; i < len(toStart); i++ {
-		if !m.hasOtherNode(toStart[i], n) {
+		if !m.hasOtherNode(toStart[i], n, ignore...) {
 			return toStart[i]
 		}
 		for _, b := range m.needs(toStart[i]) {
@@ -65,6 +68,7 @@ func (m *Machine) cannotRunWithout(a *app, n node.Name) *app {
 			case b.isStopped():
 				return b
 			case b.home() != n && m.isRunning(b) && !m.isDrained(b.home()): // it stays where it is
+			case m.isRunning(b) && m.staysWithData(b, b.home()):
 			case b.home() != n && m.isTiedToItsNode(b):
 				return b
 			case !slices.Contains(toStart, b):
@@ -76,8 +80,8 @@ func (m *Machine) cannotRunWithout(a *app, n node.Name) *app {
 }
 
 // hasOtherNode reports whether another node than n can run the app, and is not drained.
-func (m *Machine) hasOtherNode(a *app, n node.Name) bool {
-	canRun := func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other) }
+func (m *Machine) hasOtherNode(a *app, n node.Name, ignore ...status.Standing) bool {
+	canRun := func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other, ignore...) }
 	if a.Spec == nil {
 		return slices.ContainsFunc(m.startedOn(a), canRun)
 	}
@@ -130,7 +134,7 @@ func (m *Machine) drainObstacle(a *app, n node.Name) *app {
 	if a.home() != n && (staysElsewhere || !m.candidate(a, n)) {
 		return nil
 	}
-	if b := m.cannotRunWithout(a, n); b != nil {
+	if b := m.cannotRunWithout(a, n, status.StandingIncomplete); b != nil {
 		return b
 	}
 	// Refuse while a dependency is still starting, because it may never get ready. But if n is drained
@@ -156,7 +160,12 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 		return m.passed(c.at.Add(commandTimeout + m.lease.Longest())), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
 	}
 	empty := m.hasSettled(n)
+	var staying []*app
 	for _, a := range m.apps {
+		if !m.isDrainedFor(a, n) && m.staysWithData(m.placer(a), n) {
+			staying = append(staying, a)
+			continue
+		}
 		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.placer(a).rec.Owner) || m.awaitedApp(m.placer(a)) == nil) {
 			return true, refuse(RefuseNowhere, "%s stays on %s, or starts there again, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
 		}
@@ -170,6 +179,7 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	}
 	for _, a := range c.moved {
 		switch {
+		case slices.Contains(staying, a):
 		case a.Spec == nil || a.rec == nil || a.isStopped() && a.rec.Error == "" || m.isRunning(a) && m.liveOwner(a) != "":
 		case a.rec.Error != "" && !m.live(a.rec.Owner) && (a.isStopped() || !m.anyUntried(a)):
 			refusal = refuse(RefuseFailed, "%s has left %s, but could not start elsewhere: %s. To move it back, run: regent undrain %[2]s", a.App, n, a.rec.Error)
@@ -179,7 +189,15 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 			refusal = cmp.Or(refusal, refuse(RefuseNowhere, "%s has left %s, but no node can run it now. See: regent why %[1]s", a.App, n))
 		}
 	}
-	return true, refusal
+	return true, cmp.Or(refusal, refuseToLeaveData(n, staying))
+}
+
+func refuseToLeaveData(n node.Name, staying []*app) *Refusal {
+	if len(staying) == 0 {
+		return nil
+	}
+	return refuse(RefuseLosesData, "%s is drained, but keeps %s: the other nodes have only incomplete copies, so a move would lose data. "+
+		"%s. To accept the loss, run: regent drain %[1]s --lose-data", n, status.JoinFirst(names(staying), 10, ", "), phrase.MoveWithoutLoss)
 }
 
 // anyUntried reports whether some node can run the app, and the app has not failed there.

@@ -19,11 +19,13 @@ import (
 //  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
 //     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
 //     default 3 s, or 20 s on an external NATS).
+//
+// A node with an incomplete copy of the data may wait longer: see holder.go.
 
 // failoverDue reports whether this node may replace the owner that the record names.
 func (m *Machine) failoverDue(a *app) bool {
 	owner := a.rec.Owner
-	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart() || m.follows(a)
+	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart() || m.follows(a) || m.isAcceptedHere(a)
 	return m.ended(owner) && (noTimeout || m.timeoutOver(a) || a.take == takeCommand)
 }
 
@@ -105,6 +107,7 @@ func (m *Machine) decideLiveness() {
 		m.decideSessionEnd(mb)
 	}
 	m.decideSessionEnd(m.self)
+	m.outage.note(m.now, m.isAlone())
 }
 
 func (in Disconnected) apply(m *Machine) {

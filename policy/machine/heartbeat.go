@@ -304,6 +304,9 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if a.Defined && (a.started || !a.permitted || a.fitness.CleanupError() != "" || a.fitness.Failed() || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 		ab.Unable, ab.Error = m.groupObstacle(a)
 	}
+	if ab.Unable == "" && m.tellsIncomplete(a) {
+		ab.Unable = status.StandingIncomplete
+	}
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 	ab.Unready, ab.Condition = a.readiness()
 	ab.Ending = m.isStoppingOn(a, m.cfg.Self)

@@ -168,6 +168,7 @@ type Machine struct {
 
 	stall         span // the last slow renewal
 	freeze        span // the last freeze of this process; the heartbeats of that time still wait
+	outage        outage
 	slowFailovers uint64
 	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
@@ -185,7 +186,7 @@ func New(cfg Config, now Instant) *Machine {
 		cfg.Shortage = func() policy.Shortage { return "" }
 	}
 	m := &Machine{
-		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
+		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing, outage: outage{until: now},
 		lease:                lease.New(cfg.Lease, cfg.Memory.Longest),
 		self:                 newMember(cfg.Self),
 		disk:                 disk.New(cfg.Memory, cfg.Lease.TTL),

@@ -134,7 +134,7 @@ func (m *Machine) assumeOrder(r *orderRecord, verb policy.OrderVerb) {
 func (m *Machine) commandOrder(c *call) *Refusal {
 	o := policy.Order{
 		Verb: policy.OrderVerb(c.Verb), Name: cmp.Or(string(c.Node), string(c.App)),
-		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force,
+		By: c.By, Reason: c.Reason, Type: c.Type, Force: c.Force, LoseData: c.LoseData,
 	}
 	if c.Node != "" && m.refuseUnknownNode(c.Node) != nil { // check first: queueOrder would keep a record for a misspelled name
 		return m.noteRefusal(c, m.refuseUnknownNode(c.Node))

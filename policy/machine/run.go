@@ -172,6 +172,7 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
 	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a))+len(m.jobsOf(a)) > 0}
 	start.Together, start.Awaits = names(m.reliesOn(a)), a.run.job.awaits
+	start.GivenUp = a.givenUp
 	if m.serviceOf(a) != nil {
 		start.Together = append(start.Together, a.App)
 	}
@@ -210,6 +211,8 @@ func (m *Machine) stopReason(a *app) string {
 		return "the node is drained"
 	case rec != nil && m.live(rec.Next) && !m.mine(rec.Next):
 		return fmt.Sprintf("%s takes over", rec.Next.Node)
+	case m.returnsToHolder(a) != "":
+		return fmt.Sprintf("%s has newer data", m.returnsToHolder(a))
 	}
 	return ""
 }

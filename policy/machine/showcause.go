@@ -95,6 +95,8 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseHandOver
 	case better:
 		return status.CausePaused
+	case m.bestIncomplete(a) != "" && (m.isDrained(owner) || a.Spec.Better(m.bestIncomplete(a), owner)):
+		return status.CauseStaysWithData
 	case m.hasEqual(a, owner):
 		return status.CauseEqual
 	}
@@ -152,7 +154,12 @@ func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 	if n == owner {
 		return status.StandingRuns, ""
 	}
-	if s, why := m.whyUnable(a, n); s != "" {
+	s, why := m.whyUnable(a, n)
+	standsBy := s == status.StandingIncomplete && a.rec != nil && m.live(a.rec.Owner) // it takes over if the owner is lost
+	switch {
+	case standsBy && owner == "":
+		return status.StandingWaits, ""
+	case s != "" && !standsBy:
 		return s, why
 	}
 	if cause == status.CauseLeaving {

@@ -220,7 +220,7 @@ func (m *Machine) addGroups(all []status.App) {
 			m.showFollowing(a, s, head)
 			continue
 		}
-		s.Candidates, s.Next = head.Candidates, head.Next
+		s.Candidates, s.Next, s.DataOn = head.Candidates, head.Next, head.DataOn
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
 		}
@@ -247,10 +247,30 @@ func (m *Machine) addData(a *app, s *status.App) {
 		if lag, known := m.lagOn(a, c.Node); known && c.Node != s.Node {
 			c.LagMS = new(lag.Milliseconds())
 		}
+		if lacked := m.lackedOn(a, c.Node); len(lacked) > 0 && c.Node != s.Node {
+			c.Incomplete, s.DataOn = true, lacked[0].holder
+		}
+	}
+	head := m.head(a)
+	s.FailedHere = a.HasData && head.fitness.Failed() && head.claim == nil
+	if slices.Contains([]status.Cause{status.CauseNobody, status.CauseTimeout, status.CauseInfinite}, s.Cause) && m.onlyCopiesCouldRun(a) {
+		m.showAwaitedHolder(a, s)
 	}
 	i := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingNoData })
 	if i >= 0 && s.Cause == status.CauseNobody && s.State == status.AppWaiting {
 		s.Error = phrase.WaitsForData + string(s.Candidates[i].Node) + ": " + s.Candidates[i].Error
+	}
+}
+
+func (m *Machine) showAwaitedHolder(a *app, s *status.App) {
+	h := m.awaitedHolding(a, m.bestIncomplete(a))
+	s.Cause, s.DataOn, s.FailoverAt = status.CauseAwaitsData, h.holder, 0
+	s.Error = cmp.Or(s.Error, fmt.Sprintf("waits for %s, which has its latest data", h.holder))
+	if s.State == status.AppFailingOver {
+		s.State = status.AppWaiting
+	}
+	if ends := m.waitEnds(h); ends != never {
+		s.FailoverAt = m.wallAt(ends)
 	}
 }
 

@@ -29,7 +29,8 @@ type failoverTimes struct {
 // noteHeldFailover notes that this node has a good reason to claim later than forecast.
 func (m *Machine) noteHeldFailover(a *app) {
 	a.silence.held = a.silence.held || !a.listed(m.cfg.Self) || a.Spec.Timeout == policy.Infinite ||
-		!a.started || !a.permitted || a.fitness.Failed() || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil
+		!a.started || !a.permitted || a.fitness.Failed() || a.isStopped() || m.isDrained(m.cfg.Self) || m.pauseOf(a) != nil ||
+		m.ended(a.rec.Owner) && m.awaitsHolder(m.head(a), m.cfg.Self)
 	a.silence.awaited = a.silence.awaited || !a.silence.held && (m.awaitedApp(a) != nil || m.awaitsLeaseOfOthers(a))
 }
 

@@ -207,6 +207,8 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return m.owns(a) || !m.takesOverSoon(a), nil
 	case !c.AtBoot && !m.live(a.rec.Owner) && !m.anyMayRun(a) && m.refuseUnfit(a) != nil:
 		return fail(true, m.refuseUnfit(a))
+	case !c.AtBoot && m.onlyCopiesCouldRun(a):
+		return m.startOnCopyResult(a, c)
 	case m.nobodyPermitted(a) || m.awaitsReturn(a):
 		return true, nil
 	case !c.AtBoot && !(a.listed(m.cfg.Self) && m.runnable(a)) && m.failedEverywhere(a, c):

@@ -12,6 +12,7 @@ import (
 // takeover says whether this node wants to take an app over from its live owner.
 type takeover struct {
 	take         takeIntent
+	losesData    bool            // the takeover command accepts an incomplete copy
 	asked        bool            // the record has shown this node's takeover command in Next
 	askedInSpec  string          // version of the specification when this node last asked for the app
 	noTakeoverIn policy.Session  // the session in which Spec changed; during it, this node takes nothing over by priority
@@ -68,7 +69,7 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	}
 	m.intend(a, c)
 	a.restartType = cmp.Or(c.Type, a.restartType)
-	a.asked = false
+	a.asked, a.losesData = false, c.LoseData
 	a.fitness.Commanded()
 	m.heartbeat.changed = true
 	return nil
@@ -78,7 +79,7 @@ func (m *Machine) refuseTakeover(a *app, c *call) *Refusal {
 	switch {
 	case !m.owns(a) && m.refuseUnfit(a) != nil:
 		return m.refuseUnfit(a)
-	case !runsSomewhere(a) && m.heldOn(a) == "":
+	case !runsSomewhere(a) && m.heldOn(a) == "" && (a.rec == nil || a.isStopped() || m.refuseLoss(a, m.cfg.Self) == nil):
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s", a.App)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
@@ -94,6 +95,8 @@ func (m *Machine) refuseTakeover(a *app, c *call) *Refusal {
 		return m.refuseEarlyTakeover(a)
 	case m.lacksDisk(a):
 		return &Refusal{RefuseFailed, noStateFile}
+	case !c.LoseData && m.refuseLoss(a, m.cfg.Self) != nil:
+		return m.refuseLoss(a, m.cfg.Self)
 	}
 	return m.refuseByProblem(a, c)
 }
@@ -123,6 +126,8 @@ func (m *Machine) takeoverResult(a *app, c *call) (done bool, refusal *Refusal) 
 		return m.isRunning(a), nil
 	case m.refuseUnfit(a) != nil:
 		refusal = m.refuseUnfit(a)
+	case m.awaitsHolder(a, m.cfg.Self) && a.take == takeCommand:
+		refusal = m.refuseLoss(a, m.cfg.Self)
 	case !a.permitted || !a.listed(m.cfg.Self) || m.isDrained(m.cfg.Self) && !m.trialHere(a).drained: // that has changed since the command
 		refusal = refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
 	case m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):

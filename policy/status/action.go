@@ -22,6 +22,8 @@ type Action struct {
 	Node   node.Name  // the target of a takeover, or the node to drain
 	For    time.Duration
 	Reason string
+
+	LoseData bool // the person accepts the loss that the preview names
 }
 
 // Preview says what an action will do.
@@ -32,6 +34,8 @@ type Preview struct {
 	Refusal string       // why the action is not possible now
 	Apps    []policy.App // the apps that will start, stop or move
 	Nodes   []node.Name  // the nodes that must get the request, one after the other
+
+	LosesData bool // the Warning names a loss, and the action needs Action.LoseData
 }
 
 // Facts is equal for two previews only if they promise the same.
@@ -130,12 +134,15 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 		p.Refusal = fmt.Sprintf("%s is on %s already", a.Name, to)
 	case i < 0:
 		p.Refusal = fmt.Sprintf("%s is not in the list of %s", to, a.Name)
-	case a.Candidates[i].Standing.Unable():
+	case a.Candidates[i].Standing.Unable() && a.Candidates[i].Standing != StandingIncomplete:
 		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
 	case a.Candidates[i].Rehearsal.Failed():
 		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, phrase.AfterFailedRehearsal(a.Name, to))
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
+		if a.Candidates[i].Incomplete {
+			p.LosesData, p.Warning = true, phrase.WouldLose(a.Name, to, a.DataOn)+". "+phrase.MoveWithoutLoss
+		}
 		for _, job := range d.followersOf(a) {
 			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
 		}
@@ -162,7 +169,7 @@ func (d *Document) previewStart(p *Preview, a *App) {
 	willing := func(c Candidate) bool {
 		return c.mayClaim() || c.Standing == StandingUnstarted || c.Standing == StandingFailed
 	}
-	switch best := d.head(a).choose(d.load(), nil, willing); {
+	switch best := d.head(a).withCompleteData().choose(d.load(), nil, willing); {
 	case a.Local():
 		p.add("%s starts on each node that has a command for it", a.Name)
 	case a.Node != "":
@@ -268,7 +275,7 @@ func (d *Document) previewDrain(p *Preview, action Action) {
 		p.add("the drain ends now. It was ordered %s", OneLine(n.Drain.Details(d.Zone)))
 		p.add("%s may run apps again, and its local apps start", n.Name)
 		for i := range d.Apps {
-			if a := &d.Apps[i]; a.State != AppStopped && a.prefers(n.Name) {
+			if a := &d.Apps[i]; a.State != AppStopped && a.prefers(n.Name) && !a.Candidate(n.Name).Incomplete {
 				p.Apps = append(p.Apps, a.Name)
 				p.add("%s moves to %s, unless a pause, its settings or a takeover hold it", a.Name, n.Name)
 			}
@@ -294,8 +301,14 @@ func (a *App) prefers(n node.Name) bool {
 
 // DrainSteps says where each app of a node would go. If the drain would be refused, cause is an app that prevents it.
 func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause policy.App) {
+	return d.StepsOfDrain(policy.Order{Name: string(n), Force: force})
+}
+
+// StepsOfDrain is like DrainSteps, with all options of a drain.
+func (d *Document) StepsOfDrain(o policy.Order) (steps []string, cause policy.App) {
 	var p Preview
-	successors := d.Successors(n)
+	n, force := node.Name(o.Name), o.Force
+	successors := d.successors(n, o.LoseData)
 	for i := range d.Apps {
 		a := &d.Apps[i]
 		switch next, moves := successors[a.Name]; {
@@ -304,6 +317,14 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 		case !moves && d.head(a).BlocksDrain[n] == "":
 		case next == "" && d.head(a).BlocksDrain[n] == "" && !a.ShouldRun():
 			p.add("%s is stopping", a.Name)
+		case next == "" && d.head(a).BlocksDrain[n] == "" && d.head(a).bestIncomplete() != "":
+			fate := "stay on " + string(n)
+			if force {
+				fate = "stop"
+			}
+			p.add("%s would %s: the other nodes have only incomplete copies, so a move would lose data", a.Name, fate)
+		case d.head(a).Candidate(next).Incomplete:
+			p.add("%s would move to %s, and lose its latest data, because that copy is incomplete", a.Name, next)
 		case next == "" && d.head(a).BlocksDrain[n] == "":
 			p.add("%s would move, but no other node is ready for it now", a.Name)
 		case next != "" && len(successors) > len(a.group()):
@@ -332,7 +353,7 @@ func (d *Document) DrainSteps(n node.Name, force bool) (steps []string, cause po
 func (a *App) orEquals(chosen, leaving node.Name) string {
 	equals := a.Nodes[a.rank(chosen)]
 	others := a.nodesWhere(func(c Candidate) bool {
-		return c.isReady() && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node)
+		return c.isReady() && !c.Incomplete && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node)
 	})
 	all := sorted(append(others, chosen))
 	if len(all) <= 2 {

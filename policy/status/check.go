@@ -120,6 +120,8 @@ func (d *Document) trouble(a *App) string {
 		return "it has failed"
 	case a.State == AppBackoff:
 		return "it has crashed, and waits for its next attempt"
+	case a.Cause == CauseAwaitsData:
+		return fmt.Sprintf("it waits for %s, which has its latest data", a.DataOn)
 	case a.Cause == CauseEnded:
 		return "it has ended by itself"
 	}

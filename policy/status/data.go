@@ -1,9 +1,12 @@
 package status
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/policy/node"
 )
 
 // Words about the data of an app.
@@ -21,8 +24,38 @@ func (c Candidate) LagWords() string {
 	switch {
 	case c.LagMS == nil || c.Standing == StandingNoData:
 		return ""
+	case c.Lag() == 0 && c.Incomplete:
+		return "a copy, as new as the last stamp"
 	case c.Lag() == 0:
 		return "as new as the last stamp"
 	}
 	return phrase.Behind(c.Lag())
+}
+
+// bestIncomplete returns the node that would get the app if an operator accepted the loss, or "".
+func (a *App) bestIncomplete() node.Name {
+	return cmp.Or(a.nodesWhere(func(c Candidate) bool { return c.Standing == StandingIncomplete || c.Incomplete && c.isReady() })...)
+}
+
+// dataLines names the way to a copy for an app that fails on its holder, unless the cause does.
+func (a *App) dataLines() []string {
+	to := a.bestIncomplete()
+	if to == "" || !a.ShouldRun() || a.Cause == CauseAwaitsData || a.Cause == CauseStaysWithData {
+		return nil
+	}
+	loss := phrase.WouldLose(a.Name, to, a.DataOn)
+	switch {
+	case a.State == AppBackoff, a.State == AppFailed, a.Cause == CauseEnded, a.Cause == CauseCleanup:
+		return []string{loss + ". " + phrase.ToAcceptLoss(a.Name, to)}
+	case a.Node != "" && a.Check+a.Ineligible != "":
+		return []string{loss + ". " + phrase.ToMoveData(a.Name, to)}
+	}
+	return nil
+}
+
+// withCompleteData returns the app without the nodes that have an incomplete copy.
+func (a *App) withCompleteData() *App {
+	rest := *a
+	rest.Candidates = slices.DeleteFunc(slices.Clone(a.Candidates), func(c Candidate) bool { return c.Incomplete })
+	return &rest
 }

@@ -336,7 +336,9 @@ type App struct {
 
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 
-	LastStamped policy.Epoch `json:"-"` // the highest start in the stamps that the nodes have reported
+	LastStamped policy.Epoch `json:"-"`                 // the highest start in the stamps that the nodes have reported
+	FailedHere  bool         `json:"-"`                 // the app has data, and this node has given it up after a failure
+	DataOn      node.Name    `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
 
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 

@@ -170,9 +170,16 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 // Successors says where the apps of a node would go if they all left it while it stays up. An app that no
 // other node can run has the successor "".
 func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
+	return d.successors(of, false)
+}
+
+func (d *Document) successors(of node.Name, loseData bool) map[policy.App]node.Name {
 	next, load := map[policy.App]node.Name{}, d.load()
 	for i := range d.Apps {
 		if a := &d.Apps[i]; a.Node == of && d.head(a) == a && a.BlocksDrain[of] == "" {
+			if !loseData {
+				a = a.withCompleteData()
+			}
 			next[a.Name] = a.lastStop(load, []node.Name{of})
 			load[next[a.Name]]++
 		}
@@ -198,8 +205,13 @@ func (d *Document) whyStranded(a *App, of node.Name) (reason string, cause polic
 }
 
 // Successor returns the best node for one app, other than the node that runs it; empty: there is none.
+// A node with an incomplete copy of the data comes last.
 func (d *Document) Successor(a *App) node.Name {
-	return d.head(a).choose(d.load(), []node.Name{a.Node}, func(c Candidate) bool { return c.isReady() && !c.Rehearsal.Failed() })
+	head, load, owner := d.head(a), d.load(), []node.Name{a.Node}
+	takes := func(c Candidate) bool {
+		return (c.isReady() || c.Standing == StandingIncomplete) && !c.Rehearsal.Failed()
+	}
+	return cmp.Or(head.withCompleteData().choose(load, owner, takes), head.choose(load, owner, takes))
 }
 
 // isReady reports whether the node could take the app from its owner.

@@ -51,7 +51,7 @@ func moveEvents(events []audit.Event, i int) []audit.Event {
 			continue
 		}
 		switch e.Type {
-		case audit.AppStarting, audit.SlowFailover:
+		case audit.AppStarting, audit.SlowFailover, audit.DataLost:
 			move = append(move, e)
 		case audit.AppStarted, audit.AppStartFailed, audit.AppExited, audit.AppStopped:
 			return append(move, e)
@@ -134,6 +134,8 @@ func EventText(e audit.Event) string {
 		return OneLine(strings.TrimSuffix(fmt.Sprintf("%s on %s", e.App, e.Node), " on ") + ": " + e.Text())
 	case e.Type == audit.SlowFailover:
 		text = fmt.Sprintf("the failover to %s was slow", e.Node)
+	case e.Type == audit.DataLost:
+		return OneLine(fmt.Sprintf("%s starts on %s with a loss of data: %s", e.App, e.Node, e.Text()))
 	case e.Type == audit.Claimed:
 		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
 	case e.Type == audit.Failover, e.Type == audit.Takeover:

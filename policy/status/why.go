@@ -79,6 +79,7 @@ func (d *Document) Explain(a *App) Why {
 	if w.Condition = a.ConditionLines(); a.isFailedSingleton() && a.LastExit == nil || notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
+	w.Condition = append(w.Condition, a.dataLines()...)
 	w.Condition = append(w.Condition, a.serviceLines()...)
 	w.Condition = append(w.Condition, d.RehearsalLines(d.head(a))...)
 	w.Condition = append(w.Condition, a.DifferenceLines()...)
@@ -254,6 +255,9 @@ const (
 	CauseNobody    Cause = "nobody"
 	CauseClaiming  Cause = "claiming"
 
+	CauseStaysWithData Cause = "stays_with_data"
+	CauseAwaitsData    Cause = "awaits_data"
+
 	CauseFirstCandidate Cause = "first_candidate" // these two are for a singleton
 	CauseNoCandidate    Cause = "no_candidate"
 )
@@ -302,6 +306,8 @@ var causeWords = map[Cause]wording{
 	CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
 	CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
 	CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
+	CauseStaysWithData:  {"{app} stays on {owner}, because {copy} has only an incomplete copy of its data", phrase.ToMoveData("{app}", "{copy}")},
+	CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", phrase.ToAcceptLoss("{app}", "{copy}")},
 	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
 
@@ -360,6 +366,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("the job follows %s: it runs on that app's node, and only while that app runs. See: regent why %[1]s", a.Follows)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
+	case a.Cause == CauseAwaitsData && a.FailoverAt != 0:
+		words += ". If {holder} is not back at " + d.TimeText(a.FailoverAt) + ", the app starts on that copy"
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + d.TimeText(a.FailoverAt)
 	case a.WaitEnds != 0 && (a.Cause == CauseProof || a.Cause == CauseDamaged):
@@ -372,6 +380,8 @@ func (a *App) rule(d *Document) string {
 	}
 	return strings.NewReplacer(
 		"{app}", string(a.Name),
+		"{holder}", string(a.DataOn),
+		"{copy}", string(a.bestIncomplete()),
 		"{owner}", string(a.Node),
 		"{next}", cmp.Or(string(a.Next), "another node"),
 		"{awaited}", cmp.Or(string(a.WaitingFor), "another node"),
@@ -400,6 +410,7 @@ const (
 	StandingNoRecords  Standing = "no_records"
 	StandingIneligible Standing = "not_eligible"
 	StandingNoData     Standing = "no_data"
+	StandingIncomplete Standing = "incomplete_copy"
 	StandingOutdated   Standing = "outdated"
 	StandingUnchecked  Standing = "not_checked"
 	StandingBlocked    Standing = "blocked"
@@ -409,8 +420,8 @@ const (
 	StandingWeight     Standing = "weight"
 	StandingName       Standing = "name"
 	StandingBetter     Standing = "better"
-	StandingWaits      Standing = "stands_by" // a candidate of a singleton
-	StandingRefused    Standing = "refused"   // the same
+	StandingWaits      Standing = "stands_by" // a candidate of a singleton, or a node with an incomplete copy while the owner is silent
+	StandingRefused    Standing = "refused"   // a candidate of a singleton
 )
 
 var standingWords = map[Standing]wording{
@@ -432,6 +443,7 @@ var standingWords = map[Standing]wording{
 	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
 	StandingIneligible: {text: "it fails the check eligible: {error}"},
 	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there. To use what it has, run: regent accept {app} --on {node}"},
+	StandingIncomplete: {text: "its copy of the data is incomplete"},
 	StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", missed.Hint},
 	StandingUnchecked:  {text: "its check eligible has no result yet"},
 	StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
@@ -461,7 +473,8 @@ type Candidate struct {
 	Error    string    `json:"error,omitempty"`
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 
-	LagMS *int64 `json:"lag_ms,omitempty"` // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
+	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
+	Incomplete bool   `json:"incomplete,omitempty"` // a start on that copy would lose the latest writes on App.DataOn
 
 	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
 	NeverRan  bool            `json:"never_ran,omitempty"`

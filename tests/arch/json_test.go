@@ -60,7 +60,7 @@ var messages = map[string]string{
 	"record config":                    "policy SpecRecord",
 	"record config with groups":        "kv versionedSpec",
 	"record data":                      "internal/policy/stamp Record",
-	"file .regent-stamp":               "internal/policy/stamp Stamp",
+	"file .regent-stamp":               "internal/policy/stamp File",
 	"record job":                       "policy/job Record",
 	"record identity":                  "kv identityRecord",
 	"record logins":                    "kv loginsRecord",

@@ -139,7 +139,7 @@ func TestRsyncRecipe(t *testing.T) {
 	t.Log("the copying has stopped")
 	w.write(a, "never-copied")
 	for _, m := range []*machine{a, b, c} {
-		m.asRoot(t, "sed -i 's/takeover: never/&\\n    max_lag: 10s/' /etc/regent/cluster.yaml")
+		m.asRoot(t, "sed -i 's/nodes: all/&\\n    max_lag: 10s/' /etc/regent/cluster.yaml")
 	}
 	a.run(t, "sudo regent reload --all")
 	withoutA("but max_lag is 10s")

@@ -43,3 +43,21 @@ const MayStillBeMounted = " starts nowhere, because its disk may still be mounte
 func IsAboutUnmount(text string) bool {
 	return strings.Contains(text, "can't unmount /") || strings.Contains(text, "the unmount of a disk hangs")
 }
+
+// WouldLose says what a start on an incomplete copy costs.
+func WouldLose(app policy.App, on, holder node.Name) string {
+	return fmt.Sprintf("%s has only an incomplete copy of the data, so %s would lose its latest writes on %s", on, app, holder)
+}
+
+// ToAcceptLoss is the advice for an app that waits for its data.
+func ToAcceptLoss(app policy.App, on node.Name) string {
+	return fmt.Sprintf("To accept the loss, run: regent accept %s --on %s", app, on)
+}
+
+// MoveWithoutLoss names the steps of the guide.
+const MoveWithoutLoss = "To move an app without a loss, stop it, copy its data, drain its node, and start it"
+
+// ToMoveData is the advice for an app that stays with its data.
+func ToMoveData(app policy.App, to node.Name) string {
+	return fmt.Sprintf(MoveWithoutLoss+". To accept the loss, run: regent takeover %s --to %s --lose-data", app, to)
+}

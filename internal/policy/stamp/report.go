@@ -1,6 +1,7 @@
 package stamp
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,12 @@ type Report struct {
 	MaxLag  policy.Duration `json:"-"`               // 0: the node has looked at no directory
 	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
 	Late    bool            `json:"-"`               // a start may bring those, so the node waits for no node that is down
+
+	Holder     node.Name `json:"holder,omitempty"`     // the node with all of the data; version 0.4.0 names none
+	Holds      bool      `json:"holds,omitempty"`      // this node is the holder of a directory, and has not lost it
+	Incomplete bool      `json:"incomplete,omitempty"` // only with Fit: a directory may lack the holder's latest writes
+	Final      bool      `json:"final,omitempty"`      // a directory is a copy with the final stamp
+	Accepted   bool      `json:"-"`                    // an operator has accepted the data of this node
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -35,7 +42,7 @@ const (
 
 // Judge reports on the directories of a node.
 func Judge(r Record, self node.Name, found []Found) Report {
-	r = Renamed(r, found)
+	r, found = AsSeen(r, found)
 	report := Report{State: Fit, IsCopy: true}
 	for _, f := range found {
 		if _, known := r.Dirs[f.Name]; !known && (f.IsBlank() || f.hasLostItsFiles()) && r.Accepted == "" {
@@ -58,7 +65,27 @@ func Judge(r Record, self node.Name, found []Found) Report {
 			report.Since, report.Start = max(report.Since, last.Since), max(report.Start, last.Start)
 		}
 	}
-	return report
+	return report.withHolder(r, self, found)
+}
+
+// withHolder adds who has all of the data. If the directories differ in that, an incomplete one counts.
+func (r Report) withHolder(record Record, self node.Name, found []Found) Report {
+	if record.Accepted != "" {
+		r.Holder, r.Accepted = record.Accepted, record.Accepted == self
+		return r
+	}
+	for _, name := range slices.Sorted(maps.Keys(record.Dirs)) { // for those that only a start can find
+		r.Holder = record.Dirs[name].Node
+	}
+	for _, f := range found {
+		r.Holds = r.Holds || record.mayHold(self, f)
+		r.Final = r.Final || record.hasFinalStamp(f) && !f.Original
+		if !r.Incomplete {
+			r.Holder = cmp.Or(record.holder(f), r.Holder)
+			r.Incomplete = r.State == Fit && record.isIncomplete(self, f)
+		}
+	}
+	return r
 }
 
 // Peer is another node of the app's list. Its Report is empty while it is down.

@@ -23,6 +23,8 @@ type Found struct {
 	Empty      bool   // it is missing, or has nothing but stamps
 	Unreadable string // why Stamp and Empty are unknown
 	Unwritable string // why it could get no stamp
+	OutOfSight bool   // it is Unreadable, but probably intact, like a volume while Docker restarts
+	Original   bool   // Stamp is the file that its node has written, and no copy of it
 }
 
 // IsBlank reports whether the directory has neither data nor a stamp.
@@ -54,7 +56,7 @@ func Renamed(r Record, found []Found) Record {
 // lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that owner's data.
 func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && f.Stamp.Since <= last.Start || f.hasLostItsFiles() {
+	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) || f.hasLostItsFiles() {
 		return 0, false
 	}
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
@@ -103,10 +105,10 @@ func (r Record) flaw(f Found) string {
 		return "has no stamp, so it is not known to be the app's data"
 	case s.ID != last.ID:
 		return "has the stamp of other data"
-	case s.Since > last.Start: // a crash came between the stamp and its record, or the store was restored
+	case r.isAhead(s, last): // a crash came between the stamp and its record, or the store was restored
 		return ""
 	case !s.SameOwner(last.Stamp):
-		return fmt.Sprintf("is from before the last owner (%s stamped it at %s)", s.Node, s.Time.Format("2006-01-02 15:04:05 MST"))
+		return fmt.Sprintf("is from before the last owner (%s stamped it at %s)", s.Node, s.Time.Format(timeFormat))
 	case lag > f.MaxLag && f.Mount:
 		return "is an older copy of the disk"
 	case lag > f.MaxLag:
@@ -144,15 +146,19 @@ type Start struct {
 	NewID func() string
 
 	Unstamped time.Duration // the longest time that the app can have run after its last stamp; a stop is no lag
+	GivenUp   node.Name     // the start may lack what this holder has written
 }
 
 // Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
 func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
-	r = Renamed(r, found)
+	r, found = AsSeen(r, found)
 	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1, min(r.Reserved, policy.EpochMax/2)+1)
 	for _, f := range found {
 		if why := r.refusal(s.Node, f); why != "" {
 			return nil, errors.New(why)
+		}
+		if r.Accepted == "" && r.isIncomplete(s.Node, f) && r.holder(f) != s.GivenUp {
+			return nil, fmt.Errorf("%s is an incomplete copy. "+WrongDataWords+" %s", f.Name, r.holder(f))
 		}
 		number = max(number, r.Dirs[f.Name].Start+1, f.Stamp.Start+1)
 	}
@@ -163,7 +169,7 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 		}
 		next = next.Later(min(s.Now, next.Time.Add(s.Unstamped)))
 		empty := f.IsBlank() || f.Empty && r.Accepted != ""
-		next.Time, next.Bare = s.Now, f.Empty
+		next.Time, next.Bare, next.Final = s.Now, f.Empty, 0
 		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
 		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: empty})
 	}

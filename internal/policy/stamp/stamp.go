@@ -27,6 +27,10 @@ type Stamp struct {
 	Time  policy.Time     `json:"time"`  // by the owner's clock
 
 	Bare bool `json:"bare,omitempty"` // the directory had nothing but the stamp
+
+	// Final is the start whose end has left this stamp; 0: the app may have written since. In the record, it is an earlier
+	// start if the later ones have changed nothing.
+	Final policy.Epoch `json:"final,omitempty"`
 }
 
 // Valid reports whether a node could have written the stamp. The app itself may write the file.
@@ -54,6 +58,9 @@ type Record struct {
 	Accepted node.Name           `json:"accepted,omitempty"` // the next start is on this node, with whatever data it has
 	Reserved policy.Epoch        `json:"reserved,omitempty"` // the number of a new owner, whose stamps may exist without their entries
 	Extra    policy.Extra        `json:"-"`
+
+	Undone    []Undone     `json:"undone,omitempty"`
+	Forgotten policy.Epoch `json:"forgotten,omitempty"` // the last owner that Undone has dropped
 }
 
 // Entry is the last stamp of one directory.
@@ -68,4 +75,16 @@ type Entry struct {
 type Stored struct {
 	Record
 	Rev policy.Revision // 0: there is no record
+}
+
+// File is the content of the file with a stamp.
+type File struct {
+	Stamp
+	File FileID `json:"file,omitzero"` // the file into which the owner has written it
+}
+
+// FileID has what no copying program can set. A field is 0 if the system does not tell it.
+type FileID struct {
+	Inode uint64 `json:"inode,omitempty"`
+	Born  int64  `json:"born,omitempty"` // in Unix nanoseconds
 }

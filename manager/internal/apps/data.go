@@ -87,6 +87,9 @@ func (w *dataWatch) run(ctx context.Context) {
 		}
 	}
 	for ; len(w.dirs) > 0 && ctx.Err() == nil; async.ReceiveWithin(ctx, w.wake, async.UntilBeat(suspectEvery)) {
+		if findApp(w.Agent.Status(), w.app.Name).FailedHere {
+			w.Runners.Stamps.UndoFailedStart(ctx, w.app.Name, w.dirs)
+		}
 		stored, err := w.Runners.Stamps.Watched(w.app.Name)
 		if err != nil {
 			tell(stamp.Report{State: stamp.Unfit, Problem: "can't read the record of the data: " + err.Error()})

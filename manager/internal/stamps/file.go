@@ -51,7 +51,7 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late}, file: filePrefix + string(app)}
 	path, err := d.Locate(ctx)
 	if err != nil {
-		o.Unreadable, o.late = err.Error(), errors.Is(err, ErrLate)
+		o.Unreadable, o.OutOfSight, o.late = err.Error(), true, errors.Is(err, ErrLate)
 		return o
 	}
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -59,11 +59,13 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 	} else if err == nil && !o.info.IsDir() {
 		o.Unreadable = syscall.ENOTDIR.Error()
 	} else if err == nil {
-		o.Unreadable = cause(orAsOwner(o.info, func() error { return o.read(path) }))
+		err = orAsOwner(o.info, func() error { return o.read(path) })
+		o.Unreadable = cause(err)
 		o.Unwritable = cause(orAsOwner(o.info, func() error { return checkWritable(path) }))
 	} else {
 		o.Unreadable = cause(err)
 	}
+	o.OutOfSight = o.Unreadable != "" && err != nil && !errors.Is(err, syscall.EIO)
 	return o
 }
 
@@ -105,13 +107,16 @@ func (o *opened) read(path string) (err error) {
 		names, err := dir.Readdirnames(1)
 		if o.Empty = err == io.EOF; o.Empty {
 			return nil
-		} else if err != nil || names[0] != "lost+found" && !strings.HasPrefix(names[0], filePrefix) {
+		} else if err != nil || isData(names[0]) {
 			return err
 		}
 	}
 }
 
-// readStamp returns no stamp for a file that no node has written.
+// isData reports whether a name in the top directory is the app's.
+func isData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, filePrefix) }
+
+// readStamp returns no stamp for a file that no node has written. It sets Original.
 func (o *opened) readStamp() (none stamp.Stamp, _ error) {
 	const sizeMax = 4 << 10
 	if info, err := o.root.Lstat(o.file); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
@@ -123,20 +128,20 @@ func (o *opened) readStamp() (none stamp.Stamp, _ error) {
 	}
 	defer func() { _ = f.Close() }()
 	_ = f.SetReadDeadline(time.Now())
-	var s stamp.Stamp
+	var s stamp.File
 	text, err := io.ReadAll(io.LimitReader(f, sizeMax))
 	if err != nil || json.Unmarshal(text, &s) != nil || !s.Valid() {
 		return none, err
 	}
-	return s, nil
+	o.Original = isIn(s, f) || o.isRemote()
+	return s.Stamp, nil
 }
 
 // write replaces the stamp, and returns when it is safely on the disk. It never opens an existing file, so a link
 // can't lead it elsewhere. The stamp belongs to the directory's owner, so that this user can copy it.
 func (o *opened) write(s stamp.Stamp) error {
-	text, err := policy.EncodeJSON(s)
-	if err != nil || o.root == nil {
-		return cmp.Or(err, errors.New(cmp.Or(o.Unreadable, "the directory is missing")))
+	if o.root == nil {
+		return errors.New(cmp.Or(o.Unreadable, "the directory is missing"))
 	}
 	return orAsOwner(o.info, func() error {
 		next := o.file + ".new"
@@ -147,7 +152,10 @@ func (o *opened) write(s stamp.Stamp) error {
 		}
 		_ = f.Chmod(0o644) // the umask may have removed bits
 		giveToOwner(f, o.info)
-		_, err = f.Write(append(text, '\n'))
+		text, err := policy.EncodeJSON(stamp.File{Stamp: s, File: identify(f)})
+		if err == nil {
+			_, err = f.Write(append(text, '\n'))
+		}
 		if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
 			err = o.root.Rename(next, o.file)
 		}

@@ -6,11 +6,29 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 func deviceOf(dir fs.FileInfo) uint64 { return dir.Sys().(*syscall.Stat_t).Dev }
+
+func identify(f *os.File) (id stamp.FileID) {
+	if info, err := f.Stat(); err == nil {
+		id.Inode = info.Sys().(*syscall.Stat_t).Ino
+	}
+	var x unix.Statx_t
+	if unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &x) == nil && x.Mask&unix.STATX_BTIME != 0 {
+		id.Born = time.Unix(x.Btime.Sec, int64(x.Btime.Nsec)).UnixNano()
+	}
+	return id
+}
+
+func changeTime(info fs.FileInfo) time.Time {
+	return time.Unix(info.Sys().(*syscall.Stat_t).Ctim.Unix())
+}
 
 // pin opens the directory once more, for hasMoved. It may return nil.
 func (o *opened) pin() (f *os.File) {

@@ -5,9 +5,16 @@ package stamps
 import (
 	"io/fs"
 	"os"
+	"time"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 func deviceOf(fs.FileInfo) uint64 { return 0 }
+
+func identify(*os.File) stamp.FileID { return stamp.FileID{} }
+
+func changeTime(info fs.FileInfo) time.Time { return info.ModTime() }
 
 func (*opened) pin() *os.File { return nil }
 

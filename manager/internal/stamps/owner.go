@@ -26,8 +26,6 @@ type owner struct {
 	app  policy.App
 	turn chan struct{} // has a value while somebody works on the directories
 
-	stampsEnd atomic.Bool // see StampDisks
-
 	runs   atomic.Bool // an instance has the directories
 	job    atomic.Bool
 	remote atomic.Bool            // a directory is on a file system that other machines can mount at the same time
@@ -42,6 +40,9 @@ type owner struct {
 	began    time.Time              // of the last start
 	last     time.Time              // when all directories were stamped
 	troubled error                  // why the last stamp has failed
+
+	baselines map[string]baseline // by Dir.Name
+	losses    []stamp.Loss        // those that the history has got last
 }
 
 // held is a directory on which the app has started.
@@ -103,6 +104,8 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	}
 	o.remote.Store(slices.ContainsFunc(all, (*opened).isRemote))
 	start := stamp.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString, Unstamped: interval(dirs)}
+	start.GivenUp = o.GivenUp(o.app)
+	o.doubtOriginals(stored.Record, found)
 	if o.troubled != nil { // the app has run on without stamps
 		start.Unstamped = time.Since(o.born)
 	}
@@ -117,19 +120,28 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			return err
 		}
 	}
-	stored.Record = stamp.Renamed(stored.Record, found)
+	stored.Record, found = stamp.AsSeen(stored.Record, found)
+	if !restart {
+		o.baselines = map[string]baseline{}
+	}
 	o.epoch, o.held, o.written, o.last, o.troubled = 0, map[string]held{}, map[string]stamp.Entry{}, time.Now(), nil
 	o.began = o.last
 	for i, dir := range all {
 		o.repin(dir)
 		if last, known := stored.Dirs[dir.Name]; known && stored.Accepted == "" {
+			last.Final = 0 // also if the directory takes no stamp
 			o.written[dir.Name] = last
 		}
 		o.held[dir.Name] = held{wasMissing: dir.root == nil}
-		if err := o.stamp(ctx, dir, entries[i]); err != nil && stamp.NeedsStamp(stored.Record, o.Self, dir.Found) {
+		switch err := o.stamp(ctx, dir, entries[i]); {
+		case err == nil && !restart && stamp.MayUndo(stored.Record, start, found[i]):
+			o.noteBaseline(dir, stamp.Before{Entry: stored.Dirs[dir.Name], Stamp: found[i].Stamp})
+		case err != nil && stamp.IsShared(o.Self, found[i]) && stored.Accepted == "": // a full share keeps a stamp that is still true
+		case err != nil && stamp.NeedsStamp(stored.Record, o.Self, found[i]):
 			return err
 		}
 	}
+	o.report(epoch, stamp.Losses(stored.Record, start, found))
 	if !offline {
 		if err := o.save(ctx, stored); err != nil && !restart {
 			return err
@@ -137,6 +149,18 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	}
 	o.epoch = epoch
 	return nil
+}
+
+// report leaves out the losses of an earlier attempt.
+func (o *owner) report(epoch policy.Epoch, losses []stamp.Loss) {
+	for _, loss := range losses {
+		if !slices.Contains(o.losses, loss) {
+			o.Lost(o.app, epoch, loss)
+		}
+	}
+	if len(losses) > 0 {
+		o.losses = losses
+	}
 }
 
 // stamp writes an entry into its directory, and notes it for the record.
@@ -188,7 +212,9 @@ func (o *owner) save(ctx context.Context, old stamp.Stored) error {
 	if err := o.mayWrite(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
-	_, err := o.write(ctx, stamp.Record{App: o.app, Dirs: maps.Clone(o.written), Reserved: old.Reserved, Extra: old.Extra}, old.Rev)
+	next := old.Record
+	next.App, next.Dirs, next.Accepted = o.app, maps.Clone(o.written), ""
+	_, err := o.write(ctx, next, old.Rev)
 	o.unsaved = err != nil
 	return err
 }
@@ -217,13 +243,13 @@ type occasion int
 
 const (
 	running occasion = iota // stamp all directories if that is due, and those whose stamp is missing or wrong
-	ended                   // stamp only the directories whose stamp is missing or wrong
+	ended                   // give all directories the final stamp
 	idle                    // stamp a job's directories if that is due, and if they and the record are as its last run has left them
 )
 
 // refresh returns the trouble with the directories. If the store fails, a later call tries again.
 func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
-	due := why != ended && time.Since(o.last) >= interval(dirs)-lookEvery/2
+	due := why == ended || time.Since(o.last) >= interval(dirs)-lookEvery/2
 	if why == idle && (!due || !o.isLastOwner(ctx)) {
 		return nil
 	}
@@ -240,7 +266,7 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 	}
 	if o.unsaved = o.unsaved || due; o.unsaved { // the store may have lost the record
 		stored, err := o.read(ctx, o.app)
-		if err == nil && (why != idle || stored.Accepted == "") {
+		if err == nil && (why == running || stored.Accepted == "") {
 			err = o.save(ctx, stored)
 		}
 		if err != nil {
@@ -272,6 +298,9 @@ func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why oc
 	default:
 		next := stamp.Entry{Stamp: h.Later(o.now()), Mount: h.Mount, Empty: dir.IsBlank()}
 		next.Bare = dir.Empty
+		if why == ended {
+			next.Final = next.Start
+		}
 		o.repin(dir)
 		if err := o.stamp(ctx, dir, next); err != nil && h.Empty && !next.Empty && !dir.Mount {
 			o.written[dir.Name], o.unsaved = next, true // otherwise an empty node could take the app
@@ -319,7 +348,7 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	if !hasMount {
-		defer time.AfterFunc(releaseMax, cancel).Stop()
+		defer time.AfterFunc(finalMax, cancel).Stop()
 	}
 	i.OnKill(func(cause error) {
 		if errors.Is(cause, run.ErrFenced) {
@@ -331,14 +360,10 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 		}
 		cancel()
 	}()
-	if hasBegun && ctx.Err() == nil { // the app may have removed its stamp, or has just filled or emptied its directory
+	if hasBegun && ctx.Err() == nil {
 		_ = o.inTurn(ctx, func(ctx context.Context) error {
 			if o.job.Load() {
 				o.noteLack(ctx, dirs)
-			}
-			if o.stampsEnd.Swap(false) {
-				o.last = time.Time{}
-				return o.refresh(ctx, dirs, running)
 			}
 			return o.refresh(ctx, dirs, ended)
 		})

@@ -50,6 +50,7 @@ func TestAnAppMayEmptyItsDirectory(t *testing.T) {
 		a.instance.Kill(nil)
 		stop()
 		b.copyFrom(a)
+		b.givenUp = a.Self
 		b.start()
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Do two nodes see the same directories, or copies? Stamps can't tell: a copy has the newest stamp for up to a minute, and
-// lacks what the app has written since. So each node leaves a mark with a new name, and the other one looks for it at once.
+// Do two nodes see the same directories, or copies? A rehearsal wants more proof than original.go has.
+// So each node leaves a mark with a new name, and the other one looks for it at once.
 // All calls may hang.
 
 // Mark is an empty file. Like a stamp, it does not count as data.
@@ -56,7 +56,7 @@ func (m Mark) Lacking(ctx context.Context) string {
 // Remove takes the mark away.
 func (m Mark) Remove(ctx context.Context) { m.each(ctx, (*os.Root).Remove) }
 
-// StampDisks stamps the directories of a running app now and again at its end, if one of them is a mount. No other node then starts the app on a
+// StampDisks stamps the directories of a running app now, if one of them is a mount. No other node then starts the app on a
 // clone of that disk, however young the clone is.
 func (st *Stamper) StampDisks(ctx context.Context, app policy.App, dirs []Dir) error {
 	found, ok := st.owners.Load(app)
@@ -69,7 +69,6 @@ func (st *Stamper) StampDisks(ctx context.Context, app policy.App, dirs []Dir) e
 			return errors.New("the app does not run")
 		}
 		o.last = time.Time{}
-		o.stampsEnd.Store(true)
 		if err := o.refresh(ctx, dirs, running); err != nil || !o.unsaved {
 			return err
 		}

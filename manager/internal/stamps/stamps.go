@@ -31,7 +31,9 @@ type Settings struct {
 	Self     node.Name
 	Open     func() (Store, error)
 	HasLease func() bool
-	Highest  func(policy.App) policy.Epoch        // see stamp.Start.Above
+	Highest  func(policy.App) policy.Epoch // see stamp.Start.Above
+	GivenUp  func(policy.App) node.Name    // see stamp.Start.GivenUp
+	Lost     func(policy.App, policy.Epoch, stamp.Loss)
 	Remark   func(app policy.App, trouble string) // an empty text ends the trouble
 	Log      *slog.Logger
 }
@@ -41,6 +43,7 @@ type Stamper struct {
 	Settings
 	born   time.Time
 	owners sync.Map // policy.App → *owner
+	behind sync.Map // policy.App → policy.Duration: see doubtOriginals
 }
 
 // New returns a node's Stamper.
@@ -55,7 +58,8 @@ const (
 	createMax  = 5 * time.Second       // how long an app may take to create a directory, before the status complains
 	answerMax  = time.Minute           // for the disks and the store together
 	requestMax = 2 * time.Second       // for the store
-	releaseMax = 2 * time.Second       // how long the end of an instance waits for its stamps, unless it has a mount
+	releaseMax = 2 * time.Second       // how long an unmount waits for the stamps before the status says so
+	finalMax   = 10 * time.Second      // how long the end of an instance waits for its stamps, unless it has a mount
 	leaseEvery = 20 * time.Millisecond // how often it looks at the lease meanwhile
 	retryPause = 200 * time.Millisecond
 )
@@ -162,7 +166,11 @@ func (st *Stamper) Look(ctx context.Context, r stamp.Record, dirs []Dir) stamp.R
 			found = append(found, o.Found)
 		}
 	}
+	st.doubtOriginals(r, found)
 	report := stamp.Judge(r, st.Self, found)
+	if report.Lag > 0 {
+		st.behind.Store(r.App, lastAge(r))
+	}
 	report.IsCopy = report.IsCopy && len(found) == len(dirs)
 	return report
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/fsclock"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -83,6 +84,8 @@ type host struct {
 	dirs []Dir
 
 	instance *run.Instance // the latest
+	givenUp  node.Name
+	losses   []stamp.Loss
 }
 
 func (s *site) host(name node.Name) *host {
@@ -91,6 +94,8 @@ func (s *site) host(name node.Name) *host {
 	h.Stamper = New(Settings{
 		Self: name, Open: func() (Store, error) { return s, nil }, HasLease: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Highest: func(policy.App) policy.Epoch { return 0 },
+		GivenUp: func(policy.App) node.Name { return h.givenUp },
+		Lost:    func(_ policy.App, _ policy.Epoch, loss stamp.Loss) { h.losses = append(h.losses, loss) },
 		Remark: func(_ policy.App, text string) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -149,6 +154,7 @@ func (h *host) refuses(words string) {
 func (h *host) copyFrom(other *host) {
 	h.site.check(os.RemoveAll(h.path))
 	h.site.check(os.CopyFS(h.path, os.DirFS(other.path)))
+	fsclock.Tick(h.site.t)
 }
 
 func (h *host) isBlank() {

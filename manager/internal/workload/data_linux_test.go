@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // oneRecord is a store for one app.
@@ -36,6 +37,7 @@ func TestANodeThatLacksTheProgramDoesNotBecomeTheLastOwner(t *testing.T) {
 	take := func(settings stamps.Settings, program string) error {
 		settings.Open, settings.HasLease = func() (stamps.Store, error) { return store, nil }, func() bool { return true }
 		settings.Highest, settings.Remark, settings.Log = func(policy.App) policy.Epoch { return 0 }, func(policy.App, string) {}, slog.Default()
+		settings.GivenUp = func(policy.App) node.Name { return "" }
 		d := data{define(t, "web: {command: ["+program+"], data: "+dir+"}")}
 		return run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
 			release, err := d.Take(Host{Stamps: stamps.New(settings)}, i, run.Start{App: "web", Session: "s", Epoch: 1})

@@ -1,0 +1,232 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// runWithCopies leaves web on n1@h, and copies with its newest stamp on the standbys. The app may move back by priority.
+func (s *copies) runWithCopies(edits ...string) {
+	s.t.Helper()
+	s.changes = append(edits, "max_lag: 1m, takeover: never, ", "")
+	s.fill("n1@h")
+	s.boot("n1@h", "n2@h", "n3@h")
+	s.copy("n1@h", "n2@h", "n3@h")
+	s.runs("web", "n1@h")
+}
+
+func (s *copies) hasLost(times int) {
+	s.t.Helper()
+	if events := s.does("events", 0); strings.Count(events, "data_lost") != times {
+		s.t.Fatalf("want %d losses:\n%s", times, events)
+	}
+}
+
+func TestRoutineWorkLeavesAnAppWithItsData(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.lose("n1@h")
+		s.runs("web", "n2@h")
+		s.does("events", 0, "data_lost", "has written on n1@h between 2000-")
+		s.Nodes["n1@h"].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.copy("n2@h", "n1@h", "n3@h")
+		s.does("status --check", 0, "all is well")
+		s.does("why web", 0, "web stays on n2@h", "regent takeover web --to n1@h --lose-data")
+		s.does("stop web", 0)
+		s.does("start web", 0, "n2@h")
+		s.does("restart web", 0, "n2@h")
+		s.does("takeover web", 1, "would lose its latest writes on n2@h")
+		s.does("permit web false --on n2@h", 1, "would lose its latest writes on n2@h")
+		s.Nodes["n2@h"].Stop()
+		time.Sleep(time.Minute)
+		s.boot("n2@h")
+		s.runs("web", "n2@h")
+		s.hasLost(1)
+	})
+}
+
+func TestACopyWithTheFinalStampIsComplete(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.does("stop web", 0)
+		s.does("drain n1@h", 0)
+		s.does("start web", 1, "waits for its data", "regent accept web --on n2@h")
+		s.does("status --check", 2, "it waits for n1@h")
+		s.copy("n1@h", "n3@h")
+		s.runs("web", "n3@h")
+		s.hasLost(0)
+	})
+}
+
+func TestADrainMovesTheOtherApps(t *testing.T) {
+	tellOfCopies(t, "}, db: {nodes: [n1@h, n2@h], after: [web]", func(s *copies) {
+		s.runWithCopies()
+		s.does("start db", 0, "n1@h")
+		s.does("drain n1@h --dry-run", 0, "db would move to n2@h", "web would stay on n1@h")
+		s.does("drain n1@h --dry-run --lose-data", 0, "web would move to n2@h, and lose")
+		s.does("drain n1@h", 1, "db has moved to n2@h", "n1@h is drained, but keeps web")
+		s.Nodes["n1@h"].Stop()
+		s.boot("n1@h")
+		s.runs("web", "n1@h")
+		s.does("drain n1@h --force", 0, "runs nowhere")
+		s.runs("web", "")
+		s.does("undrain n1@h", 0)
+		s.runs("web", "n1@h")
+		s.hasLost(0)
+	})
+}
+
+func TestAnAppWaitsForAnOwnerThatWillProbablyReturn(t *testing.T) {
+	shutDown := func(s *copies) { s.Nodes["n1@h"].Stop() }
+	for name, c := range map[string]struct {
+		timeout string
+		fault   func(*copies)
+		wait    time.Duration
+	}{
+		"a shutdown":        {"0s", shutDown, 5 * time.Minute},
+		"a shorter timeout": {"1m", shutDown, time.Minute},
+		"an outage of all nodes": {"0s", func(s *copies) {
+			for _, n := range s.Nodes {
+				n.Link.Cut()
+			}
+			time.Sleep(time.Minute)
+			s.Nodes["n2@h"].Link.Mend()
+			s.Nodes["n3@h"].Link.Mend()
+		}, 5 * time.Minute},
+		"a boot of the others": {"0s", func(s *copies) {
+			s.Nodes["n2@h"].Stop()
+			s.Nodes["n3@h"].Stop()
+			s.lose("n1@h")
+			s.boot("n2@h", "n3@h")
+		}, 5 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tellOfCopies(t, "", func(s *copies) {
+				s.runWithCopies("timeout: 0s", "timeout: "+c.timeout)
+				c.fault(s)
+				time.Sleep(c.wait - 20*time.Second)
+				s.does("status --check", 2, "it waits for n1@h")
+				s.does("why web", 0, "If n1@h is not back at", "regent accept web --on n2@h")
+				s.runs("web", "")
+				time.Sleep(30 * time.Second)
+				s.runs("web", "n2@h")
+				s.hasLost(1)
+			})
+		})
+	}
+}
+
+func TestAnOperatorEndsTheWaitForAnOwner(t *testing.T) {
+	for _, command := range []string{"accept web --on n3@h --yes", "takeover web --to n3@h --lose-data"} {
+		t.Run(command[:6], func(t *testing.T) {
+			tellOfCopies(t, "", func(s *copies) {
+				s.runWithCopies("timeout: 0s", "timeout: 1h")
+				s.Nodes["n1@h"].Stop()
+				s.does("takeover web --to n3@h", 1, "regent accept web --on n3@h")
+				s.does("drain n1@h", 1, "keeps web")
+				s.does("start web", 1, "waits for its data")
+				s.runs("web", "")
+				s.does(command, 0)
+				s.runs("web", "n3@h")
+				s.hasLost(1)
+			})
+		})
+	}
+}
+
+func TestAStartCommandAcceptsNoLoss(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.does("stop web", 0)
+		s.lose("n1@h")
+		s.does("start web", 1, "would lose its latest writes on n1@h", "regent accept web --on n2@h")
+		s.runs("web", "")
+	})
+}
+
+func TestAnAppThatFailsOnItsOwnerWaits(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.Nodes["n1@h"].Stop()
+		s.failsOn = "n1@h"
+		s.boot("n1@h")
+		time.Sleep(6 * time.Minute)
+		s.runs("web", "")
+		s.does("status --check", 2)
+		s.does("why web", 0, "a bad setting", "regent accept web --on n2@h")
+		s.does("accept web --on n2@h --yes", 0, "will be lost")
+		s.runs("web", "n2@h")
+	})
+}
+
+func TestABrokenStandbyOutdatesNoCopy(t *testing.T) {
+	for name, keys := range map[string]string{"alone": "", "in a group": "with: [db]}, db: {"} {
+		t.Run(name, func(t *testing.T) {
+			tellOfCopies(t, keys, func(s *copies) {
+				s.failsOn = "n2@h"
+				s.runWithCopies()
+				s.does("takeover web --to n2@h --lose-data", 1, "a bad setting")
+				time.Sleep(20 * time.Second)
+				s.runs("web", "n1@h")
+				s.lose("n1@h")
+				time.Sleep(3 * time.Second)
+				s.runs("web", "n3@h")
+			})
+		})
+	}
+}
+
+func TestAJobReturnsToItsDataBeforeItsNextRun(t *testing.T) {
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.does("trigger web", 0, "n1@h")
+		s.copy("n1@h", "n2@h")
+		s.does("trigger web", 0, "n1@h")
+		s.lose("n1@h")
+		s.does("why web", 0, "waits for its next run on n2@h")
+		s.Nodes["n1@h"].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.does("trigger web", 0, "n1@h")
+		s.copy("n1@h", "n2@h")
+		time.Sleep(24 * time.Second)
+		s.does("drain n1@h", 0, "web has moved to n2@h")
+		s.does("trigger web", 0, "n2@h")
+		s.hasLost(0)
+	})
+}
+
+func TestSharedDataMovesFreely(t *testing.T) {
+	tell(t, webOnThree, func(s *story) {
+		s.nameData(true, "n1@h", "n2@h", "n3@h")
+		s.does("apply --yes", 0)
+		s.does("drain n1@h", 0, "web has moved to n2@h")
+		s.does("undrain n1@h", 0)
+		s.runs("web", "n1@h")
+		s.Nodes["n1@h"].Stop()
+		time.Sleep(time.Second)
+		s.runs("web", "n2@h")
+		s.Nodes["n2@h"].Link.Cut()
+		time.Sleep(5 * time.Second)
+		s.runs("web", "n3@h")
+		(&copies{story: s}).hasLost(0)
+	})
+}
+
+func TestAnAppStaysWithAnOwnerThatHasLeftItsList(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		file := s.root + "/list.yaml"
+		text, err := os.ReadFile(s.dir("n1@h") + ".yaml")
+		s.check(err)
+		s.check(os.WriteFile(file, []byte(strings.Replace(string(text), "nodes: [n1@h, ", "nodes: [", 1)), 0o600))
+		s.does("config apply "+file, 0)
+		s.does("stop web", 0)
+		s.does("start web", 1, "waits for its data")
+		s.copy("n1@h", "n2@h")
+		s.runs("web", "n2@h")
+	})
+}

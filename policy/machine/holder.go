@@ -1,0 +1,255 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Only a lost machine may cost data. The holder of an app's data is the node on which the app has last started. A node with an
+// incomplete copy is unable to run the app until it has given up that holder (whyUnable). So it neither claims the app nor
+// asks for it, and no owner leaves the app to it. Package stamp has the rule, and this file collects the facts.
+//
+// A node's report may be old, so the start looks again. It takes an incomplete copy only from the holder that StartApp names.
+
+// outage is the last time in which this node had neither a lease nor the company of a quorum. Its boot is the first.
+type outage struct {
+	lasts bool
+	until Instant
+}
+
+func (o *outage) note(now Instant, lasts bool) {
+	if lasts || o.lasts {
+		o.until = now
+	}
+	o.lasts = lasts
+}
+
+// isAlone reports whether the cluster is down, as far as this node can tell.
+func (m *Machine) isAlone() bool {
+	if m.lease.Valid(m.now) {
+		return false
+	}
+	if len(m.cfg.Voters) == 0 {
+		return !m.anyMember((*member).isUp)
+	}
+	up := 0
+	for _, n := range m.cfg.Voters {
+		if n == m.cfg.Self || m.memberOf[n].isUp() {
+			up++
+		}
+	}
+	return up <= len(m.cfg.Voters)/2
+}
+
+// holding is the data of one app on its holder.
+type holding struct {
+	app    *app
+	holder node.Name
+}
+
+// lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. A job goes where its
+// service goes, so its data counts only when the service leaves the job's holder.
+func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
+	if a.Spec == nil || m.serviceOf(a) != nil {
+		return nil
+	}
+	all := m.joined(a)
+	if all == nil {
+		all = []*app{a}
+	}
+	for _, b := range all {
+		own := m.dataOn(b, n)
+		if own.Holder == "" || own.Holder == n || !stamp.Lacks(own, m.dataOn(b, own.Holder)) {
+			continue
+		}
+		if m.serviceOf(b) == nil || own.Holder == m.head(a).lastNode() {
+			lacked = append(lacked, holding{b, own.Holder})
+		}
+	}
+	return lacked
+}
+
+// lastNode returns the owner, or else the node that has released the app.
+func (a *app) lastNode() node.Name {
+	switch {
+	case a.rec == nil:
+		return ""
+	case a.rec.Owner.Empty():
+		return a.rec.From
+	}
+	return a.rec.Owner.Node
+}
+
+// awaitedHolding returns what keeps node n from starting the app on its copy. It is empty if nothing does.
+func (m *Machine) awaitedHolding(a *app, n node.Name) holding {
+	for _, h := range m.lackedOn(a, n) {
+		if !m.givesUp(h, n) {
+			return h
+		}
+	}
+	return holding{}
+}
+
+// awaitsHolder is the rule for claims. An owner has passed it.
+func (m *Machine) awaitsHolder(a *app, n node.Name) bool {
+	owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
+	return !owns && m.awaitedHolding(a, n).app != nil
+}
+
+// givesUp reports whether node n may start the app without what the holder has.
+func (m *Machine) givesUp(h holding, n node.Name) bool {
+	head := m.placer(h.app)
+	if n == m.cfg.Self && head.acceptsLoss() {
+		return true
+	}
+	if m.leavesNoFinalStamp(h) && head.startedAgain() && m.isDrained(h.holder) && m.dataOn(h.app, n).Lag == 0 {
+		return true // the steps "stop, copy, drain, start" of that version
+	}
+	ends := m.waitEnds(h)
+	return ends != never && m.passed(ends)
+}
+
+// acceptsLoss reports whether an operator has brought the app here although that loses data.
+func (a *app) acceptsLoss() bool {
+	return a.take == takeCommand && a.losesData || a.claim != nil && a.claim.losesData
+}
+
+// leavesNoFinalStamp reports whether the holder runs version 0.4.0.
+func (m *Machine) leavesNoFinalStamp(h holding) bool {
+	r := m.dataOn(h.app, h.holder)
+	return r.State == stamp.Fit && r.Holder == ""
+}
+
+func (m *Machine) waitEnds(h holding) Instant {
+	head := m.placer(h.app)
+	p := stamp.Patience{Timeout: stamp.Forever, Commanded: head.isStopped() || head.startedAgain()}
+	if head.Spec.Timeout != policy.Infinite {
+		p.Timeout = head.timeout()
+	}
+	wait := p.Wait(m.fateOf(h))
+	if wait == stamp.Forever {
+		return never
+	}
+	since := m.outage.until
+	if mb := m.memberOf[h.holder]; mb != nil {
+		since = max(since, mb.lastHeardAt)
+	}
+	return since.Add(wait)
+}
+
+func (m *Machine) fateOf(h holding) stamp.Fate {
+	mb, phase := m.memberOf[h.holder], m.reportOf(h.app, h.holder).phase
+	switch {
+	case m.isDrained(h.holder) && orderAbout(m, policy.KeyDrain, h.holder).LoseData:
+		return stamp.Needless
+	case phase == PhaseUp && !stamp.MayHold(h.holder, m.dataOn(h.app, h.holder)):
+		return stamp.Needless
+	case phase != "", mb != nil && mb.liveSession() != nil:
+		return stamp.Present
+	case mb == nil && !h.app.listed(h.holder): // the data comes from another cluster
+		return stamp.Needless
+	case mb == nil || mb.lastHeardAt <= m.outage.until || mb.hasShutDown():
+		return stamp.Left
+	case mb.value.Node != nil && mb.value.Node.State == policy.SessionDead:
+		return stamp.Crashed
+	}
+	return stamp.Lost
+}
+
+// hasShutDown also counts a shutdown that was cut short.
+func (mb *member) hasShutDown() bool {
+	closed := mb.value.Node != nil && mb.value.Node.State == policy.SessionClosed
+	return closed || mb.heartbeat.Phase == PhaseClosing || mb.heartbeat.Phase == PhaseLeft
+}
+
+// noteGivenUp is called for each claim. A group decides once, so that a holder's return can't divide it.
+func (m *Machine) noteGivenUp(a *app) {
+	if m.head(a) != a {
+		return
+	}
+	for _, b := range m.groupOrSelf(a) {
+		h := holding{b, b.data.Holder}
+		b.givenUp = ""
+		if h.holder != "" && (m.follows(a) || m.givesUp(h, m.cfg.Self)) {
+			b.givenUp = h.holder
+		}
+	}
+}
+
+// returnsToHolder returns the node that gets a job back, or "". A job needs its data only at its next run, and its holder may return before that.
+func (m *Machine) returnsToHolder(a *app) node.Name {
+	if !a.schedule().IsSet() {
+		return ""
+	}
+	if h := m.awaitedHolding(a, m.cfg.Self); h.app == a && m.memberOf[h.holder].isUp() {
+		return h.holder
+	}
+	return ""
+}
+
+// tellsIncomplete reports whether the heartbeats must call this node unable, because the holder can't work that out.
+func (m *Machine) tellsIncomplete(a *app) bool {
+	return slices.ContainsFunc(m.lackedOn(a, m.cfg.Self), m.leavesNoFinalStamp) && m.awaitsHolder(m.head(a), m.cfg.Self)
+}
+
+// anyHolder asks about the holder of each incomplete copy.
+func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
+	fits := func(r stamp.Report) bool {
+		return (r.Incomplete || r.Final) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
+	}
+	return fits(a.data) || m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })
+}
+
+// staysWithData reports whether only incomplete copies keep the app on node n.
+func (m *Machine) staysWithData(a *app, n node.Name) bool {
+	return a.home() == n && !m.hasOtherNode(a, n) && m.hasOtherNode(a, n, status.StandingIncomplete)
+}
+
+// bestIncomplete returns the node that would get the app if an operator accepted the loss, or "".
+func (m *Machine) bestIncomplete(a *app) (best node.Name) {
+	for _, n := range a.Spec.Nodes() {
+		if why, _ := m.whyUnable(a, n); why != status.StandingIncomplete {
+			continue
+		} else if !m.failedOn(m.head(a), n) {
+			return n
+		} else if best == "" {
+			best = n
+		}
+	}
+	return best
+}
+
+// refuseLoss refuses to bring the app to node n if that would lose data.
+func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
+	lacked := m.lackedOn(a, n)
+	if len(lacked) == 0 {
+		return nil
+	}
+	loss := phrase.WouldLose(lacked[0].app.App, n, lacked[0].holder)
+	if m.liveOwner(a) == "" {
+		return refuse(RefuseLosesData, "%s. See: regent why %s. %s", loss, a.App, phrase.ToAcceptLoss(a.App, n))
+	}
+	return refuse(RefuseLosesData, "%s. %s", loss, phrase.ToMoveData(a.App, n))
+}
+
+// onlyCopiesCouldRun reports whether the app is free, and waits for its holder.
+func (m *Machine) onlyCopiesCouldRun(a *app) bool {
+	return a.rec != nil && !m.live(a.rec.Owner) && m.bestIncomplete(a) != "" && !m.anyMayRun(a)
+}
+
+// lookMax is how long a start command gives the nodes to notice a copy that has just been made.
+const lookMax = 3 * time.Second
+
+// startOnCopyResult answers a start command while onlyCopiesCouldRun.
+func (m *Machine) startOnCopyResult(a *app, c *call) (done bool, _ *Refusal) {
+	refusal := m.refuseLoss(a, m.bestIncomplete(a))
+	refusal.Reason = fmt.Sprintf("%s is started, but waits for its data: %s", a.App, refusal.Reason)
+	return m.passed(c.at.Add(lookMax)), refusal
+}

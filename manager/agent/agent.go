@@ -56,7 +56,7 @@ type Metrics interface {
 	CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite, Unfit and Pulse are required.
+// Dependencies connect an Agent to NATS, processes and the disk. All fields but BeforeWrite, Unfit, Freezes and Pulse are required.
 type Dependencies struct {
 	Store    Store
 	Journal  *Journal
@@ -75,6 +75,8 @@ type Dependencies struct {
 	BeforeWrite func(context.Context, policy.Record)
 	// Unfit reports whether this machine lacks something that the app needs. It is called outside of the loop, and may hang.
 	Unfit func(policy.App) bool
+	// Freezes is called outside of the loop. Without it, an app stays frozen although its node is cut off.
+	Freezes FreezeWatcher
 
 	// StartJob and SteerJob are needed only for apps with a schedule. They must not block.
 	StartJob func(_ machine.StartApp, body run.Runner, _ run.Start, hasLease func() bool) *run.Instance

@@ -262,6 +262,10 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		if i := l.instances[a.Run]; i != nil {
 			i.Freeze(func() { l.Post(machine.Frozen(a)) })
 		}
+	case machine.WatchFrozen:
+		if i := l.instances[a.Run]; i != nil && l.Freezes != nil {
+			l.watchFrozen(ctx, i, a)
+		}
 	case machine.ThawApp:
 		if i := l.instances[a.Run]; i != nil {
 			i.Thaw()
@@ -478,8 +482,7 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 				l.Post(machine.Checked{Run: id, Condition: c})
 			default:
 			}
-			freezable, bar := i.CanFreeze()
-			l.Post(machine.Started{Run: id, PID: i.PID(), Freezable: freezable, FreezeBar: bar})
+			l.Post(l.describeStart(id, i))
 			started = nil
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})

@@ -22,6 +22,13 @@ type Freezer interface {
 	Thaw() error
 }
 
+// A Freezer may also have these methods.
+type (
+	processLister interface{ Processes() []int }
+	// deputy does what others expect of the processes while they are frozen. An error kills the instance.
+	deputy interface{ Deputize(context.Context) error }
+)
+
 // noProcesses is the Freezer of an instance that only holds resources.
 type noProcesses struct{}
 
@@ -86,6 +93,17 @@ func (i *Instance) CanFreeze() (bool, policy.FreezeBar) {
 	return i.frost.freezer != nil && i.frost.bar == "", i.frost.bar
 }
 
+// Processes returns the processes that a freeze would stop.
+func (i *Instance) Processes() []int {
+	i.frost.mu.Lock()
+	lister, ok := i.frost.freezer.(processLister)
+	i.frost.mu.Unlock()
+	if !ok {
+		return nil
+	}
+	return lister.Processes()
+}
+
 // Freeze makes the instance stand still, and then calls confirm(). If that fails or does not last, it kills the instance.
 // So does a Stop. Freeze and Thaw must take turns. They never block.
 func (i *Instance) Freeze(confirm func()) {
@@ -121,6 +139,15 @@ func (i *Instance) stayFrozen(f Freezer, confirm func(), thaw <-chan struct{}) e
 		return fmt.Errorf("the lease ran out, and the freeze has failed: %w", err)
 	}
 	confirm()
+	if d, ok := f.(deputy); ok {
+		ctx, cancel := context.WithCancel(i.ending)
+		defer cancel() // neither a kill nor the next freeze may wait for the deputy
+		go func() {
+			if err := d.Deputize(ctx); err != nil && !async.Closed(thaw) {
+				i.Kill(err)
+			}
+		}()
+	}
 	for {
 		select {
 		case <-thaw:

@@ -66,9 +66,9 @@ func (c *Config) Freeze(a App) policy.Freeze {
 		limit = max(limit, other.freeze)
 	}
 	if limit == 0 {
-		limit = defaultFreeze
+		return policy.Freeze{Limit: defaultFreeze}
 	}
-	return policy.Freeze{Limit: limit}
+	return policy.Freeze{Limit: limit, Explicit: true}
 }
 
 // checkFreeze refuses the key where it could have no effect.

@@ -13,19 +13,19 @@ func freezeFile(a, b string) string {
 func TestWhichAppsAreFrozen(t *testing.T) {
 	const mount = "mount: {device: /dev/b, path: /srv/a}"
 	for _, c := range []struct{ a, b, want string }{
-		{"command: [x]", "", "{1m0s }"},
-		{"unit: x.service, data: /srv/a, floating_ip: 10.0.0.9/24", "", "{1m0s }"},
-		{"floating_ip: 10.0.0.9/24, freeze: 5s", "", "{5s }"},
-		{"command: [x], freeze: 0", "", "{0s it has freeze: 0s}"},
-		{"command: [x], freeze: 0s, " + mount, "", "{0s it has a mount}"},
-		{"command: [x], cleanup: [z]", "", "{0s it has a cleanup}"},
-		{"command: [x], schedule: '@daily'", "", "{0s it is a job}"},
-		{"command: [docker, run, x]", "", "{0s it uses docker, whose work runs outside of regent}"},
-		{"command: [x]", "with: [a], freeze: 2m", "{2m0s }"},
-		{"command: [x]", "with: [a], freeze: 5s", "{5s }"},
-		{"command: [x]", "with: [a], freeze: 0s", "{0s it runs with b, which has freeze: 0s}"},
-		{"command: [x]", "with: [a], " + mount, "{0s it runs with b, which has a mount}"},
-		{"command: [x], freeze: 5s", "with: [a], schedule: '@daily'", "{5s }"},
+		{"command: [x]", "", "{1m0s  false}"},
+		{"unit: x.service, data: /srv/a, floating_ip: 10.0.0.9/24", "", "{1m0s  false}"},
+		{"floating_ip: 10.0.0.9/24, freeze: 5s", "", "{5s  true}"},
+		{"command: [x], freeze: 0", "", "{0s it has freeze: 0s false}"},
+		{"command: [x], freeze: 0s, " + mount, "", "{0s it has a mount false}"},
+		{"command: [x], cleanup: [z]", "", "{0s it has a cleanup false}"},
+		{"command: [x], schedule: '@daily'", "", "{0s it is a job false}"},
+		{"command: [docker, run, x]", "", "{0s it uses docker, whose work runs outside of regent false}"},
+		{"command: [x]", "with: [a], freeze: 2m", "{2m0s  true}"},
+		{"command: [x]", "with: [a], freeze: 5s", "{5s  true}"},
+		{"command: [x]", "with: [a], freeze: 0s", "{0s it runs with b, which has freeze: 0s false}"},
+		{"command: [x]", "with: [a], " + mount, "{0s it runs with b, which has a mount false}"},
+		{"command: [x], freeze: 5s", "with: [a], schedule: '@daily'", "{5s  true}"},
 	} {
 		files := yamlConfig(t, freezeFile(c.a, c.b))
 		if got := fmt.Sprint(files.Freeze(files.Apps[0])); got != c.want {

@@ -261,7 +261,7 @@ func (a *App) keys() []key {
 			{"signal", signal(&a.Stop.Signal), "The signal that asks the app to stop."},
 			{"timeout", stopTimeout(a), "If the app has not stopped after this time, the node kills it. Without this key, a planned stop of a `unit` gets the unit's own `TimeoutStopSec`. For an app in Go, that [ends the whole program](embed.md#how-quickly-must-my-app-return)."},
 		}), ""},
-		{"freeze", freeze(a), "The app [survives a pause of the network](#which-pause-does-an-app-survive) of up to this time, frozen. The default is `60s`. With `0s` the node kills the app when its lease runs out."},
+		{"freeze", freeze(a), "The app [survives a pause of the network](#which-pause-does-an-app-survive) of up to this time, frozen. Without the key that is `60s`, but the node kills a frozen app that could harm its successor. With `0s` the node kills the app when its lease runs out."},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", restartLimit(a, []key{
 			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app within `restart.within`. Then `on_crash_loop` decides. Failed restarts count too."},

@@ -16,6 +16,9 @@ import (
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	c.state, c.end = claimFinished, e
 	switch {
+	case e.afterThaw && !e.stopped() && !e.couldNotStart(): // it would run again after a kill too, whatever its type and its limit
+		e.followUp = restartHere
+		c.state, c.restart = claimRestarting, m.now
 	case e.stopped(), !a.isCrash(*e):
 	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
 		m.failedHere(a, e.failure(m.now))

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/harm"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -23,12 +25,20 @@ type (
 	// Frozen says that no process of the instance runs, or is inside a system call.
 	Frozen struct{ Run InstanceID }
 
+	// WatchFrozen asks for CutOff, until the instance thaws or ends.
+	WatchFrozen struct{ Run InstanceID }
+
+	// CutOff says that other machines may still reach what a frozen instance holds, while the store's servers don't answer.
+	// It is repeated while that lasts.
+	CutOff struct{ Run InstanceID }
+
 	// ThawApp lets a frozen instance run again. It needs no answer. Pass KillDeadline on before you perform it.
 	ThawApp struct{ Run InstanceID }
 )
 
-func (FreezeApp) action() {}
-func (ThawApp) action()   {}
+func (FreezeApp) action()   {}
+func (WatchFrozen) action() {}
+func (ThawApp) action()     {}
 
 const ranOut = "the lease ran out"
 
@@ -42,15 +52,32 @@ func (in Started) bar() policy.FreezeBar {
 	return cmp.Or(in.FreezeBar, "that node has no cgroup to freeze it in")
 }
 
+// hasJustThawed reports whether the end of an instance may be an effect of its freeze.
+func (r *run) hasJustThawed(now Instant) bool {
+	return r.thawedAt != 0 && now.Sub(r.thawedAt) <= harm.Aftermath
+}
+
+// instanceBar returns why the app's present instance can't be frozen, or "". Two holders of one address confuse
+// the LAN long after one is killed, so that can't wait for a CutOff.
+func (a *app) instanceBar() policy.FreezeBar {
+	switch {
+	case a.run == nil:
+		return ""
+	case a.run.ownAddress && !a.Freeze.Explicit:
+		return "a container has its own address on the LAN"
+	}
+	return a.run.freezeBar
+}
+
 // freezeOf returns what would happen to an instance at the deadline, if its group works then.
 func (m *Machine) freezeOf(a *app) policy.Freeze {
 	f := a.Freeze
 	for _, b := range m.groupOrSelf(a) {
 		switch {
 		case f.Limit == 0:
-		case b == a && b.run != nil && b.run.freezeBar != "":
-			f = policy.Freeze{Bar: b.run.freezeBar}
-		case b.Freeze.Limit == 0 || b.run != nil && b.run.freezeBar != "":
+		case b == a && b.instanceBar() != "":
+			f = policy.Freeze{Bar: b.instanceBar()}
+		case b.Freeze.Limit == 0 || b.instanceBar() != "":
 			f = policy.Freeze{Bar: policy.FreezeBar(fmt.Sprintf("it runs with %s, which can't be frozen", b.App))}
 		default:
 			f.Limit = min(f.Limit, b.Freeze.Limit)
@@ -103,7 +130,27 @@ func (in Frozen) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil && a.run.frost.Holds() && !a.run.frost.IsStill() {
 		a.run.frost.Confirm()
 		m.emitRun(a, a.run, audit.AppFrozen, ranOut)
+		if !a.Freeze.Explicit {
+			m.do(WatchFrozen(in))
+		}
 	}
+}
+
+func (in CutOff) apply(m *Machine) {
+	a := m.touchRun(in.Run)
+	if a == nil || !a.run.isFrozen() || a.Freeze.Explicit || !m.mayMissSuccessor(a) {
+		return
+	}
+	for _, member := range m.groupOrSelf(a) {
+		m.dropClaim(member, "the node is cut off from the cluster, and the frozen app could harm its successor")
+	}
+	m.markDirty()
+}
+
+// mayMissSuccessor reports whether another node could run the app unnoticed. A heartbeat would show its higher epoch.
+func (m *Machine) mayMissSuccessor(a *app) bool {
+	silent := func(n node.Name) bool { return n != m.cfg.Self && !m.memberOf[n].isUp() }
+	return m.lease.Lapsed() && a.Spec != nil && slices.ContainsFunc(a.Spec.Nodes(), silent)
 }
 
 // superviseFrozen kills or thaws a frozen instance, or lets it wait.
@@ -124,6 +171,7 @@ func (m *Machine) superviseFrozen(a *app) {
 	for _, b := range group {
 		frozenFor := m.now.Sub(b.run.frost.Began())
 		b.run.frost = lease.Frost{}
+		b.run.thawedAt = m.now
 		b.crashes.Exclude(frozenFor)
 		m.emitRun(b, b.run, audit.AppThawed, fmt.Sprintf("it was frozen for %v", frozenFor.Round(time.Millisecond)))
 		m.do(ThawApp{Run: b.run.id})
@@ -189,7 +237,8 @@ func (m *Machine) survival(a *app) status.Survival {
 	case f.Limit == 0:
 		return status.Survival{PauseMS: lease.UnnoticedPause(m.cfg.Lease).Milliseconds(), Killed: f.Bar}
 	default:
-		return status.Survival{PauseMS: f.Limit.Milliseconds()}
+		headStart := lease.HeadStart(m.cfg.Lease, len(m.cfg.Voters) == 0)
+		return status.Survival{PauseMS: f.Limit.Milliseconds(), HeadStartMS: headStart.Milliseconds(), Yields: !f.Explicit}
 	}
 }
 

@@ -84,6 +84,8 @@ type (
 
 		Freezable bool             // the instance can follow a FreezeApp
 		FreezeBar policy.FreezeBar // why it can't; empty: it has no cgroup
+
+		OwnAddress bool // a container has its own address on the LAN, and would answer for it while frozen
 	}
 
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.

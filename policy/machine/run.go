@@ -34,7 +34,9 @@ type run struct {
 	pid       int         // the command's process once the start is complete, for display
 
 	freezeBar  policy.FreezeBar // empty: it can follow a FreezeApp
+	ownAddress bool             // see Started
 	frost      lease.Frost
+	thawedAt   Instant     // 0: it has never thawed
 	frozenWall policy.Time // when the frost began, for display
 
 	extendedTo time.Duration // see Extended
@@ -77,6 +79,7 @@ type runEnd struct {
 	unfit       bool   // see Exited
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
 	onTrial     bool   // see endOnTrial
+	afterThaw   bool   // a freeze may have caused it
 	followUp    followUp
 	doubt       doubt
 	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -272,6 +275,7 @@ func (in Started) apply(m *Machine) {
 		return
 	}
 	a.run.up, a.run.pid, a.run.freezeBar = true, in.PID, in.bar()
+	a.run.ownAddress = in.OwnAddress
 	a.endFailover()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop
@@ -354,6 +358,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 			c.state, c.end = claimRestarting, &e
 		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
 			e = m.endOnTrial(a, e)
+			e.afterThaw = r.hasJustThawed(m.now)
 			m.decideRestart(a, c, &e)
 			m.doubtEnd(a, &e)
 			m.endGroup(a)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 )
 
@@ -11,6 +12,9 @@ import (
 type Survival struct {
 	PauseMS int64            `json:"pause_ms"`
 	Killed  policy.FreezeBar `json:"killed,omitempty"` // why the node kills the app when its lease runs out; empty: it freezes the app
+
+	HeadStartMS int64 `json:"head_start_ms,omitempty"` // how long the other nodes wait for a frozen owner after a pause; 0: unknown
+	Yields      bool  `json:"yields,omitempty"`        // the node kills the frozen app if it could harm a successor
 }
 
 // Pause returns PauseMS, limited to what a duration can hold several times.
@@ -27,10 +31,26 @@ func (a *App) survivalText() string {
 	case s == Survival{}:
 		return ""
 	case s.Killed == "":
-		return fmt.Sprintf("it survives a pause of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
+		return a.freezeText()
 	default:
 		return OneLine(fmt.Sprintf("it survives a pause of the network of about %g s. Then its node kills it, because %s", s.Pause().Seconds(), s.Killed))
 	}
+}
+
+func (a *App) freezeText() string {
+	s := a.Survival
+	text := fmt.Sprintf("it survives a pause of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
+	if s.HeadStartMS <= 0 { // the owner has version 0.4.0
+		return text
+	}
+	if a.What != nil && a.What.Kind == standby.Unit {
+		text += ", and feeds its watchdog if it has WatchdogSec"
+	}
+	text += fmt.Sprintf(". After a pause, that node gets a head start of up to %g s before another takes over", float64(s.HeadStartMS)/1000)
+	if s.Yields {
+		return text + ". If the node loses only the cluster, it kills a copy that holds connections, ports or locks"
+	}
+	return text + ". Because of the key freeze, a frozen copy keeps its connections, ports and locks even beside a successor"
 }
 
 // isFreezable reports whether the app's node would freeze it.

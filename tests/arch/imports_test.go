@@ -56,6 +56,7 @@ var folders = []folder{
 	{"manager/internal/keys", "knows who may log in", []string{"policy/...", "bus/...", "kv", "embedded", "manager/run/...", "manager/internal/datadir", "manager/internal/link"}},
 	{"manager/internal/voter", "runs the server of a voter, repairs its copy, and changes the voters", []string{"policy/...", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/turns", "manager/internal/datadir", "manager/internal/roster", "manager/internal/link", "manager/internal/keys"}},
 	{"manager/internal/carrier", "finds the neighbours again when a link is back", nil},
+	{"manager/internal/cutoff", "finds out whether frozen apps could harm their successors", []string{"policy/..."}},
 	{"manager/internal/floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", "manager/run/..."}},
 	{"manager/internal/mount", "holds the disks that move with an app", []string{"policy/...", "manager/run/...", "manager/internal/leaseclock"}},
 	{"manager/internal/guard", "ends the apps of a node that is killed or hangs", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/wardenconn", "manager/internal/datadir", "manager/internal/floatingip", "manager/internal/mount"}},
@@ -103,7 +104,12 @@ var libraries = map[string][]string{
 
 	"github.com/google/nftables/...": {"manager/internal/floatingip"},
 	"github.com/mdlayher/netlink":    {"manager/internal/floatingip"},
-	"github.com/vishvananda/netlink": {"manager/internal/carrier", "manager/internal/compose", "manager/internal/floatingip"},
+	"github.com/vishvananda/netlink": {"manager/internal/carrier", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/cutoff"},
+	"github.com/vishvananda/netns":   {"manager/internal/cutoff"},
+	"github.com/prometheus/procfs":   {"manager/internal/cutoff"},
+	"golang.org/x/net/icmp":          {"manager/internal/cutoff"},
+	"golang.org/x/net/ipv4":          {"manager/internal/cutoff"},
+	"golang.org/x/net/ipv6":          {"manager/internal/cutoff"},
 
 	"github.com/google/go-containerregistry/...": {"packaging"},
 	"github.com/goreleaser/nfpm/v2/...":          {"packaging"},

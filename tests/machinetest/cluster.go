@@ -90,6 +90,8 @@ type testNode struct {
 	diskSlow       time.Duration // how long a write of the state file takes
 	slowStop       time.Duration
 	slowStart      time.Duration
+	watched        []machine.InstanceID // see WatchFrozen
+	ownAddress     bool
 	slowFreeze     time.Duration
 	noCgroup       bool
 	freezeBar      policy.FreezeBar
@@ -316,6 +318,8 @@ func (n *testNode) perform(a machine.Action) {
 			n.runs[a.Run].onIce = true
 			n.step(machine.Frozen(a))
 		})
+	case machine.WatchFrozen:
+		n.watched = append(n.watched, a.Run)
 	case machine.ThawApp:
 		n.runs[a.Run].onIce = false
 	case machine.RetryCleanup:
@@ -501,7 +505,7 @@ func (n *testNode) start(a machine.StartApp) {
 			}
 			n.sawApp(SeenStarted, a)
 		}
-		n.step(machine.Started{Run: a.Run, Freezable: !n.noCgroup && n.freezeBar == "", FreezeBar: n.freezeBar})
+		n.step(machine.Started{Run: a.Run, Freezable: !n.noCgroup && n.freezeBar == "", FreezeBar: n.freezeBar, OwnAddress: n.ownAddress})
 	})
 }
 

@@ -72,6 +72,19 @@ func (w *World) freezeApp(a *simNode, id machine.InstanceID) {
 	})
 }
 
+// watchFrozen reports a cut at any moment, even after the thaw. No rule of safety may rest on that report.
+func (w *World) watchFrozen(a *simNode, id machine.InstanceID) {
+	r := w.runOf(a, id)
+	if r == nil || !w.round.faults || !w.frosts.happens(0.25) {
+		return
+	}
+	w.after(w.frosts.upTo(r.knobs.Freeze), func() {
+		if !r.gone && !r.orphan {
+			w.tell(a, 0, machine.CutOff{Run: id})
+		}
+	})
+}
+
 func (w *World) thawApp(a *simNode, id machine.InstanceID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {

@@ -32,6 +32,15 @@ var freezeTeeth = []tooth{
 	{name: "freeze: a proof outlasts the next lapse", pkg: "tests/machinetest", by: "TestProofOfAClaimEndsWithTheNextLapse", edits: []edit{
 		{inFrost, "\tf.proved = false\n", ""},
 	}},
+	{name: "freeze: a node that is cut off keeps its app", pkg: "tests/machinetest", by: "TestNodeThatIsCutOffKillsItsFrozenGroup", edits: []edit{
+		{inMachine + "frost.go", "m.do(WatchFrozen(in))", "_ = in"},
+	}},
+	{name: "freeze: a node that hears all standbys kills its app", pkg: "tests/machinetest", by: "TestReportOfACutSparesAnAppWithoutASuccessor", edits: []edit{
+		{inMachine + "frost.go", " || !m.mayMissSuccessor(a)", ""},
+	}},
+	{name: "freeze: an app that ends after its thaw stays stopped", pkg: "tests/machinetest", by: "TestAppThatEndsAfterAThawRunsAgain", edits: []edit{
+		{inMachine + "frost.go", "b.run.thawedAt = m.now", "b.run.thawedAt = 0"},
+	}},
 	{name: "freeze: it never ends", pkg: "tests/machinetest", by: "TestFreezeEndsAtItsLimit", edits: []edit{
 		{inFrost, "f.limit + reconnectMax", "100 * f.limit"},
 	}},

@@ -417,6 +417,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.killApp(a, act.Run)
 	case machine.FreezeApp:
 		w.freezeApp(a, act.Run)
+	case machine.WatchFrozen:
+		w.watchFrozen(a, act.Run)
 	case machine.ThawApp:
 		w.thawApp(a, act.Run)
 	case machine.SendHeartbeat:

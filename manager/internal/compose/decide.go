@@ -116,6 +116,7 @@ type containerEnd struct {
 	code        int
 	ran         time.Duration
 	mayFinish   bool // see purpose
+	afterThaw   bool // its session may have timed out in a freeze
 	addedInit   bool // see Model.AddsInit
 }
 
@@ -132,6 +133,8 @@ func (e containerEnd) failure() error {
 		return fmt.Errorf("has ended with the exit code %d. If its program must be process 1, give the service init: false", e.code)
 	case e.code != 0 || !e.mayFinish:
 		return fmt.Errorf("has ended with the exit code %d", e.code)
+	case e.afterThaw:
+		return errors.New("has ended soon after a freeze")
 	}
 	return nil
 }

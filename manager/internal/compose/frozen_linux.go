@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/regent/regent/internal/policy/harm"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -27,4 +28,10 @@ func NoteFreeze(name string) error {
 func (p App) isExcused(c Container) bool {
 	file, err := os.Stat(lastFrozen.Of(p.name))
 	return err == nil && time.Since(file.ModTime()) < c.Healthcheck.verdictMax()
+}
+
+// hasJustThawed reports whether the end of a container may be an effect of a freeze.
+func (p App) hasJustThawed(c Container) bool {
+	file, err := os.Stat(lastFrozen.Of(p.name))
+	return err == nil && c.State.StartedAt.Before(file.ModTime()) && time.Since(file.ModTime()) <= harm.Aftermath
 }

@@ -326,6 +326,7 @@ func (w *watch) ending(ctx context.Context, m *member) (Container, containerEnd,
 		code:        now.State.ExitCode,
 		ran:         ran,
 		mayFinish:   m.purpose.mayFinish(ran),
+		afterThaw:   w.hasJustThawed(now),
 		addedInit:   w.input.AddsInit(m.Labels.Service),
 	}, nil
 }

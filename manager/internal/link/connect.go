@@ -40,6 +40,8 @@ type Connections struct {
 	Opts   bus.Options // for extra connections
 	extra  []*bus.Conn
 	roster *roster.Roster
+
+	external externalNATS // zero with voters
 }
 
 // Connect makes the main connection. It calls onForbidden() if an external NATS forbids a subject
@@ -71,6 +73,7 @@ func Connect(ctx context.Context, a cred.Access, r *roster.Roster, log *slog.Log
 		return nil, err
 	}
 	if !a.Embedded {
+		c.external = describeExternal(c.NATS())
 		if err := c.AwaitLimits(ctx); err != nil {
 			c.Close()
 			return nil, err

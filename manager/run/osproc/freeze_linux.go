@@ -78,6 +78,10 @@ func (f unitFreezer) Check() error {
 	return f.Slice.Check()
 }
 
+func (f unitFreezer) Processes() []int { return icebox.Box(f.Slice).Processes() }
+
+func (f unitFreezer) Deputize(ctx context.Context) error { return unit.FeedWatchdog(ctx, f.name) }
+
 func (f unitFreezer) Thaw() error {
 	unit.Unbolt(f.name)
 	return f.Slice.Thaw()

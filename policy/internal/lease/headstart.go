@@ -18,8 +18,16 @@ type headStart struct {
 	cutUntil   clock.Instant // when this node was last alone, or without a lease
 	alone      bool
 	aloneUntil clock.Instant
-	length     time.Duration // for the present cut
+	regroups   bool          // in the present cut, an external NATS has cost this node its lease
 	ends       clock.Instant // after the latest return
+}
+
+// HeadStart returns the length of a head start. It is longer if external servers must find each other.
+func HeadStart(t policy.Lease, regroups bool) time.Duration {
+	if regroups {
+		return max(reconnectMax, t.TTL)
+	}
+	return max(reconnectMax, t.TTL/3)
 }
 
 // Contact is what a node hears of the panel.
@@ -34,7 +42,7 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	alone := 2*c.Heard <= c.Size && (c.AreVoters || l.session.stalledAt != 0)
 	h, noLease := &l.headStart, l.Lapsed() || l.lost && !l.Valid(now)
 	if noLease && !c.AreVoters { // stock servers find each other one by one, as TCP repeats their packets
-		h.length = l.terms.TTL
+		h.regroups = true
 	}
 	if alone || noLease {
 		h.cutUntil = now
@@ -44,7 +52,7 @@ func (l *State) NoteContact(now clock.Instant, c Contact) {
 	awaitsStore := l.Valid(now) && now >= l.session.renewAt && l.session.acked.At < h.cutUntil
 	cutOff := alone || noLease || h.cutOff && awaitsStore
 	if h.cutOff && !cutOff {
-		h.ends, h.length = now.Add(max(reconnectMax, l.terms.TTL/3, h.length)), 0
+		h.ends, h.regroups = now.Add(HeadStart(l.terms, h.regroups)), false
 	}
 	if alone || h.alone {
 		h.aloneUntil = now

@@ -133,7 +133,7 @@ func (m *Model) owner(s *State, steps *model.Steps[State]) (due bool) {
 		to.giveUpRequests()
 		to.app, to.hangs, to.lapsed, to.timer, to.proved = gone, false, false, farAway, false
 	}
-	kill(false, "the owner dies, or kills the app for another reason")
+	kill(false, "the owner dies, or kills the app for another reason, such as a cut")
 	if s.app == frozen && m.Flaw == OneLock {
 		steps.Add(s, false, "somebody else thaws the cgroup").app = runs
 	}

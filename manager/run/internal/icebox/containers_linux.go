@@ -29,6 +29,14 @@ func (c *Containers) each() (all []Box) {
 	return all
 }
 
+// Processes returns the processes of the containers.
+func (c *Containers) Processes() (pids []int) {
+	for _, b := range c.each() {
+		pids = append(pids, b.Processes()...)
+	}
+	return pids
+}
+
 // Freeze returns when all processes of the containers are in frozen boxes.
 func (c *Containers) Freeze(ctx context.Context) (err error) {
 	all := c.each()

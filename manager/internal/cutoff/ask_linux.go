@@ -1,0 +1,82 @@
+package cutoff
+
+// Does a machine answer? A firewall may let only a connection or only a ping through, so it gets both.
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
+
+	"github.com/regent/regent/internal/policy/harm"
+)
+
+var errAnswered = errors.New("a machine has answered")
+
+func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
+	ctx, cancel := context.WithTimeout(ctx, harm.MachinesMax)
+	defer cancel()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	var asking sync.WaitGroup
+	for _, to := range all {
+		asking.Go(func() {
+			if answersConnect(ctx, to) {
+				end(errAnswered)
+			}
+		})
+		asking.Go(func() {
+			if answersPing(ctx, to.Addr()) {
+				end(errAnswered)
+			}
+		})
+	}
+	asking.Wait()
+	return errors.Is(context.Cause(ctx), errAnswered)
+}
+
+func answersConnect(ctx context.Context, to netip.AddrPort) bool {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	if err != nil {
+		return errors.Is(err, syscall.ECONNREFUSED)
+	}
+	_ = conn.Close()
+	return true
+}
+
+// answersPing is false without CAP_NET_RAW.
+func answersPing(ctx context.Context, to netip.Addr) bool {
+	network, request, reply := "ip4:1", icmp.Type(ipv4.ICMPTypeEcho), byte(ipv4.ICMPTypeEchoReply)
+	if to.Is6() {
+		network, request, reply = "ip6:58", ipv6.ICMPTypeEchoRequest, byte(ipv6.ICMPTypeEchoReply)
+	}
+	conn, err := net.DialIP(network, nil, &net.IPAddr{IP: to.AsSlice(), Zone: to.Zone()})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
+	packet, err := (&icmp.Message{Type: request, Body: &icmp.Echo{}}).Marshal(nil)
+	if err != nil {
+		return false
+	}
+	if _, err := conn.Write(packet); err != nil {
+		return false
+	}
+	for answer := make([]byte, 128); ; {
+		n, from, err := conn.ReadFromIP(answer)
+		if err != nil {
+			return false
+		}
+		if n > 0 && answer[0] == reply && from.IP.Equal(to.AsSlice()) {
+			return true
+		}
+	}
+}

@@ -213,8 +213,8 @@ chaos: ## breaks real clusters in many ways and checks what happens
 chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, and the writes of an idle disk
 	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 60m -leases $(CHAOSFLAGS)
 
-chaos-pauses: package ## the part of chaos that pauses the network under Debian's unit of redis
-	go test ./tests/install -run TestRedisOutlivesPauses -v -count=1 -timeout 30m -install -pauses
+chaos-pauses: package ## the part of chaos that pauses and cuts the network under redis, a NATS queue group and a PostgreSQL lock
+	go test ./tests/install -run 'TestRedisOutlivesPauses|TestOwnerLosesOnlyTheOtherNodes|TestClientsAreBackBeforeTheQuorum' -v -count=1 -timeout 30m -install -pauses
 
 chaos-short: ## the part of chaos that CI runs
 	$(call GATE,./tests/chaos) -run 'TestChaos$$|TestObserver' -args -chaos=short $(CHAOSFLAGS)

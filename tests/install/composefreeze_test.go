@@ -13,6 +13,7 @@ import (
 // frozenProjectFaults need a project like twoServices.
 var frozenProjectFaults = []fault{
 	{"pause of the network", true, survivesPause("systemctl daemon-reload; ! timeout 5 docker exec web-db-1 sh -c :")},
+	{"the owner loses only the other nodes", false, losesOnlyTheOthers(portRefuses)},
 	{"frozen: exec", false, writesNothing("docker exec web-db-1 sh -c 'echo >/notes/stops'")},
 	{"frozen: unpause", false, writesNothing(whileNodeHangs("docker pause web-db-1; docker unpause web-db-1; docker kill -s CONT web-db-1"))},
 	{"frozen: stop", false, writesNothing("docker stop -t 1 web-db-1")},

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-var pauses = flag.Bool("pauses", false, "pause the network under redis for minutes")
+var pauses = flag.Bool("pauses", false, "pause and cut the network under real programs for minutes")
 
 const (
 	pauseNetwork  = "nft 'table bridge pause { chain each { type filter hook prerouting priority 0; policy drop; }; }'"
@@ -92,6 +91,7 @@ func whileNodeHangs(script string) string {
 // frozenUnitFaults need an app that is nginx.service.
 var frozenUnitFaults = []fault{
 	{"pause of the network", true, survivesPause("systemctl daemon-reload")},
+	{"the owner loses only the other nodes", true, losesOnlyTheOthers(portRefuses)},
 	{"frozen: stop", false, staysStill("systemctl stop nginx")},
 	{"frozen: restart", true, staysStill(whileNodeHangs("systemctl restart --no-block nginx"))},
 	{"frozen: reload", false, staysStill(whileNodeHangs("systemctl reload --no-block nginx"))},
@@ -105,9 +105,7 @@ var frozenUnitFaults = []fault{
 
 // TestRedisOutlivesPauses runs Debian's unit of redis. A client keeps one connection through all pauses.
 func TestRedisOutlivesPauses(t *testing.T) {
-	if !*pauses {
-		t.Skip("SKIPPED: takes minutes: make chaos-pauses")
-	}
+	needPauses(t)
 	const (
 		web     = "{unit: redis-server.service, floating_ip: 10.0.0.9/24}"
 		prepare = `printf 'bind *\nprotected-mode no\n' >>/etc/redis/redis.conf`
@@ -126,8 +124,7 @@ func TestRedisOutlivesPauses(t *testing.T) {
 
 // startNATS starts a stock server on the hub. It returns a script that makes a node use it.
 func (c *cluster) startNATS(t *testing.T) string {
-	program, err := os.ReadFile(rig.NATSServer(t))
-	rig.Check(t, err, os.WriteFile("/proc/"+c.hub.pid+"/root/usr/local/bin/stock-nats", program, 0o755))
+	c.hub.installNATS(t)
 	c.hub.asRoot(t, `echo 'jetstream { store_dir: /var/lib/nats, sync_interval: always }' >nats.conf
 		regent/regent cookie creds --stanza --cookie-file cookie >>nats.conf
 		systemd-run --nice=-10 stock-nats -c $PWD/nats.conf`)

@@ -103,6 +103,16 @@ func TestRsyncRecipe(t *testing.T) {
 	w.runsOn(b)
 	w.copies(b, a)
 
+	t.Log("routine work loses nothing")
+	w.write(b, "only-on-b")
+	b.asRoot(t, "regent stop web && regent start web")
+	w.runsOn(b)
+	b.fails(t, "sudo regent drain regent@b", "keeps web")
+	b.asRoot(t, "systemctl restart regent")
+	w.runsOn(b)
+	b.asRoot(t, "regent undrain regent@b")
+	w.copies(b, a)
+
 	t.Log("the owner's file system vanishes")
 	b.asRoot(t, "mount -t tmpfs none /srv/www")
 	equal(t, "the copy", a.run(t, "sudo "+strings.TrimSpace(w.cron)+" 2>&1 || cat /srv/www/rows"), "the owner's /srv/www has no stamp\n"+strings.Join(w.rows, "\n"))

@@ -1,0 +1,29 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/status"
+)
+
+func TestTheOnlyNodeWithAllDataStaysInTheList(t *testing.T) {
+	for _, hasComplete := range []bool{false, true} {
+		s := newScene()
+		for i := range s.files {
+			s.files[i] = strings.Replace(onlyDB, "a@h, ", "", 1)
+		}
+		s.doc.Apps[0].DataOn = "a@h"
+		s.doc.Apps[0].Candidates = []status.Candidate{
+			{Node: "a@h", Standing: status.StandingRuns},
+			{Node: "b@h", Standing: status.StandingPriority, LagMS: new(int64), Incomplete: true},
+			{Node: "c@h", Standing: status.StandingPriority, LagMS: new(int64), Incomplete: !hasComplete},
+		}
+		plan, refusals := Decide(&s.doc, s.nodes(t))
+		moves := len(plan.Move) == 1 && plan.Move[0].To == "c@h"
+		refuses := len(refusals) == 1 && strings.Contains(refusals[0].Cause, "db would lose data")
+		if moves != hasComplete || refuses == hasComplete {
+			t.Errorf("with a complete copy %t: got %+v and %+v", hasComplete, plan, refusals)
+		}
+	}
+}

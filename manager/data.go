@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/accept"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
@@ -43,9 +44,11 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	} else if why := accept.WhyNot(a, n.Name()); why != "" {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
+	group := rehearsal.Group(a)
 	var members []policy.App
 	for _, member := range doc.Apps {
-		if member.Name != name && !slices.Contains(a.Together, member.Name) || !n.reloader.HasStamps(member.Name) && n.runners.Stamps.WhyNotUnnamed(member.Name, 0) == "" {
+		holdsBack := slices.Contains(group, member.Follows) && member.Candidate(n.Name()).Incomplete
+		if !slices.Contains(group, member.Name) && !holdsBack || !n.reloader.HasStamps(member.Name) && n.runners.Stamps.WhyNotUnnamed(member.Name, 0) == "" {
 			continue
 		}
 		if err := n.reloader.CheckAcceptance(ctx, member.Name); err != nil {

@@ -24,7 +24,8 @@ type copies struct {
 	changes    []string // pairs of old and new text in the configuration
 }
 
-// tellOfCopies boots no node. The keys follow the data of web, and may define the app db. A minute has five stamps.
+// tellOfCopies boots no node. The keys follow the data of web, and may define the app db. DIR in them is the node's directory.
+// A minute has five stamps.
 func tellOfCopies(t *testing.T, keys string, test func(*copies)) {
 	t.Helper()
 	nodes.Test(t, "lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n"+webOnThree, func(t *testing.T, c *nodes.Cluster) {
@@ -46,7 +47,7 @@ func (s *copies) boot(names ...string) {
 		file := s.dir(name) + ".yaml"
 		s.check(os.MkdirAll(s.dir(name), 0o755))
 		text := "lease: 3s\nkv_outage: 1s\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 2s}\n" + webOnThree +
-			"apps: {web: {data: '" + s.dir(name) + "', max_lag: 1m, takeover: never, " + s.keys + "}}"
+			"apps: {web: {data: '" + s.dir(name) + "', max_lag: 1m, takeover: never, " + strings.ReplaceAll(s.keys, "DIR", s.dir(name)) + "}}"
 		s.check(os.WriteFile(file, []byte(strings.NewReplacer(s.changes...).Replace(text)), 0o600))
 		config, err := manager.LoadConfig(file)
 		s.check(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
@@ -82,8 +83,16 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	err := printf(cmd, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
+	} else if err == nil && !r.Force && !r.LoseData && keepsData(doc, r.Node) {
+		err = failure("drain", "some apps would stay").withHint(phrase.MoveWithoutLoss + ". To accept the loss, add --lose-data")
 	}
 	return err
+}
+
+// keepsData reports whether an app of node n has only standbys with incomplete copies.
+func keepsData(doc *status.Document, n node.Name) bool {
+	successors := doc.Successors(n)
+	return slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Node == n && a.DataOn != "" && successors[a.Name] == "" })
 }
 
 // movesText says where the apps of node n have gone. The status after the drain may be nil.

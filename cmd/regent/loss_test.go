@@ -65,7 +65,7 @@ func TestADrainMovesTheOtherApps(t *testing.T) {
 	tellOfCopies(t, "}, db: {nodes: [n1@h, n2@h], after: [web]", func(s *copies) {
 		s.runWithCopies()
 		s.does("start db", 0, "n1@h")
-		s.does("drain n1@h --dry-run", 0, "db would move to n2@h", "web would stay on n1@h")
+		s.does("drain n1@h --dry-run", 1, "db would move to n2@h", "web would stay on n1@h")
 		s.does("drain n1@h --dry-run --lose-data", 0, "web would move to n2@h, and lose")
 		s.does("drain n1@h", 1, "db has moved to n2@h", "n1@h is drained, but keeps web")
 		s.Nodes["n1@h"].Stop()
@@ -227,6 +227,97 @@ func TestAnAppStaysWithAnOwnerThatHasLeftItsList(t *testing.T) {
 		s.does("stop web", 0)
 		s.does("start web", 1, "waits for its data")
 		s.copy("n1@h", "n2@h")
+		s.runs("web", "n2@h")
+	})
+}
+
+func TestAnOwnerWithoutItsStampStillHasTheData(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.does("takeover web --to n2@h --lose-data", 0)
+		s.copy("n2@h", "n1@h", "n3@h")
+		s.does("stop web", 0)
+		s.does("start web", 0, "n2@h") // from now on, n1@h wants the app back
+		s.check(os.Rename(s.dir("n2@h"), s.root+"/away"))
+		time.Sleep(20 * time.Second)
+		s.runs("web", "n2@h")
+		s.check(os.Rename(s.root+"/away", s.dir("n2@h")))
+		s.does("stop web", 0)
+		s.check(os.Remove(s.dir("n2@h") + "/.regent-stamp-web"))
+		s.does("start web", 1)
+		s.does("why web", 0, "regent accept web --on n2@h")
+		s.runs("web", "")
+	})
+}
+
+func TestAnAppWaitsForADiskThatComesAfterTheBoot(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		s.runWithCopies()
+		s.Nodes["n1@h"].Stop()
+		s.check(os.Rename(s.dir("n1@h"), s.dir("disk")))
+		s.boot("n1@h")
+		time.Sleep(time.Minute)
+		s.runs("web", "")
+		s.copy("disk", "n1@h")
+		s.runs("web", "n1@h")
+	})
+}
+
+func TestACompleteCopyGoesFirst(t *testing.T) {
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
+		s.runJobTwice()
+		s.lose("n1@h")
+		s.does("trigger web", 0, "n3@h")
+		s.hasLost(0)
+	})
+}
+
+// runJobTwice leaves the data of the first run on n2@h, and that of the second on n3@h.
+func (s *copies) runJobTwice() {
+	s.changes = []string{"max_lag: 1m, takeover: never, ", ""}
+	s.fill("n1@h")
+	s.boot("n1@h", "n2@h", "n3@h")
+	for _, standby := range []string{"n2@h", "n3@h"} {
+		s.does("trigger web", 0, "n1@h")
+		s.copy("n1@h", standby)
+	}
+}
+
+func TestTheDataOfAJobHoldsTheAppThatItFollows(t *testing.T) {
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}, with: [db]}, db: {", func(s *copies) {
+		s.runJobTwice()
+		s.does("takeover db --to n2@h", 1, "web would lose")
+		s.does("takeover db --to n3@h", 0)
+		s.does("takeover db --to n2@h", 1, "web would lose")
+		s.does("takeover db --to n1@h", 0)
+		s.does("trigger web", 0, "n1@h")
+		s.lose("n1@h")
+		s.does("pause", 0)
+		s.Nodes["n1@h"].Link.Mend()
+		time.Sleep(30 * time.Second)
+		s.does("status --check", 2)
+		s.does("why web", 0, "regent accept web --on n2@h")
+		s.does("resume", 0)
+		s.does("trigger web", 0, "n1@h")
+		s.hasLost(0)
+		s.Nodes["n1@h"].Stop()
+		s.does("why web", 0, "waits for n1@h", "--on n2@h")
+		s.does("accept db --on n2@h --yes", 0)
+		s.does("trigger web", 0, "n2@h")
+	})
+}
+
+func TestAGroupUndoesAllStartsOrNone(t *testing.T) {
+	tellOfCopies(t, "with: [db]}, db: {data: 'DIR/db'", func(s *copies) {
+		s.failsOn, s.writes = "n2@h", true
+		s.check(os.MkdirAll(s.dir("n1@h")+"/db/rows", 0o755))
+		s.runWithCopies()
+		s.lose("n1@h")
+		s.Nodes["n1@h"].Link.Mend()
+		s.Nodes["n2@h"].Stop()
+		s.failsOn = ""
+		time.Sleep(30 * time.Second)
+		s.boot("n2@h")
 		s.runs("web", "n2@h")
 	})
 }

@@ -54,14 +54,14 @@ type holding struct {
 	holder node.Name
 }
 
-// lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. A job goes where its
-// service goes, so its data counts only when the service leaves the job's holder.
+// lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. For a service,
+// that includes the jobs which follow it, as far as holdsService says.
 func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
-	if a.Spec == nil || m.serviceOf(a) != nil {
+	if a.Spec == nil {
 		return nil
 	}
 	all := m.joined(a)
-	if all == nil {
+	if all == nil || m.serviceOf(a) != nil {
 		all = []*app{a}
 	}
 	for _, b := range all {
@@ -69,11 +69,18 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 		if own.Holder == "" || own.Holder == n || !stamp.Lacks(own, m.dataOn(b, own.Holder)) {
 			continue
 		}
-		if m.serviceOf(b) == nil || own.Holder == m.head(a).lastNode() {
-			lacked = append(lacked, holding{b, own.Holder})
+		if h := (holding{b, own.Holder}); b == a || m.serviceOf(b) == nil || m.holdsService(h, n) {
+			lacked = append(lacked, h)
 		}
 	}
 	return lacked
+}
+
+// holdsService reports whether the data of a job keeps its service from moving to node n. Once the service has left the job's
+// holder, it restarts and fails over freely, and only the job waits.
+func (m *Machine) holdsService(job holding, n node.Name) bool {
+	last := m.placer(job.app).lastNode()
+	return last == job.holder || last != n && m.reportOf(job.app, last).phase == PhaseUp
 }
 
 // lastNode returns the owner, or else the node that has released the app.
@@ -113,7 +120,16 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 		return true // the steps "stop, copy, drain, start" of that version
 	}
 	ends := m.waitEnds(h)
-	return ends != never && m.passed(ends)
+	return ends != never && m.passed(ends) && !m.hasCompleteStandby(h, n)
+}
+
+// hasCompleteStandby reports whether a third node can start the app without a loss. It goes first, whatever its priority.
+func (m *Machine) hasCompleteStandby(h holding, n node.Name) bool {
+	head := m.head(h.app)
+	return !m.follows(head) && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
+		isComplete := other != h.holder && m.dataOn(h.app, other).Holder == h.holder && len(m.lackedOn(head, other)) == 0
+		return isComplete && !m.isDrained(other) && !m.failedOn(head, other) && m.isAble(head, other, status.StandingIncomplete)
+	})
 }
 
 // acceptsLoss reports whether an operator has brought the app here although that loses data.
@@ -138,7 +154,9 @@ func (m *Machine) waitEnds(h holding) Instant {
 		return never
 	}
 	since := m.outage.until
-	if mb := m.memberOf[h.holder]; mb != nil {
+	if mb := m.memberOf[h.holder]; mb.isUp() {
+		since = max(since, mb.firstHeardAt)
+	} else if mb != nil {
 		since = max(since, mb.lastHeardAt)
 	}
 	return since.Add(wait)
@@ -150,7 +168,7 @@ func (m *Machine) fateOf(h holding) stamp.Fate {
 	case m.isDrained(h.holder) && orderAbout(m, policy.KeyDrain, h.holder).LoseData:
 		return stamp.Needless
 	case phase == PhaseUp && !stamp.MayHold(h.holder, m.dataOn(h.app, h.holder)):
-		return stamp.Needless
+		return m.fateWithoutData(h)
 	case phase != "", mb != nil && mb.liveSession() != nil:
 		return stamp.Present
 	case mb == nil && !h.app.listed(h.holder): // the data comes from another cluster
@@ -161,6 +179,17 @@ func (m *Machine) fateOf(h holding) stamp.Fate {
 		return stamp.Crashed
 	}
 	return stamp.Lost
+}
+
+// fateWithoutData is for a holder that is up, and does not find its data.
+func (m *Machine) fateWithoutData(h holding) stamp.Fate {
+	switch rec := m.placer(h.app).rec; {
+	case rec == nil || rec.Owner.Node != h.holder:
+		return stamp.Emptied
+	case m.live(rec.Owner): // it repairs its stamp, or its next start is refused
+		return stamp.Present
+	}
+	return stamp.Left // after a boot, its disk may come later than regent
 }
 
 // hasShutDown also counts a shutdown that was cut short.
@@ -177,7 +206,7 @@ func (m *Machine) noteGivenUp(a *app) {
 	for _, b := range m.groupOrSelf(a) {
 		h := holding{b, b.data.Holder}
 		b.givenUp = ""
-		if h.holder != "" && (m.follows(a) || m.givesUp(h, m.cfg.Self)) {
+		if h.holder != "" && m.givesUp(h, m.cfg.Self) {
 			b.givenUp = h.holder
 		}
 	}
@@ -233,7 +262,10 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 		return nil
 	}
 	loss := phrase.WouldLose(lacked[0].app.App, n, lacked[0].holder)
-	if m.liveOwner(a) == "" {
+	if holder := lacked[0].holder; m.liveOwner(a) == "" {
+		if m.isDrained(holder) {
+			loss += ". Copy the data again, or run: regent undrain " + string(holder)
+		}
 		return refuse(RefuseLosesData, "%s. See: regent why %s. %s", loss, a.App, phrase.ToAcceptLoss(a.App, n))
 	}
 	return refuse(RefuseLosesData, "%s. %s", loss, phrase.ToMoveData(a.App, n))

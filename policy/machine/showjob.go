@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -21,6 +22,9 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 	case head.Node == "":
 		s.State, s.Cause, s.Error, s.WaitEnds = head.State, head.Cause, head.Error, head.WaitEnds
 		s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
+		if head.Cause == status.CauseAwaitsData && s.DataOn == "" { // only the service can say for which data
+			s.Cause, s.Error = status.CauseTogether, ""
+		}
 	case head.State == status.AppStopping && a.isStopped():
 	case s.Cause == status.CauseProof: // an earlier run may be alive, or somebody uses its disk
 		s.State, s.FailoverAt = status.AppWaiting, 0
@@ -30,6 +34,9 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 		s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
 		if on >= 0 && s.Candidates[on].Standing.Unable() {
 			s.Error = s.Candidates[on].Sentence()
+		}
+		if on >= 0 && s.Candidates[on].Standing == status.StandingIncomplete {
+			s.Error += ". Copy the data from " + string(s.DataOn) + ". " + phrase.ToAcceptLoss(a.App, head.Node)
 		}
 	}
 }

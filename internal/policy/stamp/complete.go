@@ -46,6 +46,8 @@ func (r Record) mayHold(self node.Name, f Found) bool {
 		return false
 	case f.Unreadable != "":
 		return f.OutOfSight
+	case f.Stamp == Stamp{} && !f.Empty: // a deployment may have removed only the stamp
+		return true
 	}
 	return !known || r.flaw(f) == ""
 }

@@ -14,10 +14,11 @@ type Fate int
 // The fates.
 const (
 	Present  Fate = iota // it is up with its data, or its lease has not ended
-	Left                 // it has shut down, or was last heard before the cluster was down
+	Left                 // it has shut down, or was last heard before the cluster was down, or is back without its data so far
 	Crashed              // its regent has died, but its machine has not
 	Lost                 // it has fallen silent while the cluster ran
-	Needless             // it has lost the data, or an operator has accepted the loss
+	Emptied              // it is up, but its data has vanished
+	Needless             // an operator has accepted the loss
 )
 
 // How long an app without a failover timeout waits for its holder.
@@ -42,6 +43,8 @@ func (p Patience) Wait(holder Fate) time.Duration {
 		return 0
 	case holder == Present, p.Commanded:
 		return Forever
+	case holder == Emptied:
+		return 0
 	case p.Timeout != 0:
 		return p.Timeout
 	case holder == Left:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/internal/workload"
@@ -87,8 +88,8 @@ func (w *dataWatch) run(ctx context.Context) {
 		}
 	}
 	for ; len(w.dirs) > 0 && ctx.Err() == nil; async.ReceiveWithin(ctx, w.wake, async.UntilBeat(suspectEvery)) {
-		if findApp(w.Agent.Status(), w.app.Name).FailedHere {
-			w.Runners.Stamps.UndoFailedStart(ctx, w.app.Name, w.dirs)
+		if a := findApp(w.Agent.Status(), w.app.Name); a.FailedHere {
+			w.Runners.Stamps.UndoFailedStart(ctx, rehearsal.Group(a))
 		}
 		stored, err := w.Runners.Stamps.Watched(w.app.Name)
 		if err != nil {

@@ -3,10 +3,12 @@ package stamps
 import (
 	"errors"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
 )
 
 func (h *host) look() stamp.Report { return h.Look(h.site.t.Context(), h.site.stored.Record, h.dirs) }
@@ -17,7 +19,7 @@ func (h *host) fail(work func()) {
 	stop := h.start()
 	work()
 	stop()
-	h.UndoFailedStart(h.site.t.Context(), "db", h.dirs)
+	h.UndoFailedStart(h.site.t.Context(), []policy.App{"db"})
 }
 
 // takeNoStamp makes each write of a stamp fail, as a full disk does.
@@ -141,5 +143,37 @@ func TestAFailedStartOnTheHolderLeavesACopyComplete(t *testing.T) {
 		a.fail(func() {})
 		a.fail(func() {})
 		b.start()
+	})
+}
+
+func TestAStartThatHasRunWellIsNotUndone(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a, b := s.host("a@h"), s.host("b@h")
+		a.start()()
+		b.copyFrom(a)
+		b.fail(func() {
+			s.check(b.instance.MarkStarted())
+			time.Sleep(2 * provenAfter)
+		})
+		a.refuses("from before the last owner")
+	})
+}
+
+func TestAStampForAFullDiskChangesNoOtherFile(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a := s.host("a@h")
+		a.start()()
+		dir := a.dirs[0].open(t.Context(), "db")
+		defer dir.close()
+		shorter := dir.Stamp
+		shorter.ID = "x"
+		s.check(dir.overwrite(shorter))
+		if got, err := dir.readStamp(); got != shorter || !dir.Original {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		s.check(errors.Join(os.Remove(a.file()), os.Symlink("rows", a.file())))
+		if err := dir.overwrite(shorter); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("through a link: %v", err)
+		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,6 +23,9 @@ import (
 
 // filePrefix is followed by the name of the app, because several apps may use one directory.
 const filePrefix = ".regent-stamp-"
+
+// sizeMax limits the bytes of a stamp.
+const sizeMax = 4 << 10
 
 // Dir is one directory of an app's data.
 type Dir struct {
@@ -118,7 +122,6 @@ func isData(name string) bool { return name != "lost+found" && !strings.HasPrefi
 
 // readStamp returns no stamp for a file that no node has written. It sets Original.
 func (o *opened) readStamp() (none stamp.Stamp, _ error) {
-	const sizeMax = 4 << 10
 	if info, err := o.root.Lstat(o.file); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
 		return none, nil
 	}
@@ -164,6 +167,36 @@ func (o *opened) write(s stamp.Stamp) error {
 			return err
 		}
 		return syncDir(o.root)
+	})
+}
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// overwrite replaces the stamp in its own file, which needs no room on most file systems. It changes no file but the one that
+// the node has made for the last stamp.
+func (o *opened) overwrite(s stamp.Stamp) error {
+	return orAsOwner(o.info, func() error {
+		f, err := o.root.OpenFile(o.file, os.O_RDWR|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		info, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		var old stamp.File
+		if !info.Mode().IsRegular() || info.Size() > sizeMax || json.NewDecoder(f).Decode(&old) != nil || old.File != identify(f) {
+			return syscall.ENOSPC
+		}
+		text, err := policy.EncodeJSON(stamp.File{Stamp: s, File: old.File})
+		if err != nil {
+			return err
+		}
+		if _, err := f.WriteAt(fmt.Appendf(nil, "%-*s\n", info.Size()-1, text), 0); err != nil {
+			return err
+		}
+		return f.Sync()
 	})
 }
 

@@ -42,6 +42,8 @@ type owner struct {
 	troubled error                  // why the last stamp has failed
 
 	baselines map[string]baseline // by Dir.Name
+	kept      bool                // the claim has a start that must not be undone
+	checked   bool                // no start has followed checkUnchanged
 	losses    []stamp.Loss        // those that the history has got last
 }
 
@@ -121,8 +123,9 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		}
 	}
 	stored.Record, found = stamp.AsSeen(stored.Record, found)
+	o.checked = false
 	if !restart {
-		o.baselines = map[string]baseline{}
+		o.baselines, o.kept = map[string]baseline{}, false
 	}
 	o.epoch, o.held, o.written, o.last, o.troubled = 0, map[string]held{}, map[string]stamp.Entry{}, time.Now(), nil
 	o.began = o.last
@@ -135,7 +138,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		o.held[dir.Name] = held{wasMissing: dir.root == nil}
 		switch err := o.stamp(ctx, dir, entries[i]); {
 		case err == nil && !restart && stamp.MayUndo(stored.Record, start, found[i]):
-			o.noteBaseline(dir, stamp.Before{Entry: stored.Dirs[dir.Name], Stamp: found[i].Stamp})
+			o.noteBaseline(dirs[i], dir, stamp.Before{Entry: stored.Dirs[dir.Name], Stamp: found[i].Stamp})
 		case err != nil && stamp.IsShared(o.Self, found[i]) && stored.Accepted == "": // a full share keeps a stamp that is still true
 		case err != nil && stamp.NeedsStamp(stored.Record, o.Self, found[i]):
 			return err
@@ -169,6 +172,9 @@ func (o *owner) stamp(ctx context.Context, dir *opened, e stamp.Entry) error {
 	err := o.mayWrite(ctx)
 	if err == nil && !e.Empty {
 		err = dir.write(e.Stamp)
+		if e.Final != 0 && isFull(err) { // a full disk is a common reason for a move
+			err = dir.overwrite(e.Stamp)
+		}
 	} else if err == nil && !dir.IsBlank() {
 		err = dir.removeStamp()
 	}
@@ -221,8 +227,18 @@ func (o *owner) save(ctx context.Context, old stamp.Stored) error {
 
 // keepStamping runs beside an instance. Its troubles never end the app.
 func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir) {
+	started := time.Now()
 	for told := ""; i.AwaitThaw(ctx); { // a frozen instance may have a successor
-		err := o.inTurn(ctx, func(ctx context.Context) error { return o.refresh(ctx, dirs, running) })
+		if !async.Closed(i.Started()) {
+			started = time.Now()
+		}
+		isProven := time.Since(started) > provenAfter
+		err := o.inTurn(ctx, func(ctx context.Context) error {
+			if isProven {
+				o.keepStart()
+			}
+			return o.refresh(ctx, dirs, running)
+		})
 		if ctx.Err() != nil {
 			return
 		}
@@ -361,12 +377,15 @@ func (o *owner) release(i *run.Instance, dirs []Dir, hasBegun bool) {
 		cancel()
 	}()
 	if hasBegun && ctx.Err() == nil {
-		_ = o.inTurn(ctx, func(ctx context.Context) error {
+		err := o.inTurn(ctx, func(ctx context.Context) error {
 			if o.job.Load() {
 				o.noteLack(ctx, dirs)
 			}
 			return o.refresh(ctx, dirs, ended)
 		})
+		if err != nil {
+			o.Log.Warn("the app's data has got no final stamp, so no copy of it counts as complete", "app", string(o.app), "cause", err)
+		}
 	}
 	if hasMount {
 		free := async.Go(func() {

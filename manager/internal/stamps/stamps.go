@@ -130,6 +130,9 @@ func (st *Stamper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
 	if found, ok := st.owners.Load(app); ok && !found.(*owner).runs.Load() {
 		o := found.(*owner)
 		_ = o.inTurn(ctx, func(ctx context.Context) error {
+			if time.Since(o.began) > provenAfter {
+				o.keepStart()
+			}
 			before := o.lastingTrouble()
 			if o.noteLack(ctx, dirs); o.lastingTrouble() != before {
 				o.Remark(app, o.lastingTrouble())

@@ -1,6 +1,7 @@
 package stamps
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -21,24 +22,26 @@ import (
 // baseline is a directory before the first start of a claim.
 type baseline struct {
 	stamp.Before
+	dir     Dir
 	names   [sha256.Size]byte
 	stamped time.Time // by the clock of the file system
 	taken   time.Time
 }
 
 // noteBaseline follows the stamp of a start.
-func (o *owner) noteBaseline(dir *opened, before stamp.Before) {
-	_ = orAsOwner(dir.info, func() error { // without a baseline, nothing is undone
+func (o *owner) noteBaseline(d Dir, dir *opened, before stamp.Before) {
+	err := orAsOwner(dir.info, func() error {
 		info, err := dir.root.Lstat(dir.file)
 		if err != nil {
 			return err
 		}
 		names, err := dir.hashNames()
 		if err == nil {
-			o.baselines[dir.Name] = baseline{before, names, changeTime(info), time.Now()}
+			o.baselines[dir.Name] = baseline{before, d, names, changeTime(info), time.Now()}
 		}
 		return err
 	})
+	o.kept = o.kept || err != nil
 }
 
 // namesMax keeps a large directory from delaying a failover.
@@ -94,47 +97,84 @@ func (o *opened) checkUnchanged(ctx context.Context, b baseline) error {
 	})
 }
 
-// UndoFailedStart makes the copies count again, if the app has changed nothing since this node claimed it. Call it while the
-// app has failed here. It needs no claim, because it changes only a record that is still this node's.
-func (st *Stamper) UndoFailedStart(ctx context.Context, app policy.App, dirs []Dir) {
-	found, ok := st.owners.Load(app)
-	if !ok {
-		return
-	}
-	o := found.(*owner)
-	_ = o.inTurn(ctx, func(ctx context.Context) error { // the log has the result
-		if o.runs.Load() || len(o.baselines) == 0 {
-			return nil
-		}
-		switch err := o.undo(ctx, dirs); {
-		case errors.Is(err, errStore):
-			return nil // the next call tries again
-		case err != nil:
-			o.Log.Info("the app has failed, and earlier copies of its data stay outdated", "app", string(app), "cause", err)
-		default:
-			o.Log.Info("the app has failed without a change of its data, so earlier copies count again", "app", string(app))
-		}
-		clear(o.baselines)
-		return nil
-	})
+// provenAfter is how long an app must have run before its start is no longer undone.
+const provenAfter = time.Minute
+
+// keepStart ends the chance of an undo. It needs the turn.
+func (o *owner) keepStart() {
+	o.kept = o.kept || len(o.baselines) > 0
+	clear(o.baselines)
 }
 
-func (o *owner) undo(ctx context.Context, dirs []Dir) error {
-	before := map[string]stamp.Before{}
-	for _, d := range dirs {
-		b, ok := o.baselines[d.Name]
-		if !ok {
-			continue
+// UndoFailedStart makes the copies count again, if no app of a group has changed anything since this node claimed it. Call it while the
+// group has failed here. It needs no claim, because it changes only records that are still this node's.
+func (st *Stamper) UndoFailedStart(ctx context.Context, group []policy.App) {
+	var owners []*owner
+	var changed error
+	for _, app := range group {
+		if found, ok := st.owners.Load(app); ok {
+			o := found.(*owner)
+			owners = append(owners, o)
+			changed = cmp.Or(changed, o.inTurn(ctx, o.checkUnchanged))
 		}
-		dir := d.open(ctx, o.app)
+	}
+	if errors.Is(changed, errRuns) {
+		return
+	}
+	for _, o := range owners {
+		_ = o.inTurn(ctx, func(ctx context.Context) error { // the log has the result
+			o.conclude(ctx, changed)
+			return nil
+		})
+	}
+}
+
+var errRuns = errors.New("the app runs again")
+
+func (o *owner) checkUnchanged(ctx context.Context) error {
+	if o.runs.Load() {
+		return errRuns
+	}
+	o.checked = true
+	if o.kept && o.IsLastOwner(o.app) {
+		return errChanged
+	}
+	for name, b := range o.baselines {
+		dir := b.dir.open(ctx, o.app)
 		defer dir.close()
-		if !dir.Stamp.SameOwner(o.written[d.Name].Stamp) {
+		if !dir.Stamp.SameOwner(o.written[name].Stamp) {
 			return errChanged
 		}
 		if err := orAsOwner(dir.info, func() error { return dir.checkUnchanged(ctx, b) }); err != nil {
 			return err
 		}
-		before[d.Name] = b.Before
+	}
+	return nil
+}
+
+// conclude undoes the start, unless err speaks against that.
+func (o *owner) conclude(ctx context.Context, err error) {
+	if !o.checked || len(o.baselines) == 0 {
+		return
+	}
+	if err == nil {
+		err = o.undo(ctx)
+	}
+	switch {
+	case errors.Is(err, errStore): // the next call tries again
+	case err != nil:
+		o.Log.Info("the app has failed, and earlier copies of its data stay outdated", "app", string(o.app), "cause", err)
+		o.keepStart()
+	default:
+		o.Log.Info("the app has failed without a change of its data, so earlier copies count again", "app", string(o.app))
+		clear(o.baselines)
+	}
+}
+
+func (o *owner) undo(ctx context.Context) error {
+	before := map[string]stamp.Before{}
+	for name, b := range o.baselines {
+		before[name] = b.Before
 	}
 	stored, err := o.read(ctx, o.app)
 	if err != nil {

@@ -253,23 +253,29 @@ func TestAnOwnerWithoutItsStampStillHasTheData(t *testing.T) {
 func TestAnAppWaitsForADiskThatComesAfterTheBoot(t *testing.T) {
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
+		s.does("drain n1@h --force", 0)
 		s.Nodes["n1@h"].Stop()
 		s.check(os.Rename(s.dir("n1@h"), s.dir("disk")))
 		s.boot("n1@h")
 		time.Sleep(time.Minute)
 		s.runs("web", "")
 		s.copy("disk", "n1@h")
+		s.does("undrain n1@h", 0)
 		s.runs("web", "n1@h")
 	})
 }
 
 func TestACompleteCopyGoesFirst(t *testing.T) {
-	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
-		s.runJobTwice()
-		s.lose("n1@h")
-		s.does("trigger web", 0, "n3@h")
-		s.hasLost(0)
-	})
+	for name, more := range map[string]string{"a job": "", "one that follows an app": ", with: [db]}, db: {"} {
+		t.Run(name, func(t *testing.T) {
+			tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}"+more, func(s *copies) {
+				s.runJobTwice()
+				s.lose("n1@h")
+				s.does("trigger web", 0, "n3@h")
+				s.hasLost(0)
+			})
+		})
+	}
 }
 
 // runJobTwice leaves the data of the first run on n2@h, and that of the second on n3@h.

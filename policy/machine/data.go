@@ -40,7 +40,9 @@ func (a *app) dataReport() stamp.Report {
 	case a.data.State == "":
 		return stamp.Report{State: stamp.Pending}
 	}
-	return a.data
+	r := a.data
+	r.Vanished = r.State == stamp.Unfit && a.hasClaimed
+	return r
 }
 
 // dataOn returns an empty report for a node that is down.

@@ -79,8 +79,16 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 // holdsService reports whether the data of a job keeps its service from moving to node n. Once the service has left the job's
 // holder, it restarts and fails over freely, and only the job waits.
 func (m *Machine) holdsService(job holding, n node.Name) bool {
-	last := m.placer(job.app).lastNode()
-	return last == job.holder || last != n && m.reportOf(job.app, last).phase == PhaseUp
+	service := m.placer(job.app)
+	last := service.lastNode()
+	if last == job.holder {
+		return true
+	}
+	return last != n && m.reportOf(service, last).phase == PhaseUp && !m.failedOn(service, last) && !m.isDrainedWithLoss(last)
+}
+
+func (m *Machine) isDrainedWithLoss(n node.Name) bool {
+	return m.isDrained(n) && orderAbout(m, policy.KeyDrain, n).LoseData
 }
 
 // lastNode returns the owner, or else the node that has released the app.
@@ -125,10 +133,16 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 
 // hasCompleteStandby reports whether a third node can start the app without a loss. It goes first, whatever its priority.
 func (m *Machine) hasCompleteStandby(h holding, n node.Name) bool {
-	head := m.head(h.app)
-	return !m.follows(head) && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
+	head := m.placer(h.app)
+	return m.liveOwner(head) != n && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
 		isComplete := other != h.holder && m.dataOn(h.app, other).Holder == h.holder && len(m.lackedOn(head, other)) == 0
-		return isComplete && !m.isDrained(other) && !m.failedOn(head, other) && m.isAble(head, other, status.StandingIncomplete)
+		if !isComplete || m.isDrained(other) || m.failedOn(head, other) {
+			return false
+		}
+		if other == m.cfg.Self { // its other obstacles ask whether node n is able
+			return head.started && head.permitted && !head.lacksPass() && h.app.data.State == stamp.Fit
+		}
+		return m.isAble(head, other, status.StandingIncomplete)
 	})
 }
 
@@ -165,7 +179,7 @@ func (m *Machine) waitEnds(h holding) Instant {
 func (m *Machine) fateOf(h holding) stamp.Fate {
 	mb, phase := m.memberOf[h.holder], m.reportOf(h.app, h.holder).phase
 	switch {
-	case m.isDrained(h.holder) && orderAbout(m, policy.KeyDrain, h.holder).LoseData:
+	case m.isDrainedWithLoss(h.holder):
 		return stamp.Needless
 	case phase == PhaseUp && !stamp.MayHold(h.holder, m.dataOn(h.app, h.holder)):
 		return m.fateWithoutData(h)
@@ -184,10 +198,10 @@ func (m *Machine) fateOf(h holding) stamp.Fate {
 // fateWithoutData is for a holder that is up, and does not find its data.
 func (m *Machine) fateWithoutData(h holding) stamp.Fate {
 	switch rec := m.placer(h.app).rec; {
-	case rec == nil || rec.Owner.Node != h.holder:
-		return stamp.Emptied
-	case m.live(rec.Owner): // it repairs its stamp, or its next start is refused
+	case rec != nil && rec.Owner.Node == h.holder && m.live(rec.Owner): // it repairs its stamp, or its next start is refused
 		return stamp.Present
+	case m.dataOn(h.app, h.holder).Vanished:
+		return stamp.Emptied
 	}
 	return stamp.Left // after a boot, its disk may come later than regent
 }

@@ -27,6 +27,7 @@ type Report struct {
 	Holds      bool      `json:"holds,omitempty"`      // this node is the holder of a directory, and has not lost it
 	Incomplete bool      `json:"incomplete,omitempty"` // only with Fit: a directory may lack the holder's latest writes
 	Final      bool      `json:"final,omitempty"`      // a directory is a copy with the final stamp
+	Vanished   bool      `json:"vanished,omitempty"`   // only with Unfit: the node has had the data since its boot
 	Accepted   bool      `json:"-"`                    // an operator has accepted the data of this node
 }
 

@@ -17,6 +17,7 @@ type heard struct {
 	process      policy.Nonce   // the process whose heartbeats are accepted now
 	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
 	ignored      ignoredProcess
+	successorAt  Instant         // when a new process was last ignored, because the accepted one still counted as up
 	heartbeat    Heartbeat       // the latest heartbeat, with the latest details, but without the apps
 	said         []*AppHeartbeat // about each app, also about unknown ones; sorted. The known apps share these: see reports
 	known        bool            // details have arrived from the current process
@@ -44,6 +45,9 @@ func (in Heard) apply(m *Machine) {
 		return
 	}
 	if (old || mb.fromWrongProcess(b)) && !m.provesAlive(mb, b) {
+		if !old && !slices.Contains(mb.former, b.Process) {
+			mb.successorAt = m.now
+		}
 		return
 	}
 	if b.Process != mb.process || old {

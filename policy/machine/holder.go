@@ -171,7 +171,7 @@ func (m *Machine) waitEnds(h holding) Instant {
 	if mb := m.memberOf[h.holder]; mb.isUp() {
 		since = max(since, mb.firstHeardAt)
 	} else if mb != nil {
-		since = max(since, mb.lastHeardAt)
+		since = max(since, mb.lastHeardAt, mb.successorAt)
 	}
 	return since.Add(wait)
 }
@@ -183,7 +183,7 @@ func (m *Machine) fateOf(h holding) stamp.Fate {
 		return stamp.Needless
 	case phase == PhaseUp && !stamp.MayHold(h.holder, m.dataOn(h.app, h.holder)):
 		return m.fateWithoutData(h)
-	case phase != "", mb != nil && mb.liveSession() != nil:
+	case phase != "", mb != nil && mb.liveSession() != nil, m.hearsSuccessor(mb):
 		return stamp.Present
 	case mb == nil && !h.app.listed(h.holder): // the data comes from another cluster
 		return stamp.Needless
@@ -204,6 +204,11 @@ func (m *Machine) fateWithoutData(h holding) stamp.Fate {
 		return stamp.Emptied
 	}
 	return stamp.Left // after a boot, its disk may come later than regent
+}
+
+// hearsSuccessor reports whether the node has restarted. It counts as down until the next heartbeat of its new process.
+func (m *Machine) hearsSuccessor(mb *member) bool {
+	return mb != nil && mb.successorAt != 0 && !m.passed(mb.successorAt.Add(m.cfg.Lease.Suspicion()))
 }
 
 // hasShutDown also counts a shutdown that was cut short.

@@ -40,6 +40,7 @@ type app struct {
 	attempt      attempt
 	fitness      fitness.State
 	data         stamp.Report // see DataChecked
+	holderData   stamp.Report // the last report of another node that had the data; it outlasts that node
 	givenUp      node.Name    // see noteGivenUp
 	about        About        // without What
 	local

@@ -66,7 +66,7 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 	}
 	for _, b := range all {
 		own := m.dataOn(b, n)
-		if own.Holder == "" || own.Holder == n || !stamp.Lacks(own, m.dataOn(b, own.Holder)) {
+		if own.Holder == "" || own.Holder == n || !stamp.Lacks(own, m.lastDataOn(b, own.Holder)) {
 			continue
 		}
 		if h := (holding{b, own.Holder}); b == a || m.serviceOf(b) == nil || m.holdsService(h, n) {
@@ -89,6 +89,14 @@ func (m *Machine) holdsService(job holding, n node.Name) bool {
 
 func (m *Machine) isDrainedWithLoss(n node.Name) bool {
 	return m.isDrained(n) && orderAbout(m, policy.KeyDrain, n).LoseData
+}
+
+// lastDataOn is like dataOn, but remembers a holder that is down or has not looked yet. The record may lack its last start.
+func (m *Machine) lastDataOn(a *app, holder node.Name) stamp.Report {
+	if a.holderData.Holder == holder && holder != m.cfg.Self {
+		return a.holderData
+	}
+	return m.dataOn(a, holder)
 }
 
 // lastNode returns the owner, or else the node that has released the app.

@@ -201,7 +201,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	case a.run != nil || a.claim != nil || m.owns(a):
 		return a.run.works() && m.ownsByClaim(a) && m.isRunning(a)
 	case !m.live(rec.Owner):
-		return a.isStopped() || !a.listed(m.cfg.Self) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
+		return a.isStopped() || !m.belongsHere(a) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
 	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
 	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)

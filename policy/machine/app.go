@@ -206,7 +206,7 @@ func (m *Machine) decideWrite(a *app) {
 
 // onlyWatches reports whether this node is outside the app's list, and has no reason to write its record.
 func (m *Machine) onlyWatches(a *app) bool {
-	return a.rec != nil && !a.listed(m.cfg.Self) && a.order == orderNone && !m.orderIsDue(a) && !m.outdated(a) && !m.owns(a) && !m.mine(a.rec.Next)
+	return a.rec != nil && !m.belongsHere(a) && a.order == orderNone && !m.orderIsDue(a) && !m.outdated(a) && !m.owns(a) && !m.mine(a.rec.Next)
 }
 
 // mayWriteApps reports whether this node may change the records of apps.

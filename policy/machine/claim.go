@@ -58,12 +58,12 @@ const (
 // checked already that this node may write at all.
 func (m *Machine) mayClaim(a *app) bool {
 	switch rec := a.rec; {
-	case rec.Want != policy.WantRun || !a.listed(m.cfg.Self) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
+	case rec.Want != policy.WantRun || !m.belongsHere(a) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
 	case m.placer(a) != m.head(a) && !m.trialHere(m.placer(a)).home.Empty():
 		return false
 	case m.follows(a):
-		return m.groupStopReason(a) == "" && (m.head(a) != a || m.candidate(a, m.cfg.Self))
+		return m.groupStopReason(a) == "" && (m.head(a) != a || m.isAble(a, m.cfg.Self))
 	case m.awaitedApp(a) != nil:
 		a.waited = waited{m.awaitedApp(a).App, a.rev}
 		return false
@@ -85,6 +85,11 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	}
 	return best == m.cfg.Self || m.equalDoesNotClaim(a)
+}
+
+// belongsHere reports whether this node is in the app's list. A job also follows a service that stays on a node outside the list.
+func (m *Machine) belongsHere(a *app) bool {
+	return a.listed(m.cfg.Self) || m.serviceOf(a) != nil && m.owns(m.placer(a))
 }
 
 // freeByRecord reports whether the app's record is trustworthy and does not reserve the app for another node.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
@@ -21,6 +22,8 @@ type run struct {
 	session     policy.Session
 	epoch       policy.Epoch
 	knobs       *AppKnobs
+	givenUp     node.Name
+	wrongData   bool // the start has refused the directory
 	up          bool
 	killed      bool
 	stuck       bool // a process has survived the SIGKILL of a health check
@@ -62,7 +65,7 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
-	r := &run{id: w.runID, node: a, pid: a.pid, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &switcherKnobs}
+	r := &run{id: w.runID, node: a, pid: a.pid, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, givenUp: act.GivenUp, knobs: &switcherKnobs}
 	if i >= 0 {
 		r.knobs = &w.Knobs.Apps[i]
 	} else {
@@ -86,6 +89,9 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 // exec lets the instance execute its command.
 func (w *World) exec(r *run) {
 	if !r.waiting || r.gone || r.orphan || r.gen > 0 { // gen > 0: the node stopped the instance before it began
+		return
+	}
+	if !w.takeData(r) {
 		return
 	}
 	r.waiting = false
@@ -158,6 +164,7 @@ func (w *World) getsStuck(r *run) bool {
 
 func (w *World) runUp(r *run) {
 	r.up = true
+	w.writeData(r)
 	w.check.Up(r.pid, r.run)
 	if mean := r.knobs.CrashMean; mean > 0 && w.round.faults {
 		w.plan(r, w.apps.mean(mean), pick(w.apps, endCrashed, endCrashed, endExited))
@@ -188,6 +195,7 @@ func (w *World) runGone(r *run) {
 	if r.orphan || r.pid != a.pid {
 		return
 	}
+	w.releaseData(r)
 	wd := a.warden
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
 	if !r.local() && w.cleanupFails(a, r.app) {
@@ -199,6 +207,8 @@ func (w *World) runGone(r *run) {
 
 func (w *World) exitInput(r *run) machine.Input {
 	switch {
+	case r.wrongData:
+		return machine.StartFailed{Run: r.run, Reason: "wrong data", WrongData: true}
 	case r.up && r.end == endExited:
 		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0", Cause: r.exitCause()}
 	case r.up && r.end == endStopped:

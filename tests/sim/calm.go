@@ -165,7 +165,7 @@ func (w *World) boundOfAll() time.Duration {
 	if t := w.Knobs.Sync.Timeout; w.Knobs.Sync.Defined && t != policy.Infinite {
 		d += time.Duration(t)
 	}
-	return d
+	return d + w.dataBound()
 }
 
 // settle waits for the longest time that the cluster may need to recover, and then checks the apps. It
@@ -372,6 +372,7 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 		b := appHeartbeat(&a.heartbeat, s.App)
 		switch {
 		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // the node can't run the app
+		case w.dataBars(a, s.App):
 		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
 		case b.Started && a.heartbeat.Session != "":
@@ -423,6 +424,10 @@ func (w *World) quiet(how rest) {
 // triesAgain reports whether a node will try again to start an app, because the last start failed
 // there.
 func (w *World) triesAgain() bool {
+	hasEndedNodes := func(s *policy.Spec) bool { return !w.check.Wanted(s.App) && len(w.appRecord(s.App).Ended) > 0 }
+	if w.Knobs.Copies && slices.ContainsFunc(w.Knobs.Specs, hasEndedNodes) { // the start from the boot waits for some minutes
+		return true
+	}
 	return slices.ContainsFunc(w.nodes, func(a *simNode) bool {
 		return a.pid != 0 && slices.ContainsFunc(a.heartbeat.Apps, func(b machine.AppHeartbeat) bool { return b.Unable == status.StandingFailed })
 	})

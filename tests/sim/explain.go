@@ -68,6 +68,8 @@ func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i in
 	case r != nil && r.epoch != said.Epoch:
 		return fmt.Sprintf("it runs with epoch %d, not %d", r.epoch, said.Epoch)
 	case said.Cause == status.CauseAfter && w.awaits(i):
+	case w.Knobs.Copies && r != nil && said.Cause == status.CauseStaysWithData:
+	case w.Knobs.Copies && r == nil && said.Cause == status.CauseAwaitsData:
 	case !slices.Contains(causesOfRest[r != nil], said.Cause):
 		return "that would pass"
 	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name) && !w.onlyOrderSaysStop(said.Name):
@@ -82,6 +84,9 @@ func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i in
 		}
 		if v.Standing == status.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appHeartbeat(&a.heartbeat, said.Name).Unable != status.StandingDenied {
 			return fmt.Sprintf("%s has no command, and is %s", v.Node, v.Standing)
+		}
+		if v.Incomplete && r != nil {
+			continue // it is shown as a standby, because it takes over if the owner is lost
 		}
 		could := slices.Contains(st.Candidates, v.Node)
 		switch v.Standing {

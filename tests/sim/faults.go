@@ -147,6 +147,9 @@ func (w *World) begin(r round) {
 	if w.Knobs.freezeMax() > 0 && w.Knobs.Only == nil && w.frosts.happens(0.5) {
 		w.pauseNetworkNowAndThen(r.number, w.frosts.scale(30*time.Second, 10*time.Minute))
 	}
+	if w.Knobs.Copies {
+		w.beginDataFaults()
+	}
 	if w.Knobs.Rehearsals {
 		w.rehearseNowAndThen(r.number, w.rehearsals.scale(5*time.Second, 2*time.Minute))
 	}
@@ -450,7 +453,7 @@ func (w *World) heal(number int) {
 	w.endAbandoned()
 	for _, r := range w.allRuns() {
 		switch {
-		case r.cleanup == cleanupDue, r.stuck:
+		case r.cleanup == cleanupDue, r.stuck, r.wrongData:
 		case r.up && (r.end == endCrashed || r.end == endExited || r.end == endKilled && !r.killed):
 			r.gen++ // cancels the planned crash
 			r.end = endUp

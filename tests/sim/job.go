@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -52,11 +53,21 @@ func (w *World) hasJustEnded(a *simNode, app policy.App) bool {
 	return slices.Contains(said.Instances, app) && !slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == app && r.node == a })
 }
 
+// hasFitData reports whether the node of the job's service has looked at the job's data, and may start on it.
+func (w *World) hasFitData(job policy.App) bool {
+	a := w.nodeOf(w.appRecord(w.Knobs.Specs[0].App).Owner.Node)
+	if !w.Knobs.Copies || a == nil {
+		return true
+	}
+	report := w.datasets[job].judge(a)
+	return report.State == stamp.Fit && report == a.stampers[job].told && !w.awaitsHolder(a, w.datasets[job])
+}
+
 // strayJob checks that the job runs only beside its service. After all were told to start, a job without defects must run there.
 func (w *World) strayJob(how rest, i int) string {
 	app, k := w.Knobs.Specs[i].App, w.Knobs
 	runs := slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == app })
-	if why := w.apart(app); why != "" && (runs || how == restStart && k.Apps[i].FailStart == 0 && k.Apps[i].CrashMean == 0) {
+	if why := w.apart(app); why != "" && (runs || how == restStart && w.hasFitData(app) && k.Apps[i].FailStart == 0 && k.Apps[i].CrashMean == 0) {
 		return fmt.Sprint("the job: ", why)
 	}
 	return ""

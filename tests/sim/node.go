@@ -33,6 +33,9 @@ type simNode struct {
 	eligible map[policy.App]eligibility
 	unclean  map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
 
+	knowledge      // only with Knobs.Copies
+	downUntil Time // see keepDown
+
 	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64
 
@@ -70,7 +73,7 @@ func (a *simNode) renews(r machine.RequestID) bool { return r == a.renewal }
 
 // boot starts the node process, as soon as clearLeftovers allows it.
 func (w *World) boot(a *simNode) {
-	if a.pid != 0 || a.held {
+	if a.pid != 0 || a.held || w.round.faults && w.now < a.downUntil {
 		return
 	}
 	if a.host.frozen || !w.clearLeftovers(a) {
@@ -97,6 +100,7 @@ func (w *World) boot(a *simNode) {
 	w.snapshotSoon(a)
 	w.auditLater(a)
 	w.checkEligibility(a)
+	w.watchData(a)
 	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }
 
@@ -181,6 +185,9 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		cs[i].CleanupError, cs[i].CleanupBlocks = a.unclean[cs[i].App], w.Knobs.Blocks
 		if w.Knobs.Eligible && cs[i].App != switcher {
 			cs[i].EligibleRetries, cs[i].HasAddresses, cs[i].HasData = 3, true, w.Knobs.Data
+		}
+		if w.datasets[cs[i].App] != nil {
+			cs[i].HasData = true
 		}
 	}
 	return cs

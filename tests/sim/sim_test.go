@@ -27,12 +27,16 @@ var (
 	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing simulation, and tell only its violation")
 	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
 	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
+	flagCopies   = flag.Bool("copies", false, "TestSim and TestSeed: the apps write data, and the standbys copy it")
 )
 
 // knobsByFlags is NewKnobs with the settings that no seed selects.
 func knobsByFlags(seed uint64) *Knobs {
 	if *flagRehearse {
 		return withRehearsals(seed)
+	}
+	if *flagCopies {
+		return withCopies(seed)
 	}
 	return NewKnobs(seed)
 }
@@ -95,7 +99,7 @@ func TestSim(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d simulations, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.simulations, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("%+v", s.stats)
-	if s.simulations > 60 && !t.Failed() {
+	if s.simulations > 60 && !*flagCopies && !t.Failed() {
 		demandEvents(t, &s.stats)
 	}
 }
@@ -202,6 +206,9 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	flags := ""
 	if hours != defaultHours {
 		flags = fmt.Sprintf(" -hours=%g", hours)
+	}
+	if k.Copies {
+		flags += " -copies"
 	}
 	if k.Rehearsals {
 		flags += " -rehearse"

@@ -5,7 +5,44 @@ func dataTooth(name, file, old, broken string) tooth {
 	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"internal/policy/stamp/" + file, old, broken}}}
 }
 
+// writesTooth is such a bug that only a count of the writes can show.
+func writesTooth(name, file, old, broken string) tooth {
+	tt := dataTooth("writes: "+name, file, old, broken)
+	tt.by = "TestEachLossNeedsConsentAndIsReported"
+	return tt
+}
+
+// lossTooth is a bug in the state machine, for which the main simulation must report lost writes.
+func lossTooth(name, old, broken string) tooth {
+	return tooth{name: "data: copies: " + name, by: "loss", also: "I5|I6|why", copies: true, edits: []edit{{inMachine + "holder.go", old, broken}}}
+}
+
+// holderTooth is a bug in the state machine, which a scenario must notice.
+func holderTooth(name, test, old, broken string) tooth {
+	return tooth{name: "data: holder: " + name, by: test, pkg: "tests/machinetest", edits: []edit{{inMachine + "holder.go", old, broken}}}
+}
+
 var dataTeeth = []tooth{
+	writesTooth("a start takes any incomplete copy", "rule.go", "r.holder(f) != s.GivenUp", "false"),
+	writesTooth("a start keeps the final stamp", "rule.go", "s.Now, f.Empty, 0", "s.Now, f.Empty, next.Final"),
+	writesTooth("an earlier final stamp counts", "complete.go", "f.Stamp.Final >= last.Final", "f.Stamp.Final != 0"),
+	writesTooth("a shared directory is incomplete", "complete.go", "!f.Original || lag > 0", "lag >= 0"),
+	writesTooth("a loss without a lag is not reported", "complete.go", " || r.isIncomplete(self, f)", ""),
+	writesTooth("a failed start outdates the copies", "undo.go", "r.Dirs[name] = before.Entry", ""),
+	writesTooth("an undone stamp counts as the newest", "undo.go", "if f.Stamp.SameOwner(u.Stamp) {", "if false {"),
+	lossTooth("a holder that is up is given up", "(mb):\n\t\treturn stamp.Present", "(mb):\n\t\treturn stamp.Lost"),
+	lossTooth("a shutdown counts as a lost machine", " || mb.hasShutDown():", ":"),
+	lossTooth("a start command accepts a loss", "head.isStopped() || head.startedAgain()", "false"),
+	lossTooth("each drain accepts a loss", " && orderAbout(m, policy.KeyDrain, n).LoseData", ""),
+	{name: "data: copies: the start does not learn who is given up", by: "I5/I6|I6|why", copies: true, edits: []edit{
+		{inMachine + "run.go", "start.GivenUp = a.givenUp", ""},
+	}},
+	holderTooth("an outage counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAnOutageOfTheMajority", "up <= len(m.cfg.Voters)/2", "up < 0"),
+	holderTooth("a new process is not heard", "TestAHolderThatHasRestartedIsNotLost", ", m.hearsSuccessor(mb):", ":"),
+	holderTooth("its last start is forgotten", "TestAnOutdatedFinalStampStaysOutdatedWhenTheHolderLeaves", "m.lastDataOn(b,", "m.dataOn(b,"),
+	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return stamp.Crashed", "return stamp.Lost"),
+	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return stamp.Lost", "return stamp.Crashed"),
+	holderTooth("a copy that lags replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && m.dataOn(h.app, n).Lag == 0", ""),
 	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
 	dataTooth("foreign data passes", "rule.go", "case s.ID != last.ID:", "case false:"),

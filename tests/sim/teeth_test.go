@@ -33,6 +33,7 @@ type tooth struct {
 
 	singleton bool // the simulation is that of tests/sim/singleton
 	rehearse  bool // the simulation has rehearsals
+	copies    bool // the simulation counts lost writes
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -139,7 +140,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse))
+		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")

@@ -22,6 +22,7 @@ type call struct {
 	at    Time
 
 	inCluster bool
+	losesData bool
 	then      func(*machine.Refusal) // gets the answer; may be nil
 }
 
@@ -38,8 +39,9 @@ func (w *World) commandThen(a *simNode, c machine.Command, then func(*machine.Re
 	}
 	w.Stats.Commands++
 	c.ID = machine.CallID(w.Stats.Commands)
+	c.LoseData = w.losesData(c.Verb)
 	alone := w.round.faults && w.work.happens(0.05)
-	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now, c.Cluster, then}
+	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now, c.Cluster, c.LoseData, then}
 	if c.Verb == machine.VerbStop {
 		a.stops[w.Knobs.headOf(c.App)]++
 	}
@@ -124,7 +126,7 @@ func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 	for i, s := range w.Knobs.Specs {
 		other := *s
 		other.Groups, other.Takeover = w.list(i), drawTakeover(w.work)
-		if other.Timeout > 0 {
+		if other.Timeout > 0 && !w.Knobs.Copies { // see timeoutOf
 			other.Timeout = policy.Timeout(w.work.upTo(time.Duration(other.Timeout)))
 		}
 		if w.Knobs.head(i) != i {

@@ -50,6 +50,9 @@ type World struct {
 	runID       uint64
 	moved       []bool // by app: whether a takeover command has moved the app
 
+	datasets map[policy.App]*dataset // only with Knobs.Copies
+	claims   map[string]bool         // by the ID of the write; see noteClaim
+
 	newFiles     bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
 	lacksWitness bool // in this calm, nodes may have to wait for Lease.Grace
 	fewAreUp     bool // in this calm, half of the panel may be down
@@ -120,6 +123,9 @@ type Stats struct {
 	Local, Switched, Loads, Refiled                            int
 	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
 	Rehearsals, Trials, Returns                                int
+	DataWrites, LostWrites, CompleteMoves, WrongData, Undone   int
+
+	Losses [lossReasons]int
 }
 
 // Add adds the counts of another simulation.
@@ -127,6 +133,9 @@ func (s *Stats) Add(o Stats) {
 	a, b := s.all(), o.all()
 	for i := range a {
 		*a[i] += *b[i]
+	}
+	for i, n := range o.Losses {
+		s.Losses[i] += n
 	}
 }
 
@@ -144,6 +153,7 @@ func (s *Stats) all() []*int {
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
 		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 		&s.Rehearsals, &s.Trials, &s.Returns,
+		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
 	}
 }
 
@@ -171,6 +181,7 @@ func New(seed uint64, k *Knobs) *World {
 		lastEnd: map[policy.Key]storedDeath{}, survived: map[policy.Death]bool{}, reported: map[string]bool{},
 	}
 	w.makeHosts()
+	w.makeDatasets()
 	w.round = calm()
 	return w
 }
@@ -321,6 +332,9 @@ func (w *World) step(a *simNode, ev machine.Input) {
 	if p, ok := ev.(machine.Pulsed); ok {
 		w.check.Answered(a.pid, p.Pulse)
 	}
+	if w.Knobs.Copies {
+		w.noteNews(a, ev)
+	}
 	a.inbox = append(a.inbox, ev)
 	if _, timer := ev.(machine.Tick); timer || w.Knobs.Turn == 0 {
 		w.turn(a)
@@ -400,6 +414,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 	case machine.Write:
 		w.checkTakeover(a, act)
 		w.checkRehearsalWrite(a, act)
+		w.noteClaim(a, act)
 		w.send(a, act)
 	case machine.Read:
 		w.read(a, act)

@@ -1,0 +1,348 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// With Knobs.Copies, each app writes to a directory, and the standbys copy it now and then. This file does the work of
+// manager/internal/stamps, with the real rule. The file losses.go has the checks.
+
+// WithCopies gives the apps directories. It turns off the faults after which regent promises nothing about data.
+func (k *Knobs) WithCopies() {
+	k.Copies, k.Orders, k.Data = true, true, false
+	k.BucketLoss, k.Rollback, k.Corruption, k.Sleeps, k.Twin, k.Mixed = false, false, false, false, false, false
+	k.Busy = 0.3 // so that an app often runs for long enough to be copied
+}
+
+const (
+	dirName     = "/data"
+	stampEvery  = time.Minute
+	stampMaxLag = 15 * time.Minute
+	lookMax     = 2 * time.Second // between two looks at a directory
+)
+
+// content is what no node can see: the writes in a directory.
+type content struct {
+	writes int
+	last   int // identifies the last write
+}
+
+type directory struct {
+	content
+	stamp stamp.Stamp
+	wiped bool
+}
+
+// dataset is the data of one app on all nodes.
+type dataset struct {
+	app    policy.App
+	shared bool
+	dirs   []*directory // by node
+	record stamp.Record
+	truth
+	writer *run // the instance that has begun last
+}
+
+// truth says where the app has last started, and what it has written.
+type truth struct {
+	holder *simNode
+	latest content
+}
+
+// knowledge belongs to one node process.
+type knowledge struct {
+	bootedAt Time
+	stampers map[policy.App]*stamper
+	news     []news                       // by node
+	records  map[policy.Key]policy.Record // the newest that have arrived
+}
+
+// stamper is what one node process knows about one dataset.
+type stamper struct {
+	watched stamp.Record
+	told    stamp.Report
+	epoch   policy.Epoch // of the last start
+	written stamp.Entry
+	unsaved bool
+	before  *baseline // nil: there is nothing to undo
+	excuse  excuse    // at the last claim
+}
+
+type baseline struct {
+	stamp.Before
+	truth
+}
+
+func (w *World) makeDatasets() {
+	if !w.Knobs.Copies {
+		return
+	}
+	w.datasets, w.claims = map[policy.App]*dataset{}, map[string]bool{}
+	for _, s := range w.Knobs.Specs {
+		d := &dataset{app: s.App, shared: w.data.happens(0.15)}
+		dir := &directory{}
+		for range w.nodes {
+			if !d.shared {
+				dir = &directory{}
+			}
+			d.dirs = append(d.dirs, dir)
+		}
+		w.datasets[s.App] = d
+	}
+}
+
+func (d *dataset) found(a *simNode) []stamp.Found {
+	dir := d.dirs[a.index]
+	return []stamp.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared}}
+}
+
+func (w *World) date() policy.Time { return policy.TimeOf(realBegin.Add(w.now)) }
+
+func (w *World) reachesStore(a *simNode) bool {
+	return !a.unreachable(true) && !a.unanswerable(true) && w.now >= w.round.outage
+}
+
+func (w *World) hasLease(a *simNode) bool { return a.m.Fence() > a.host.clock.read(w.now) }
+
+// onNode calls f after d in the node's present process. The call waits while the node is frozen.
+func (w *World) onNode(a *simNode, d time.Duration, f func()) {
+	w.schedule(event{at: w.now + d, kind: kindCall, node: a.index, pid: a.pid, what: f})
+}
+
+func (w *World) traceData(a *simNode, d *dataset, what string) {
+	if w.trace.on {
+		w.trace.line(w, a.name, "DATA", "%s: %s: %+v", d.app, what, *d.dirs[a.index])
+	}
+}
+
+// watchData begins the looks of a new node process.
+func (w *World) watchData(a *simNode) {
+	if !w.Knobs.Copies {
+		return
+	}
+	a.knowledge = knowledge{w.now, map[policy.App]*stamper{}, make([]news, len(w.nodes)), map[policy.Key]policy.Record{}}
+	for _, s := range w.Knobs.Specs {
+		a.stampers[s.App] = &stamper{}
+	}
+	hasRead := false
+	var look func()
+	look = func() {
+		hasRead = hasRead || a.heartbeat.Session != "" && w.reachesStore(a)
+		for _, s := range w.Knobs.Specs {
+			w.keepStamping(a, w.datasets[s.App])
+			if hasRead && slices.Contains(w.specOf(s).Nodes(), a.name) {
+				w.lookAtData(a, w.datasets[s.App])
+			}
+		}
+		w.onNode(a, w.data.upTo(lookMax), look)
+	}
+	look()
+}
+
+func (w *World) lookAtData(a *simNode, d *dataset) {
+	st := a.stampers[d.app]
+	if w.reachesStore(a) && !w.data.happens(w.round.lag) {
+		w.undoFailedStart(a, d)
+		st.watched = d.record
+	}
+	if report := stamp.Judge(st.watched, a.name, d.found(a)); report != st.told {
+		st.told = report
+		w.tell(a, 0, machine.DataChecked{App: d.app, Report: report})
+	}
+}
+
+// takeData reports whether the instance may execute its command. If not, its start fails or tries again.
+func (w *World) takeData(r *run) bool {
+	a, d := r.node, w.datasets[r.app]
+	if d == nil {
+		return true
+	}
+	st := a.stampers[r.app]
+	restart := st.epoch == r.epoch
+	if a.frozen || !w.hasLease(a) || !restart && !w.reachesStore(a) {
+		w.onNode(a, 200*time.Millisecond, func() { w.exec(r) })
+		return false
+	}
+	start := stamp.Start{Node: a.name, Epoch: r.epoch, Now: w.date(), NewID: w.id, Unstamped: stampEvery, GivenUp: r.givenUp}
+	entries, err := stamp.Begin(d.record, start, d.found(a))
+	if err != nil {
+		w.traceData(a, d, err.Error())
+		w.Stats.WrongData++
+		r.waiting, r.wrongData = false, true
+		w.plan(r, 0, endFailed)
+		return false
+	}
+	w.checkLoss(a, d)
+	if !restart {
+		st.before = nil
+		if record, found := stamp.AsSeen(d.record, d.found(a)); stamp.MayUndo(record, start, found[0]) {
+			st.before = &baseline{stamp.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp}, d.truth}
+		}
+	}
+	d.truth, d.writer = truth{a, d.dirs[a.index].content}, r
+	st.epoch = r.epoch
+	w.stamp(a, d, entries[0].Stamp)
+	return true
+}
+
+func (w *World) stamp(a *simNode, d *dataset, s stamp.Stamp) {
+	st := a.stampers[d.app]
+	d.dirs[a.index].stamp = s
+	st.written, st.unsaved = stamp.Entry{Stamp: s}, true
+	w.traceData(a, d, "stamped")
+	w.saveStamp(a, d)
+}
+
+func (w *World) saveStamp(a *simNode, d *dataset) {
+	if st := a.stampers[d.app]; st.unsaved && w.reachesStore(a) && w.hasLease(a) {
+		d.record.Dirs, d.record.Accepted = map[string]stamp.Entry{dirName: st.written}, ""
+		st.unsaved = false
+	}
+}
+
+func (w *World) keepStamping(a *simNode, d *dataset) {
+	r := d.writer
+	if r == nil || r.gone || r.pid != a.pid || r.ice != notOnIce {
+		return
+	}
+	w.writeData(r)
+	if last := a.stampers[d.app].written; w.date().Sub(last.Time) >= stampEvery && w.hasLease(a) {
+		w.stamp(a, d, last.Later(w.date()))
+	}
+	w.saveStamp(a, d)
+}
+
+// writeData makes one acknowledged write.
+func (w *World) writeData(r *run) {
+	d := w.datasets[r.app]
+	if d == nil || d.writer != r || !r.up {
+		return
+	}
+	w.Stats.DataWrites++
+	d.latest = content{d.latest.writes + 1, w.Stats.DataWrites}
+	d.dirs[r.node.index].content = d.latest
+	r.node.stampers[r.app].before = nil
+}
+
+// releaseData leaves the final stamp. Sometimes a standby copies it at once.
+func (w *World) releaseData(r *run) {
+	a, d := r.node, w.datasets[r.app]
+	if d == nil || d.writer != r || a.frozen || !w.hasLease(a) {
+		return
+	}
+	w.writeData(r)
+	final := a.stampers[r.app].written.Later(w.date())
+	final.Final = final.Start
+	w.stamp(a, d, final)
+	if w.round.faults && w.data.happens(0.2) {
+		w.copyData(d, pick(w.data, w.nodes...))
+	}
+}
+
+func (w *World) undoFailedStart(a *simNode, d *dataset) {
+	st := a.stampers[d.app]
+	if st.before == nil || !d.writer.gone || d.record.Accepted != "" || d.record.Dirs[dirName] != st.written {
+		return
+	}
+	if !slices.ContainsFunc(a.m.Status().Apps, func(s status.App) bool { return s.Name == d.app && s.FailedHere }) {
+		return
+	}
+	d.record = stamp.Undo(d.record, map[string]stamp.Before{dirName: st.before.Before})
+	d.truth = st.before.truth
+	st.before, st.epoch = nil, 0
+	w.Stats.Undone++
+	w.traceData(a, d, "undone")
+}
+
+func (w *World) copyData(d *dataset, to *simNode) {
+	from := d.holder
+	if d.shared || from == nil || from == to || from.pid == 0 || d.dirs[from.index].wiped {
+		return
+	}
+	*d.dirs[to.index] = *d.dirs[from.index]
+	w.traceData(to, d, "copied")
+}
+
+// beginDataFaults adds copies to a storm, and the faults that matter most to them.
+func (w *World) beginDataFaults() {
+	c := w.data
+	anyData := func() *dataset { return w.datasets[pick(c, w.Knobs.Specs...).App] }
+	w.duringStorm(c.scale(time.Second, 20*time.Second), func() { w.copyData(anyData(), pick(c, w.nodes...)) })
+	w.duringStorm(10*time.Minute, func() { w.wipeData(anyData(), pick(c, w.nodes...)) })
+	w.duringStorm(5*time.Minute, func() { w.acceptData(anyData(), pick(c, w.nodes...)) })
+	anyHolder := func() *simNode { return cmp.Or(anyData().holder, w.nodes[0]) }
+	w.duringStorm(4*time.Minute, func() {
+		a := anyHolder()
+		if c.happens(0.5) {
+			w.shutdown(a)
+		} else {
+			w.strikeReboot(a.host)
+		}
+		w.keepDown(a)
+	})
+	w.duringStorm(20*time.Minute, func() { // a power failure
+		for _, h := range w.hosts {
+			w.strikeReboot(h)
+		}
+		w.keepDown(anyHolder())
+	})
+}
+
+func (w *World) duringStorm(every time.Duration, do func()) {
+	number := w.round.number
+	w.after(w.data.mean(every), func() {
+		if w.round.number == number {
+			do()
+			w.duringStorm(every, do)
+		}
+	})
+}
+
+// keepDown delays the node's next boot, at most until the calm.
+func (w *World) keepDown(a *simNode) {
+	d := w.data.scale(10*time.Second, 2*returnWait)
+	a.downUntil = w.now + d
+	w.after(d, func() { w.boot(a) })
+}
+
+// wipeData replaces the disk of a node that is down, unless no other node has any data.
+func (w *World) wipeData(d *dataset, a *simNode) {
+	dir := d.dirs[a.index]
+	isSpare := func(other *directory) bool { return other != dir && !other.wiped }
+	if a.pid == 0 && a.left == 0 && d.holder != nil && d.record.Accepted == "" && slices.ContainsFunc(d.dirs, isSpare) {
+		*dir = directory{wiped: true}
+		w.traceData(a, d, "wiped")
+	}
+}
+
+// acceptData is the command "regent accept".
+func (w *World) acceptData(d *dataset, a *simNode) {
+	group := w.groupOf(d.app)
+	refuses := func(d *dataset) bool { return d.writer == nil || !d.writer.gone || d.dirs[a.index].wiped }
+	if a.pid == 0 || slices.ContainsFunc(group, refuses) {
+		return
+	}
+	for _, d := range group {
+		d.record.Accepted = a.name
+		w.traceData(a, d, "accepted")
+	}
+}
+
+// groupOf includes the group's job.
+func (w *World) groupOf(app policy.App) (group []*dataset) {
+	names := w.Knobs.Specs[0].Together
+	if !slices.Contains(names, app) {
+		names = []policy.App{app}
+	}
+	for _, name := range names {
+		group = append(group, w.datasets[name])
+	}
+	return group
+}

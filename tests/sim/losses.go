@@ -165,7 +165,7 @@ func (w *World) timeoutOf(d *dataset) policy.Timeout {
 // waitsForEver reports whether the app has no failover, or its next start is a command.
 func (w *World) waitsForEver(d *dataset) bool {
 	rec := w.appRecord(w.groupOf(d.app)[0].app)
-	return w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone
+	return w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone || rec.Want == policy.WantStopped
 }
 
 // losesData adds --lose-data to some commands.

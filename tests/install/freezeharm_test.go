@@ -87,7 +87,7 @@ func TestOwnerLosesOnlyTheOtherNodes(t *testing.T) {
 			} else {
 				c.hub.installNATS(t)
 			}
-			c.hub.asRoot(t, behindFirewall+"; systemd-run stock-nats -p 4333")
+			c.hub.asRoot(t, behindFirewall+"; systemd-run stock-nats -a 10.0.0.99 -p 4333")
 			c.start(t, "{command: [python3, "+member+", work]}", prepare)
 			c.a.awaits(t, "cat /run/member", "PONG")
 			longPause(t, c)
@@ -136,6 +136,20 @@ func TestOwnerLosesOnlyTheOtherNodes(t *testing.T) {
 		c.hub.asRoot(t, behindFirewall+`; systemd-run bash -c 'while sleep 0.5; do (: </dev/tcp/10.0.0.1/80); done'`)
 		longPause(t, c)
 		losesOnlyTheOthers(portRefuses)(t, c)
+	})
+	t.Run("idle connection of a container", func(t *testing.T) {
+		const project = `services:
+  front: {image: worker, cap_drop: [ALL], command: [sh, -c, 'sleep 1d | busybox nc 10.0.0.99 4333 & exec worker front']}`
+		const clients = "ss -Htn state established sport 4333"
+		c := bootCluster(t, "worker")
+		c.hub.installNATS(t)
+		c.hub.asRoot(t, behindFirewall+"; systemd-run stock-nats -a 10.0.0.99 -p 4333")
+		c.start(t, "{compose: /srv/web/compose.yaml}", withDocker(t, project))
+		c.hub.awaits(t, clients, "10.0.0.1:")
+		longPause(t, c)
+		losesOnlyTheOthers(func(t *testing.T, c *cluster, _ *machine) {
+			c.hub.awaits(t, clients+" dst 10.0.0.1 | wc -l", "0")
+		})(t, c)
 	})
 	t.Run("the key freeze", func(t *testing.T) {
 		c := newCluster(t, "python3", "{command: [python3, -m, http.server, '80'], freeze: 60s}", "")

@@ -21,14 +21,10 @@ import (
 func dirOf(pid int) string { return "/proc/" + strconv.Itoa(pid) }
 
 func holdingsOf(pids []int) holdings {
-	h := holdings{sockets: map[uint64]bool{}}
-	containers := oneOfEachNetwork(pids)
-	local := unixSockets(append(containers, os.Getpid()))
+	h := holdings{sockets: map[uint64]bool{}, containers: oneOfEachNetwork(pids)}
+	local := unixSockets(append([]int{os.Getpid()}, h.containers...))
 	for _, pid := range pids {
 		h.addFiles(dirOf(pid), local)
-	}
-	for _, pid := range containers {
-		h.addPeers(dirOf(pid))
 	}
 	return h
 }
@@ -85,18 +81,6 @@ func unixSockets(pids []int) map[uint64]procfs.NetUNIXType {
 	return all
 }
 
-func (h *holdings) addPeers(process string) {
-	proc, err := procfs.NewFS(process)
-	if err != nil {
-		return
-	}
-	v4, _ := proc.NetTCP()
-	v6, _ := proc.NetTCP6() // IPv6 may be off
-	for _, s := range slices.Concat(v4, v6) {
-		h.peers = append(h.peers, endpoint(s.RemAddr, uint16(s.RemPort), 0))
-	}
-}
-
 // oneOfEachNetwork returns a process for each network namespace but that of the node.
 func oneOfEachNetwork(pids []int) (found []int) {
 	own, _ := os.Readlink(dirOf(os.Getpid()) + "/ns/net")
@@ -122,18 +106,22 @@ func isOnLAN(l netlink.Link) bool {
 	return inUse && slices.Contains([]string{"macvlan", "ipvlan", "vlan", "device"}, l.Type())
 }
 
-// linksOf needs root, and so does attaching a container to the LAN.
 func linksOf(pid int) []netlink.Link {
-	network, err := netns.GetFromPid(pid)
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = network.Close() }()
-	inside, err := netlink.NewHandleAt(network, syscall.NETLINK_ROUTE)
+	inside, err := enter(pid, syscall.NETLINK_ROUTE)
 	if err != nil {
 		return nil
 	}
 	defer inside.Close()
 	links, _ := inside.LinkList()
 	return links
+}
+
+// enter opens the network of a container. That needs root. The connections of a rootless container belong to a helper outside of it.
+func enter(pid, family int) (*netlink.Handle, error) {
+	network, err := netns.GetFromPid(pid)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = network.Close() }()
+	return netlink.NewHandleAt(network, family)
 }

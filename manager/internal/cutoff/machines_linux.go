@@ -45,13 +45,28 @@ type peers struct {
 	talking          []netip.AddrPort // they have just sent something, so they need no question
 }
 
-func findPeers(apps []*frozenApp) (p peers) {
+// tcpSockets returns those of the machine, and those of the apps' containers.
+func tcpSockets(apps []*frozenApp) []*netlink.InetDiagTCPInfoResp {
+	all := tcpSocketsIn(new(netlink.Handle))
 	for _, app := range apps {
-		p.ofApps = append(p.ofApps, app.peers...)
+		for _, pid := range app.containers {
+			if inside, err := enter(pid, syscall.NETLINK_INET_DIAG); err == nil {
+				all = append(all, tcpSocketsIn(inside)...)
+				inside.Close()
+			}
+		}
 	}
-	v4, _ := netlink.SocketDiagTCPInfo(syscall.AF_INET)
-	v6, _ := netlink.SocketDiagTCPInfo(syscall.AF_INET6)
-	for _, found := range slices.Concat(v4, v6) {
+	return all
+}
+
+func tcpSocketsIn(network *netlink.Handle) []*netlink.InetDiagTCPInfoResp {
+	v4, _ := network.SocketDiagTCPInfo(syscall.AF_INET)
+	v6, _ := network.SocketDiagTCPInfo(syscall.AF_INET6)
+	return append(v4, v6...)
+}
+
+func findPeers(apps []*frozenApp) (p peers) {
+	for _, found := range tcpSockets(apps) {
 		s := found.InetDiagMsg
 		if s.State != netlink.TCP_ESTABLISHED && s.State != netlink.TCP_CLOSE_WAIT {
 			continue

@@ -5,7 +5,6 @@ package cutoff
 import (
 	"context"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -24,9 +23,9 @@ type Servers interface {
 
 // holdings are what the kernel keeps for the processes of a frozen app.
 type holdings struct {
-	matter  bool             // a successor could miss something
-	sockets map[uint64]bool  // by inode
-	peers   []netip.AddrPort // of its containers; the machine's list of sockets lacks them
+	matter     bool            // a successor could miss something
+	sockets    map[uint64]bool // by inode
+	containers []int           // a process of each that has its own network
 }
 
 // frozenApp is one call of Watch.

@@ -28,7 +28,8 @@ type Survey struct {
 	Running    []RunningUnit `json:"running,omitempty"`
 	Unreleased []string      `json:"unreleased,omitempty"` // units that the node has taken from systemd, and that the files no longer name
 
-	Storage map[policy.App]string `json:"storage,omitempty"` // what a Compose project fails to say about its data
+	Storage map[policy.App]string     `json:"storage,omitempty"` // what a Compose project fails to say about its data
+	Heirs   map[policy.App]policy.App `json:"heirs,omitempty"`   // for a dropped app, the new app that names its data
 }
 
 // RunningUnit is a unit of the files that runs without regent.
@@ -56,9 +57,28 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 	for _, a := range used.Apps {
 		if a.Defined() && !slices.Contains(s.Apps, a.Name) {
 			s.Dropped = append(s.Dropped, a.Name)
+			if heir := heirOf(a, used, files); heir != "" {
+				s.Heirs = put(s.Heirs, a.Name, heir)
+			}
 		}
 	}
 	return s
+}
+
+// heirOf returns a new app of the files that has a directory or a volume of a dropped app, or "".
+func heirOf(dropped App, used, files *Config) policy.App {
+	for _, a := range files.Apps {
+		shares := func(s Storage) bool {
+			return slices.Contains(dropped.Data, s) && (!s.IsVolume() || a.Compose == dropped.Compose)
+		}
+		if !slices.ContainsFunc(a.Data, shares) {
+			continue
+		}
+		if _, known := used.App(a.Name); !known {
+			return a.Name
+		}
+	}
+	return ""
 }
 
 // TakesUnit reports whether a node with this configuration takes a unit from systemd.

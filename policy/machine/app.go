@@ -41,6 +41,7 @@ type app struct {
 	fitness      fitness.State
 	data         stamp.Report // see DataChecked
 	holderData   stamp.Report // the last report of another node that had the data; it outlasts that node
+	releasedAt   policy.Time  // when this node learned that the app is free; 0: another node has it
 	givenUp      node.Name    // see noteGivenUp
 	about        About        // without What
 	local
@@ -335,6 +336,11 @@ func (m *Machine) learnApp(c policy.Record) {
 	}
 	if c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
 		a.fitness.StartedElsewhere(m.now)
+	}
+	if owner := c.App.Owner; owner.Empty() && (a.last == nil || !a.last.Owner.Empty() || a.last.High != c.App.High) {
+		a.releasedAt = m.cfg.Wall()
+	} else if !owner.Empty() && owner.Node != m.cfg.Self {
+		a.releasedAt = 0
 	}
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0

@@ -42,6 +42,8 @@ func (a *app) dataReport() stamp.Report {
 	}
 	r := a.data
 	r.Vanished = r.State == stamp.Unfit && a.hasClaimed
+	r.Incomplete = r.Incomplete && !a.wasCopiedAtRest()
+	r.Copied = 0 // no heartbeat has it
 	return r
 }
 

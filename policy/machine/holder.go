@@ -132,9 +132,6 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 	if n == m.cfg.Self && head.acceptsLoss() {
 		return true
 	}
-	if m.leavesNoFinalStamp(h) && head.startedAgain() && m.isDrained(h.holder) && m.dataOn(h.app, n).Lag == 0 {
-		return true // the steps "stop, copy, drain, start" of that version
-	}
 	ends := m.waitEnds(h)
 	return ends != never && m.passed(ends) && !m.hasCompleteStandby(h, n)
 }
@@ -157,6 +154,11 @@ func (m *Machine) hasCompleteStandby(h holding, n node.Name) bool {
 // acceptsLoss reports whether an operator has brought the app here although that loses data.
 func (a *app) acceptsLoss() bool {
 	return a.take == takeCommand && a.losesData || a.claim != nil && a.claim.losesData
+}
+
+// wasCopiedAtRest stands in for the final stamp that version 0.4.0 lacks: this node has got the last stamp after the app's release.
+func (a *app) wasCopiedAtRest() bool {
+	return a.releasedAt != 0 && a.data.Copied > a.releasedAt && a.data.Lag == 0
 }
 
 // leavesNoFinalStamp reports whether the holder runs version 0.4.0.
@@ -233,7 +235,7 @@ func (m *Machine) noteGivenUp(a *app) {
 	for _, b := range m.groupOrSelf(a) {
 		h := holding{b, b.data.Holder}
 		b.givenUp = ""
-		if h.holder != "" && m.givesUp(h, m.cfg.Self) {
+		if h.holder != "" && (b.wasCopiedAtRest() || m.givesUp(h, m.cfg.Self)) {
 			b.givenUp = h.holder
 		}
 	}

@@ -27,3 +27,17 @@ func TestTheOnlyNodeWithAllDataStaysInTheList(t *testing.T) {
 		}
 	}
 }
+
+func TestARenamedAppNeedsCompleteCopies(t *testing.T) {
+	for _, incomplete := range []bool{false, true} {
+		s := newScene()
+		for i := range s.files {
+			s.used[i] = strings.Replace(onlyDB, "[db]", "[db], data: /srv/rows", 1)
+			s.files[i] = strings.ReplaceAll(s.used[i], "db", "shop")
+		}
+		s.doc.Apps[0].Candidates = []status.Candidate{{Node: "b@h", Standing: status.StandingPriority, Incomplete: incomplete}}
+		if _, refusals := Decide(&s.doc, s.nodes(t)); (len(refusals) > 0) != incomplete {
+			t.Errorf("with an incomplete copy %t: got %+v", incomplete, refusals)
+		}
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -130,10 +129,6 @@ func (p *planner) planReloads() {
 func (p *planner) planMoves() {
 	for _, s := range p.wanted {
 		a := p.status(s.App)
-		if leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+phrase.ToMoveData(s.App, s.Nodes()[0]),
-				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
-		}
 		if a.Node == "" || !a.ShouldRun() || p.service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
 			continue
 		}
@@ -148,15 +143,6 @@ func (p *planner) planMoves() {
 			p.note("%s stays on %s. To move it now, run: regent takeover %[1]s --to %[3]s", s.App, a.Node, to)
 		}
 	}
-}
-
-// leavesData reports whether a new list drops the only node that has all of the app's data.
-func leavesData(a *status.App, s policy.Spec) bool {
-	staysComplete := func(c status.Candidate) bool {
-		return c.LagMS != nil && !c.Incomplete && c.Standing != status.StandingNoData && slices.Contains(s.Nodes(), c.Node)
-	}
-	isDropped := a.Candidate(a.DataOn).Node != "" && !slices.Contains(s.Nodes(), a.DataOn)
-	return isDropped && a.Candidate(a.DataOn).Standing != status.StandingAbsent && !slices.ContainsFunc(a.Candidates, staysComplete)
 }
 
 // standsBy reports whether a node will be a standby of the app. A node that is new in the list follows the cluster's start.

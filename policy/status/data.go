@@ -45,6 +45,7 @@ func (a *App) dataLines() []string {
 	}
 	loss := phrase.WouldLose(a.Name, to, a.DataOn)
 	switch {
+	case a.LastExit != nil && a.LastExit.Node != a.DataOn && a.Node == "": // the holder may well run it
 	case a.State == AppBackoff, a.State == AppFailed, a.Cause == CauseEnded, a.Cause == CauseCleanup:
 		return []string{loss + ". " + phrase.ToAcceptLoss(a.Name, to)}
 	case a.Node != "" && a.Check+a.Ineligible != "":

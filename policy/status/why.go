@@ -100,7 +100,11 @@ func (d *Document) Explain(a *App) Why {
 		if c.LagWords() != "" {
 			text += "; its data is " + c.LagWords()
 		}
-		if command := c.advice(); command != "" && a.State != AppStopped && a.Cause != CauseStore {
+		command := c.advice()
+		if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
+			command = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
+		}
+		if command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
 		w.Candidates = append(w.Candidates, WhyNode{c, text, d.pastText(a, c)})

@@ -120,13 +120,13 @@ func TestOnlyStopCopyDrainStartLeavesAHolderOf040(t *testing.T) {
 		c.node("n1").findsData(ownDataIn040)
 		c.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "lose")
 		c.order("n2", stopInCluster, "ok")
-		behind := incompleteCopy
-		behind.Lag = policy.Duration(time.Second)
-		c.node("n2").findsData(behind)
-		want := "n3"
-		if !copied {
-			c.node("n3").findsData(behind)
-			want = "n1"
+		earlier, later := incompleteCopy, incompleteCopy // both have the last stamp
+		earlier.Copied, later.Copied = 1, 1<<60
+		c.node("n2").findsData(earlier)
+		want := "n1"
+		if copied {
+			c.node("n3").findsData(later)
+			want = "n3"
 		}
 		c.order("n2", drain("n1"), "ok")
 		c.node("n2").call(startInCluster)

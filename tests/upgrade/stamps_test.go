@@ -98,8 +98,8 @@ func TestAPlannedMoveWorksBesideARelease(t *testing.T) {
 			from, to, before := move[0], move[1], s.epoch()
 			s.awaitStanding(node.Name(to), status.StandingNoData)
 			s.do("stop", "web")
+			s.do("drain", from) // afterwards, even a slow standby knows of the stop
 			s.copy(from, to)
-			s.do("drain", from)
 			s.Run("start", "web") // it fails if the standby has not looked at its first copy yet
 			s.awaitRun(to, before)
 			s.do("undrain", from)

@@ -23,12 +23,13 @@ type Report struct {
 	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
 	Late    bool            `json:"-"`               // a start may bring those, so the node waits for no node that is down
 
-	Holder     node.Name `json:"holder,omitempty"`     // the node with all of the data; version 0.4.0 names none
-	Holds      bool      `json:"holds,omitempty"`      // this node is the holder of a directory, and has not lost it
-	Incomplete bool      `json:"incomplete,omitempty"` // only with Fit: a directory may lack the holder's latest writes
-	Final      bool      `json:"final,omitempty"`      // a directory is a copy with the final stamp
-	Vanished   bool      `json:"vanished,omitempty"`   // only with Unfit: the node has had the data since its boot
-	Accepted   bool      `json:"-"`                    // an operator has accepted the data of this node
+	Holder     node.Name   `json:"holder,omitempty"`     // the node with all of the data; version 0.4.0 names none
+	Holds      bool        `json:"holds,omitempty"`      // this node is the holder of a directory, and has not lost it
+	Incomplete bool        `json:"incomplete,omitempty"` // only with Fit: a directory may lack the holder's latest writes
+	Final      bool        `json:"final,omitempty"`      // a directory is a copy with the final stamp
+	Vanished   bool        `json:"vanished,omitempty"`   // only with Unfit: the node has had the data since its boot
+	Copied     policy.Time `json:"-"`                    // the earliest Found.Copied
+	Accepted   bool        `json:"-"`                    // an operator has accepted the data of this node
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -78,7 +79,10 @@ func (r Report) withHolder(record Record, self node.Name, found []Found) Report 
 	for _, name := range slices.Sorted(maps.Keys(record.Dirs)) { // for those that only a start can find
 		r.Holder = record.Dirs[name].Node
 	}
-	for _, f := range found {
+	for i, f := range found {
+		if i == 0 || f.Copied < r.Copied {
+			r.Copied = f.Copied
+		}
 		r.Holds = r.Holds || record.mayHold(self, f)
 		r.Final = r.Final || record.hasFinalStamp(f) && !f.Original
 		if !r.Incomplete {

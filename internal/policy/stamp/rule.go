@@ -25,6 +25,8 @@ type Found struct {
 	Unwritable string // why it could get no stamp
 	OutOfSight bool   // it is Unreadable, but probably intact, like a volume while Docker restarts
 	Original   bool   // Stamp is the file that its node has written, and no copy of it
+
+	Copied policy.Time // when a stamp of version 0.4.0 came into the directory, by the clock of this node; 0: it is a later one
 }
 
 // IsBlank reports whether the directory has neither data nor a stamp.

@@ -108,7 +108,7 @@ func (w *dataWatch) run(ctx context.Context) {
 			continue
 		}
 		tell(report)
-		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 {
+		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 && report.Copied == 0 {
 			next = next.Add(min(dataEvery, w.app.MaxLag/5) - suspectEvery)
 		}
 	}

@@ -120,7 +120,7 @@ func (o *opened) read(path string) (err error) {
 // isData reports whether a name in the top directory is the app's.
 func isData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, filePrefix) }
 
-// readStamp returns no stamp for a file that no node has written. It sets Original.
+// readStamp returns no stamp for a file that no node has written. It sets Original and Copied.
 func (o *opened) readStamp() (none stamp.Stamp, _ error) {
 	if info, err := o.root.Lstat(o.file); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
 		return none, nil
@@ -137,6 +137,9 @@ func (o *opened) readStamp() (none stamp.Stamp, _ error) {
 		return none, err
 	}
 	o.Original = isIn(s, f) || o.isRemote()
+	if info, err := f.Stat(); err == nil && s.File == (stamp.FileID{}) {
+		o.Copied = policy.TimeOf(changeTime(info))
+	}
 	return s.Stamp, nil
 }
 

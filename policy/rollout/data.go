@@ -1,0 +1,43 @@
+package rollout
+
+// Would a change lose data?
+
+import (
+	"slices"
+
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+func (p *planner) refuseLosses() {
+	for _, s := range p.wanted {
+		if a := p.status(s.App); leavesData(a, s) {
+			p.refuse("move the app first, and run the command again. "+phrase.ToMoveData(s.App, s.Nodes()[0]),
+				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
+		}
+	}
+	for i := range p.doc.Apps {
+		a := &p.doc.Apps[i]
+		for _, n := range p.nodes {
+			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, lacksData) {
+				p.refuse("keep the name. Or stop "+string(a.Name)+", copy its data to all standbys, and run the command again",
+					"%s could lose data: as a new app, it would not know which node has the latest data of %s", heir, a.Name)
+			}
+		}
+	}
+}
+
+func lacksData(c status.Candidate) bool { return c.Incomplete || c.Standing == status.StandingNoData }
+
+// leavesData reports whether a new list drops the only node that has all of the app's data. A lost node does not count.
+func leavesData(a *status.App, s policy.Spec) bool {
+	staysComplete := func(c status.Candidate) bool {
+		return c.LagMS != nil && !lacksData(c) && slices.Contains(s.Nodes(), c.Node)
+	}
+	holder := a.Candidate(a.DataOn)
+	if holder.Node == "" || holder.Standing == status.StandingAbsent && a.Cause != status.CauseAwaitsData {
+		return false
+	}
+	return !slices.Contains(s.Nodes(), holder.Node) && !slices.ContainsFunc(a.Candidates, staysComplete)
+}

@@ -188,10 +188,19 @@ func (s *Service) SetSession(session policy.Session) error {
 	if err != nil {
 		return err
 	}
-	_ = s.opts.Conn.FlushTimeout(time.Second) // so that the server always knows at least one of the two instances
 	old := s.instance
 	s.instance = next
-	return old.Stop()
+	if s.opts.Conn.FlushTimeout(time.Second) == nil { // so that the server always knows at least one of the two instances
+		return old.Stop()
+	}
+	// A reconnect renews even the subscriptions that nats.go is draining, and the server never learns of their end.
+	// It would then give half of all requests to the old instance.
+	go func() {
+		for bus.Sleep(s.ctx, time.Second) && !s.opts.Conn.IsConnected() {
+		}
+		_ = old.Stop() // fails only if the connection is closed
+	}()
+	return nil
 }
 
 // Stop refuses new requests, cancels the running ones, and returns when all are answered.

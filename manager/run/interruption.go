@@ -19,7 +19,7 @@ type interruption struct {
 func (i *Instance) AllowInterruptions(cause func() string, limit time.Duration) {
 	i.interruption.Store(&interruption{cause: cause, limit: limit})
 	go func() {
-		for shown, paused := "", false; async.Sleep(i.ending, 200*time.Millisecond) && !async.Closed(i.gone); {
+		for shown, paused := "", false; async.Sleep(i.ending, async.UntilBeat(200*time.Millisecond)) && !async.Closed(i.gone); {
 			if text := cause(); text != shown {
 				wasPaused := paused
 				if shown, paused = text, i.pausesChecks(); paused || wasPaused {

@@ -99,11 +99,11 @@ func (p App) openGate(ctx context.Context) error {
 	}
 	samehost.Unit(p.name).Unseal()
 	return systemd.With(ctx, sentry.Of(p.name), systemd.WorkMax, func(s systemd.Conn) error {
-		if all, _ := s.GetAllPropertiesContext(s.Ctx, p.spec.Slice); !strings.Contains(fmt.Sprint(all["Asserts"]), systemd.Condition.Of(p.name)) {
+		if all, _ := s.Other(p.spec.Slice).Properties(); !strings.Contains(fmt.Sprint(all["Asserts"]), systemd.Condition.Of(p.name)) {
 			return errors.Join(fmt.Errorf("systemd does not apply %s. Remove its drop-ins", sliceFileOf(p.name)), s.Reload())
 		}
-		_, _ = s.StartTransientUnitContext(s.Ctx, systemd.DisksDelay.Of(p.name), "ignore-dependencies", delay, nil) // it may run already
-		_, refused := s.StartTransientUnitContext(s.Ctx, s.Name, "replace", guard, nil)
+		_ = s.Other(systemd.DisksDelay.Of(p.name)).StartTransient(systemd.Alone, delay) // it may run already
+		refused := s.StartTransient(systemd.Replace, guard)
 		if active, err := s.Settle(); !active {
 			return cmp.Or(err, refused, fmt.Errorf("%s has not started. Run: journalctl -u '%[1]s'", s.Name))
 		}
@@ -127,9 +127,10 @@ func Release(ctx context.Context, name string) error {
 	}
 	samehost.Unit(name).Unseal()
 	err = cmp.Or(os.RemoveAll(inputDir.Of(name)), os.RemoveAll(reportOf(name)), os.RemoveAll(string(ledgerOf(name))), os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
-	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.FilesDir, ledgersDir} {
+	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), ledgersDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
+	systemd.RemoveFilesDir()
 	if err != nil || !hasSystemd {
 		return err
 	}

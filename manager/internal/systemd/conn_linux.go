@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/dbus"
+	wire "github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
 )
 
 // CgroupRoot is where the kernel shows the cgroups.
@@ -18,39 +21,57 @@ const CgroupRoot = "/sys/fs/cgroup"
 // ErrSilent means that systemd has not answered in time.
 var ErrSilent = errors.New("systemd does not answer. Run: systemctl status")
 
-// Conn is a connection to systemd, for one unit.
+// Conn asks systemd about one unit. Only one goroutine may use it.
 type Conn struct {
-	*dbus.Conn
-	Ctx  context.Context // ends with the connection
+	*talk
+	Ctx  context.Context
 	Name string
 }
 
-// With calls do() with a new connection. It starts over if the connection breaks, as in "systemctl daemon-reexec".
+// talk is one attempt of With.
+type talk struct {
+	line   *line // nil until the next call
+	broken bool  // a call has got no answer, so all later ones fail
+}
+
+// With calls do(), and starts over if the connection breaks, as in "systemctl daemon-reexec".
 func With(ctx context.Context, name string, limit time.Duration, do func(Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for patience := AnswerMax / 4; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		connected, hangUp := context.WithCancel(ctx)
-		unanswered := time.AfterFunc(patience, hangUp)
-		conn, err := dbus.NewSystemdConnectionContext(connected)
-		if err == nil {
-			_, _ = conn.SystemStateContext(connected)
-			unanswered.Stop()
-			err = do(Conn{conn, connected, name})
-		}
-		if connected.Err() != nil { // quick retries of many units would keep a busy systemd from answering any
-			patience = min(2*patience, WorkMax/2)
-		}
-		done := err == nil || conn != nil && connected.Err() == nil && conn.Connected() && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET)
-		if hangUp(); done {
+	for ; ctx.Err() == nil; async.Sleep(ctx, 50*time.Millisecond) {
+		t := &talk{}
+		err := do(Conn{t, ctx, name})
+		t.putDown()
+		if !t.broken && (err == nil || ctx.Err() == nil) {
 			return err
 		}
 	}
 	return ErrSilent
 }
 
+func (t *talk) putDown() {
+	if t.line != nil {
+		private.putDown(t.line)
+		t.line = nil
+	}
+}
+
+func (c Conn) call(path wire.ObjectPath, method string, args ...any) *wire.Call {
+	if c.line == nil && !c.broken {
+		c.line = private.pickUp()
+	}
+	if c.broken || !async.Receive(c.Ctx, c.line.dialed) || c.line.err != nil {
+		c.broken = true
+		return &wire.Call{Err: ErrSilent}
+	}
+	call := c.line.bus.Object(busName, path).CallWithContext(c.Ctx, method, 0, args...)
+	_, unsent := errors.AsType[*net.OpError](call.Err)
+	c.broken = call.Err != nil && (unsent || errors.Is(call.Err, wire.ErrClosed) || c.Ctx.Err() != nil || c.line.isBroken())
+	return call
+}
+
 // Other returns the same connection for another unit.
-func (c Conn) Other(name string) Conn { return Conn{c.Conn, c.Ctx, name} }
+func (c Conn) Other(name string) Conn { return Conn{c.talk, c.Ctx, name} }
 
 // Property returns a property of a unit, or the zero value.
 func Property[T any](all map[string]any, name string) T {
@@ -64,33 +85,42 @@ func HasJob(all map[string]any) bool {
 	return len(job) > 0 && job[0] != uint32(0)
 }
 
-// Await reads a state until it is the wanted one. Signals would be quicker, but get lost with a connection.
-func Await[S any](read func() (S, error), wanted func(S) bool) (S, error) {
-	for begin := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(begin)/10, Tick)) {
-		if state, err := read(); err != nil || wanted(state) {
-			return state, err
+// Await glances at the unit until done() is true or fails. Signals would be quicker, but get lost with a connection.
+func (c Conn) Await(done func(Glance) (bool, error)) error {
+	const shortPause = 10 * time.Millisecond
+	for begin := time.Now(); ; {
+		g, err := c.Glance()
+		if err != nil {
+			return err
 		}
+		if is, err := done(g); is || err != nil {
+			return err
+		}
+		pause := min(shortPause/2+time.Since(begin)/10, 2*Tick)
+		if pause > shortPause {
+			c.putDown()
+		}
+		async.Sleep(c.Ctx, pause)
 	}
 }
 
 // Settle waits until the unit has no job, and reports whether it is active then.
 func (c Conn) Settle() (active bool, _ error) {
-	read := func() (map[string]any, error) { return c.GetAllPropertiesContext(c.Ctx, c.Name) }
-	all, err := Await(read, func(all map[string]any) bool { return !HasJob(all) })
-	return Property[string](all, "ActiveState") == "active", err
+	err := c.Await(func(g Glance) (bool, error) {
+		active = g.Active == "active"
+		return g.Job == 0, nil
+	})
+	return active && err == nil, err
 }
 
 // Dismiss stops an auxiliary unit or a slice, and waits for that.
 func (c Conn) Dismiss() error {
-	_, err := c.StopUnitContext(c.Ctx, c.Name, "replace", nil)
+	err := c.Stop(Replace)
 	if err == nil {
 		_, err = c.Settle()
 	}
 	return err
 }
-
-// Reload makes systemd read the files of all units again.
-func (c Conn) Reload() error { return c.ReloadContext(c.Ctx) }
 
 // CheckMachine returns why no unit can be an app here.
 func CheckMachine() error {

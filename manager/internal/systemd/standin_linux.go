@@ -3,7 +3,6 @@ package systemd
 import (
 	"context"
 	"os/signal"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,6 +10,7 @@ import (
 // BecomeStandIn prepares this process for the work of a stand-in. The result ends at SIGTERM.
 func BecomeStandIn() context.Context {
 	ctx, _ := signal.NotifyContext(context.Background(), unix.SIGTERM)
+	private.takesTurns = true
 	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // the other threads still have the node's priority
 		_ = unix.Setpriority(unix.PRIO_PGRP, 0, 20-priority)
 	}
@@ -20,7 +20,8 @@ func BecomeStandIn() context.Context {
 // Tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,
 // the kernel sends a signal to the owner of the other end.
 func Tether(processes func() []int) {
-	for pipes := map[int][2]int{}; ; time.Sleep(Tick) {
+	stirs := NewStirs()
+	for pipes := map[int][2]int{}; ; stirs.Await(context.Background()) {
 		for _, pid := range processes() {
 			var ends [2]int
 			// For a moment, a new process is in the group of systemd.

@@ -23,7 +23,7 @@ const (
 	Forever   = time.Duration(1<<63 - 1) // somebody else limits the time
 )
 
-// Tick is how often a stand-in looks at the app's processes.
+// Tick is how often regent looks at the app's processes.
 const Tick = 100 * time.Millisecond
 
 // InterruptionMax is how long health checks pause for an app that is down while its stand-in lives.

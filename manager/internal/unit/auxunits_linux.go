@@ -30,14 +30,14 @@ func propertiesOf(aux systemd.AuxUnit, name string) []dbus.Property {
 // startAux starts those of these auxiliary units that don't run, and waits for the stop marker.
 func (s service) startAux(some ...systemd.AuxUnit) error {
 	for _, aux := range some {
-		name, mode := aux.Of(s.Name), "ignore-dependencies" // a hanging mount must not delay the start
+		name, mode := aux.Of(s.Name), systemd.Alone // a hanging mount must not delay the start
 		if aux == stopMarker {
-			mode = "replace"
+			mode = systemd.Replace
 		}
-		if _, err := s.StartTransientUnitContext(s.Ctx, name, mode, propertiesOf(aux, s.Name), nil); err != nil {
-			if st, _ := s.other(name).state(); !st.transient {
+		if err := s.Other(name).StartTransient(mode, propertiesOf(aux, s.Name)); err != nil {
+			if transient, _ := systemd.UnitProperty[bool](s.Other(name), "Transient"); !transient {
 				return fmt.Errorf("systemd refuses %s: %w", name, err)
-			} else if _, err = s.StartUnitContext(s.Ctx, name, mode, nil); err != nil {
+			} else if err = s.Other(name).Start(mode); err != nil {
 				return err
 			}
 		}

@@ -42,7 +42,6 @@ type state struct {
 	sockets                                              []string
 	commands                                             [][]string // of ExecStart
 
-	transient               bool
 	checksConditions        bool   // ExecCondition runs
 	invocation              string // each start has another
 	activeFrom, activeUntil uint64 // microseconds since the boot

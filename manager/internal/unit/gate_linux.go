@@ -96,14 +96,15 @@ func Release(ctx context.Context, name string) error {
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))
-	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), bolt.Of(name), halfStarted.Of(name), earlierWork.Of(name), emptyStartOf(name), systemd.FilesDir} {
+	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), bolt.Of(name), halfStarted.Of(name), earlierWork.Of(name), emptyStartOf(name)} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
+	systemd.RemoveFilesDir()
 	if err != nil || systemd.CheckMachine() != nil {
 		return err
 	}
 	return withService(ctx, name, systemd.WorkMax, func(s service) error {
-		_, _ = s.StopUnitContext(s.Ctx, systemd.SliceOf(name), "replace", nil)
+		_ = s.Other(systemd.SliceOf(name)).Stop(systemd.Replace)
 		return s.Reload()
 	})
 }

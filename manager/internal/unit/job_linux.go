@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
+	"time"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/systemd"
@@ -29,7 +31,7 @@ func startJob(ctx context.Context, name string) (st state, err error) {
 			done.allowed, err = true, systemd.MeetCondition(name)
 		case startUnit:
 			err = withService(ctx, name, systemd.Forever, func(s service) (err error) {
-				_, refused := s.StartUnitContext(s.Ctx, name, "replace", nil)
+				refused := s.Other(name).Start(systemd.Replace)
 				st, err = s.state()
 				return cmp.Or(refused, err)
 			})
@@ -42,11 +44,16 @@ func startJob(ctx context.Context, name string) (st state, err error) {
 // awaitJob returns nil if the unit has succeeded, or when ctx ends. While the unit has processes, systemd gets few questions.
 // seen is the stop marker of the start. A restart through systemd replaces it.
 func awaitJob(ctx context.Context, name string, st *state, seen os.FileInfo) error {
-	for ticks := 0; !st.atRest(); ticks++ {
+	stirs := systemd.NewStirs()
+	for asked := (time.Time{}); !st.atRest(); {
 		if !async.Sleep(ctx, systemd.Tick) {
 			return nil
 		}
-		if ticks%20 == 0 || len(samehost.Unit(name).Processes()) == 0 {
+		switch pids := samehost.Unit(name).Processes(); {
+		case slices.Contains(pids, st.mainPID) && os.SameFile(seen, markerOf(name)):
+			stirs.Await(ctx)
+		case len(pids) == 0, time.Since(asked) > 2*time.Second:
+			asked = time.Now()
 			if now, err := stateOf(ctx, name); err == nil {
 				*st = now
 			}

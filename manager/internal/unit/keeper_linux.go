@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
@@ -25,6 +25,8 @@ func (k Keeper) Keep(ctx context.Context) {
 		return
 	}
 	var logged, mounts, timer string
+	var inOrder string // what look() saw before the last round, if that has succeeded
+	var keptAt time.Time
 	round := func() {
 		if now, err := MountWarning(ctx, k.Name, systemd.WorkMax); err == nil {
 			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
@@ -33,7 +35,15 @@ func (k Keeper) Keep(ctx context.Context) {
 			mounts = now
 		}
 		timer = k.remarkTimer(ctx, timer)
+		seen := k.look(ctx)
+		if seen != "" && seen == inOrder && time.Since(keptAt) < keepEvery {
+			return
+		}
 		err := k.keepOnce(ctx)
+		inOrder, keptAt = seen, time.Now()
+		if err != nil {
+			inOrder = ""
+		}
 		if err != nil && err.Error() != logged && ctx.Err() == nil {
 			k.Log.Error("the unit can't run as an app", "err", err)
 		}
@@ -41,10 +51,37 @@ func (k Keeper) Keep(ctx context.Context) {
 	}
 	round()
 	go func() {
-		for async.Sleep(ctx, 10*time.Second) {
+		for async.Sleep(ctx, async.UntilBeat(lookEvery)) {
 			round()
 		}
 	}()
+}
+
+const (
+	lookEvery = 10 * time.Second
+	keepEvery = 2 * time.Minute // how often the keeper works although nothing has changed
+)
+
+// look describes the files of a unit that runs as its app, or that is stopped with its sockets. Otherwise it returns "".
+func (k Keeper) look(ctx context.Context) (seen string) {
+	_ = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
+		settings, err := s.Settings()
+		if err != nil || !s.stateFrom(settings.All).gated || !disk.Missing(bolt.Of(k.Name)) {
+			return err
+		}
+		if !disk.Missing(systemd.Condition.Of(k.Name)) {
+			seen = "runs " + settings.Files
+			return nil
+		}
+		for _, name := range append(socketsOf(settings.All), k.Name) {
+			if inactive, err := s.Other(name).IsInactive(); !inactive {
+				return err
+			}
+		}
+		seen = "stopped " + settings.Files
+		return nil
+	})
+	return seen
 }
 
 func (k Keeper) keepOnce(ctx context.Context) error {
@@ -76,12 +113,14 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 	}
 	if ran {
 		k.stopEarlierCopy(ctx, before)
-	} else {
+	} else if before.active != "inactive" || before.busy || len(before.sockets) > 0 {
 		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.StopTimeout/2)) })
+	} else { // skipped starts count for systemd's limit of starts
+		_ = systemd.With(ctx, k.Name, k.StopTimeout, systemd.Conn.ResetFailed)
 	}
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
 		err = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
-			_ = s.KillUnitWithTarget(s.Ctx, k.Name, dbus.All, int32(unix.SIGKILL)) // fails if nothing is left
+			_ = s.Kill() // fails if nothing is left
 			return s.stop()
 		})
 	}

@@ -21,7 +21,7 @@ func MountWarning(ctx context.Context, name string, limit time.Duration) (warnin
 	isApp := func(unit string) bool { return unit == name || !disk.Missing(dropInOf(unit)) }
 	err := withService(ctx, name, limit, func(s service) (first error) {
 		warning = mountWarning(name, graph(func(unit string) vertex {
-			all, err := s.GetAllPropertiesContext(s.Ctx, unit)
+			all, err := s.other(unit).settings()
 			first = cmp.Or(first, err)
 			return vertexOf(unit, all, isApp)
 		}).disksOf(name))

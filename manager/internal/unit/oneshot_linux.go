@@ -38,7 +38,8 @@ func emptyStartOf(name string) string {
 func IsOneshot(name string, limit time.Duration) (is bool) {
 	if systemd.CheckMachine() == nil {
 		_ = withService(context.Background(), name, limit, func(s service) error {
-			st, err := s.state()
+			all, err := s.settings()
+			st := s.stateFrom(all)
 			is = st.isOneshot() && st.refusal(name, false) == nil
 			return err
 		})
@@ -101,7 +102,7 @@ func (s service) undo() error {
 		return err
 	case half && st.result != "timeout": // a stop may well fail if it finds nothing to undo
 		noteHalfStarted(s.Name, false)
-		_ = s.ResetFailedUnitContext(s.Ctx, s.Name)
+		_ = s.ResetFailed()
 	case st.active == "failed":
 		noteHalfStarted(s.Name, false)
 		return st.failedStop(s.Name)
@@ -134,8 +135,8 @@ func (s service) stopAtOnce(st state) (state, error) {
 	if st.atRest() {
 		return st, nil
 	}
-	_, _ = s.StopUnitContext(s.Ctx, s.Name, "replace", nil)
-	if _, err := s.StopUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil); err != nil {
+	_ = s.Stop(systemd.Replace)
+	if err := s.Stop(systemd.Alone); err != nil {
 		return st, err
 	}
 	return s.await(state.atRest)
@@ -147,7 +148,7 @@ func (s service) repeatStop() (st state, err error) {
 	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
 	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.Reload())
 	if err == nil {
-		_, err = s.StartUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil)
+		err = s.Start(systemd.Alone)
 	}
 	if err == nil {
 		st, err = s.await(func(st state) bool { return !st.busy })

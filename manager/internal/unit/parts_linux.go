@@ -52,7 +52,7 @@ func (s service) missingParts(p parts) error {
 			if !strings.HasSuffix(name, ".mount") {
 				return false
 			}
-			all, _ := s.GetAllPropertiesContext(s.Ctx, name)
+			all, _ := s.Other(name).Properties()
 			return systemd.Property[string](all, "ActiveState") != "active" && strings.HasPrefix(file, systemd.Property[string](all, "Where")+"/")
 		})
 	}
@@ -61,8 +61,8 @@ func (s service) missingParts(p parts) error {
 			if !strings.HasSuffix(name, ".service") {
 				return false
 			}
-			all, _ := s.GetAllPropertiesContext(s.Ctx, name)
-			return systemd.Property[string](all, "LoadState") == "loaded" && systemd.Property[string](all, "ActiveState") != "active"
+			g, _ := s.Other(name).Glance()
+			return g.Load == "loaded" && g.Active != "active"
 		})
 	}
 	return errors.Join(p.missing(s.Name, environment{func(database, name string) bool { return hasAccount(s.Ctx, database, name) }, mountedLater, startsService})...)
@@ -92,7 +92,7 @@ func Program(name string) string {
 	}
 	var p parts
 	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error {
-		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+		all, err := s.settings()
 		p = partsOf(all)
 		return err
 	})

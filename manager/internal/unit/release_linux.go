@@ -18,7 +18,7 @@ func BootWarning(ctx context.Context, name string) string {
 	err := systemd.CheckMachine()
 	if err == nil {
 		err = withService(ctx, name, systemd.WorkMax, func(s service) (err error) {
-			all, err = s.GetAllPropertiesContext(s.Ctx, name)
+			all, err = s.Other(name).Properties()
 			return err
 		})
 	}

@@ -24,8 +24,24 @@ func withService(ctx context.Context, name string, limit time.Duration, do func(
 
 func (s service) other(name string) service { return service{s.Other(name)} }
 
-// await returns the state as soon as it is the wanted one.
-func (s service) await(wanted func(state) bool) (state, error) { return systemd.Await(s.state, wanted) }
+// await returns the state as soon as it is the wanted one. It reads the whole state only after a change.
+func (s service) await(wanted func(state) bool) (st state, _ error) {
+	var seen systemd.Glance
+	err := s.Await(func(now systemd.Glance) (_ bool, err error) {
+		if now != seen || now.Active != st.active || (now.Job != 0) != st.busy {
+			seen = now
+			st, err = s.state()
+		}
+		return err == nil && wanted(st), err
+	})
+	return st, err
+}
+
+// settings is for questions that the node repeats while nothing happens.
+func (s service) settings() (map[string]any, error) {
+	settings, err := s.Settings()
+	return settings.All, err
+}
 
 func commandsOf(all map[string]any, key string) (commands [][]string) {
 	for _, exec := range systemd.Property[[][]any](all, key) {
@@ -39,7 +55,7 @@ func commandsOf(all map[string]any, key string) (commands [][]string) {
 const cldKilled, cldDumped = 2, 3
 
 func (s service) state() (state, error) {
-	all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+	all, err := s.Properties()
 	return s.stateFrom(all), err
 }
 
@@ -48,7 +64,7 @@ func (s service) stateFrom(all map[string]any) state {
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
 	st.cgroup, st.mainPID, st.status = systemd.CgroupRoot+text("ControlGroup"), int(systemd.Property[uint32](all, "MainPID")), int(systemd.Property[int32](all, "ExecMainStatus"))
 	st.outdated, st.successCodes = systemd.Property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
-	st.transient, st.invocation = systemd.Property[bool](all, "Transient"), string(systemd.Property[[]byte](all, "InvocationID"))
+	st.invocation = string(systemd.Property[[]byte](all, "InvocationID"))
 	st.activeFrom, st.activeUntil = systemd.Property[uint64](all, "ActiveEnterTimestampMonotonic"), systemd.Property[uint64](all, "ActiveExitTimestampMonotonic")
 	st.requires, st.before = append(systemd.Property[[]string](all, "Requires"), systemd.Property[[]string](all, "BindsTo")...), systemd.Property[[]string](all, "Before")
 	st.commands, st.stopCommands = commandsOf(all, "ExecStart"), append(commandsOf(all, "ExecStop"), commandsOf(all, "ExecStopPost")...)
@@ -107,11 +123,11 @@ func (st state) refusal(name string, isJob bool) error {
 func (s service) start(kind Kind) (state, error) {
 	st, err := s.state()
 	if err = cmp.Or(err, st.mismatch(s.Name, kind)); err == nil && st.isOneshot() {
-		_ = s.ResetFailedUnitContext(s.Ctx, s.Name)
+		_ = s.ResetFailed()
 	}
 	for _, name := range append(st.sockets, s.Name) {
 		if err == nil {
-			_, err = s.StartUnitContext(s.Ctx, name, "replace", nil)
+			err = s.Other(name).Start(systemd.Replace)
 		}
 	}
 	if err != nil {
@@ -130,7 +146,10 @@ func Check(name string, kind Kind, limit time.Duration) error {
 		return err
 	}
 	return withService(context.Background(), name, limit, func(s service) error {
-		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
+		if _, err := s.IsInactive(); err != nil { // the settings would not show that systemd hangs
+			return err
+		}
+		all, err := s.settings()
 		st := s.stateFrom(all)
 		if _, noFile := os.Stat(dropInOf(name)); noFile == nil && !st.gated && !st.outdated && disk.Missing(emptyStartOf(name)) {
 			return cmp.Or(err, st.refusal(name, kind == Job), errNoGate(name))
@@ -147,18 +166,22 @@ func MayRun(name string) bool {
 	if systemd.CheckMachine() != nil {
 		return false
 	}
-	var st state
-	err := withService(context.Background(), name, systemd.AnswerMax, func(s service) (err error) { st, err = s.state(); return err })
-	return err != nil || st.active != "inactive" && st.active != "failed"
+	var g systemd.Glance
+	err := withService(context.Background(), name, systemd.AnswerMax, func(s service) (err error) { g, err = s.Glance(); return err })
+	return err != nil || g.Active != "inactive" && g.Active != "failed"
 }
 
 // StartTime returns the unit's TimeoutStartSec, and whether systemd is starting the unit now. The time is 0 if systemd does not tell.
 func StartTime(ctx context.Context, name string) (limit time.Duration, starting bool) {
 	const unlimited = 10 * 365 * 24 * time.Hour
 	_ = withService(ctx, name, systemd.WorkMax, func(s service) error {
-		all, err := s.GetAllPropertiesContext(s.Ctx, s.Name)
-		micro := min(systemd.Property[uint64](all, "TimeoutStartUSec"), uint64(unlimited/time.Microsecond))
-		limit, starting = time.Duration(micro)*time.Microsecond, systemd.Property[string](all, "ActiveState") == "activating"
+		micro, err := systemd.ServiceProperty[uint64](s.Conn, "TimeoutStartUSec")
+		if err != nil {
+			return err
+		}
+		g, err := s.Glance()
+		limit = time.Duration(min(micro, uint64(unlimited/time.Microsecond))) * time.Microsecond
+		starting = g.Active == "activating"
 		return err
 	})
 	return limit, starting

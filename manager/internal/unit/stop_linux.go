@@ -52,11 +52,11 @@ func (s service) stopAfterSkip(limit time.Duration) error {
 // stopFrom takes the result of the latest read of the state.
 func (s service) stopFrom(st state, err error) (state, error) {
 	for _, socket := range st.sockets { // it would accept connections that nobody serves
-		_, _ = s.StopUnitContext(s.Ctx, socket, "replace", nil)
+		_ = s.Other(socket).Stop(systemd.Replace)
 	}
 	names := append(st.sockets, s.Name)
 	if err == nil && !s.stopped(st) {
-		if _, err = s.StopUnitContext(s.Ctx, s.Name, "replace", nil); err == nil || st.active == "deactivating" {
+		if err = s.Stop(systemd.Replace); err == nil || st.active == "deactivating" {
 			st, err = s.awaitStop()
 		}
 	}
@@ -64,7 +64,7 @@ func (s service) stopFrom(st state, err error) (state, error) {
 		return st, err
 	}
 	for _, name := range names {
-		_ = s.ResetFailedUnitContext(s.Ctx, name) // fails if systemd has unloaded the unit
+		_ = s.Other(name).ResetFailed() // fails if systemd has unloaded the unit
 	}
 	return st, err
 }
@@ -74,8 +74,8 @@ func (s service) stopFrom(st state, err error) (state, error) {
 func (s service) awaitStop() (state, error) {
 	begin := time.Now()
 	return s.await(func(st state) bool {
-		if st.busy && st.active == "active" && time.Since(begin) > orderMax && s.shutsDown() {
-			_, _ = s.StopUnitContext(s.Ctx, s.Name, "ignore-dependencies", nil)
+		if st.busy && st.active == "active" && time.Since(begin) > orderMax && s.ShutsDown() {
+			_ = s.Stop(systemd.Alone)
 		}
 		return s.stopped(st)
 	})

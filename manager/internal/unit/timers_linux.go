@@ -31,7 +31,7 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 
 // timer returns a timer that triggers the unit, or "". systemd loads a disabled timer only when it is asked for its name.
 func (s service) timer() (string, error) {
-	own, err := s.GetUnitPropertiesContext(s.Ctx, s.Name)
+	own, err := s.settings()
 	if err != nil {
 		return "", err
 	}
@@ -39,7 +39,7 @@ func (s service) timer() (string, error) {
 		if !strings.HasSuffix(name, ".timer") {
 			continue
 		}
-		all, err := s.GetUnitPropertiesContext(s.Ctx, name)
+		all, err := s.other(name).settings()
 		if err != nil || systemd.Property[string](all, "LoadState") == "loaded" && slices.Contains(systemd.Property[[]string](all, "Triggers"), s.Name) {
 			return name, err
 		}

@@ -21,14 +21,17 @@ func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileI
 	if kind == Job {
 		return awaitJob(ctx, name, st, seen)
 	}
-	for unit := samehost.Unit(name); async.Sleep(ctx, systemd.Tick); {
+	stirs := systemd.NewStirs()
+	for unit := samehost.Unit(name); ctx.Err() == nil; {
 		if os.SameFile(seen, markerOf(name)) && st.runsIn(unit.Processes()) {
+			stirs.Await(ctx)
 			continue
 		}
 		if err := awaitReturn(ctx, name, kind, st); err != nil && ctx.Err() == nil {
 			return err
 		}
 		seen = markerOf(name)
+		async.Sleep(ctx, systemd.Tick)
 	}
 	return nil
 }
@@ -133,10 +136,10 @@ func requirementsAreBack(ctx context.Context, name string, st state) (back bool)
 func hurryNode(ctx context.Context, name string) {
 	_ = withService(ctx, name, systemd.AnswerMax, func(s service) error {
 		node := os.Getppid()
-		if !s.shutsDown() || node == 1 {
+		if !s.ShutsDown() || node == 1 {
 			return nil
 		}
-		own, err := s.GetUnitNameByPID(s.Ctx, uint32(node))
+		own, err := s.UnitOf(node)
 		if st, _ := s.other(own).state(); err != nil || st.active != "active" {
 			return err
 		}
@@ -151,9 +154,4 @@ func hurryNode(ctx context.Context, name string) {
 		}
 		return nil
 	})
-}
-
-func (s service) shutsDown() bool {
-	p, err := s.SystemStateContext(s.Ctx)
-	return err == nil && p.Value.Value() == "stopping"
 }

@@ -38,10 +38,12 @@ func FeedWatchdog(ctx context.Context, name string) error {
 // watchedProcess returns the main process of a unit with a watchdog, or 0.
 func watchedProcess(ctx context.Context, name string) (pid int32, _ error) {
 	err := withService(ctx, name, systemd.WorkMax, func(s service) error {
-		all, err := s.GetUnitTypePropertiesContext(s.Ctx, s.Name, "Service")
-		if limit := systemd.Property[uint64](all, "WatchdogUSec"); limit != 0 && limit != math.MaxUint64 {
-			pid = int32(systemd.Property[uint32](all, "MainPID"))
+		limit, err := systemd.ServiceProperty[uint64](s.Conn, "WatchdogUSec")
+		if limit == 0 || limit == math.MaxUint64 {
+			return err
 		}
+		main, err := systemd.ServiceProperty[uint32](s.Conn, "MainPID")
+		pid = int32(main)
 		return err
 	})
 	return pid, err

@@ -134,6 +134,7 @@ func (b viaStandIn) startStandIn(i *run.Instance, c *child, call execCall, stopp
 		i.AwaitPlannedStop(func() { i.ShowStatus(stopping()) })
 	}
 	defer context.AfterFunc(i.Ending(), func() { c.signal(syscall.SIGTERM) })()
+	systemd.StirOnChange(b.Unit, c.process, c.exited)
 	err := c.execute(call)
 	if err == nil {
 		i.SetPID(cmp.Or(c.mainPID, c.group.PGID))
@@ -177,7 +178,13 @@ func (b unitBody) sealed() samehost.Unit {
 func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() bool) error {
 	detach()
 	stopping := func() string { return unit.Stopping(context.Background(), b.Unit) }
-	return b.startStandIn(i, c, call, stopping, func() string { return unit.Interruption(b.Unit) })
+	return b.startStandIn(i, c, call, stopping, func() string {
+		why := unit.Interruption(b.Unit)
+		if why != "" { // its processes may still be the same
+			systemd.Stir(c.process)
+		}
+		return why
+	})
 }
 
 func (unitBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }

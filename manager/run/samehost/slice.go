@@ -34,10 +34,22 @@ func (u Unit) cgroups() (all []Cgroup) {
 
 // Processes returns the processes in the slice.
 func (u Unit) Processes() (pids []int) {
+	if pids, ok := u.processesOfService(); ok {
+		return pids
+	}
 	for _, c := range u.cgroups() {
 		pids = append(pids, readPIDs(c.file("cgroup.procs"))...)
 	}
 	return pids
+}
+
+// processesOfService saves the search for cgroups if the slice has only that of the service.
+func (u Unit) processesOfService() (pids []int, ok bool) {
+	if stat, _ := os.ReadFile(u.cgroup().file("cgroup.stat")); !strings.HasPrefix(string(stat), "nr_descendants 1\n") {
+		return nil, false
+	}
+	pids = readPIDs(u.cgroup().file(string(u) + "/cgroup.procs"))
+	return pids, len(pids) > 0
 }
 
 // Seal kills the unit, removes its cgroup and forbids a new one. A kill alone is not enough: systemd may be halfway through

@@ -1,0 +1,88 @@
+package systemd
+
+// A node looks at each of its units every few seconds. It asks systemd for a unit's settings only if a file has changed.
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// settingsMaxAge covers the changes that no file shows. With the time between two looks, it stays below a minute.
+const settingsMaxAge = 35 * time.Second
+
+// Settings are the properties of a unit that are no numbers. Only those that come from its files are up to date.
+type Settings struct {
+	All   map[string]any // shared, so don't change it
+	Files string         // changes with the unit's files, and with each daemon-reload
+	read  time.Time
+}
+
+var remembered = struct {
+	sync.Mutex
+	of map[string]Settings
+}{of: map[string]Settings{}}
+
+// Settings may answer without systemd.
+func (c Conn) Settings() (Settings, error) {
+	remembered.Lock()
+	last := remembered.of[c.Name]
+	remembered.Unlock()
+	now := Settings{Files: describeFiles(c.Name, last.All), read: time.Now()} // before the question, so that no change is missed
+	if now.Files == last.Files && !last.isOld() && !Property[bool](last.All, "NeedDaemonReload") {
+		return last, nil
+	}
+	all, err := c.Properties()
+	if err != nil {
+		return Settings{}, err
+	}
+	now.All = map[string]any{}
+	for name, value := range all {
+		if isSetting(value) {
+			now.All[name] = value
+		}
+	}
+	remembered.Lock()
+	defer remembered.Unlock()
+	maps.DeleteFunc(remembered.of, func(_ string, s Settings) bool { return time.Since(s.read) > 10*settingsMaxAge })
+	remembered.of[c.Name] = now
+	return now, nil
+}
+
+func (s Settings) isOld() bool { return time.Since(s.read) > settingsMaxAge }
+
+// isSetting leaves out most of a unit's hundreds of properties. Property returns the zero value for them.
+func isSetting(value any) bool {
+	v := reflect.ValueOf(value)
+	if v.Kind() == reflect.String || v.Kind() == reflect.Slice {
+		return v.Len() > 0
+	}
+	return v.Kind() == reflect.Bool && v.Bool()
+}
+
+var (
+	unitDirs      = []string{UnitsDir, "/run/systemd/system", "/lib/systemd/system"}
+	signsOfReload = []string{"/run/systemd/generator", "/run/systemd/systemd-units-load"}
+)
+
+// describeFiles looks at the files that the unit had, and at the directories in which it could get more.
+func describeFiles(name string, all map[string]any) string {
+	paths := slices.Concat(unitDirs, signsOfReload, Property[[]string](all, "DropInPaths"))
+	paths = append(paths, Property[string](all, "FragmentPath"))
+	for _, dir := range unitDirs {
+		paths = append(paths, filepath.Join(dir, name+".d"))
+	}
+	var text []byte
+	for _, path := range paths {
+		var file unix.Stat_t
+		_ = unix.Stat(path, &file) // a missing file has zeros
+		text = fmt.Appendln(text, file.Ino, file.Size, file.Ctim.Nano())
+	}
+	return string(text)
+}

@@ -21,7 +21,7 @@ type positions struct {
 	erlangFiles []string
 	origin      origin
 
-	jobsWithoutZone []policy.App
+	jobsWithoutZone []policy.App // sorted
 	unlistedJobs    []policy.App // the jobs that the files leave out of distributed, sorted
 }
 
@@ -82,7 +82,7 @@ func (d *decoder) finishApps(c *Config) {
 	d.checkData(c)
 	d.checkUnits(c)
 	d.finishCompose(c)
-	d.checkJobs(c)
+	d.checkJobs(c, groups)
 	for i := range c.Apps {
 		c.Apps[i].trimRestartGiven()
 	}
@@ -114,6 +114,12 @@ func (d *decoder) finishApps(c *Config) {
 		}
 	}
 	d.checkFreeze(c)
+}
+
+// addSpecs adds the entries of further apps. It sorts once, because each single insertion would move the whole list.
+func (c *Config) addSpecs(added []policy.Spec) {
+	c.Specs = append(c.Specs, added...)
+	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
 }
 
 var longOrShort = words("long", "short")

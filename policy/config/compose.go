@@ -41,8 +41,8 @@ func volumeDir(dst *string) field {
 	})
 }
 
-// checkVolumeDir refuses a directory that would not move with the app.
-func (d *decoder) checkVolumeDir(c *Config, a App) {
+// checkVolumeDir refuses a directory that would not move with the app, or that an earlier app has taken.
+func (d *decoder) checkVolumeDir(c *Config, a App, taken bool) {
 	var mounts []Mount
 	for earlier, i := []policy.App{a.Name}, 0; i < len(earlier); i++ { // the apps in "with" start first
 		if other, ok := c.App(earlier[i]); ok && !slices.Contains(earlier[:i], other.Name) {
@@ -53,7 +53,7 @@ func (d *decoder) checkVolumeDir(c *Config, a App) {
 	case a.VolumeDir == "":
 	case a.Compose == "":
 		d.errorf(at, "%s has the key volume_dir, but it is no Compose project", a.Name).Hint = "remove the key"
-	case slices.ContainsFunc(c.Apps, func(other App) bool { return other.Name < a.Name && other.VolumeDir == a.VolumeDir }):
+	case taken:
 		d.errorf(at, "another app has the same volume_dir as %s, so their volumes could mix", a.Name).Hint = "give each app a directory of its own"
 	case !slices.ContainsFunc(mounts, func(m Mount) bool { return m.Contains(a.VolumeDir) }):
 		d.errorf(at, "the volume_dir %q of %s is not on a mount of the app", a.VolumeDir, a.Name).Hint = "name a directory below mount.path, of this app or of an app in its key with"
@@ -62,9 +62,11 @@ func (d *decoder) checkVolumeDir(c *Config, a App) {
 
 // finishCompose refuses the keys that don't fit a Compose project, and then gives each project its Unit.
 func (d *decoder) finishCompose(c *Config) {
-	owners := map[[2]string]policy.App{}
+	owners, volumeDirs := map[[2]string]policy.App{}, map[string]bool{}
 	for i, a := range c.Apps {
-		if d.checkVolumeDir(c, a); a.Compose == "" {
+		d.checkVolumeDir(c, a, volumeDirs[a.VolumeDir])
+		volumeDirs[a.VolumeDir] = true
+		if a.Compose == "" {
 			continue
 		}
 		refuse := func(given bool, what, hint string) {

@@ -69,6 +69,7 @@ func maxLag(a *App) field {
 
 // checkData refuses the entries of "data" and "disposable" that could have no effect, or that contradict another key.
 func (d *decoder) checkData(c *Config) {
+	mounted := c.mountPoints()
 	for i, a := range c.Apps {
 		at := d.entryAt[entryID{"apps", string(a.Name)}]
 		if len(a.Disposable) > 0 && a.Compose == "" {
@@ -89,18 +90,15 @@ func (d *decoder) checkData(c *Config) {
 			if notOnePath.MatchString(string(s)) {
 				d.warnf(at, "the data %q of %s is taken as the name of one directory. Patterns and variables are not expanded, and a list needs brackets: [/srv/a, /srv/b]", s, a.Name)
 			}
-			mounts := func(other App) bool {
-				return slices.ContainsFunc(other.Mounts, func(m Mount) bool { return m.Contains(string(s)) })
-			}
-			switch mounter := slices.IndexFunc(c.Apps, mounts); {
+			switch mounter := mounted.appAt(string(s)); {
 			case s.IsVolume() && a.Compose == "":
 				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = "begin it with /. Only a Compose project can name a volume"
 			case systemPath.MatchString(string(s)):
 				d.errorf(at, "the data %q of %s belongs to the system", s, a.Name).Hint = "name a directory of the app, such as /srv/wiki"
 			case slices.Contains(a.Disposable, s):
 				d.errorf(at, "%s has %q in both data and disposable", a.Name, s).Hint = "remove one of them"
-			case mounter >= 0:
-				d.errorf(at, "the data %q of %s is on a mount of %s", s, a.Name, c.Apps[mounter].Name).Hint = "remove it from data. A mount counts as data already"
+			case mounter != "":
+				d.errorf(at, "the data %q of %s is on a mount of %s", s, a.Name, mounter).Hint = "remove it from data. A mount counts as data already"
 			}
 		}
 	}

@@ -84,6 +84,10 @@ func TestLargeConfigurationsLoadInTime(t *testing.T) {
 		"one long text":  "apps: {a: {args: '" + strings.Repeat("x ", 1<<20) + "'}}",
 		"included apps":  "apps: {a: {included_applications: [" + many(9998, "a#, ") + "z]}, z: , " + many(9998, "a#: , ") + "}",
 		"env of an app":  "apps: {a: {env: {" + many(10_000, "V#: x, ") + "}}}",
+		"data":           "apps:\n" + many(10_000, "  a#: {nodes: [n@h], data: [/a/#, /b/#, /c/#, /d/#], mount: {device: LABEL=a#, path: /m/#}}\n"),
+		"volume_dir":     "apps:\n" + many(10_000, "  a#: {nodes: [n@h], compose: /c/#, mount: {device: LABEL=a#, path: /m/#}, volume_dir: /m/#/v}\n"),
+		"jobs in groups": "apps:\n" + many(3333, "  a#: {with: [z#]}\n  z#: {nodes: [n@h]}\n  j#: {command: [x], schedule: '0 3 * * *', with: [a#, z#]}\n"),
+		"hosts in lists": "apps:\n" + many(5000, "  a#: {nodes: [h#]}\n  z#: {nodes: [n@h#]}\n"),
 		"other sections": "[" + many(10_000, "{s#, [{k, 1}]}, ") + "{z, []}].",
 	} {
 		t.Run(name, func(t *testing.T) {

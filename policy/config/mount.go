@@ -155,6 +155,29 @@ func (a *App) unmountTime() (sum time.Duration) {
 	return sum
 }
 
+// mountPoints has the first app that mounts a disk on each path.
+type mountPoints map[string]policy.App
+
+func (c *Config) mountPoints() mountPoints {
+	points := mountPoints{}
+	for _, a := range c.Apps {
+		for _, m := range a.Mounts {
+			points[m.Path] = cmp.Or(points[m.Path], a.Name)
+		}
+	}
+	return points
+}
+
+// appAt returns the app whose disk contains a clean path, or "".
+func (p mountPoints) appAt(file string) policy.App {
+	for end := len(file); end > 0; end = strings.LastIndexByte(file[:end], '/') {
+		if app := p[file[:end]]; app != "" {
+			return app
+		}
+	}
+	return ""
+}
+
 // listedMount is a disk with its app.
 type listedMount struct {
 	Mount

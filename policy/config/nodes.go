@@ -58,8 +58,12 @@ func (d *decoder) resolveHosts(c *Config) {
 		return
 	}
 	named, nodeOf := slices.DeleteFunc(c.Nodes(), isHostOnly), map[node.Name]node.Name{}
+	bases, byHost := union(convert(named, node.Name.Base)), map[string][]node.Name{}
+	for _, n := range named {
+		byHost[n.Host()] = append(byHost[n.Host()], n)
+	}
 	for _, host := range slices.DeleteFunc(c.DistributedNodes(), func(n node.Name) bool { return !isHostOnly(n) }) {
-		nodeOf[host] = d.nodeOn(c, string(host), named)
+		nodeOf[host] = d.nodeOn(c, string(host), byHost, bases)
 	}
 	for i := range c.Specs {
 		s := &c.Specs[i]
@@ -82,20 +86,20 @@ func (d *decoder) resolveHosts(c *Config) {
 }
 
 // nodeOn returns the node on a host. Like "all", it gives an entry of hosts a node with the name of the other nodes.
-func (d *decoder) nodeOn(c *Config, host string, named []node.Name) node.Name {
-	there := slices.DeleteFunc(slices.Clone(named), func(n node.Name) bool { return n.Host() != host })
-	bases, at := union(convert(named, node.Name.Base)), d.hostsAt[node.Name(host)]
+func (d *decoder) nodeOn(c *Config, host string, byHost map[string][]node.Name, bases []string) node.Name {
+	there, at := byHost[host], d.hostsAt[node.Name(host)]
 	n := cmp.Or(cmp.Or(there...), node.Name(cmp.Or(cmp.Or(bases...), "regent")+"@"+host))
 	switch _, isKnown := c.Hosts[host]; {
 	case len(there) > 1:
 		d.errorf(at, "the host %s has several nodes: %s", host, join(there, plain)).Hint = "write the node's whole name"
 	case len(there) == 1, isKnown && len(bases) <= 1:
 		c.at.nodes = append(c.at.nodes, mention{n, at})
+	case len(d.errors) > maxReports: // nobody would see the hint, which compares all hosts
 	case host == "all":
 		d.errorf(at, "all can't be part of a list").Hint = "write nodes: all"
 	default:
 		hint := "write the node's whole name, such as " + string(n) + ", or add the machine to hosts"
-		if similar := MostSimilar(host, union(convert(named, node.Name.Host), sortedKeys(c.Hosts))); similar != "" && !isKnown {
+		if similar := MostSimilar(host, union(sortedKeys(byHost), sortedKeys(c.Hosts))); similar != "" && !isKnown {
 			hint = "did you mean " + similar + "? Otherwise " + hint
 		}
 		d.errorf(at, "the file names no node on the host %s", host).Hint = hint

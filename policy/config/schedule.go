@@ -75,12 +75,16 @@ func (c *Config) isJob(app policy.App) bool {
 }
 
 // LacksZone reports whether the app is a job whose times are UTC only because the files name no zone.
-func (c *Config) LacksZone(app policy.App) bool { return slices.Contains(c.at.jobsWithoutZone, app) }
+func (c *Config) LacksZone(app policy.App) bool {
+	_, lacks := slices.BinarySearch(c.at.jobsWithoutZone, app)
+	return lacks
+}
 
 // distributeJobs lets a job without an entry in distributed run on any one node: a job is never a local app.
 // The lists of sync don't count, because they differ between nodes.
 func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 	nodes := union(c.DistributedNodes(), c.Servers)
+	var added []policy.Spec
 	for _, a := range c.Apps {
 		if _, listed := c.Spec(a.Name); listed || !a.Schedule.IsSet() {
 			continue
@@ -92,9 +96,10 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 		if MostSimilar(string(a.Name), withoutCommand) != "" {
 			d.warnAboutLocalApp(c, a.Name, withoutCommand)
 		}
-		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
+		added = append(added, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
 		c.at.unlistedJobs = append(c.at.unlistedJobs, a.Name)
 	}
+	c.addSpecs(added)
 }
 
 // SpecsBeside returns Specs for a cluster that already has the given specification. There an edit of servers changes no list:
@@ -148,7 +153,7 @@ func (c *Config) WithOwnJobs(self node.Name) *Config {
 }
 
 // checkJobs refuses the keys that need an app which runs all the time.
-func (d *decoder) checkJobs(c *Config) {
+func (d *decoder) checkJobs(c *Config, groups map[policy.App][]policy.App) {
 	for i, a := range c.Apps {
 		for _, other := range a.After {
 			if c.isJob(other) {
@@ -173,16 +178,17 @@ func (d *decoder) checkJobs(c *Config) {
 		refuse(len(a.Mounts) > 0 && !a.HasProcesses(), "only a mount", "add the command or the unit that the job runs")
 		if a.Schedule.IsSet() {
 			d.checkRetries(&c.Apps[i])
-			d.warnAboutJob(c, a)
+			d.warnAboutJob(c, a, groups[a.Name])
 		}
 	}
 }
 
-// areJoinedWithoutJobs reports whether the apps would be one group even if no job had the key "with".
-func (c *Config) areJoinedWithoutJobs(apps []policy.App) bool {
+// areJoinedWithoutJobs reports whether the apps would be one group even if no job had the key "with". Their present group has these members.
+func (c *Config) areJoinedWithoutJobs(apps, members []policy.App) bool {
 	group := apps[:1:1]
-	for range policy.TogetherMax {
-		for _, a := range c.Apps {
+	for range members {
+		for _, member := range members {
+			a, _ := c.App(member)
 			if linked := append([]policy.App{a.Name}, a.With...); !a.Schedule.IsSet() && slices.ContainsFunc(linked, func(b policy.App) bool { return slices.Contains(group, b) }) {
 				group = union(group, linked)
 			}
@@ -192,7 +198,7 @@ func (c *Config) areJoinedWithoutJobs(apps []policy.App) bool {
 }
 
 // warnAboutJob names what a job's keys mean, if that is probably not what the writer has meant.
-func (d *decoder) warnAboutJob(c *Config, a App) {
+func (d *decoder) warnAboutJob(c *Config, a App, group []policy.App) {
 	at := d.entryAt[entryID{"schedule", string(a.Name)}]
 	if _, given := d.entryAt[entryID{"zone", string(a.Name)}]; !given {
 		c.at.jobsWithoutZone = append(c.at.jobsWithoutZone, a.Name)
@@ -200,7 +206,7 @@ func (d *decoder) warnAboutJob(c *Config, a App) {
 	if slices.ContainsFunc(a.Command, func(word string) bool { return strings.Contains(word, `\%`) }) {
 		d.warnf(at, `the command of %s has \%%. Cron removes that backslash, and regent passes it on`, a.Name).Hint = `if the line comes from a crontab, write % without a backslash`
 	}
-	if apps := slices.DeleteFunc(slices.Clone(a.With), c.isJob); len(apps) > 1 && !c.areJoinedWithoutJobs(apps) {
+	if apps := slices.DeleteFunc(slices.Clone(a.With), c.isJob); len(apps) > 1 && !c.areJoinedWithoutJobs(apps, group) {
 		d.warnf(at, "the job %s makes %s a group, so they fail and move together", a.Name, join(apps, plain)).Hint = "name one app in with, and the others in after"
 	}
 	if len(a.With) > 0 && a.CrashLoopGiven && a.OnCrashLoop != policy.CrashNextNode && a.OnCrashLoop != newApp(a.Name, c.Rules).OnCrashLoop {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,12 @@ type RunningUnit struct {
 // Survey describes the files for which r was planned, without the hashes and without what only the machine knows.
 func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 	s := Survey{JobsFollow: true, Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
+	advised := map[string]bool{}
+	for _, c := range r.Changes {
+		if c.Effect == NotApplied {
+			advised[c.Advice] = true
+		}
+	}
 	for _, a := range files.Apps {
 		if a.Defined() || inGo(a.Name) {
 			s.Apps = append(s.Apps, a.Name)
@@ -49,15 +56,15 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 		if len(a.After) > 0 {
 			s.After = put(s.After, a.Name, a.After)
 		}
-		held := slices.ContainsFunc(r.Changes, func(c Change) bool { return c.Effect == NotApplied && c.Advice == adviceOnLease(a.Name) })
-		if held || !slices.Equal(files.Together(a.Name), r.Config.Together(a.Name)) {
+		if advised[adviceOnLease(a.Name)] || !slices.Equal(files.Together(a.Name), r.Config.Together(a.Name)) {
 			s.Waiting = append(s.Waiting, a.Name)
 		}
 	}
+	heirs := findHeirs(used, files)
 	for _, a := range used.Apps {
-		if a.Defined() && !slices.Contains(s.Apps, a.Name) {
+		if _, stays := slices.BinarySearch(s.Apps, a.Name); a.Defined() && !stays {
 			s.Dropped = append(s.Dropped, a.Name)
-			if heir := heirOf(a, used, files); heir != "" {
+			if heir := heirs.of(a); heir != "" {
 				s.Heirs = put(s.Heirs, a.Name, heir)
 			}
 		}
@@ -65,20 +72,39 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 	return s
 }
 
-// heirOf returns a new app of the files that has a directory or a volume of a dropped app, or "".
-func heirOf(dropped App, used, files *Config) policy.App {
+// dataPlace is a directory, or a volume with the file of its project.
+type dataPlace struct {
+	storage Storage
+	compose string
+}
+
+func (a App) dataPlaces() []dataPlace {
+	return convert(a.Data, func(s Storage) dataPlace {
+		if s.IsVolume() {
+			return dataPlace{s, a.Compose}
+		}
+		return dataPlace{storage: s}
+	})
+}
+
+// heirs has the first new app of the files that names each place.
+type heirs map[dataPlace]policy.App
+
+func findHeirs(used, files *Config) heirs {
+	h := heirs{}
 	for _, a := range files.Apps {
-		shares := func(s Storage) bool {
-			return slices.Contains(dropped.Data, s) && (!s.IsVolume() || a.Compose == dropped.Compose)
-		}
-		if !slices.ContainsFunc(a.Data, shares) {
-			continue
-		}
 		if _, known := used.App(a.Name); !known {
-			return a.Name
+			for _, place := range a.dataPlaces() {
+				h[place] = cmp.Or(h[place], a.Name)
+			}
 		}
 	}
-	return ""
+	return h
+}
+
+// of returns a new app that has a directory or a volume of a dropped app, or "".
+func (h heirs) of(dropped App) policy.App {
+	return cmp.Or(union(convert(dropped.dataPlaces(), func(place dataPlace) policy.App { return h[place] }))...)
 }
 
 // TakesUnit reports whether a node with this configuration takes a unit from systemd.

@@ -56,16 +56,18 @@ func (d *decoder) findGroups(c *Config) map[policy.App][]policy.App {
 	if len(d.errors) > 0 || d.findCycle(c, nil) || d.findCycle(c, groups) {
 		return nil
 	}
+	var added []policy.Spec
 	ordered := map[policy.App][]policy.App{}
 	for _, a := range c.Apps {
 		if len(a.With) > 0 && ordered[a.Name] == nil {
 			group := c.startOrder(groups[a.Name])
-			d.shareGroupSpec(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])
+			added = append(added, d.shareGroupSpec(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])...)
 			for _, member := range group {
 				ordered[member] = group
 			}
 		}
 	}
+	c.addSpecs(added)
 	return ordered
 }
 
@@ -137,8 +139,8 @@ func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	return order
 }
 
-// shareGroupSpec gives all members the same nodes, failover timeout, takeover mode and failback.
-func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
+// shareGroupSpec gives all members the same nodes, failover timeout, takeover mode and failback. It returns the entries that c.Specs lacks.
+func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) (added []policy.Spec) {
 	var entries []policy.Spec
 	takeover, failback := policy.Exclusive, policy.Failback{}
 	for _, member := range group {
@@ -158,7 +160,7 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 	}
 	if len(entries) == 0 {
 		d.errorf(at, "with joins %s, but none of them has nodes", join(group, plain)).Hint = "give one of them the key nodes, or use after"
-		return
+		return nil
 	}
 	first := entries[0]
 	for _, s := range entries[1:] {
@@ -175,6 +177,12 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 		if permitted, set := c.Permissions[member]; set && !permitted && !a.Schedule.IsSet() {
 			c.Permissions[group[0]] = false // the first app's permission applies to the whole group
 		}
-		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups})
+		shared := policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups}
+		if s, listed := c.Spec(member); listed {
+			*s = shared
+		} else {
+			added = append(added, shared)
+		}
 	}
+	return added
 }

@@ -25,10 +25,13 @@ func (a App) IsOneshot() bool { return a.Cleanup.oneshot }
 
 // WithOneshots returns the configuration with what only systemd knows: which units have Type=oneshot. It does not change c.
 func (c *Config) WithOneshots(is func(App) bool) *Config {
+	original := c
 	for i, a := range c.Apps {
 		if a.Unit != "" && a.Compose == "" && is(a) != a.IsOneshot() {
-			c = new(*c)
-			c.Apps = slices.Clone(c.Apps)
+			if c == original {
+				c = new(*c)
+				c.Apps = slices.Clone(c.Apps)
+			}
 			c.Apps[i].Cleanup.oneshot = !a.IsOneshot()
 		}
 	}

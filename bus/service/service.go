@@ -33,12 +33,14 @@ const serviceName = "regent"
 // request above a limit gets an error reply instead of being dropped, because unanswered requests use
 // memory in the NATS server.
 const (
-	parallelMax       = 256    // running requests
-	loginParallelMax  = 64     // running requests of one login
-	commandsPerSecond = 10     // per login
-	statusPerSecond   = 100    // per login
-	pendingMax        = 10_000 // unread requests of logins; further ones are lost
+	parallelMax      = 256    // running requests
+	loginParallelMax = 64     // running requests of one login
+	statusPerSecond  = 100    // per login
+	pendingMax       = 10_000 // unread requests of logins; further ones are lost
 )
+
+// CommandsPerSecond is how many commands with one verb a node accepts from one login.
+const CommandsPerSecond = 10
 
 // Options configure a Service. All fields except External are required.
 type Options struct {
@@ -249,7 +251,7 @@ func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 }
 
 func (s *Service) limitRate(q quota) error {
-	limit := commandsPerSecond
+	limit := CommandsPerSecond
 	switch q.verb {
 	case VerbRecord: // only people with the cookie can send this verb; a limit would leave commands out of the history
 		return nil

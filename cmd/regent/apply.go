@@ -246,36 +246,37 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	if err != nil {
 		plan.Start, plan.Move = plan.Rescue(surveyedOrAsBefore(c.planReloads(ctx, answeringNodes(doc)), reloads)), nil
 	}
-	errs := []error{err}
-	for _, s := range plan.Start { // one app that fails must not keep the others down
-		if ctx.Err() == nil {
-			errs = append(errs, c.startAsPlanned(ctx, doc, s))
-		}
+	var starts, moves batch // one app that fails must not keep the others down
+	for _, s := range plan.Start {
+		starts.add(s.App, func() (string, error) { return c.startAsPlanned(ctx, doc, s) })
 	}
 	for _, m := range plan.Move {
-		err := c.ask(ctx, m.To, service.Request{Verb: service.VerbTakeover, App: m.App}, nil)
-		if err == nil {
-			err = printf(c.command, "%s has moved to %s\n", m.App, m.To)
-		}
-		errs = append(errs, withApp(m.App, err))
+		moves.add(m.App, func() (string, error) {
+			if err := c.ask(ctx, m.To, service.Request{Verb: service.VerbTakeover, App: m.App}, nil); err != nil {
+				return "", withApp(m.App, err)
+			}
+			return fmt.Sprintf("%s has moved to %s", m.App, m.To), nil
+		})
 	}
+	errs := append([]error{err}, c.runBatch(ctx, plan, starts)...)
+	errs = append(errs, c.runBatch(ctx, plan, moves)...)
 	leavesWork := func(err error) bool { return err != nil && !errors.Is(err, errFailedBefore) }
 	if slices.ContainsFunc(errs, leavesWork) || ctx.Err() != nil {
 		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
 	}
-	return cmp.Or(joinErrors(errs), context.Cause(ctx))
+	return cmp.Or(joinErrors(errs), requestError(doc.NodeForOrders(), "apply", context.Cause(ctx)))
 }
 
 var errFailedBefore = errors.New("had failed before this command, and still does not start")
 
 // startAsPlanned tells an old failure from a new one, because each plan retries the failed apps.
-func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rollout.Start) error {
-	err := c.startInCluster(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type})
+func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rollout.Start) (line string, _ error) {
+	line, err := c.startAndDescribe(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type})
 	if a := doc.FindApp(s.App); a != nil && a.State == status.AppFailed && errors.Is(err, machine.RefuseFailed) {
-		return failure("apply", "%s %w: %w", s.App, errFailedBefore, cmp.Or(errors.Unwrap(err), err)).
+		return "", failure("apply", "%s %w: %w", s.App, errFailedBefore, cmp.Or(errors.Unwrap(err), err)).
 			withHint("remove the cause, or run: regent stop " + string(s.App))
 	}
-	return withApp(s.App, err)
+	return line, withApp(s.App, err)
 }
 
 func withApp(app policy.App, err error) error {
@@ -295,13 +296,20 @@ func surveyedOrAsBefore(now, before []nodePlan) []rollout.Node {
 
 // reconfigure does the steps before the starts. The lists come before the reloads: if the cluster refuses them, no unit has stopped.
 func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
+	stops := batch{endsOnError: true}
 	for _, s := range plan.Stop {
-		if _, err := c.order(ctx, doc, service.Request{Verb: service.VerbStop, App: s.App, Cluster: true, Reason: s.Reason}); err != nil {
-			return err
-		}
-		if err := printf(c.command, "stopped %s\n", s.App); err != nil {
-			return err
-		}
+		stops.add(s.App, func() (string, error) {
+			if _, err := c.order(ctx, doc, service.Request{Verb: service.VerbStop, App: s.App, Cluster: true, Reason: s.Reason}); err != nil {
+				return "", err
+			}
+			return "stopped " + string(s.App), nil
+		})
+	}
+	if err := cmp.Or(c.runBatch(ctx, plan, stops)...); err != nil {
+		return err
+	}
+	if ctx.Err() != nil { // some stops may not have begun
+		return requestError(doc.NodeForOrders(), "apply", context.Cause(ctx))
 	}
 	if plan.Specs != nil {
 		if err := c.ask(ctx, doc.NodeForOrders(), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {

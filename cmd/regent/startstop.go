@@ -68,15 +68,23 @@ func (f *requestFlags) bindOnOrAll(cmd *cobra.Command, verb string) {
 }
 
 func (c *client) startInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
+	line, err := c.startAndDescribe(ctx, doc, a, r)
+	if err != nil {
+		return err
+	}
+	return printf(c.command, "%s\n", line)
+}
+
+func (c *client) startAndDescribe(ctx context.Context, doc *status.Document, a *status.App, r service.Request) (line string, _ error) {
 	after, older, err := c.orderInCluster(ctx, doc, r)
 	if older {
 		err = c.startOnEach(ctx, nodesToStart(doc, a), r)
 		after, _ = c.status(ctx)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	return printf(c.command, "%s\n", startedText(after, a))
+	return startedText(after, a), nil
 }
 
 // startedText says where an app runs after its start. The status is nil if no node has answered.

@@ -37,6 +37,8 @@ type Plan struct {
 	Notes   []string     // what the plan leaves to a person
 	Waiting []policy.App // these apps get their settings only when nodes restart
 	Behind  []node.Name  // these nodes have missed an apply, and their files are as old as their settings
+
+	ties map[policy.App]ties
 }
 
 // Stop stops an app and its group in the whole cluster.
@@ -92,7 +94,7 @@ type planner struct {
 // Decide returns the plan, or why there is none. It needs at least one node.
 func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 	p := planner{doc: doc, nodes: nodes, obstacles: map[policy.App]string{}}
-	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planMoves, p.noteNodes, p.noteBehind} {
+	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
 		if step(); len(p.refusals) > 0 {
 			return Plan{}, p.refusals
 		}

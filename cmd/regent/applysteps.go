@@ -1,0 +1,89 @@
+package main
+
+// This file runs the stops, the starts or the moves of "regent apply" side by side.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/rollout"
+)
+
+// stepsAtOnce keeps a login below its limit for the status. A step asks for it each second, and twice at its end.
+const stepsAtOnce = 20
+
+// batch has steps of one kind, in the order of the plan.
+type batch struct {
+	apps        []policy.App
+	steps       []func() (line string, _ error)
+	endsOnError bool // no step begins after a failure
+}
+
+func (b *batch) add(app policy.App, step func() (line string, _ error)) {
+	b.apps, b.steps = append(b.apps, app), append(b.steps, step)
+}
+
+// runBatch returns when no step runs. The lines that it prints, and the errors, have the order of the plan.
+// A step that has not begun has no error, so the caller must look at ctx.
+func (c *client) runBatch(ctx context.Context, plan rollout.Plan, b batch) []error {
+	n, prerequisites := len(b.steps), plan.Prerequisites(b.apps)
+	lines, errs, ended := make([]string, n), make([]error, n), make([]bool, n)
+	var waiting []int
+	for i := range n {
+		waiting = append(waiting, i)
+	}
+	isReady := func(i int) bool { return !slices.ContainsFunc(prerequisites[i], func(j int) bool { return !ended[j] }) }
+	pace, ends := loginPace{limited: c.svc.Key != ""}, make(chan int, n)
+	running, printed := 0, 0
+	printWhile := func(may func(i int) bool) {
+		for ; printed < n && may(printed); printed++ {
+			if lines[printed] != "" {
+				errs[printed] = cmp.Or(errs[printed], printf(c.command, "%s\n", lines[printed]))
+			}
+		}
+	}
+	for running > 0 || len(waiting) > 0 && ctx.Err() == nil {
+		next := slices.IndexFunc(waiting, isReady)
+		switch {
+		case next < 0 || running == stepsAtOnce || len(ends) > 0 || running > 0 && ctx.Err() != nil:
+			i := <-ends
+			running, ended[i] = running-1, true
+			printWhile(func(i int) bool { return ended[i] })
+			if errs[i] != nil && b.endsOnError {
+				waiting = nil
+			}
+		case pace.delay() > 0:
+			bus.Sleep(ctx, pace.delay())
+		default:
+			i := waiting[next]
+			running, waiting = running+1, slices.Delete(waiting, next, next+1)
+			pace.sent = append(pace.sent, time.Now())
+			go func() {
+				lines[i], errs[i] = b.steps[i]()
+				ends <- i
+			}()
+		}
+	}
+	printWhile(func(int) bool { return true })
+	return errs
+}
+
+// loginPace keeps commands within the rate that a node allows a login. On voters, the cookie is a login too.
+type loginPace struct {
+	limited bool
+	sent    []time.Time
+}
+
+// delay returns how long the next command must wait.
+func (p loginPace) delay() time.Duration {
+	const window = 1050 * time.Millisecond // some commands travel longer than others
+	if !p.limited || len(p.sent) < service.CommandsPerSecond {
+		return 0
+	}
+	return window - time.Since(p.sent[len(p.sent)-service.CommandsPerSecond])
+}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -197,6 +197,14 @@ fuzz: ## runs every fuzz target for FUZZTIME
 RUNS ?= 12
 bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and docs/dev/benchmarks.md
 	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
+	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units)
+
+# Needs what "make installation" needs. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
+UNITS     ?= 1,10,30,100
+UNITFLAGS ?= -write
+bench-units: ARCHS = $(shell go env GOARCH)
+bench-units: package ## only the tables about units and the package; needs root, and takes about six minutes
+	go test ./tests/install -run '^TestBench' -v -count=1 -timeout 30m -install -units=$(UNITS) $(UNITFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'

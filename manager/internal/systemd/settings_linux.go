@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// settingsMaxAge covers the changes that no file shows. With the time between two looks, it stays below a minute.
-const settingsMaxAge = 35 * time.Second
+// settingsMaxAge covers the changes that describeFiles misses, such as a new unit that depends on this one.
+const settingsMaxAge = 5 * time.Minute
 
 // Settings are the properties of a unit that are no numbers. Only those that come from its files are up to date.
 type Settings struct {
@@ -34,15 +34,18 @@ func (c Conn) Settings() (Settings, error) {
 	remembered.Lock()
 	last := remembered.of[c.Name]
 	remembered.Unlock()
-	now := Settings{Files: describeFiles(c.Name, last.All), read: time.Now()} // before the question, so that no change is missed
-	if now.Files == last.Files && !last.isOld() && !Property[bool](last.All, "NeedDaemonReload") {
+	before := describeFiles(c.Name, last.All)
+	if before == last.Files && time.Since(last.read) < last.maxAge() {
 		return last, nil
 	}
 	all, err := c.Properties()
 	if err != nil {
 		return Settings{}, err
 	}
-	now.All = map[string]any{}
+	now := Settings{All: map[string]any{}, Files: describeFiles(c.Name, all), read: time.Now()}
+	if describeFiles(c.Name, last.All) != before { // the answer may be from before that change
+		now.Files = before
+	}
 	for name, value := range all {
 		if isSetting(value) {
 			now.All[name] = value
@@ -50,12 +53,17 @@ func (c Conn) Settings() (Settings, error) {
 	}
 	remembered.Lock()
 	defer remembered.Unlock()
-	maps.DeleteFunc(remembered.of, func(_ string, s Settings) bool { return time.Since(s.read) > 10*settingsMaxAge })
+	maps.DeleteFunc(remembered.of, func(_ string, s Settings) bool { return time.Since(s.read) > 2*settingsMaxAge })
 	remembered.of[c.Name] = now
 	return now, nil
 }
 
-func (s Settings) isOld() bool { return time.Since(s.read) > settingsMaxAge }
+func (s Settings) maxAge() time.Duration {
+	if Property[bool](s.All, "NeedDaemonReload") { // systemd reads the new files by itself once the unit has stopped
+		return 0
+	}
+	return settingsMaxAge
+}
 
 // isSetting leaves out most of a unit's hundreds of properties. Property returns the zero value for them.
 func isSetting(value any) bool {
@@ -67,14 +75,16 @@ func isSetting(value any) bool {
 }
 
 var (
-	unitDirs      = []string{UnitsDir, "/run/systemd/system", "/lib/systemd/system"}
+	unitDirs      = []string{UnitsDir, "/run/systemd/system", "/usr/local/lib/systemd/system", "/lib/systemd/system"}
 	signsOfReload = []string{"/run/systemd/generator", "/run/systemd/systemd-units-load"}
 )
 
 // describeFiles looks at the files that the unit had, and at the directories in which it could get more.
 func describeFiles(name string, all map[string]any) string {
-	paths := slices.Concat(unitDirs, signsOfReload, Property[[]string](all, "DropInPaths"))
-	paths = append(paths, Property[string](all, "FragmentPath"))
+	paths := slices.Concat(unitDirs, signsOfReload, []string{Property[string](all, "FragmentPath")})
+	for _, dropIn := range Property[[]string](all, "DropInPaths") {
+		paths = append(paths, dropIn, filepath.Dir(dropIn))
+	}
 	for _, dir := range unitDirs {
 		paths = append(paths, filepath.Join(dir, name+".d"))
 	}

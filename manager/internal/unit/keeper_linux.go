@@ -28,6 +28,10 @@ func (k Keeper) Keep(ctx context.Context) {
 	var inOrder string // what look() saw before the last round, if that has succeeded
 	var keptAt time.Time
 	round := func() {
+		seen := k.look(ctx)
+		if seen != "" && seen == inOrder && time.Since(keptAt) < keepEvery {
+			return
+		}
 		if now, err := MountWarning(ctx, k.Name, systemd.WorkMax); err == nil {
 			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
 				k.Log.Warn(now)
@@ -35,10 +39,6 @@ func (k Keeper) Keep(ctx context.Context) {
 			mounts = now
 		}
 		timer = k.remarkTimer(ctx, timer)
-		seen := k.look(ctx)
-		if seen != "" && seen == inOrder && time.Since(keptAt) < keepEvery {
-			return
-		}
 		err := k.keepOnce(ctx)
 		inOrder, keptAt = seen, time.Now()
 		if err != nil {
@@ -52,15 +52,28 @@ func (k Keeper) Keep(ctx context.Context) {
 	round()
 	go func() {
 		for async.Sleep(ctx, async.UntilBeat(lookEvery)) {
-			round()
+			inTurn(ctx, round)
 		}
 	}()
 }
 
 const (
 	lookEvery = 10 * time.Second
-	keepEvery = 2 * time.Minute // how often the keeper works although nothing has changed
+	keepEvery = 5 * time.Minute // how often the keeper works although nothing has changed
 )
+
+// turn keeps a hundred keepers from asking systemd at once, after a daemon-reload. Other questions would have to wait.
+var turn = make(chan struct{}, 1)
+
+func inTurn(ctx context.Context, round func()) {
+	if !async.Send(ctx, turn, struct{}{}) {
+		return
+	}
+	done := async.Go(round)
+	async.ReceiveWithin(ctx, done, systemd.Tick) // it may wait for a stop
+	<-turn
+	<-done
+}
 
 // look describes the files of a unit that runs as its app, or that is stopped with its sockets. Otherwise it returns "".
 func (k Keeper) look(ctx context.Context) (seen string) {

@@ -39,8 +39,8 @@ func (s service) timer() (string, error) {
 		if !strings.HasSuffix(name, ".timer") {
 			continue
 		}
-		all, err := s.other(name).settings()
-		if err != nil || systemd.Property[string](all, "LoadState") == "loaded" && slices.Contains(systemd.Property[[]string](all, "Triggers"), s.Name) {
+		triggers, err := systemd.UnitProperty[[]string](s.Other(name), "Triggers") // a missing or masked timer has none
+		if err != nil || slices.Contains(triggers, s.Name) {
 			return name, err
 		}
 	}

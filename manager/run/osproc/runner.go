@@ -88,7 +88,7 @@ func (r *Runner) Start(s run.Start) *run.Instance {
 }
 
 func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
-	if err := awaitTurn(i); err != nil {
+	if err := awaitTurn(i, r.Command.turnMax()); err != nil {
 		return run.Result{}, err
 	}
 	p := r.takePreparation(i.Ending(), s)
@@ -207,7 +207,15 @@ func (r *Runner) startBody(i *run.Instance, b body, c *child, call execCall) err
 // renewals of the lease, and would slow each other down until they time out.
 var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 
-func awaitTurn(i *run.Instance) error {
+// turnMax is shorter for a unit, whose start also covers the time that the service needs to get ready.
+func (c Command) turnMax() time.Duration {
+	if _, isUnit := c.body().(unitBody); isUnit {
+		return 200 * time.Millisecond
+	}
+	return time.Second
+}
+
+func awaitTurn(i *run.Instance, limit time.Duration) error {
 	if !async.Send(i.Ending(), turns, struct{}{}) {
 		return i.Ending().Err()
 	}
@@ -215,7 +223,7 @@ func awaitTurn(i *run.Instance) error {
 		select {
 		case <-i.Executed():
 		case <-i.Done():
-		case <-time.After(time.Second): // a start that hangs must not hold up the others
+		case <-time.After(limit): // a start that hangs must not hold up the others
 		}
 		<-turns
 	}()

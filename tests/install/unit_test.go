@@ -112,7 +112,7 @@ var unitFaults = []fault{
 	}},
 	{"daemon-reexec", true, func(t *testing.T, c *cluster) {
 		before := c.a.run(t, "cat /run/nginx.pid")
-		c.a.asRoot(t, "systemctl daemon-reexec; systemctl daemon-reload; systemctl reload nginx; sleep 0.3")
+		c.a.asRoot(t, "systemctl daemon-reexec; systemctl restart dbus; systemctl stop dbus.socket dbus; systemctl daemon-reload; systemctl reload nginx; sleep 0.3")
 		equal(t, "the process of nginx", c.a.run(t, "cat /run/nginx.pid"), before)
 	}},
 	{"takeover with an open request", false, func(t *testing.T, c *cluster) {

@@ -19,8 +19,8 @@ const settingsMaxAge = 5 * time.Minute
 
 // Settings are the properties of a unit that are no numbers. Only those that come from its files are up to date.
 type Settings struct {
-	All   map[string]any // shared, so don't change it
-	Files string         // changes with the unit's files, and with each daemon-reload
+	All   map[string]any
+	Files string // changes with the unit's files, and with each daemon-reload
 	read  time.Time
 }
 
@@ -36,7 +36,7 @@ func (c Conn) Settings() (Settings, error) {
 	remembered.Unlock()
 	before := describeFiles(c.Name, last.All)
 	if before == last.Files && time.Since(last.read) < last.maxAge() {
-		return last, nil
+		return last.clone(), nil
 	}
 	all, err := c.Properties()
 	if err != nil {
@@ -55,7 +55,18 @@ func (c Conn) Settings() (Settings, error) {
 	defer remembered.Unlock()
 	maps.DeleteFunc(remembered.of, func(_ string, s Settings) bool { return time.Since(s.read) > 2*settingsMaxAge })
 	remembered.of[c.Name] = now
-	return now, nil
+	return now.clone(), nil
+}
+
+// clone lets a caller filter the lists of names in place.
+func (s Settings) clone() Settings {
+	s.All = maps.Clone(s.All)
+	for name, value := range s.All {
+		if names, ok := value.([]string); ok {
+			s.All[name] = slices.Clone(names)
+		}
+	}
+	return s
 }
 
 func (s Settings) maxAge() time.Duration {

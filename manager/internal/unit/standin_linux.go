@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
+	"runtime/debug"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -40,6 +42,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 		noteHalfStarted(name, false)
 		marker := markerOf(name) // whoever learns of the start may restart the unit at once
 		started(st.mainPID, "")
+		time.AfterFunc(10*time.Second, debug.FreeOSMemory) // from now on, this process mostly sleeps
 		err = watch(ctx, name, kind, &st, marker)
 	}
 	_ = os.Remove(systemd.Condition.Of(name))

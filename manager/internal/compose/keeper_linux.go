@@ -92,7 +92,7 @@ func (p App) Keep(ctx context.Context, k Keeper) {
 	keeper.holdBackIfUnsure(errors.New("the node is still asking Docker")) // the node's boot must not wait for Docker
 	keeper.round(ctx)
 	go func() {
-		for last := time.Now(); async.Sleep(ctx, 5*systemd.Tick); {
+		for last := time.Now(); async.Sleep(ctx, async.UntilBeat(5*systemd.Tick)); {
 			if !slices.Equal(looseContainers(), keeper.loose) || time.Since(last) > 10*time.Second {
 				keeper.round(ctx)
 				last = time.Now()

@@ -166,6 +166,16 @@ func (ms *members) isRestlessSidecar(m *member, now time.Time) bool {
 	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.StartTimeout, waitForNeeded)
 }
 
+// isSteady reports whether the container has been running for a while, and nothing about it is in doubt.
+func (m *member) isSteady(now time.Time) bool {
+	return m.phase == running && m.illSince.IsZero() && m.State.Health.Status != "starting" && now.Sub(m.State.StartedAt) > 2*settleTime
+}
+
+// areSteady reports whether the report stays the same until a member changes.
+func (ms *members) areSteady(now time.Time) bool {
+	return ms.ready && !slices.ContainsFunc(ms.all, func(m *member) bool { return m.phase != finished && !m.isSteady(now) })
+}
+
 // unfinished returns the services that have work left.
 func (ms *members) unfinished() (services []string) {
 	for _, m := range ms.all {

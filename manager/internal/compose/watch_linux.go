@@ -38,7 +38,8 @@ type watch struct {
 	over      context.Context // ends with the project's failure, or at SIGTERM
 	finish    context.CancelCauseFunc
 	tasks     sync.WaitGroup
-	daemonRun string // see Daemon.run
+	daemonRun string        // see Daemon.run
+	changed   chan struct{} // wakes oversee()
 
 	mu       sync.Mutex
 	members  members // only the goroutine of a member changes it, except for its field stopping
@@ -48,6 +49,7 @@ type watch struct {
 
 func (r *instance) watch(ctx context.Context, in StandIn) *watch {
 	w := &watch{instance: r, members: newMembers(in, r.input.Model, r.containers, ReadReport(r.name))}
+	w.changed = make(chan struct{}, 1)
 	w.daemonRun = r.daemon.run(ctx)
 	w.over, w.finish = context.WithCancelCause(ctx)
 	for _, m := range w.members.all {
@@ -61,6 +63,12 @@ func (w *watch) locked(change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	change()
+}
+
+// update is like locked, for a change that the report may show.
+func (w *watch) update(change func()) {
+	w.locked(change)
+	async.Offer(w.changed, struct{}{})
 }
 
 // end returns the containers with their present processes. No restart begins afterwards.
@@ -125,7 +133,9 @@ func (w *watch) await(fits func(*member) bool) {
 
 // oversee keeps the report current, and returns when the project as a whole has failed.
 func (w *watch) oversee(ctx context.Context) error {
-	for async.Sleep(ctx, systemd.Tick) {
+	guarded, cancel := lifeOf(ctx, anyProcess(w.cgroup(sentry.Of(w.name))))
+	defer cancel()
+	for w.awaitChange(ctx, guarded) {
 		var done bool
 		if w.locked(func() { done = len(w.members.unfinished()) == 0 }); done {
 			return errors.New("all services have ended")
@@ -142,6 +152,16 @@ func (w *watch) oversee(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitChange waits for a tick, or longer while the members are steady and the sentry lives. It returns false when ctx ends.
+func (w *watch) awaitChange(ctx, guarded context.Context) bool {
+	var steady bool
+	w.locked(func() { steady = w.members.areSteady(time.Now()) })
+	if steady {
+		async.ReceiveWithin(guarded, w.changed, askEvery)
+	}
+	return async.Sleep(ctx, async.UntilBeat(systemd.Tick))
 }
 
 func (w *watch) publish() error {
@@ -165,10 +185,10 @@ func (w *watch) publish() error {
 
 // follow returns an error when the failure of a container ends the project.
 func (w *watch) follow(ctx context.Context, m *member) (err error) {
-	for asked := time.Now(); err == nil && async.Sleep(ctx, systemd.Tick); {
+	for asked := time.Now(); err == nil && m.awaitLook(ctx); {
 		var up bool
 		w.locked(func() { up = w.members.up })
-		pause := askEvery
+		pause := askEvery - askSoon // the last answer came a little after its beat
 		if m.phase == unstarted || m.State.Health.Status == "starting" || time.Since(m.State.StartedAt) < 2*askEvery {
 			pause = askSoon
 		}
@@ -183,6 +203,21 @@ func (w *watch) follow(ctx context.Context, m *member) (err error) {
 	return err
 }
 
+// awaitLook returns when follow() must look at the container again. It returns false when ctx ends.
+func (m *member) awaitLook(ctx context.Context) bool {
+	if m.phase == finished { // only a person can start it again
+		return async.Sleep(ctx, async.UntilBeat(askSoon))
+	}
+	if m.isSteady(time.Now()) {
+		life, cancel := lifeOf(ctx, m.State.Pid)
+		defer cancel()
+		if async.Sleep(life, async.UntilBeat(askEvery)) {
+			return true
+		}
+	}
+	return async.Sleep(ctx, async.UntilBeat(systemd.Tick))
+}
+
 // ask brings a member up to date, if Docker answers.
 func (w *watch) ask(ctx context.Context, m *member) error {
 	ctx, cancel := context.WithTimeout(ctx, systemd.AnswerMax)
@@ -193,7 +228,7 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 	}
 	if !now.State.Running { // ended() judges it
 		if m.phase == unstarted {
-			w.locked(func() { m.phase = running })
+			w.update(func() { m.phase = running })
 		}
 		return nil
 	}
@@ -213,7 +248,7 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 		p.listens = w.listens(now, p)
 	}
 	ill := now.failsHealthcheck() && !w.isExcused(now) && !w.daemon.WasSignalled(ctx, now, time.Now().Add(-now.Grace())) // it may be stopping for a restart
-	w.locked(func() {
+	w.update(func() {
 		if now.State.Health.Status == "healthy" {
 			m.passedAt = now.State.StartedAt
 		}
@@ -257,19 +292,19 @@ func (w *watch) ended(ctx context.Context, m *member) error {
 	if err != nil || w.runs(now) {
 		return err
 	}
-	if w.locked(func() { m.Container, m.illSince = now, time.Time{} }); e.failure() == nil {
-		w.locked(func() { m.phase = finished })
+	if w.update(func() { m.Container, m.illSince = now, time.Time{} }); e.failure() == nil {
+		w.update(func() { m.phase = finished })
 		return nil
 	}
 	if e.signalled {
-		if w.locked(func() { m.phase, m.failure = down, e.failure() }); w.comesBack(ctx, now, comebackMax) {
+		if w.update(func() { m.phase, m.failure = down, e.failure() }); w.comesBack(ctx, now, comebackMax) {
 			return nil
 		}
 	}
 	w.noteStops(ctx, m)
 	var next remedy
 	var pause time.Duration
-	switch w.locked(func() { next, pause = w.members.fail(m, e, time.Now()) }); next {
+	switch w.update(func() { next, pause = w.members.fail(m, e, time.Now()) }); next {
 	case restartApp:
 		return fmt.Errorf("the service %s %w", service, e.failure())
 	case giveUp:

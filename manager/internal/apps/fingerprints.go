@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -20,7 +21,7 @@ func (r *Reloader) WatchFingerprints(ctx context.Context) {
 		for _, a := range st.Apps {
 			if nodes := slices.Concat(a.Nodes...); len(nodes) > 1 && slices.Contains(nodes, st.Node) && ctx.Err() == nil {
 				looked++
-				looks.hangs(a.Name, func() { r.Fingerprint(a.Name) })
+				looks.hangs(a.Name, func() { r.fingerprint(a.Name, r.Runners.routine) })
 			}
 		}
 		pause = standbyEvery * time.Duration(min(1+looked/100, 12))
@@ -28,11 +29,13 @@ func (r *Reloader) WatchFingerprints(ctx context.Context) {
 }
 
 // Fingerprint tells the state machine the present fingerprints of an app. It may hang.
-func (r *Reloader) Fingerprint(name policy.App) {
+func (r *Reloader) Fingerprint(name policy.App) { r.fingerprint(name, r.Runners.definition) }
+
+func (r *Reloader) fingerprint(name policy.App, define func(*config.Config, config.App) workload.Definition) {
 	c := r.Agent.Config()
 	var all standby.Fingerprints
 	if app, ok := c.App(name); ok {
-		all = workload.Of(r.Runners.definition(c, *app)).Fingerprints(&r.Runners.sums)
+		all = workload.Of(define(c, *app)).Fingerprints(&r.Runners.sums)
 		if app.Compose != "" { // viewers could otherwise guess the passwords of .env
 			keyed := r.Roster.Keys.Get().Hasher()
 			for i := range all {

@@ -73,6 +73,13 @@ func (s *suspects) broken() map[policy.App]string {
 	return texts
 }
 
+func (s *suspects) has(app policy.App) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, found := s.apps[app]
+	return found
+}
+
 func (s *suspects) hasProblem(app policy.App) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,6 +106,24 @@ func (a *Runners) examine(c *config.Config, name policy.App, isOwner bool) (prob
 		return a.Dirs.checkRoom()
 	}
 	return problems.Err()
+}
+
+// reexamine is the regular form of examine. Recent answers can only confirm that an app still has no problem.
+func (a *Runners) reexamine(c *config.Config, name policy.App, isOwner bool) {
+	if app, configured := c.App(name); configured && !a.suspects.has(name) {
+		problems := workload.Of(a.routine(c, *app)).Problems()
+		if len(problems) == 0 && a.Dirs.checkRoom() == nil {
+			return
+		}
+	}
+	_ = a.examine(c, name, isOwner) // it notes the problem
+}
+
+// routine returns the definition of an app for a look that the node repeats by itself.
+func (a *Runners) routine(c *config.Config, app config.App) workload.Definition {
+	d := a.definition(c, app)
+	d.Routine = true
+	return d
 }
 
 // markBroken sets the field Broken of each app that could not start now.
@@ -137,7 +162,7 @@ func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
 		isRound := begun.After(nextRound)
 		due := dueApps(r.Agent.Status(), r.Runners.suspects.all(), isRound)
 		for _, app := range due {
-			if looks.hangs(app.Name, func() { _ = r.Runners.examine(used, app.Name, app.Node == r.Roster.Self) }) {
+			if looks.hangs(app.Name, func() { r.Runners.reexamine(used, app.Name, app.Node == r.Roster.Self) }) {
 				r.Runners.suspects.note(app.Name, errNoAnswer, begun)
 			}
 		}

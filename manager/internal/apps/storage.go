@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-const storageEvery = 2 * standbyEvery // each look runs compose
+const storageEvery = 2 * standbyEvery
 
 // projectsIn returns the Compose projects that this node may run.
 func (r *Reloader) projectsIn(c *config.Config) []config.App {
@@ -32,14 +32,14 @@ func (r *Reloader) watchStorage(ctx context.Context) {
 	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = storageEvery {
 		used := r.Agent.Config()
 		for _, app := range r.projectsIn(used) {
-			looks.hangs(app.Name, func() { r.remarkStorage(used, app) })
+			looks.hangs(app.Name, func() { r.remarkStorage(used, r.Runners.routine(used, app)) })
 		}
 	}
 }
 
 // remarkStorage keeps the old remark while Docker does not answer. But a file may have left with the app's disk.
-func (r *Reloader) remarkStorage(c *config.Config, app config.App) {
-	gaps, err := workload.Of(r.Runners.definition(c, app)).StorageGaps()
+func (r *Reloader) remarkStorage(c *config.Config, app workload.Definition) {
+	gaps, err := workload.Of(app).StorageGaps()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c == r.Agent.Config() && (err == nil || errors.Is(err, fs.ErrNotExist)) {
@@ -55,7 +55,9 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 			r.Runners.Remark(machine.Remarked{App: app.Name, Kind: status.RemarkStorage})
 		}
 	}
-	done := async.Go(func() { async.Each(projects, func(_ int, app config.App) { r.remarkStorage(next, app) }) })
+	done := async.Go(func() {
+		async.Each(projects, func(_ int, app config.App) { r.remarkStorage(next, r.Runners.definition(next, app)) })
+	})
 	return func(ctx context.Context) { async.ReceiveWithin(ctx, done, readFileMax) }
 }
 

@@ -25,11 +25,19 @@ var (
 // Daemon is Docker's daemon on this machine. A request costs far less than a run of the program docker.
 type Daemon struct{ socket string }
 
+// All projects share these answers.
+var (
+	hosts recent[[]byte]
+	infos recent[daemonInfo]
+)
+
 // Connect finds the daemon that the program docker would use. It sends nothing.
 func (p Project) Connect(ctx context.Context) (Daemon, error) {
 	host := p.variable("DOCKER_HOST")
 	if host == "" {
-		out, err := p.command(ctx, "docker", "context", "inspect", "--format={{.Endpoints.docker.Host}}").Output()
+		shared := slices.DeleteFunc(slices.Clone(p.Env), func(v string) bool { return strings.HasPrefix(v, "REGENT_") })
+		inspect := p.command(ctx, "docker", "context", "inspect", "--format={{.Endpoints.docker.Host}}")
+		out, err := hosts.get(ctx, strings.Join(shared, "\x00"), p.routine, inspect.Output)
 		if err != nil {
 			return Daemon{}, fmt.Errorf("the program docker is missing, or names no daemon (%w). Install Docker, and run: docker context inspect", err)
 		}
@@ -88,13 +96,22 @@ func (d Daemon) change(ctx context.Context, method, path, body string) error {
 	return err
 }
 
+type daemonInfo struct {
+	Name, CgroupDriver, DockerRootDir string
+	SecurityOptions                   []string
+}
+
+// info is a costly request, because the daemon runs several programs for their versions.
+func (d Daemon) info(ctx context.Context, routine bool) (daemonInfo, error) {
+	return infos.get(ctx, d.socket, routine, func() (info daemonInfo, err error) {
+		err = d.get(ctx, "/info", &info)
+		return info, err
+	})
+}
+
 // refusal returns why the daemon's containers would not be in a slice of this machine.
-func (d Daemon) refusal(ctx context.Context) error {
-	var info struct {
-		Name, CgroupDriver string
-		SecurityOptions    []string
-	}
-	err := d.get(ctx, "/info", &info)
+func (d Daemon) refusal(ctx context.Context, routine bool) error {
+	info, err := d.info(ctx, routine)
 	switch host, _ := os.Hostname(); {
 	case err != nil:
 		return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Model is a project with what compose has made of its files. Name is empty if compose could not read them.
@@ -19,6 +20,7 @@ type Model struct {
 	resolved
 	program []string
 	chosen  choices
+	readAt  time.Time
 
 	printed struct{ Services, Volumes map[string]json.RawMessage } // has the keys that resolved leaves out
 	digest  [sha256.Size]byte                                      // of the whole output
@@ -120,6 +122,10 @@ type volume struct {
 }
 
 func (m Model) names() []string { return slices.Sorted(maps.Keys(m.Services)) }
+
+func (m Model) publishesPorts() bool {
+	return slices.ContainsFunc(m.names(), func(name string) bool { return len(m.Services[name].Ports) > 0 })
+}
 
 func (m Model) refusal() error {
 	if len(m.Services) == 0 {

@@ -33,6 +33,7 @@ type Project struct {
 
 	VolumeDir string // where the named volumes go; empty: they stay in Docker's directory
 	ledger    ledger
+	routine   bool // see App.Routine
 }
 
 func (p Project) variable(name string) (value string) {
@@ -62,12 +63,15 @@ func (p Project) Check(ctx context.Context) error {
 
 // Examine is like Check. It returns the model whenever compose can read the file.
 func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
-	refusal := d.refusal(ctx)
+	refusal := d.refusal(ctx, p.routine)
 	m, err := p.load(ctx, d)
 	if err = cmp.Or(refusal, err, m.refusal()); err != nil {
 		return m, err
 	}
-	sockets := listeners("/proc") // before the containers, and again after them: see findPorts
+	var sockets []listener
+	if m.publishesPorts() { // the kernel needs milliseconds for the list
+		sockets = listeners("/proc") // before the containers, and again after them: see findPorts
+	}
 	all, err := d.Containers(ctx, m)
 	if err != nil {
 		return m, err
@@ -108,29 +112,53 @@ func (p Project) load(ctx context.Context, d Daemon) (Model, error) {
 	} else if !info.Mode().IsRegular() {
 		return m, fmt.Errorf("%s is not a file. Name the project's compose.yaml", p.File)
 	}
+	r, err := readings.get(ctx, m.question(), p.routine, func() (reading, error) { return m.askCompose(ctx) })
+	m.program, m.chosen, m.readAt = r.program, r.chosen, r.began
+	if err == nil {
+		err = m.read(r.out)
+	}
+	return m, err
+}
+
+// reading is what compose has said about the files. Each look makes its own Model from it, because looks change their models.
+type reading struct {
+	began   time.Time
+	program []string
+	out     []byte // of "compose config"
+	chosen  choices
+}
+
+var readings recent[reading]
+
+func (m Model) askCompose(ctx context.Context) (reading, error) {
+	r := reading{began: time.Now()}
 	for _, m.program = range [][]string{{"docker", "compose"}, {"docker-compose"}} {
+		r.program = m.program
 		out, err := m.compose(ctx, append(m.fileFlags(), "config")...).Output()
 		if err == nil {
-			if err := m.read(ctx, out); err != nil || m.Name != "" { // version 1 prints no name
-				return m, err
+			var found struct{ Name string }
+			if readPrinted(out, &found) == nil && found.Name == "" { // version 1 prints no name
+				continue
 			}
-			continue
+			r.out = out
+			r.chosen, err = m.readChoices(ctx)
+			return r, err
 		}
 		if version, missing := m.compose(ctx, "version", "--short").Output(); ctx.Err() != nil {
-			return m, p.errSlow()
+			return r, m.errSlow()
 		} else if missing != nil || version1.Match(version) {
 			continue
 		}
 		if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 			if file := missingFile.FindSubmatch(failed.Stderr); file != nil {
-				return m, fmt.Errorf("%w. Copy it to this machine", &fs.PathError{Op: "the project needs", Path: string(file[1]), Err: fs.ErrNotExist})
+				return r, fmt.Errorf("%w. Copy it to this machine", &fs.PathError{Op: "the project needs", Path: string(file[1]), Err: fs.ErrNotExist})
 			} else if name := missingVariable.FindSubmatch(failed.Stderr); name != nil {
-				return m, fmt.Errorf("the project needs the variable %s. Set it in %s", name[1], strings.Join(m.envFiles(), " or "))
+				return r, fmt.Errorf("the project needs the variable %s. Set it in %s", name[1], strings.Join(m.envFiles(), " or "))
 			}
 		}
-		return m, fmt.Errorf("compose refuses %s. To see why, %s", p.File, m.advice("config"))
+		return r, fmt.Errorf("compose refuses %s. To see why, %s", m.File, m.advice("config"))
 	}
-	return m, errors.New(`neither "docker compose" nor "docker-compose" is installed in version 2 or later. Install Docker's compose plugin`)
+	return r, errors.New(`neither "docker compose" nor "docker-compose" is installed in version 2 or later. Install Docker's compose plugin`)
 }
 
 func (p Project) errSlow() error {
@@ -138,18 +166,14 @@ func (p Project) errSlow() error {
 }
 
 // read fills the model from the output of "compose config".
-func (m *Model) read(ctx context.Context, out []byte) (err error) {
+func (m *Model) read(out []byte) error {
 	var found resolved
 	if err := cmp.Or(readPrinted(out, &found), readPrinted(out, &m.printed)); err != nil {
 		return fmt.Errorf("regent does not understand what compose makes of %s. To see that, %s", m.File, m.advice("config"))
 	}
-	if found.Name != "" {
-		if m.chosen, err = m.readChoices(ctx); err == nil {
-			m.resolved, m.digest = found, sha256.Sum256(out)
-			m.moveVolumes()
-		}
-	}
-	return err
+	m.resolved, m.digest = found, sha256.Sum256(out)
+	m.moveVolumes()
+	return nil
 }
 
 // readPrinted decodes the output of "compose config". That is YAML, because compose can't print some valid files as JSON.

@@ -29,8 +29,8 @@ func (p Project) inventory(ctx context.Context) (in inventory, err error) {
 	if in.daemon, err = p.Connect(ctx); err != nil {
 		return in, err
 	}
-	var info struct{ DockerRootDir string }
-	if err := in.daemon.get(ctx, "/info", &info); err != nil {
+	info, err := in.daemon.info(ctx, p.routine)
+	if err != nil {
 		return in, err
 	}
 	if in.model, err = p.load(ctx, in.daemon); err != nil {
@@ -110,8 +110,8 @@ func withoutLinks(path string, linksLeft int) string {
 }
 
 const (
-	rereadEvery = 30 * time.Second // how often a Volume runs compose
-	askMax      = 5 * time.Second  // how long a Volume that knows its directory waits for Docker, and how long an error holds
+	rereadEvery = recentMax       // how old a Volume's model may be
+	askMax      = 5 * time.Second // how long a Volume that knows its directory waits for Docker, and how long an error holds
 )
 
 // Volume finds the directory of one volume. It is cheap to ask often.
@@ -160,13 +160,25 @@ func (v *Volume) Dir(ctx context.Context) (string, error) {
 	return v.dir, nil
 }
 
+// inventory is a routine look if the last one has succeeded. A start or a command has its own Volume, and so gets new answers.
+func (v *Volume) inventory(ctx context.Context) (inventory, error) {
+	if v.read.After(v.failed) {
+		p := v.project
+		p.routine = true
+		if in, err := p.inventory(ctx); err == nil {
+			return in, nil
+		}
+	}
+	return v.project.inventory(ctx)
+}
+
 func (v *Volume) find(ctx context.Context, reread bool) error {
 	if reread {
-		now, err := v.project.inventory(ctx)
+		now, err := v.inventory(ctx)
 		if err != nil {
 			return err
 		}
-		v.seen, v.read = now, time.Now()
+		v.seen, v.read = now, now.model.readAt
 	}
 	s, err := stampable(v.seen.stores, v.name)
 	if err != nil {

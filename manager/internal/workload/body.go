@@ -149,7 +149,7 @@ func (b none) runner(s *site) run.Runner {
 func (d Definition) process() osproc.Command {
 	c := d.program(d.Command)
 	c.Unit, c.Compose, c.Checks = d.Unit, d.Compose, d.Checks
-	c.VolumeDir, c.Restart = d.VolumeDir, d.Restart
+	c.VolumeDir, c.Restart, c.Routine = d.VolumeDir, d.Restart, d.Routine
 	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
 	if d.Schedule.IsSet() {
 		c.Kind = osproc.JobUnit

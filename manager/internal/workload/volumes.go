@@ -69,7 +69,7 @@ func (d Definition) neighbours() (all []compose.Neighbour) {
 	earlier := group[:max(slices.Index(group, d.Name), 0)]
 	for _, app := range d.Config.Apps {
 		if app.Compose != "" && app.Name != d.Name {
-			all = append(all, compose.Neighbour{Name: app.Name, Project: Definition{App: app}.project(), StartsFirst: slices.Contains(earlier, app.Name)})
+			all = append(all, compose.Neighbour{Name: app.Name, Project: Definition{App: app, Routine: d.Routine}.project(), StartsFirst: slices.Contains(earlier, app.Name)})
 		}
 	}
 	return all
@@ -82,5 +82,9 @@ func (d Definition) projectFingerprints() standby.Fingerprints {
 // project returns the Compose project outside of an instance.
 func (d Definition) project() compose.App {
 	c := d.process()
-	return compose.NewApp(c.Unit, c.Compose, c.VolumeDir, c.IdleEnv())
+	p := compose.NewApp(c.Unit, c.Compose, c.VolumeDir, c.IdleEnv())
+	if d.Routine {
+		return p.Routine()
+	}
+	return p
 }

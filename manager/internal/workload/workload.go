@@ -22,6 +22,7 @@ type Definition struct {
 	NodeRun policy.Nonce           // empty: this process is no running node
 	Runs    bool                   // the app runs on this node, so its mounts are there
 	Hurry   bool                   // somebody waits for Problems, so a slow daemon counts as a problem
+	Routine bool                   // the node repeats this look by itself, so costly answers of the last minute may be used again
 }
 
 // Workload is an app, divided into its parts.

@@ -44,6 +44,8 @@ type Command struct {
 	// VolumeDir and Restart are the app's keys volume_dir and restart. Only a Compose project needs them.
 	VolumeDir string
 	Restart   policy.Restart
+	// Routine lets Examine use answers of the last minute. It has no effect on a start.
+	Routine bool
 
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory

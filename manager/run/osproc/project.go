@@ -37,6 +37,9 @@ func (b projectBody) idle() compose.App {
 }
 
 func (b projectBody) examine(_ identity, hurry bool) (checkup.Fault, error) {
+	if b.Routine {
+		return badUnitIf(b.idle().Routine().Check(hurry))
+	}
 	return badUnitIf(b.idle().Check(hurry))
 }
 
@@ -77,10 +80,14 @@ func (b projectBody) followReports(i *run.Instance, standIn int) {
 	defer i.ShowServices("")
 	var extended time.Time
 	var allRan bool // a short start_timeout can't wait for the next regular extension
-	for async.Sleep(i.Ending(), 2*systemd.Tick) && !async.Closed(i.Gone()) {
+	pause := 2 * systemd.Tick
+	for async.Sleep(i.Ending(), async.UntilBeat(pause)) && !async.Closed(i.Gone()) {
 		r := compose.ReadReport(b.Unit)
 		if r.PID != standIn {
 			continue
+		}
+		if r.Ready { // only the text for people is left
+			pause = 5 * systemd.Tick
 		}
 		if i.ShowServices(r.Services); b.awaitsServices() && (r.AllRun != allRan || time.Since(extended) > 30*time.Second) {
 			if more := r.MoreTime(b.Checks.StartTimeout, extended.IsZero()); more > 0 {

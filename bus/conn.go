@@ -49,6 +49,8 @@ type Options struct {
 	// server requires that key. A server that is not set up for public keys (nkeys) refuses any login
 	// with a key.
 	Keyless bool
+	// TLSName is the name that the certificate of a server must have. Empty: the host in its URL.
+	TLSName string
 
 	// OnRefused is called when the servers refuse a reconnect. The connection keeps trying.
 	OnRefused func(err error, since time.Time)
@@ -197,6 +199,11 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.ReconnectBufSize = -1                                      // don't buffer messages while disconnected
 		o.CustomDialer, o.SkipHostLookup = dialFunc(c.dialTCP), true // the lookup of nats.go has no time limit
 		o.AsyncErrorCB = c.asyncError
+		if c.opts.TLSName != "" {
+			o.Secure = true
+			o.TLSConfig = cmp.Or(o.TLSConfig.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
+			o.TLSConfig.ServerName = c.opts.TLSName
+		}
 		c.setKey(o)
 		adjust(o)
 		return nil

@@ -45,7 +45,7 @@ func (s Step) Next(answered bool) Step {
 
 // Servers is what a node knows of its NATS servers.
 type Servers struct {
-	Listed    int  // the voters, or the addresses of an external NATS
+	Listed    int  // the voters, or the largest known size of an external NATS
 	External  bool // the list may lack servers, or name one twice
 	Clustered bool // the external NATS has more than one server
 }

@@ -36,21 +36,22 @@ var (
 type Connections struct {
 	*bus.Conn // the main connection, for heartbeats and the store
 
-	Access cred.Access
-	Opts   bus.Options // for extra connections
-	extra  []*bus.Conn
-	roster *roster.Roster
+	Access  cred.Access
+	Opts    bus.Options // for extra connections
+	extra   []*bus.Conn
+	roster  *roster.Roster
+	cluster string
 
 	external externalNATS // zero with voters
 }
 
 // Connect makes the main connection. It calls onForbidden() if an external NATS forbids a subject
 // without which the node can't work.
-func Connect(ctx context.Context, a cred.Access, r *roster.Roster, log *slog.Logger, onForbidden func(error)) (*Connections, error) {
+func Connect(ctx context.Context, a cred.Access, cluster string, r *roster.Roster, log *slog.Logger, onForbidden func(error)) (*Connections, error) {
 	if r.Server() != nil {
 		a.InProcess = &dialer{roster: r}
 	}
-	c := &Connections{Access: a, roster: r, Opts: bus.Options{Name: string(r.Self), Logger: log, RefusedFor: refusedFor}}
+	c := &Connections{Access: a, roster: r, cluster: cluster, Opts: bus.Options{Name: string(r.Self), Logger: log, RefusedFor: refusedFor}}
 	o := c.Opts
 	if !a.Embedded {
 		o.OnForbidden = func(text string) {
@@ -73,11 +74,11 @@ func Connect(ctx context.Context, a cred.Access, r *roster.Roster, log *slog.Log
 		return nil, err
 	}
 	if !a.Embedded {
-		c.external = describeExternal(c.NATS())
 		if err := c.AwaitLimits(ctx); err != nil {
 			c.Close()
 			return nil, err
 		}
+		c.followExternal()
 	}
 	if o.Keyless {
 		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
@@ -154,6 +155,9 @@ func (c *Connections) URL() string {
 
 // Close closes all connections.
 func (c *Connections) Close() {
+	if c.external.stop != nil {
+		c.external.stop()
+	}
 	for _, conn := range c.extra {
 		conn.Close()
 	}

@@ -46,7 +46,7 @@ func watchOfThreeServers(t *testing.T, formerVoter bool, onRead func(server stri
 		login.InProcess = &dialer{roster: r}
 	}
 	var err error
-	if w.Conn, err = Connect(t.Context(), login, r, w.Log, func(error) {}); err != nil {
+	if w.Conn, err = Connect(t.Context(), login, "default", r, w.Log, func(error) {}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.Conn.Close)

@@ -51,6 +51,12 @@ func (w *network) cut(from, to []int) error {
 	return w.apply()
 }
 
+// pause stops the whole network. A node that still reached the observer would kill its frozen apps.
+func (w *network) pause() error {
+	all := append(w.everybody(), 0)
+	return w.cut(all, all)
+}
+
 // between cuts two hosts off from each other.
 func (w *network) between(i, j int) error {
 	w.cuts[link{i, j}], w.cuts[link{j, i}] = true, true

@@ -97,7 +97,7 @@ func (r *run) sufferPauses(s setup) (cells []string) {
 		s.anyMoment()
 		before := r.rec.alive("")
 		r.hitAt = trace.Now()
-		r.must(r.net.cut(r.net.everybody(), r.net.everybody()))
+		r.must(r.net.pause())
 		time.Sleep(length)
 		r.heal()
 		if took, froze := r.thaw(); froze {

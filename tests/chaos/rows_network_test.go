@@ -27,6 +27,9 @@ func networkRows() []row {
 		{name: "deaf", short: true, what: "nothing reaches the owner's host", do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), []int{r.host()})) })
 			r.moves()
+			if !wait.Within(3*time.Second, func() bool { return r.current(r.old).End() != 0 }) { // the observer still reaches it
+				r.harmed("slow", "%s is still frozen beside its successor", r.old)
+			}
 			r.heal()
 			r.rest()
 		}},
@@ -37,7 +40,7 @@ func networkRows() []row {
 			r.rest()
 		}},
 		{name: "split", short: true, what: "all hosts are cut off", do: func(r *run) {
-			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), r.net.everybody())) })
+			r.strike(func(m *member) { r.must(r.net.pause()) })
 			time.Sleep(2 * lease.TTL)
 			if alive := r.rec.alive("one"); len(alive) > 0 {
 				r.fail("I4", "%v runs without a majority, %v after the cut", alive[0], 2*lease.TTL)

@@ -9,13 +9,18 @@ import (
 	"net/netip"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/harm"
 )
+
+// pingLead spares the peers a connection if a ping is answered. MariaDB blocks a host after 100 connections without a login.
+const pingLead = 100 * time.Millisecond
 
 var errAnswered = errors.New("a machine has answered")
 
@@ -27,7 +32,7 @@ func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
 	var asking sync.WaitGroup
 	for _, to := range all {
 		asking.Go(func() {
-			if answersConnect(ctx, to) {
+			if async.Sleep(ctx, pingLead) && answersConnect(ctx, to) {
 				end(errAnswered)
 			}
 		})
@@ -41,13 +46,22 @@ func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
 	return errors.Is(context.Cause(ctx), errAnswered)
 }
 
+// answersConnect counts a refusal only as a last resort, because this machine's own firewall may have sent it.
 func answersConnect(ctx context.Context, to netip.AddrPort) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
-		return errors.Is(err, syscall.ECONNREFUSED)
+		return errors.Is(err, syscall.ECONNREFUSED) && !canPing()
 	}
 	_ = conn.Close()
 	return true
+}
+
+func canPing() bool {
+	conn, err := net.ListenIP("ip4:1", nil)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }
 
 // answersPing is false without CAP_NET_RAW.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/port"
 )
 
 func must[T any](value T, err error) T {
@@ -62,6 +63,7 @@ func TestWhatASuccessorCouldMiss(t *testing.T) {
 		"TCP":           {holder(t, nil, socket(t, syscall.AF_INET, syscall.SOCK_STREAM)), true},
 		"TCP as output": {holder(t, socket(t, syscall.AF_INET, syscall.SOCK_STREAM)), true},
 		"UDP":           {holder(t, nil, socket(t, syscall.AF_INET, syscall.SOCK_DGRAM)), true},
+		"Unix packets":  {holder(t, nil, socket(t, syscall.AF_UNIX, syscall.SOCK_SEQPACKET)), true},
 		"a Unix stream": {holder(t, nil, socket(t, syscall.AF_UNIX, syscall.SOCK_STREAM)), true},
 	} {
 		if got := holdingsOf(c.pids).matter; got != c.matter {
@@ -81,6 +83,13 @@ func TestThisMachineIsNeverAsked(t *testing.T) {
 	}
 	if picked := findInnerBridges().sample(own); len(picked) > 0 {
 		t.Errorf("it would ask %v", picked)
+	}
+}
+
+func TestARefusalCountsOnlyWithoutPings(t *testing.T) {
+	closed := endpoint(net.IPv4(127, 0, 0, 1), uint16(port.Free(t, 1)[0]), 0)
+	if counts := answersConnect(t.Context(), closed); counts == canPing() {
+		t.Errorf("the refusal counts: %v; pings are possible: %[1]v", counts)
 	}
 }
 

@@ -29,7 +29,7 @@ func holdingsOf(pids []int) holdings {
 	return h
 }
 
-// addFiles ignores the sockets that programs use for their logs. Another Unix stream may lead to a proxy or a database.
+// addFiles ignores the sockets that programs use for their logs. Another Unix connection may lead to a proxy or a database.
 func (h *holdings) addFiles(process string, local map[uint64]procfs.NetUNIXType) {
 	files, err := os.ReadDir(process + "/fd")
 	h.assumeWorstIf(err)
@@ -43,7 +43,7 @@ func (h *holdings) addFiles(process string, local map[uint64]procfs.NetUNIXType)
 		}
 		kind, isUnix := local[inode]
 		isOutput := file.Name() == "1" || file.Name() == "2"
-		if !isUnix || kind == syscall.SOCK_STREAM && !isOutput {
+		if !isUnix || kind != syscall.SOCK_DGRAM && !isOutput {
 			h.matter = true
 			h.sockets[inode] = true
 		}

@@ -22,7 +22,7 @@ import (
 
 const (
 	sampleMax   = 8 // machines of each kind in one question
-	discardPort = 9 // for a machine without a known port; a refusal is an answer too
+	discardPort = 9 // for a machine without a known port; see answersConnect
 )
 
 func anyMachineAnswers(ctx context.Context, apps []*frozenApp) bool {

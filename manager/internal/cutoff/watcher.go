@@ -53,6 +53,10 @@ func (*Watcher) HasOwnAddress(pids []int) bool { return hasOwnAddress(pids) }
 func (w *Watcher) Watch(ctx context.Context, pids []int, report func()) {
 	if hasOwnAddress(pids) { // it has got the address after its start, or it would not be frozen
 		report()
+		for async.Sleep(ctx, harm.MachinesMax) {
+			report()
+		}
+		return
 	}
 	app := &frozenApp{holdingsOf(pids), make(chan struct{}, 1)}
 	if !app.matter {

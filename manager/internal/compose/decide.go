@@ -108,6 +108,9 @@ func (p purpose) mayFinish(ran time.Duration) bool {
 	return p.awaited || !serves
 }
 
+// rerunsAfterThaw is false for a service that the files mark as a task, because a task must not run twice.
+func (p purpose) rerunsAfterThaw(rule restartRule) bool { return !p.awaited && !rule.never }
+
 // containerEnd has the facts about a container of the running app that has no process any longer.
 type containerEnd struct {
 	outOfMemory bool
@@ -142,7 +145,8 @@ func (e containerEnd) failure() error {
 // restartRule is what the files say about the restarts of a service.
 type restartRule struct {
 	always, onFailure bool
-	attempts          int // 0: any number
+	never             bool // the files say so explicitly
+	attempts          int  // 0: any number
 }
 
 // crashLimit is the app's key "restart".
@@ -176,6 +180,9 @@ const doublingsMax, doublingsWhileWaiting = 6, 4
 // the limit, and so may the run that began during that wait.
 func (c *crashes) count(e containerEnd, rule restartRule, limit crashLimit, waits bool) (remedy, time.Duration) {
 	failed := e.code != 0 || e.signalled || e.outOfMemory
+	if e.afterThaw && e.exited && !failed { // this is no crash, and happens once for each freeze
+		return restartAlone, 0
+	}
 	allowed := rule.always || rule.onFailure && failed && (rule.attempts == 0 || c.restarts < rule.attempts)
 	if !allowed || !e.exited || limit.max == 0 {
 		return restartApp, 0

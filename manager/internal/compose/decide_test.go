@@ -56,6 +56,18 @@ func TestWhichContainersHaveFinished(t *testing.T) {
 	}
 }
 
+func TestAfterAThawAWorkerRestartsAloneAndATaskDoesNot(t *testing.T) {
+	var plain purpose
+	awaited := purpose{awaited: true}
+	if awaited.rerunsAfterThaw(restartRule{}) || plain.rerunsAfterThaw(restartRule{never: true}) {
+		t.Error("a task runs twice")
+	}
+	end := containerEnd{exited: true, mayFinish: true, afterThaw: plain.rerunsAfterThaw(restartRule{})}
+	if next, _ := new(crashes).count(end, restartRule{}, crashLimit{}, false); end.failure() == nil || next != restartAlone {
+		t.Errorf("a worker gets the failure %v and the remedy %d", end.failure(), next)
+	}
+}
+
 func TestWhichOpenPortsMakeAServer(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -181,7 +181,7 @@ func (m Model) restartRule(name string) restartRule {
 	if condition == "on-failure" {
 		return restartRule{onFailure: true, attempts: attempts}
 	}
-	return restartRule{always: condition == "always" || condition == "unless-stopped" || condition == "any"}
+	return restartRule{always: condition == "always" || condition == "unless-stopped" || condition == "any", never: condition == "no" || condition == "none"}
 }
 
 // purposeOf returns what the files and the image say about the work of a service.

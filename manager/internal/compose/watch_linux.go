@@ -361,7 +361,7 @@ func (w *watch) ending(ctx context.Context, m *member) (Container, containerEnd,
 		code:        now.State.ExitCode,
 		ran:         ran,
 		mayFinish:   m.purpose.mayFinish(ran),
-		afterThaw:   w.hasJustThawed(now),
+		afterThaw:   w.hasJustThawed(now) && m.purpose.rerunsAfterThaw(w.input.restartRule(m.Labels.Service)),
 		addedInit:   w.input.AddsInit(m.Labels.Service),
 	}, nil
 }

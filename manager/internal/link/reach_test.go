@@ -136,10 +136,13 @@ func TestWhichServersAreOnThisMachine(t *testing.T) {
 	}
 }
 
-func TestAFullServerAnswers(t *testing.T) {
+func TestAFullAccountIsAnAnswer(t *testing.T) {
 	t.Parallel()
-	s := natstest.Start(t, &server.Options{JetStream: true, MaxConn: 1})
-	wantEnough(t, connect(t, cred.Access{Server: s.ClientURL()}), true)
+	var o server.Options
+	if err := o.ProcessConfigString(`jetstream: true, accounts {a {limits {max_connections: 1}, users: [{user: u, password: p}]}}`); err != nil {
+		t.Fatal(err)
+	}
+	wantEnough(t, connect(t, cred.Access{Server: natstest.Start(t, &o).ClientURL(), User: "u", Password: "p"}), true)
 }
 
 func TestCertificatesNeedNoAddresses(t *testing.T) {

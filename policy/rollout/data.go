@@ -19,9 +19,12 @@ func (p *planner) refuseLosses() {
 	}
 	for i := range p.doc.Apps {
 		a := &p.doc.Apps[i]
+		mayLack := func(c status.Candidate) bool {
+			return lacksData(c) || c.Standing == status.StandingAbsent || c.Standing == status.StandingUnchecked
+		}
 		for _, n := range p.nodes {
-			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, lacksData) {
-				p.refuse("keep the name. Or stop "+string(a.Name)+", copy its data to all standbys, and run the command again",
+			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {
+				p.refuse("keep the name. Or stop "+string(a.Name)+", copy its data to all standbys, and run the command again while they are up",
 					"%s could lose data: as a new app, it would not know which node has the latest data of %s", heir, a.Name)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/testkit/fsclock"
 	"github.com/regent/regent/policy"
 )
 
@@ -174,6 +175,26 @@ func TestAStampForAFullDiskChangesNoOtherFile(t *testing.T) {
 		s.check(errors.Join(os.Remove(a.file()), os.Symlink("rows", a.file())))
 		if err := dir.overwrite(shorter); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("through a link: %v", err)
+		}
+	})
+}
+
+func TestALinkToAStampOf040DoesNotRenewItsCopy(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a, b := s.host("a@h"), s.host("b@h")
+		a.start()
+		text, err := policy.EncodeJSON(s.stored.Dirs["/srv/db"].Stamp)
+		s.check(errors.Join(err, os.WriteFile(b.file(), text, 0o644)))
+		before := b.look().Copied
+		for range 1000 {
+			fsclock.Tick(t)
+			if now, _ := os.Stat(t.TempDir()); policy.TimeOf(now.ModTime()) > before+1 {
+				break
+			}
+		}
+		s.check(os.Link(b.file(), t.TempDir()+"/stamp"))
+		if after := b.look().Copied; after != before {
+			t.Errorf("the copy was from %d, and is from %d", before, after)
 		}
 	})
 }

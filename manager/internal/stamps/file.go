@@ -137,8 +137,8 @@ func (o *opened) readStamp() (none stamp.Stamp, _ error) {
 		return none, err
 	}
 	o.Original = isIn(s, f) || o.isRemote()
-	if info, err := f.Stat(); err == nil && s.File == (stamp.FileID{}) {
-		o.Copied = policy.TimeOf(changeTime(info))
+	if s.File == (stamp.FileID{}) {
+		o.Copied = o.copyBegan(f)
 	}
 	return s.Stamp, nil
 }

@@ -23,6 +23,17 @@ func isIn(s stamp.File, f *os.File) bool {
 	return err == nil && id.Born <= info.ModTime().UnixNano() && policy.TimeOf(info.ModTime()).Sub(s.Time) < time.Second
 }
 
+// copyBegan returns when the stamp's file or its directory was made, whichever is later. A copy makes one of them before it
+// reads the data. The time of change would not do: a later copy sets it when it links to the old stamp.
+func (o *opened) copyBegan(stampFile *os.File) policy.Time {
+	born := identify(stampFile).Born
+	if dir, err := o.root.Open("."); err == nil {
+		born = max(born, identify(dir).Born)
+		_ = dir.Close()
+	}
+	return policy.Time(born / int64(time.Millisecond))
+}
+
 // lastAge changes with each stamp.
 func lastAge(r stamp.Record) (age policy.Duration) {
 	for _, e := range r.Dirs {

@@ -113,13 +113,13 @@ func (c Conn) Glance() (Glance, error) {
 	return Glance{u.LoadState, u.ActiveState, u.SubState, u.JobId}, nil
 }
 
-// IsInactive reports whether the unit has stopped, has not failed, and has no job. Unlike other questions, it does not make systemd read the unit's files.
-func (c Conn) IsInactive() (bool, error) {
-	if refusal, ok := errors.AsType[wire.Error](c.manager("GetUnit", c.Name).Err); ok && refusal.Name == busName+".NoSuchUnit" {
-		return true, nil
+// IsLoaded is false for a stopped unit that no other unit refers to. Any other question makes systemd read such a unit's files.
+func (c Conn) IsLoaded() (bool, error) {
+	err := c.manager("GetUnit", c.Name).Err
+	if refusal, ok := errors.AsType[wire.Error](err); ok && refusal.Name == busName+".NoSuchUnit" {
+		return false, nil
 	}
-	g, err := c.Glance()
-	return g.Active == "inactive" && g.Job == 0, err
+	return err == nil, err
 }
 
 // A reload reads the files of all units, so one serves all who have asked before it began.

@@ -8,11 +8,10 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
-	"fmt"
+	"errors"
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -105,29 +104,31 @@ func awaitAnswer(ctx context.Context, bus *wire.Conn) error {
 }
 
 const (
-	turns   = 4
-	turnMax = 5 * time.Second // a stand-in that somebody has stopped must not hold up the others for ever
+	turnFile File = ".turn"
+	turns         = 4
+	turnMax       = 5 * time.Second // a stand-in that somebody has stopped must not hold up the others for ever
 )
 
 // awaitTurn locks one of a few files until ctx ends. A turn only saves work, so no failure matters.
 func awaitTurn(ctx context.Context) {
-	file, err := os.OpenFile(turnFile(int(time.Now().UnixMicro()%turns)), os.O_CREATE|os.O_RDONLY, 0o600)
-	if err != nil {
-		return
+	for begin := time.Now(); time.Since(begin) < turnMax && ctx.Err() == nil; {
+		for n := range turns {
+			file, err := turnFile.Lock(strconv.Itoa(n), unix.LOCK_EX)
+			if err == nil {
+				context.AfterFunc(ctx, func() { _ = file.Close() })
+			}
+			if !errors.Is(err, unix.EWOULDBLOCK) {
+				return
+			}
+		}
+		async.Sleep(ctx, min(Tick/10+time.Since(begin)/4, 2*Tick))
 	}
-	locked := async.Go(func() {
-		_ = unix.Flock(int(file.Fd()), unix.LOCK_EX)
-		context.AfterFunc(ctx, func() { _ = file.Close() })
-	})
-	async.ReceiveWithin(ctx, locked, turnMax)
 }
-
-func turnFile(n int) string { return filepath.Join(FilesDir, fmt.Sprint("turn-", n)) }
 
 // RemoveFilesDir removes FilesDir, unless a unit or a project has files there.
 func RemoveFilesDir() {
 	for n := range turns {
-		_ = os.Remove(turnFile(n))
+		_ = os.Remove(turnFile.Of(strconv.Itoa(n)))
 	}
 	_ = os.Remove(FilesDir)
 }
@@ -144,7 +145,7 @@ func (c *withoutSignals) Write(p []byte) (int, error) {
 	if string(p) == "BEGIN\r\n" {
 		c.loggedIn.Store(true)
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(WorkMax)) // the library's writes ignore their context
+	_ = c.SetWriteDeadline(time.Now().Add(AnswerMax)) // the library's writes ignore their context
 	n, err := c.Conn.Write(p)
 	if err != nil {
 		_ = c.Close()

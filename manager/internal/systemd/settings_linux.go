@@ -71,7 +71,7 @@ func (s Settings) clone() Settings {
 
 func (s Settings) maxAge() time.Duration {
 	if Property[bool](s.All, "NeedDaemonReload") { // systemd reads the new files by itself once the unit has stopped
-		return 0
+		return 30 * time.Second
 	}
 	return settingsMaxAge
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	stirSignal = unix.SIGWINCH   // a process ignores it until it asks for it
-	sleepMax   = 5 * time.Second // for a node that hangs
+	sleepMax   = 2 * time.Second // for a node that hangs
 )
 
 // Stirs is the stand-in's side.
@@ -34,6 +34,16 @@ func NewStirs() Stirs {
 
 // Await returns within a Tick after the processes of the slice or their groups have changed, and sometimes without a change.
 func (s Stirs) Await(ctx context.Context) { async.ReceiveWithin(ctx, s, async.UntilBeat(sleepMax)) }
+
+// StayAwake makes a stand-in stir itself, so that the tether of a start needs no node.
+func StayAwake() (stop func()) {
+	return async.Start(context.Background(), func(ctx context.Context) {
+		for more := true; more; {
+			more = async.Sleep(ctx, Tick)
+			_ = unix.Kill(os.Getpid(), stirSignal)
+		}
+	})
+}
 
 // Stir wakes a stand-in now.
 func Stir(standIn *os.Process) { _ = standIn.Signal(stirSignal) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,22 +80,31 @@ func inTurn(ctx context.Context, round func()) {
 func (k Keeper) look(ctx context.Context) (seen string) {
 	_ = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
 		settings, err := s.Settings()
-		if err != nil || !s.stateFrom(settings.All).gated || !disk.Missing(bolt.Of(k.Name)) {
+		if err != nil || !s.stateFrom(settings.All).gated || disk.Missing(dropInOf(k.Name)) || !disk.Missing(bolt.Of(k.Name)) {
 			return err
 		}
-		if !disk.Missing(systemd.Condition.Of(k.Name)) {
-			seen = "runs " + settings.Files
+		runs := !disk.Missing(systemd.Condition.Of(k.Name))
+		if !runs && !s.restsWithSockets() {
 			return nil
 		}
-		for _, name := range append(socketsOf(settings.All), k.Name) {
-			if inactive, err := s.Other(name).IsInactive(); !inactive {
-				return err
-			}
-		}
-		seen = "stopped " + settings.Files
+		var lastStart unix.Stat_t // a run may begin and end between two looks
+		_ = unix.Stat(systemd.Variables.Of(k.Name), &lastStart)
+		seen = fmt.Sprintln(runs, lastStart.Mtim, settings.Files)
 		return nil
 	})
 	return seen
+}
+
+// restsWithSockets reports whether the unit and its sockets have stopped, have not failed, and have no job.
+func (s service) restsWithSockets() bool {
+	if loaded, err := s.IsLoaded(); !loaded {
+		return err == nil
+	}
+	triggers, err := systemd.UnitProperty[[]string](s.Conn, "TriggeredBy")
+	return err == nil && !slices.ContainsFunc(append(onlySockets(triggers), s.Name), func(name string) bool {
+		g, _ := s.Other(name).Glance()
+		return g.Active != "inactive" || g.Job != 0
+	})
 }
 
 func (k Keeper) keepOnce(ctx context.Context) error {

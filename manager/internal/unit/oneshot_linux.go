@@ -101,8 +101,11 @@ func (s service) undo() error {
 	case err != nil:
 		return err
 	case half && st.result != "timeout": // a stop may well fail if it finds nothing to undo
-		noteHalfStarted(s.Name, false)
 		_ = s.ResetFailed()
+		if _, err := s.IsLoaded(); err != nil { // the connection has broken, and the next attempt needs the note
+			return err
+		}
+		noteHalfStarted(s.Name, false)
 	case st.active == "failed":
 		noteHalfStarted(s.Name, false)
 		return st.failedStop(s.Name)

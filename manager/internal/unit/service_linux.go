@@ -83,7 +83,11 @@ func (s service) stateFrom(all map[string]any) state {
 }
 
 func socketsOf(all map[string]any) []string {
-	return slices.DeleteFunc(systemd.Property[[]string](all, "TriggeredBy"), func(name string) bool { return !strings.HasSuffix(name, ".socket") })
+	return onlySockets(systemd.Property[[]string](all, "TriggeredBy"))
+}
+
+func onlySockets(units []string) []string {
+	return slices.DeleteFunc(units, func(name string) bool { return !strings.HasSuffix(name, ".socket") })
 }
 
 func stateOf(ctx context.Context, name string) (st state, _ error) {
@@ -146,7 +150,7 @@ func Check(name string, kind Kind, limit time.Duration) error {
 		return err
 	}
 	return withService(context.Background(), name, limit, func(s service) error {
-		if _, err := s.IsInactive(); err != nil { // the settings would not show that systemd hangs
+		if _, err := s.IsLoaded(); err != nil { // the settings would not show that systemd hangs
 			return err
 		}
 		all, err := s.settings()

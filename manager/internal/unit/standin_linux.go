@@ -85,6 +85,7 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 }
 
 func start(ctx context.Context, name string, kind Kind) (st state, err error) {
+	defer systemd.StayAwake()()
 	if kind == Job {
 		return startJob(ctx, name)
 	}

@@ -38,6 +38,7 @@ func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileI
 
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
 func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
+	defer systemd.StayAwake()()
 	for away := (absence{since: time.Now(), byPackage: installsPackages()}); ; async.Sleep(ctx, 2*systemd.Tick) {
 		s, err := look(ctx, name, *st)
 		if *st = s.state; ctx.Err() != nil {

@@ -46,11 +46,12 @@ func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
 	return errors.Is(context.Cause(ctx), errAnswered)
 }
 
-// answersConnect counts a refusal only as a last resort, because this machine's own firewall may have sent it.
+// answersConnect counts the refusal of a peer, whose network may drop pings. That of a gateway or a neighbour is the last resort,
+// because this machine's own firewall may have sent it.
 func answersConnect(ctx context.Context, to netip.AddrPort) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
-		return errors.Is(err, syscall.ECONNREFUSED) && !canPing()
+		return errors.Is(err, syscall.ECONNREFUSED) && (to.Port() != discardPort || !canPing())
 	}
 	_ = conn.Close()
 	return true

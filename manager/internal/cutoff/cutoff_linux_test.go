@@ -86,10 +86,10 @@ func TestThisMachineIsNeverAsked(t *testing.T) {
 	}
 }
 
-func TestARefusalCountsOnlyWithoutPings(t *testing.T) {
+func TestThePeersRefusalIsAnAnswer(t *testing.T) {
 	closed := endpoint(net.IPv4(127, 0, 0, 1), uint16(port.Free(t, 1)[0]), 0)
-	if counts := answersConnect(t.Context(), closed); counts == canPing() {
-		t.Errorf("the refusal counts: %v; pings are possible: %[1]v", counts)
+	if !answersConnect(t.Context(), closed) {
+		t.Error("the refusal does not count")
 	}
 }
 

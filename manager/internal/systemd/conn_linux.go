@@ -34,6 +34,9 @@ type talk struct {
 	broken bool  // a call has got no answer, so all later ones fail
 }
 
+// linger keeps the connection for the next question. A new one costs systemd over a millisecond.
+const linger = 10 * time.Millisecond
+
 // With calls do(), and starts over if the connection breaks, as in "systemctl daemon-reexec".
 func With(ctx context.Context, name string, limit time.Duration, do func(Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -41,7 +44,11 @@ func With(ctx context.Context, name string, limit time.Duration, do func(Conn) e
 	for ; ctx.Err() == nil; async.Sleep(ctx, 50*time.Millisecond) {
 		t := &talk{}
 		err := do(Conn{t, ctx, name})
-		t.putDown()
+		if t.broken {
+			t.putDown()
+		} else {
+			time.AfterFunc(linger, t.putDown)
+		}
 		if !t.broken && (err == nil || ctx.Err() == nil) {
 			return err
 		}
@@ -96,7 +103,7 @@ func (c Conn) Await(done func(Glance) (bool, error)) error {
 		if is, err := done(g); is || err != nil {
 			return err
 		}
-		pause := min(shortPause/2+time.Since(begin)/10, 2*Tick)
+		pause := min(shortPause/2+time.Since(begin)/10, 5*Tick)
 		if pause > shortPause {
 			c.putDown()
 		}

@@ -19,7 +19,7 @@ import (
 
 const (
 	stirSignal = unix.SIGWINCH   // a process ignores it until it asks for it
-	sleepMax   = 2 * time.Second // for a node that hangs
+	sleepMax   = 5 * time.Second // for a node that hangs
 )
 
 // Stirs is the stand-in's side.

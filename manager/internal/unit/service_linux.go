@@ -123,9 +123,22 @@ func (st state) refusal(name string, isJob bool) error {
 	return nil
 }
 
+// typeAndSockets returns the part of the state that a start needs. The whole state would cost as much as the start itself.
+func (s service) typeAndSockets() (st state, err error) {
+	if st.kind, err = systemd.ServiceProperty[string](s.Conn, "Type"); err != nil {
+		return st, err
+	}
+	if st.kind == "oneshot" {
+		return s.state()
+	}
+	triggers, err := systemd.UnitProperty[[]string](s.Conn, "TriggeredBy")
+	st.sockets = onlySockets(triggers)
+	return st, err
+}
+
 // start starts the unit and its sockets, and waits for the result. A skipped start is no error for systemd.
 func (s service) start(kind Kind) (state, error) {
-	st, err := s.state()
+	st, err := s.typeAndSockets()
 	if err = cmp.Or(err, st.mismatch(s.Name, kind)); err == nil && st.isOneshot() {
 		_ = s.ResetFailed()
 	}

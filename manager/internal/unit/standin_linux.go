@@ -42,7 +42,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 		noteHalfStarted(name, false)
 		marker := markerOf(name) // whoever learns of the start may restart the unit at once
 		started(st.mainPID, "")
-		time.AfterFunc(10*time.Second, debug.FreeOSMemory) // from now on, this process mostly sleeps
+		time.AfterFunc(10*time.Second, settleDown)
 		err = watch(ctx, name, kind, &st, marker)
 	}
 	_ = os.Remove(systemd.Condition.Of(name))
@@ -55,6 +55,12 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 		fmt.Fprintln(os.Stderr, end.err)
 	}
 	os.Exit(end.exitCode())
+}
+
+// settleDown makes a stand-in cheap, which from now on mostly sleeps.
+func settleDown() {
+	debug.FreeOSMemory()
+	samehost.RelaxTimers(5 * time.Millisecond)
 }
 
 // openGate prepares the unit for its start, and returns the lock of the open gate.

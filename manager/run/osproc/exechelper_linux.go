@@ -55,10 +55,11 @@ func Main() {
 		return
 	}
 	runtime.LockOSThread() // DieWithParent and exec must run on the same thread
-	time.AfterFunc(100*time.Millisecond, samehost.ReleaseProgramPages)
+	idle := time.AfterFunc(100*time.Millisecond, samehost.ReleaseProgramPages)
 	unix.CloseOnExec(samehost.SocketFD)
 	socket := os.NewFile(samehost.SocketFD, "node")
 	if call, err := readCall(socket); err == nil {
+		idle.Reset(10 * time.Second) // a stand-in needs its pages until the start is over
 		samehost.Unprotected(func() { becomeCommand(call, parent, socket) })
 	} else {
 		const limit = 5 * time.Second // killing the apps normally takes milliseconds
@@ -169,7 +170,7 @@ func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
 		sys.UseCgroupFD, sys.CgroupFD = true, int(dir.Fd())
 	}
 	return startChild(func(c *child, stdio []*os.File) (err error) {
-		attr := os.ProcAttr{Env: []string{groupsVariable + "=" + groupsFile}, Files: stdio, Sys: sys}
+		attr := os.ProcAttr{Env: []string{groupsVariable + "=" + groupsFile, "GOMAXPROCS=1"}, Files: stdio, Sys: sys}
 		c.process, c.group, c.socket, err = samehost.Reexec(helperName, attr)
 		if err != nil && sys.UseCgroupFD { // Linux before 5.7 can't, and a seccomp filter may forbid clone3
 			sys.UseCgroupFD = false

@@ -194,6 +194,15 @@ func (m *Machine) addFrost(a *app, s *status.App) {
 	if owner == m.cfg.Self {
 		r.Frozen, r.Survival = a.run.isFrozen(), m.survival(a)
 	}
+	if owner == m.cfg.Self && a.run == nil && m.lease.Lapsed() && s.State == status.AppStarting { // the session lasts for other apps
+		s.State, s.Node, s.PID = status.AppBlocked, "", 0
+		s.Error = fmt.Sprintf("%s has lost its lease, and has killed the app. Another node may run it", owner)
+		for i, c := range s.Candidates {
+			if c.Node == owner {
+				s.Candidates[i].Standing = status.StandingNoSession
+			}
+		}
+	}
 	if s.Survival = r.Survival; r.Frozen {
 		s.State, s.Cause, s.Node, s.PID = status.AppFrozen, status.CauseFrozen, owner, r.PID
 		s.Since, s.FailoverAt, s.WaitEnds, s.Error = 0, 0, 0, ""

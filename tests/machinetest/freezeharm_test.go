@@ -106,3 +106,15 @@ func TestAppMayFinishLongAfterAThaw(t *testing.T) {
 	c.run(time.Minute)
 	c.wantCopies(0)
 }
+
+func TestAKilledAppIsNotShownAsStartingBesideAFrozenOne(t *testing.T) {
+	c := runningOnN1(t, 3, func(c *cluster) {
+		freezable(c)
+		withApp("other", policy.Freeze{Limit: time.Minute, Explicit: true})(c)
+	})
+	c.cutAll(5 * time.Second)
+	c.reportCut()
+	if _, a := c.node("n1").shows("myapp"); a.Node != "" || !strings.Contains(a.Error, "has killed the app") {
+		t.Errorf("myapp is %s on %q: %s", a.State, a.Node, a.Error)
+	}
+}

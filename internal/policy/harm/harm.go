@@ -30,6 +30,10 @@ const (
 // Fresh is how long a packet from another machine counts as its answer. The wait for the servers outlasts it.
 const Fresh = time.Second
 
+// FreshAfter leaves out the packets from before the pause, which with a short lease has begun less than Fresh before the freeze.
+// Otherwise a pause that ends with the wait for the servers would look like a cut.
+func FreshAfter(frozenFor time.Duration) time.Duration { return min(frozenFor+Fresh/5, Fresh) }
+
 // Next returns the step that follows the result of this one.
 func (s Step) Next(answered bool) Step {
 	switch {

@@ -1,6 +1,9 @@
 package harm
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestOnlyACutIsReported(t *testing.T) {
 	type network struct{ machines, servers bool }
@@ -46,6 +49,15 @@ func TestEnoughServers(t *testing.T) {
 	} {
 		if got := servers.Enough(); got != want {
 			t.Errorf("%+v: %d, want %d", servers, got, want)
+		}
+	}
+}
+
+func TestNoPacketFromBeforeThePauseIsFresh(t *testing.T) {
+	const pauseBeforeFreeze = 300 * time.Millisecond // even with a lease of one second
+	for frozenFor := time.Duration(0); frozenFor < time.Minute; frozenFor += 100 * time.Millisecond {
+		if fresh := FreshAfter(frozenFor); fresh >= frozenFor+pauseBeforeFreeze || fresh > Fresh || fresh <= 0 {
+			t.Errorf("after %v, packets of the last %v count", frozenFor, fresh)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -66,6 +67,10 @@ func tcpSocketsIn(network *netlink.Handle) []*netlink.InetDiagTCPInfoResp {
 }
 
 func findPeers(apps []*frozenApp) (p peers) {
+	var frozenFor time.Duration
+	for _, app := range apps {
+		frozenFor = max(frozenFor, time.Since(app.since))
+	}
 	for _, found := range tcpSockets(apps) {
 		s := found.InetDiagMsg
 		if s.State != netlink.TCP_ESTABLISHED && s.State != netlink.TCP_CLOSE_WAIT {
@@ -73,7 +78,7 @@ func findPeers(apps []*frozenApp) (p peers) {
 		}
 		peer := endpoint(s.ID.Destination, s.ID.DestinationPort, int(s.ID.Interface))
 		switch {
-		case found.TCPInfo != nil && isTalking(found.TCPInfo):
+		case found.TCPInfo != nil && isTalking(found.TCPInfo, harm.FreshAfter(frozenFor)):
 			p.talking = append(p.talking, peer)
 		case slices.ContainsFunc(apps, func(app *frozenApp) bool { return app.sockets[uint64(s.INode)] }):
 			p.ofApps = append(p.ofApps, peer)
@@ -86,8 +91,8 @@ func findPeers(apps []*frozenApp) (p peers) {
 
 // isTalking needs new data, or an acknowledgement of new data or of the handshake. A repeated packet does not count:
 // its sender does not hear this machine, so it would not notice a kill either.
-func isTalking(c *netlink.TCPInfo) bool {
-	fresh := uint32(harm.Fresh.Milliseconds())
+func isTalking(c *netlink.TCPInfo, within time.Duration) bool {
+	fresh := uint32(within.Milliseconds())
 	acknowledged := c.Last_data_sent < fresh && c.Last_ack_recv < fresh && c.Unacked == 0
 	return acknowledged || c.Last_data_recv < fresh
 }

@@ -32,6 +32,7 @@ type holdings struct {
 type frozenApp struct {
 	holdings
 	cutOff chan struct{}
+	since  time.Time
 }
 
 // Watcher asks its questions once for all frozen apps of a node.
@@ -58,7 +59,7 @@ func (w *Watcher) Watch(ctx context.Context, pids []int, report func()) {
 		}
 		return
 	}
-	app := &frozenApp{holdingsOf(pids), make(chan struct{}, 1)}
+	app := &frozenApp{holdingsOf(pids), make(chan struct{}, 1), time.Now()}
 	if !app.matter {
 		return
 	}

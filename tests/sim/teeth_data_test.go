@@ -42,7 +42,7 @@ var dataTeeth = []tooth{
 	holderTooth("its last start is forgotten", "TestAnOutdatedFinalStampStaysOutdatedWhenTheHolderLeaves", "m.lastDataOn(b,", "m.dataOn(b,"),
 	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return stamp.Crashed", "return stamp.Lost"),
 	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return stamp.Lost", "return stamp.Crashed"),
-	holderTooth("a copy that lags replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && m.dataOn(h.app, n).Lag == 0", ""),
+	holderTooth("a copy from before the stop replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && a.data.Copied > a.releasedAt", ""),
 	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
 	dataTooth("foreign data passes", "rule.go", "case s.ID != last.ID:", "case false:"),

@@ -30,6 +30,7 @@ type Conn struct {
 
 // talk is one attempt of With.
 type talk struct {
+	via    *exchange
 	line   *line // nil until the next call
 	broken bool  // a call has got no answer, so all later ones fail
 }
@@ -42,7 +43,7 @@ func With(ctx context.Context, name string, limit time.Duration, do func(Conn) e
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for ; ctx.Err() == nil; async.Sleep(ctx, 50*time.Millisecond) {
-		t := &talk{}
+		t := &talk{via: private}
 		err := do(Conn{t, ctx, name})
 		if t.broken {
 			t.putDown()
@@ -58,14 +59,14 @@ func With(ctx context.Context, name string, limit time.Duration, do func(Conn) e
 
 func (t *talk) putDown() {
 	if t.line != nil {
-		private.putDown(t.line)
+		t.via.putDown(t.line)
 		t.line = nil
 	}
 }
 
 func (c Conn) call(path wire.ObjectPath, method string, args ...any) *wire.Call {
 	if c.line == nil && !c.broken {
-		c.line = private.pickUp()
+		c.line = c.via.pickUp()
 	}
 	if c.broken || !async.Receive(c.Ctx, c.line.dialed) || c.line.err != nil {
 		c.broken = true

@@ -58,7 +58,7 @@ func (l *State) FutileAt(now clock.Instant, rev policy.Revision) clock.Instant {
 // LapseCause returns the argument of Lapse.
 func (l *State) LapseCause() string { return l.session.lapse.cause }
 
-// LapsedSince reports whether the lease has lapsed since this session wrote the slot.
+// LapsedSince reports whether the lease has lapsed since the node wrote the slot in its current Session.
 func (l *State) LapsedSince(s policy.Slot) bool { return l.session.lapse.rev >= max(s.SRev, 1) }
 
 // Holder is like Session, but returns "" while the lease has lapsed. Other nodes must not count on this node then.

@@ -114,6 +114,7 @@ func (d *decoder) finishApps(c *Config) {
 		}
 	}
 	d.checkFreeze(c)
+	d.checkCopies(c)
 }
 
 // addSpecs adds the entries of further apps. It sorts once, because each single insertion would move the whole list.

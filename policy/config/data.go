@@ -63,8 +63,10 @@ func (d *decoder) storage(v tree.Value, what string) Storage {
 	return ""
 }
 
+func (a *App) defaultMaxLag() time.Duration { return max(defaultMaxLag, 3*a.CopyEvery) }
+
 func maxLag(a *App) field {
-	return duration(&a.MaxLag, maxLagMin).printIfUnset(func() bool { return a.MaxLag == 0 || a.MaxLag == defaultMaxLag }, "")
+	return duration(&a.MaxLag, maxLagMin).printIfUnset(func() bool { return a.MaxLag == 0 || a.MaxLag == a.defaultMaxLag() }, "")
 }
 
 // checkData refuses the entries of "data" and "disposable" that could have no effect, or that contradict another key.
@@ -84,7 +86,7 @@ func (d *decoder) checkData(c *Config) {
 			d.warnf(at, "%s can't start: an app with data needs the key nodes", a.Name)
 		}
 		if a.MaxLag == 0 {
-			c.Apps[i].MaxLag = defaultMaxLag
+			c.Apps[i].MaxLag = a.defaultMaxLag()
 		}
 		for _, s := range a.Data {
 			if notOnePath.MatchString(string(s)) {

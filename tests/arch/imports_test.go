@@ -45,6 +45,7 @@ var folders = []folder{
 	{"manager/internal/wardenconn", "connects a warden to the store", []string{"policy/...", "bus/...", "kv"}},
 	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", "manager/run/...", "manager/internal/leaseclock", "manager/internal/wardenconn"}},
 	{"manager/internal/firstrelease", "continues with the data of the first release", []string{"policy", "kv", "manager/agent"}},
+	{"manager/internal/stream", "carries encrypted byte streams between nodes, through NATS", []string{"policy/...", "bus", "bus/cred"}},
 	{"manager/internal/diskid", "names a data directory", []string{"policy"}},
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
 	{"manager/internal/jobs", "runs scheduled apps when they are due", []string{"policy/...", "internal/calendar", "kv", "manager/run"}},

@@ -1,0 +1,111 @@
+// Package pace decides how many bytes of bulk data may be on their way to a node.
+//
+// Those bytes share links and connections with heartbeats and renewals, which wait behind them. So a sender measures
+// its round trips, and sends only as much as keeps the queue short. LEDBAT (RFC 6817) has the same idea.
+package pace
+
+import "time"
+
+// Limits of a window, in bytes.
+const (
+	Least = 2 << 10
+
+	// Most is for all windows of a node together. If a fast link suddenly falls to 10 Mbit/s, these bytes
+	// take 0.4 s, and nobody suspects the node yet.
+	Most = 512 << 10
+)
+
+const (
+	queueing   = 40 * time.Millisecond  // what a sender may add to a round trip
+	longestAim = 350 * time.Millisecond // a sender never fills a queue beyond this round trip
+	step       = 1 << 10                // all senders grow by these bytes in a round trip, so their shares even out
+
+	// A window starts anew after this many round trips. The queue then drains, and so a sender that has begun behind
+	// the queue of another one sees the empty path.
+	tripsPerCycle = 200
+)
+
+// Window is for all bytes from one node to another. The zero value is ready. Times count from any fixed moment.
+type Window struct {
+	extra   float64 // bytes above Least
+	flying  int     // sent, and not yet confirmed
+	cycleAt time.Duration
+	path    path
+}
+
+// Piece returns how many bytes the next message may have, or 0 if the sender must wait. The sender has bytes
+// on their way to this number of other nodes.
+func (w *Window) Piece(now time.Duration, others int) int {
+	if now-w.cycleAt > w.path.cycle() {
+		w.extra, w.cycleAt = 0, now
+	}
+	size := min(w.size(), Most/(others+1))
+	if w.flying >= size {
+		return 0
+	}
+	return size / 4
+}
+
+// Busy reports whether bytes are on their way.
+func (w *Window) Busy() bool { return w.flying > 0 }
+
+// Sent counts a message.
+func (w *Window) Sent(bytes int) { w.flying += bytes }
+
+// Abandoned is for a message that nobody will confirm.
+func (w *Window) Abandoned(bytes int) { w.flying -= bytes }
+
+// Confirmed is for a message that has arrived.
+func (w *Window) Confirmed(bytes int, sent, now time.Duration) {
+	trip := now - sent
+	w.path.measure(trip, now)
+	used := 2*w.flying >= w.size() // otherwise a quick answer says nothing about a full window
+	w.flying -= bytes
+
+	// In one round trip, the window grows or shrinks by up to a half.
+	spare := max(1-float64(trip)/float64(w.path.aim()), -1)
+	switch {
+	case spare < 0:
+		w.extra += float64(bytes) * spare / 2
+	case used:
+		w.extra += float64(bytes) * (spare/2 + step/float64(w.size()))
+	}
+	w.extra = min(max(w.extra, 0), Most-Least)
+}
+
+func (w *Window) size() int { return Least + int(w.extra) }
+
+// path knows the round trip without a queue. A minimum of recent trips would include the sender's own queue, and so
+// creep up. The base rises only if all trips stay late for several cycles, during which the sender has backed off.
+type path struct {
+	known bool
+	base  time.Duration
+
+	lateTrips int // in a row
+	lateSince time.Duration
+	lateLeast time.Duration
+}
+
+func (p *path) aim() time.Duration { return min(p.base+queueing, longestAim) }
+
+func (p *path) cycle() time.Duration { return tripsPerCycle * p.aim() }
+
+func (p *path) measure(trip, now time.Duration) {
+	if !p.known || trip < p.base {
+		p.known, p.base = true, trip
+	}
+	if trip <= p.aim() {
+		p.lateTrips = 0
+		return
+	}
+	if p.lateTrips == 0 {
+		p.lateSince = now
+	}
+	p.lateTrips++
+	if trip < p.lateLeast || now-p.lateSince < p.cycle() { // the first late trips may have taken the old path
+		p.lateLeast = trip
+	}
+	if p.lateTrips > tripsPerCycle && now-p.lateSince > 3*p.cycle() {
+		p.base, p.lateTrips = p.lateLeast, 0
+	}
+}

@@ -1,0 +1,108 @@
+package pace
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+const (
+	tenMbit = 1_250_000 // bytes per second
+	ms      = time.Millisecond
+)
+
+// link has an endless queue. Its senders always have more to send, and don't know of one another.
+type link struct {
+	rate    int
+	trip    time.Duration
+	senders []*Window
+
+	now, freeAt time.Duration
+	messages    []message
+}
+
+type message struct {
+	sender, bytes   int
+	sent, confirmed time.Duration
+}
+
+// run returns the longest wait in the queue, and the bytes per second of all senders and of the slowest.
+func (l *link) run(d time.Duration) (longest time.Duration, all, slowest int) {
+	carried := make([]int, len(l.senders))
+	for end := l.now + d; l.now < end; {
+		for i, w := range l.senders {
+			for n := w.Piece(l.now, 0); n > 0; n = w.Piece(l.now, 0) {
+				w.Sent(n)
+				l.freeAt = max(l.freeAt, l.now) + time.Duration(n)*time.Second/time.Duration(l.rate)
+				l.messages = append(l.messages, message{i, n, l.now, l.freeAt + l.trip})
+			}
+		}
+		longest = max(longest, l.freeAt-l.now)
+		m := l.messages[0]
+		l.messages, l.now = l.messages[1:], m.confirmed
+		l.senders[m.sender].Confirmed(m.bytes, m.sent, l.now)
+		carried[m.sender] += m.bytes
+		all += m.bytes
+	}
+	return longest, all / int(d.Seconds()), slices.Min(carried) / int(d.Seconds())
+}
+
+func TestQueueStaysShortForAnHour(t *testing.T) {
+	for _, trip := range []time.Duration{ms, 100 * ms} {
+		for _, senders := range []int{1, 2, 6} {
+			t.Run(fmt.Sprint(senders, " senders at ", trip), func(t *testing.T) {
+				l := link{rate: tenMbit, trip: trip}
+				for range senders { // each begins behind the queue of the others
+					l.senders = append(l.senders, &Window{})
+					if longest, _, _ := l.run(3 * time.Second); longest > 250*ms {
+						t.Errorf("at the start, the queue is %v long", longest)
+					}
+				}
+				l.run(time.Minute)
+				longest, all, slowest := l.run(time.Hour)
+				if longest > 120*ms || all < tenMbit*8/10 || slowest < all/senders/3 {
+					t.Errorf("the queue is %v long; all send %d B/s, and the slowest %d B/s", longest, all, slowest)
+				}
+			})
+		}
+	}
+}
+
+func TestLinkChanges(t *testing.T) {
+	l := link{rate: 100 * tenMbit, trip: ms, senders: []*Window{{}}}
+	if _, all, _ := l.run(time.Second); all < l.rate*95/100 {
+		t.Errorf("a fast link carries %d B/s in its first second", all)
+	}
+	l.rate = tenMbit
+	if longest, _, _ := l.run(2 * time.Second); longest > 550*ms {
+		t.Errorf("when the link slows down, the queue is %v long", longest)
+	}
+	if longest, _, _ := l.run(time.Second); longest > 80*ms {
+		t.Errorf("two seconds later, the queue is %v long", longest)
+	}
+	l.trip = 120 * ms
+	l.run(30 * time.Second)
+	if _, all, _ := l.run(time.Minute); all < tenMbit*8/10 {
+		t.Errorf("a path that has become longer carries %d B/s", all)
+	}
+}
+
+func TestTrickleEarnsNoBurst(t *testing.T) {
+	var w Window
+	for now := ms; now < 5*time.Second; now += ms {
+		w.Sent(500)
+		w.Confirmed(500, now-ms, now)
+	}
+	if w.size() != Least {
+		t.Errorf("the window has %d bytes", w.size())
+	}
+}
+
+func TestWindowsShareTheLimit(t *testing.T) {
+	w := Window{extra: Most - Least}
+	w.Sent(Most / 2)
+	if alone, shared := w.Piece(0, 0), w.Piece(0, 1); alone == 0 || shared != 0 {
+		t.Errorf("with half of the limit on its way, a window allows %d bytes alone, and %d beside another", alone, shared)
+	}
+}

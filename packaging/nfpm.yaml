@@ -7,6 +7,7 @@ maintainer: Regent maintainers <maintainers@users.noreply.regent
 description: Runs one copy of a program on one of several machines
 homepage: https://github.com/regent/regent
 license: Apache-2.0
+recommends: [rsync] # for the key copy_every
 contents:
   - {src: "${BINARY}", dst: /usr/bin/regent, expand: true, file_info: {mode: 0755}}
   - {src: packaging/regent.service, dst: /usr/lib/systemd/system/regent.service, file_info: {mode: 0644}}

@@ -65,6 +65,10 @@ type Options struct {
 	Cookies func() ([]Cookie, error)
 	Hidden  bool // the node never runs distributed apps, and no other node waits for it (erl -hidden)
 
+	// SecretFiles names the files with the node's cookies and keys. The node refuses to copy an app's data
+	// that contains one of them (the key copy_every).
+	SecretFiles []string
+
 	// Apps has the apps that are written in Go. The function makes a new Application for each
 	// start. Every other app of the configuration needs a command.
 	Apps map[string]func() Application
@@ -227,7 +231,7 @@ func (o *Options) definitions() apps.Definitions {
 	for _, s := range o.Start {
 		start[s.App] = cmp.Or(s.Type, start[s.App])
 	}
-	return apps.Definitions{Config: o.Config, InGo: o.Apps, Start: start}
+	return apps.Definitions{Config: o.Config, InGo: o.Apps, Start: start, SecretFiles: o.SecretFiles}
 }
 
 // warnIfNeverRuns warns if the node's name is probably a mistake.

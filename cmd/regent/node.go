@@ -162,6 +162,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	}
 	newCookie := f.cookie.missingFile()
 	f.cookieFile = f.cookie.absolutePath() // forNode unsets the cookie's variables
+	f.SecretFiles = []string{f.cookieFile, f.alsoFile, f.NATS.Creds, f.NATS.NKey, f.NATS.Key, f.HTTPExposure.Key}
 	if err := f.cookie.forNode(&f.Options, f.alsoFile); err != nil {
 		return err
 	}

@@ -21,6 +21,8 @@ type Definitions struct {
 	Config *config.Config
 	InGo   map[string]func() run.Application
 	Start  map[policy.App]policy.RestartType // the apps that start with the node; an empty type is the configured one
+
+	SecretFiles []string
 }
 
 // All returns the node's apps, sorted by name. An app in Go that the configuration does not mention

@@ -131,7 +131,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		}
 		return samehost.AwaitDisk(examineLimit(app), func() error {
 			problems := w.Problems()
-			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip"}, problems[0].Key) {
+			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip", "copy_every"}, problems[0].Key) {
 				return fmt.Errorf("%w: %w", config.ErrMachine, problems.Err())
 			}
 			if len(problems) > 0 && problems[0].Key == "limits" {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/systemd"
 )
@@ -36,7 +37,7 @@ func (p App) Fingerprints(onDisk, mayCome func(file string) bool) standby.Finger
 	if err != nil || m.findImages(ctx, d) != nil {
 		return nil
 	}
-	return m.fingerprints(func(file string) bool { return onDisk(file) || onDisk(withoutLinks(file, linksMax)) }, mayCome)
+	return m.fingerprints(func(file string) bool { return onDisk(file) || onDisk(disk.WithoutLinks(file)) }, mayCome)
 }
 
 func (m Model) fingerprints(onDisk, mayCome func(file string) bool) (all standby.Fingerprints) {

@@ -72,41 +72,26 @@ func (p App) Gaps(d Declared) (Gaps, error) {
 	return d.gaps(in.stores, lookAt), nil
 }
 
-// CheckVolumes returns why a volume of the key "data" can get no stamp. Check tells if the project can't be read.
-func (p App) CheckVolumes(names []config.Storage, hurry bool) (refusal error) {
+// CheckVolumes returns the directories of the named volumes in the key "data", and why a volume can get no stamp.
+// Check tells if the project can't be read.
+func (p App) CheckVolumes(names []config.Storage, hurry bool) (dirs []string, refusal error) {
 	ctx, cancel := context.WithTimeout(context.Background(), systemd.Patience(hurry))
 	defer cancel()
 	if in, err := p.spec.inventory(ctx); err == nil {
 		for _, name := range names {
-			_, err := stampable(in.stores, name)
+			s, err := stampable(in.stores, name)
+			if s.dir != "" {
+				dirs = append(dirs, s.dir)
+			}
 			refusal = cmp.Or(refusal, err)
 		}
 	}
-	return refusal
+	return dirs, refusal
 }
 
 func lookAt(path string) place {
 	info, err := os.Stat(path)
-	return place{real: withoutLinks(path, linksMax), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
-}
-
-// linksMax is small, because each link of a cycle can multiply the work.
-const linksMax = 8
-
-// withoutLinks also follows a link to something that is missing, such as a directory on a disk that another node has.
-func withoutLinks(path string, linksLeft int) string {
-	if path == filepath.Dir(path) || linksLeft == 0 {
-		return path
-	}
-	dir := withoutLinks(filepath.Dir(path), linksLeft)
-	path = filepath.Join(dir, filepath.Base(path))
-	target, err := os.Readlink(path)
-	if err != nil {
-		return path
-	} else if !filepath.IsAbs(target) {
-		target = filepath.Join(dir, target)
-	}
-	return withoutLinks(filepath.Clean(target), linksLeft-1)
+	return place{real: disk.WithoutLinks(path), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
 }
 
 const (
@@ -201,7 +186,7 @@ func (in inventory) locate(ctx context.Context, s store) (from backing, dir stri
 		from, err = s.backing, nil
 	}
 	if from.kind() == bound { // Docker mounts it only while a container runs
-		dir = withoutLinks(filepath.Clean(from.Options["device"]), linksMax)
+		dir = disk.WithoutLinks(filepath.Clean(from.Options["device"]))
 	}
 	return from, dir, err
 }

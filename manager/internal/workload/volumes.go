@@ -43,13 +43,26 @@ func (d Definition) checkProject(ctx context.Context) error {
 	return err
 }
 
-// volumeProblems lets a reload refuse a wrong name in "data" before it stops the app.
+// volumeProblems lets a reload refuse a wrong name in "data", or data that can't be copied, before it stops the app.
 func (d Definition) volumeProblems() Problems {
 	names := slices.DeleteFunc(slices.Clone(d.Data), func(s config.Storage) bool { return !s.IsVolume() })
-	if len(names) == 0 {
+	var dirs []string
+	var err error
+	if len(names) > 0 {
+		dirs, err = d.project().CheckVolumes(names, d.Hurry)
+	}
+	if err != nil {
+		return problemIf(err, "compose", d.Compose, checkup.BadUnit)
+	}
+	return unusableIf(d.checkAllCopied(dirs), "copy_every", "")
+}
+
+// MakeVolume creates a volume of the key "data" as compose would, if it is missing. It does nothing for a path.
+func (w Workload) MakeVolume(ctx context.Context, name config.Storage) error {
+	if !name.IsVolume() {
 		return nil
 	}
-	return problemIf(d.project().CheckVolumes(names, d.Hurry), "compose", d.Compose, checkup.BadUnit)
+	return w.def.project().MakeVolume(ctx, name)
 }
 
 // StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.

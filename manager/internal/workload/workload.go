@@ -23,6 +23,9 @@ type Definition struct {
 	Runs    bool                   // the app runs on this node, so its mounts are there
 	Hurry   bool                   // somebody waits for Problems, so a slow daemon counts as a problem
 	Routine bool                   // the node repeats this look by itself, so costly answers of the last minute may be used again
+
+	NodeDir     string   // the node's data directory; may be empty
+	SecretFiles []string // further files of the node that no copy may include
 }
 
 // Workload is an app, divided into its parts.

@@ -31,6 +31,7 @@ func decodeStamps(app policy.App, m message) (stamp.Stored, error) {
 		return empty, nil
 	}
 	maps.DeleteFunc(r.Dirs, func(_ string, e stamp.Entry) bool { return !e.Valid() })
+	r.Bases = slices.DeleteFunc(r.Bases, func(s stamp.Stamp) bool { return !s.Valid() })
 	r.Undone = slices.DeleteFunc(r.Undone, func(u stamp.Undone) bool { return !u.Stamp.Valid() || !u.Was.Valid() })
 	return stamp.Stored{Record: r, Rev: m.Seq}, nil
 }

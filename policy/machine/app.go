@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -43,6 +44,7 @@ type app struct {
 	holderData   stamp.Report // the last report of another node that had the data; it outlasts that node
 	releasedAt   policy.Time  // when this node learned that the app is free; 0: another node has it
 	givenUp      node.Name    // see noteGivenUp
+	move         copying.Move // only in the head of a group
 	about        About        // without What
 	local
 
@@ -150,6 +152,7 @@ func (m *Machine) decideApp(a *app) {
 	m.followHead(a)
 	m.reconsider(a)
 	m.noteSlowStart(a)
+	m.keepingOf(a).decide()
 	m.supervise(a)
 	m.watchOwner(a)
 	m.doubtSecondInstances(a)

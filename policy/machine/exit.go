@@ -45,7 +45,7 @@ func (m *Machine) decideClose() {
 	if m.phase != PhaseClosing {
 		return
 	}
-	if m.anyRun() || slices.ContainsFunc(m.apps, m.owesBlock) || slices.ContainsFunc(m.remarks, isAdopting) {
+	if !m.hasWoundDown() || slices.ContainsFunc(m.apps, m.owesBlock) || slices.ContainsFunc(m.remarks, isAdopting) {
 		m.passOnEnded()
 		m.markHangs()
 		return
@@ -61,6 +61,11 @@ func (m *Machine) decideClose() {
 	case m.self.req == nil && m.passed(m.self.notBefore) && !m.lease.BucketGone():
 		m.writeOwn(OpClose, m.lease.Session(), m.lease.Rev())
 	}
+}
+
+// hasWoundDown reports whether a closing node no longer needs its lease.
+func (m *Machine) hasWoundDown() bool {
+	return m.phase == PhaseClosing && !m.anyRun() && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)
 }
 
 // passOnEnded releases stopped apps during shutdown. So the next node need not wait until all apps of this

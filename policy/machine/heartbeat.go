@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
@@ -107,6 +108,10 @@ type AppHeartbeat struct {
 	Reach    policy.Reach    `json:"reach,omitzero"`
 	Data     stamp.Report    `json:"data,omitzero"`
 	Survival status.Survival `json:"survives,omitzero"`
+
+	Round     copying.Round `json:"round,omitzero"`       // the node is about to give the group away
+	LosesData bool          `json:"loses_data,omitempty"` // the node asks for the group, and need not wait for a copy
+
 	policy.Condition
 	About
 }
@@ -307,6 +312,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if ab.Unable == "" && m.tellsIncomplete(a) {
 		ab.Unable = status.StandingIncomplete
 	}
+	ab.Round, ab.LosesData = a.move.Round(), a.take == takeCommand && a.losesData
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 	ab.Unready, ab.Condition = a.readiness()
 	ab.Ending = m.isStoppingOn(a, m.cfg.Self)

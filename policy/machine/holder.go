@@ -110,9 +110,14 @@ func (a *app) lastNode() node.Name {
 	return a.rec.Owner.Node
 }
 
+// lostByMove is like lackedOn, but leaves out what a planned move would copy.
+func (m *Machine) lostByMove(a *app, n node.Name) []holding {
+	return slices.DeleteFunc(m.lackedOn(a, n), func(h holding) bool { return m.keepingOf(a).catchesUp(h, n) })
+}
+
 // awaitedHolding returns what keeps node n from starting the app on its copy. It is empty if nothing does.
 func (m *Machine) awaitedHolding(a *app, n node.Name) holding {
-	for _, h := range m.lackedOn(a, n) {
+	for _, h := range m.lostByMove(a, n) {
 		if !m.givesUp(h, n) {
 			return h
 		}
@@ -132,16 +137,17 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 	if n == m.cfg.Self && head.acceptsLoss() {
 		return true
 	}
-	ends := m.waitEnds(h)
-	return ends != never && m.passed(ends) && !m.hasCompleteStandby(h, n)
+	ends := m.waitEnds(h, n)
+	return ends != never && m.passed(ends) && !m.hasBetterStandby(h, n)
 }
 
-// hasCompleteStandby reports whether a third node can start the app without a loss. It goes first, whatever its priority.
-func (m *Machine) hasCompleteStandby(h holding, n node.Name) bool {
+// hasBetterStandby reports whether a third node can start the app without a loss, or on a newer copy that regent has made. It goes first, whatever its priority.
+func (m *Machine) hasBetterStandby(h holding, n node.Name) bool {
 	head := m.placer(h.app)
 	return m.liveOwner(head) != n && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
-		isComplete := other != h.holder && m.dataOn(h.app, other).Holder == h.holder && len(m.lackedOn(head, other)) == 0
-		if !isComplete || m.isDrained(other) || m.failedOn(head, other) {
+		hasCopy := other != h.holder && m.dataOn(h.app, other).Holder == h.holder
+		isBetter := hasCopy && (len(m.lackedOn(head, other)) == 0 || m.keepingOf(head).isNewerOn(other, n))
+		if !isBetter || m.isDrained(other) || m.failedOn(head, other) {
 			return false
 		}
 		if other == m.cfg.Self { // its other obstacles ask whether node n is able
@@ -167,9 +173,10 @@ func (m *Machine) leavesNoFinalStamp(h holding) bool {
 	return r.State == stamp.Fit && r.Holder == ""
 }
 
-func (m *Machine) waitEnds(h holding) Instant {
+func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 	head := m.placer(h.app)
 	p := stamp.Patience{Timeout: stamp.Forever, Commanded: head.isStopped() || head.startedAgain()}
+	p.Database = m.dataOn(h.app, n).Copy.Waits
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
 	}
@@ -286,7 +293,7 @@ func (m *Machine) bestIncomplete(a *app) (best node.Name) {
 
 // refuseLoss refuses to bring the app to node n if that would lose data.
 func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
-	lacked := m.lackedOn(a, n)
+	lacked := m.lostByMove(a, n)
 	if len(lacked) == 0 {
 		return nil
 	}

@@ -76,7 +76,7 @@ func (m *Machine) claimAgainOrRelease(a *app) {
 
 // release gives the app back. All its processes are gone.
 func (m *Machine) release(a *app) {
-	if m.holdsFollowers(a) {
+	if m.holdsFollowers(a) || a.awaitsLastCopy() {
 		return
 	}
 	m.write(a, OpRelease, func(rec *policy.AppRecord) { m.releaseInto(a, rec) })

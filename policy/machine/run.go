@@ -194,6 +194,9 @@ func (m *Machine) supervise(a *app) {
 		m.killAs(runTimedOut, a, a.startTooLong(a.run))
 	case a.rec == nil || m.ownsByClaim(a):
 		why := cmp.Or(m.groupStopReason(a), m.stopReason(a))
+		if why != "" && m.keepingOf(a).holdsStop() && !m.isStoppedAlone(a) {
+			why = ""
+		}
 		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !m.awaitsJob(a) {
 			m.stop(a, why)
 		}

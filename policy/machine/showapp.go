@@ -139,7 +139,7 @@ func (m *Machine) ownedState(a *app) status.AppState {
 	switch {
 	case m.ownerRuns(a):
 		return status.AppRunning
-	case m.isStoppingOn(a, a.rec.Owner.Node), a.startedAgain():
+	case m.isStoppingOn(a, a.rec.Owner.Node), a.startedAgain(), m.keepingOf(a).roundOf(a.rec.Owner.Node).Last:
 		return status.AppStopping
 	case m.ownerLacksInstance(a) && a.rec.Phase == policy.PhaseRunning && m.live(a.rec.Next): // it has stopped, and the owner is about to release it
 		return status.AppStopping

@@ -229,7 +229,7 @@ func (m *Machine) addGroups(all []status.App) {
 			m.showFollowing(a, s, head)
 			continue
 		}
-		s.Candidates, s.Next, s.DataOn = head.Candidates, head.Next, head.DataOn
+		s.Candidates, s.Next, s.DataOn = withCopiesOf(s, head.Candidates), head.Next, head.DataOn
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
 		}
@@ -248,6 +248,15 @@ func (m *Machine) addGroups(all []status.App) {
 	}
 }
 
+// withCopiesOf returns the candidates of a group, with the copies of one member.
+func withCopiesOf(member *status.App, all []status.Candidate) []status.Candidate {
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].Copy = member.Candidate(all[i].Node).Copy
+	}
+	return all
+}
+
 // addData adds to the status of an app how far each standby is behind, and which machine has the data that it waits for.
 func (m *Machine) addData(a *app, s *status.App) {
 	for i := range s.Candidates {
@@ -257,8 +266,12 @@ func (m *Machine) addData(a *app, s *status.App) {
 			c.LagMS = new(lag.Milliseconds())
 		}
 		if lacked := m.lackedOn(a, c.Node); len(lacked) > 0 && c.Node != s.Node {
-			c.Incomplete, s.DataOn = true, lacked[0].holder
+			c.Incomplete, s.DataOn = len(m.lostByMove(a, c.Node)) > 0, lacked[0].holder
 		}
+		c.Copy = m.dataOn(a, c.Node).Copy
+	}
+	if k := m.keepingOf(a); k.head.rec != nil {
+		s.CopyRound = cmp.Or(k.roundOf(k.head.rec.Owner.Node), k.roundOf(a.data.Holder))
 	}
 	head := m.head(a)
 	s.FailedHere = a.HasData && head.fitness.Failed() && head.claim == nil
@@ -278,7 +291,7 @@ func (m *Machine) showAwaitedHolder(a *app, s *status.App) {
 	if s.State == status.AppFailingOver {
 		s.State = status.AppWaiting
 	}
-	if ends := m.waitEnds(h); ends != never {
+	if ends := m.waitEnds(h, m.bestIncomplete(a)); ends != never {
 		s.FailoverAt = m.wallAt(ends)
 	}
 }

@@ -202,6 +202,7 @@ func (m *Machine) decideTakeover(a *app) {
 	case verdict != mayAsk:
 	case a.take != takeCommand && m.awaitsBetter(a):
 	case a.take != takeCommand && m.mayMissChanges(): // the owner would stop the app, and this node would not notice that
+	case a.take != takeCommand && !m.isRunning(a) && len(m.keepingOf(a).kept) > 0: // the app would be down while this node catches up
 	case m.awaitsHeartbeats(a): // the owner would stop the app, and this node could not claim it yet
 	case m.reserveEpoch(a):
 		m.ask(a)

@@ -20,7 +20,7 @@ func (p *planner) refuseLosses() {
 	for i := range p.doc.Apps {
 		a := &p.doc.Apps[i]
 		mayLack := func(c status.Candidate) bool {
-			return lacksData(c) || c.Standing == status.StandingAbsent || c.Standing == status.StandingUnchecked
+			return a.DataOn != "" || lacksData(c) || c.Standing == status.StandingAbsent || c.Standing == status.StandingUnchecked
 		}
 		for _, n := range p.nodes {
 			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -339,6 +340,8 @@ type App struct {
 	LastStamped policy.Epoch `json:"-"`                 // the highest start in the stamps that the nodes have reported
 	FailedHere  bool         `json:"-"`                 // the app has data, and this node has given it up after a failure
 	DataOn      node.Name    `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
+
+	CopyRound copying.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
 
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 

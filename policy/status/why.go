@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
@@ -478,7 +479,9 @@ type Candidate struct {
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 
 	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
-	Incomplete bool   `json:"incomplete,omitempty"` // a start on that copy would lose the latest writes on App.DataOn
+	Incomplete bool   `json:"incomplete,omitempty"` // a move to that node would lose the latest writes on App.DataOn
+
+	Copy copying.Report `json:"copy,omitzero"` // only with the key copy_every
 
 	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
 	NeverRan  bool            `json:"never_ran,omitempty"`

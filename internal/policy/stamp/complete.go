@@ -12,13 +12,7 @@ import (
 // started. On another node, it must be the same directory, or have the final stamp.
 
 // holder returns "" if the app has never started on this data.
-func (r Record) holder(f Found) node.Name {
-	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID == last.ID && r.isAhead(f.Stamp, last) {
-		return f.Stamp.Node
-	}
-	return last.Node
-}
+func (r Record) holder(f Found) node.Name { return r.latest(f).Node }
 
 // hasFinalStamp reports whether the directory was copied after the app's last write.
 func (r Record) hasFinalStamp(f Found) bool {
@@ -32,7 +26,7 @@ func (r Record) isIncomplete(self node.Name, f Found) bool {
 		return false
 	}
 	lag, _ := r.lag(f)
-	return !f.Original || lag > 0
+	return !f.Original || lag > 0 || r.isAncestor(f)
 }
 
 // IsShared reports whether the directory is the very one that another node has stamped.

@@ -34,6 +34,7 @@ const Forever time.Duration = -1
 type Patience struct {
 	Timeout   time.Duration // its failover timeout, or Forever; 0: it has none
 	Commanded bool          // its next start is an operator's command, and no failover
+	Database  bool          // the copy may be that of a running database, and the user has not accepted such copies
 }
 
 // Wait returns how long after the holder's last sign of life the app waits for it.
@@ -41,7 +42,7 @@ func (p Patience) Wait(holder Fate) time.Duration {
 	switch {
 	case holder == Needless:
 		return 0
-	case holder == Present, p.Commanded:
+	case holder == Present, p.Commanded, p.Database:
 		return Forever
 	case holder == Emptied:
 		return 0

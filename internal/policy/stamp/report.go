@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -30,6 +31,10 @@ type Report struct {
 	Vanished   bool        `json:"vanished,omitempty"`   // only with Unfit: the node has had the data since its boot
 	Copied     policy.Time `json:"-"`                    // the earliest Found.Copied
 	Accepted   bool        `json:"-"`                    // an operator has accepted the data of this node
+
+	// Only if regent keeps the copies.
+	Version Version        `json:"version,omitzero"`
+	Copy    copying.Report `json:"copying,omitzero"` // Judge sets only Made
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -61,6 +66,10 @@ func Judge(r Record, self node.Name, found []Found) Report {
 		report.IsCopy, report.Lag = report.IsCopy && isCopy, max(report.Lag, policy.Duration(lag))
 		report.Since, report.Start = max(report.Since, f.Stamp.Since), max(report.Start, f.Stamp.Start)
 		report.Age, report.MaxLag = max(report.Age, f.Stamp.Age), policy.Duration(f.MaxLag)
+		if f.Kept && isCopy {
+			report.Version = Sum(report.Version, Version{f.Stamp.Start, f.Stamp.Age})
+			report.Copy.Made = max(report.Copy.Made, f.Stamp.Time)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
 		if last := r.Dirs[name]; report.State == Fit {

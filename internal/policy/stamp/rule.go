@@ -18,6 +18,7 @@ type Found struct {
 	Mount  bool          // the directory is a disk of the key "mount"
 	MaxLag time.Duration // 0 for a mount
 	Late   bool          // an earlier app of the group may bring it, so a standby may find it blank
+	Kept   bool          // regent keeps its copies
 
 	Stamp      Stamp
 	Empty      bool   // it is missing, or has nothing but stamps
@@ -58,7 +59,7 @@ func Renamed(r Record, found []Found) Record {
 // lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that owner's data.
 func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) || f.hasLostItsFiles() {
+	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) && !r.isAncestor(f) || f.hasLostItsFiles() {
 		return 0, false
 	}
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
@@ -109,7 +110,7 @@ func (r Record) flaw(f Found) string {
 		return "has the stamp of other data"
 	case r.isAhead(s, last): // a crash came between the stamp and its record, or the store was restored
 		return ""
-	case !s.SameOwner(last.Stamp):
+	case !s.SameOwner(last.Stamp) && !r.isAncestor(f):
 		return fmt.Sprintf("is from before the last owner (%s stamped it at %s)", s.Node, s.Time.Format(timeFormat))
 	case lag > f.MaxLag && f.Mount:
 		return "is an older copy of the disk"
@@ -166,12 +167,12 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 	}
 	for _, f := range found {
 		last, next := r.Dirs[f.Name], f.Stamp
-		if next.Node != s.Node || r.Accepted != "" {
+		if next.Node != s.Node || r.Accepted != "" || r.branches(f) {
 			next = Stamp{ID: cmp.Or(last.ID, next.ID, s.NewID()), Node: s.Node, Since: number, Age: next.Age, Time: s.Now}
 		}
 		next = next.Later(min(s.Now, next.Time.Add(s.Unstamped)))
 		empty := f.IsBlank() || f.Empty && r.Accepted != ""
-		next.Time, next.Bare, next.Final = s.Now, f.Empty, 0
+		next.Time, next.Bare, next.Final, next.Took = s.Now, f.Empty, 0, 0
 		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
 		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: empty})
 	}

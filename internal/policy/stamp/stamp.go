@@ -31,6 +31,8 @@ type Stamp struct {
 	// Final is the start whose end has left this stamp; 0: the app may have written since. In the record, it is an earlier
 	// start if the later ones have changed nothing.
 	Final policy.Epoch `json:"final,omitempty"`
+
+	Took policy.Duration `json:"took,omitempty"` // only in a copy that regent has made: it may have writes from this long after Age
 }
 
 // Valid reports whether a node could have written the stamp. The app itself may write the file.
@@ -61,6 +63,7 @@ type Record struct {
 
 	Undone    []Undone     `json:"undone,omitempty"`
 	Forgotten policy.Epoch `json:"forgotten,omitempty"` // the last owner that Undone has dropped
+	Bases     []Stamp      `json:"bases,omitempty"`     // the stamps on which the last owners have begun, oldest first
 }
 
 // Entry is the last stamp of one directory.

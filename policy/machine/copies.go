@@ -1,0 +1,206 @@
+package machine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// How does an app move if regent keeps its copies? While the holder owns the app, a standby whose copies work counts as able,
+// although its copy is incomplete. So drains, takeovers and failbacks begin as for any app. The owner then delays its stop and
+// its release for the rounds of a copying.Move. After the release only holder.go counts, so a failed copy leaves the app with its data.
+
+// keeping is a group with its jobs, seen from this node.
+type keeping struct {
+	m    *Machine
+	head *app
+	kept []*app // the members whose copies regent keeps
+}
+
+func (m *Machine) keepingOf(a *app) keeping {
+	k := keeping{m: m, head: m.placer(a)}
+	all := m.joined(a)
+	if all == nil && a.isKept() {
+		k.kept = []*app{a}
+	}
+	for _, b := range all {
+		if b.isKept() {
+			k.kept = append(k.kept, b)
+		}
+	}
+	return k
+}
+
+func (a *app) isKept() bool { return a.HasData && a.data.Copy.Every > 0 }
+
+// catchesUp reports whether a planned move would complete the copy on node n.
+func (k keeping) catchesUp(h holding, n node.Name) bool {
+	m, theirs := k.m, k.m.dataOn(h.app, n).Copy
+	if !copying.Works(theirs) || !copying.Works(m.dataOn(h.app, h.holder).Copy) || m.liveOwner(k.head) != h.holder {
+		return false
+	}
+	hasStarted := m.isRunning(k.head) || m.reportOf(k.head, h.holder).Began != 0 || k.roundOf(h.holder).ID != 0 // only an end leaves a final stamp
+	return hasStarted && (!theirs.Rests || k.isCommandedTo(n))
+}
+
+func (k keeping) isCommandedTo(n node.Name) bool {
+	next := k.head.rec.Next
+	return next.Command && next.Node == n || n == k.m.cfg.Self && k.head.take == takeCommand
+}
+
+func (k keeping) roundOf(n node.Name) copying.Round {
+	if n == k.m.cfg.Self {
+		return k.head.move.Round()
+	}
+	return k.m.reportOf(k.head, n).Round
+}
+
+// decide begins, continues or ends the move.
+func (k keeping) decide() {
+	m, move := k.m, &k.head.move
+	before := *move
+	if len(k.kept) > 0 && k.leaves() {
+		now := time.Duration(m.now)
+		move.Ask(now, k.hasEnded())
+		if at := move.Note(now, k.progress()); at != copying.Never {
+			m.passed(Instant(at))
+		}
+	} else {
+		*move = copying.Move{}
+	}
+	if move.Round() != before.Round() {
+		m.heartbeat.changed = true
+	}
+	if *move != before {
+		m.markDirty()
+	}
+}
+
+// leaves reports whether this node is about to give the group away, or to go down with its data.
+func (k keeping) leaves() bool {
+	m, head := k.m, k.head
+	hasClaim := head.claim != nil && head.claim.state != claimReleased
+	switch {
+	case head.rec == nil || !m.lease.Valid(m.now):
+		return false
+	case m.phase == PhaseClosing:
+		return hasClaim || slices.ContainsFunc(k.kept, func(b *app) bool { return b.data.Holds })
+	case !hasClaim || head.startedAgain():
+		return false
+	case slices.ContainsFunc(m.groupOrSelf(head), func(b *app) bool { return b.claim != nil && m.stopReason(b) != "" }):
+		return true
+	}
+	return k.hasEnded() && (!m.runnable(head) || !head.claim.allowsStart() && head.fitness.Failed())
+}
+
+func (k keeping) hasEnded() bool {
+	return k.head.run == nil && k.m.laterAreGone(k.head) && !k.m.awaitsJobStops(k.head)
+}
+
+// holdsStop reports whether the group runs on until a standby has caught up. If a member is down, that would gain nothing.
+func (k keeping) holdsStop() bool {
+	isDown := func(b *app) bool { return b.run == nil || b.run.state != runActive || b.run.goneAt != 0 }
+	return k.head.move.HoldsStop() && !slices.ContainsFunc(k.m.groupOrSelf(k.head), isDown)
+}
+
+// successor returns the node that has asked for the group, or that gets it back from a rehearsal; or "".
+func (k keeping) successor() node.Name {
+	if next := k.head.rec.Next; k.m.live(next) && !k.m.mine(next) {
+		return next.Node
+	}
+	return k.m.trialHere(k.head).home.Node
+}
+
+func (k keeping) pace() copying.Pace {
+	switch m := k.m; {
+	case m.phase == PhaseClosing:
+		return copying.Closing
+	case k.head.isStopped(), m.isOrderedToStop(k.head), m.heldOn(k.head) == m.cfg.Self && k.successor() == "":
+		return copying.Hasty
+	case m.isDrainedWithLoss(m.cfg.Self), m.reportOf(k.head, k.successor()).LosesData:
+		return copying.Hasty
+	}
+	return copying.Patient
+}
+
+func (k keeping) progress() copying.Progress {
+	m, round := k.m, k.head.move.Round()
+	p := copying.Progress{Pace: k.pace()}
+	standbys := k.head.Spec.Nodes()
+	if n := k.successor(); k.takesPart(n) {
+		standbys = []node.Name{n}
+	} else if !round.Last && k.willWithdraw(n) {
+		p.Pending = 1
+		return p
+	}
+	for _, n := range standbys {
+		if !k.takesPart(n) {
+			continue
+		}
+		isDone := true
+		for _, b := range k.kept {
+			theirs := m.dataOn(b, n).Copy
+			isDone = isDone && (theirs.Round == round.ID || !copying.Works(theirs))
+			p.Bytes += theirs.Bytes
+		}
+		if isDone {
+			p.Done++
+		} else {
+			p.Pending++
+		}
+	}
+	return p
+}
+
+// takesPart reports whether node n could run the group after the rounds.
+func (k keeping) takesPart(n node.Name) bool {
+	m := k.m
+	if n == m.cfg.Self || m.reportOf(k.head, n).phase != PhaseUp {
+		return false
+	}
+	for _, b := range k.kept {
+		if r := m.dataOn(b, n); r.State != stamp.Fit || !copying.Works(r.Copy) && r.Copy.Failure != copying.Shared {
+			return false
+		}
+	}
+	if n == k.successor() {
+		return true
+	}
+	mayTry := !m.failedOn(k.head, n) || m.retryIsDue(k.head, n)
+	return mayTry && m.isAble(k.head, n, status.StandingIncomplete, status.StandingFailed, status.StandingUnstarted)
+}
+
+// willWithdraw reports whether node n has asked for the group, but could not start it now. A stop for it would be in vain.
+func (k keeping) willWithdraw(n node.Name) bool {
+	return n != "" && n == k.head.rec.Next.Node && !k.m.isAble(k.head, n, status.StandingDrained)
+}
+
+// firstChoice returns the holder if it can claim the free group, or "". It may have files that somebody has
+// put there after the last copy. A better node then gets the group by a planned move.
+func (k keeping) firstChoice() node.Name {
+	if len(k.kept) == 0 || k.m.serviceOf(k.kept[0]) != nil {
+		return ""
+	}
+	m, n := k.m, k.kept[0].data.Holder
+	isReady := m.candidate(k.head, n) || k.head.listed(n) && m.expected(k.head, n)
+	if !isReady || m.failedOn(k.head, n) || !m.dataOn(k.kept[0], n).Holds {
+		return ""
+	}
+	return n
+}
+
+// isNewerOn reports whether the copies of the group on one node are newer than on another.
+func (k keeping) isNewerOn(n, other node.Name) bool {
+	var theirs, others stamp.Version
+	for _, b := range k.m.groupOrSelf(k.head) {
+		theirs = stamp.Sum(theirs, k.m.dataOn(b, n).Version)
+		others = stamp.Sum(others, k.m.dataOn(b, other).Version)
+	}
+	return stamp.IsNewer(theirs, others)
+}
+
+func (a *app) awaitsLastCopy() bool { return a.move.HoldsRelease() }

@@ -185,6 +185,7 @@ func (r *reporter) Values() web.Values {
 	doc, st, a := r.sharedStatus(httpStatusAge), r.agent.Status(), r.agent.Stats()
 	return web.Values{
 		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: doc.Quorum, Singletons: doc.Singletons,
+		Troubles:   doc.Troubles(),
 		Jobs:       slices.DeleteFunc(slices.Clone(doc.Apps), func(a status.App) bool { return a.Job == nil }),
 		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,

@@ -115,7 +115,7 @@ func (c *client) checkNode(ctx context.Context, n node.Name) ([]doctor.Check, er
 		if err != nil {
 			return nil, requestError(n, service.VerbStatus, err)
 		}
-		return slices.Concat([]doctor.Check{doctor.Quorum(doc)}, doctor.Waiting(doc), doctor.Machine(doc, answer.Machine)), nil
+		return slices.Concat([]doctor.Check{doctor.Quorum(doc)}, doctor.Machine(doc, answer.Machine)), nil
 	}
 	if service.Code(answer.Err) == service.CodeForbidden {
 		return nil, requestError(n, service.VerbStatus, answer.Err)

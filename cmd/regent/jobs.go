@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ func jobTable(d *status.Document, colours palette) string {
 	const resultsShown = 3
 	var rows [][]string
 	var tones []status.Tone
-	var problems strings.Builder
 	for _, a := range d.Apps {
 		if a.Job == nil {
 			continue
@@ -33,12 +31,9 @@ func jobTable(d *status.Document, colours palette) string {
 		}
 		rows = append(rows, []string{string(a.Name), a.Job.ScheduleText(), next, cmp.Or(last...), oneLine(strings.Join(outcomes, ", "))})
 		tones = append(tones, d.AppTone(&a))
-		for _, line := range d.JobProblems(&a) {
-			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
-		}
 	}
 	if rows == nil {
 		return ""
 	}
-	return "\n" + colours.table("JOB SCHEDULE NEXT LAST RESULTS", rows, tones) + problems.String()
+	return "\n" + colours.table("JOB SCHEDULE NEXT LAST RESULTS", rows, tones)
 }

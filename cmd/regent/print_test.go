@@ -47,6 +47,8 @@ func TestStatusFitsOnOneScreen(t *testing.T) {
 		var out bytes.Buffer
 		out.WriteString(statusText(document(), noColours))
 		want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
+node2@lxw does not answer. If it is down, start regent there
+node3@lxw is down. Start regent there
 
 NODE       STATE      SINCE  VERSION  PID  RUNNING
 admin@lxw  up,hidden  1m30s  v1       -    -
@@ -58,6 +60,7 @@ local  running                node1@lxw  0      -                        -      
 myapp  running                node1@lxw  12     takeover from node3@lxw  1m30s  -    0         5s        node1@lxw > {node2@lxw!,(node3@lxw)}
 other  waiting for node2@lxw  -          0      -                        -      -    0         infinity  (node2@lxw)
 myapp: node2@lxw: exit status 1; second line  [31m
+other should run, but it is waiting. See: regent why other
 `
 		if out.String() != want {
 			t.Errorf("got\n%s\nwant\n%s", out.String(), want)
@@ -73,10 +76,10 @@ func TestStatusShowsNoQuorumAndMissingNodes(t *testing.T) {
 	}
 	out.WriteString(statusText(d, noColours))
 	want := `cluster default, as seen by node1@lxw, NO QUORUM (3 servers, embedded)
-PAUSED: no app moves by itself, not even if its node dies (at 1970-01-01 00:00:01 UTC by alice). To end the pause, run: regent resume
 no quorum. Run: regent doctor
-node1@lxw waits for node3@lxw (refused: other cookie)
-node1@lxw waits for node2@lxw
+node1@lxw waits for node3@lxw (refused: other cookie). If this lasts, see the log of the node
+node1@lxw waits for node2@lxw. If this lasts, see the log of the node
+PAUSED: no app moves by itself, not even if its node dies (at 1970-01-01 00:00:01 UTC by alice). To end the pause, run: regent resume
 `
 	if !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant it to begin with\n%s", out.String(), want)
@@ -111,7 +114,7 @@ func TestOnlyTroubleHasAColour(t *testing.T) {
 		if status.PlainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
 			t.Errorf("colours have changed the text:\n%s", text)
 		}
-		for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[33mother "} {
+		for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[31mother "} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%q lacks %q", text, want)
 			}

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -31,6 +32,8 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),
 		"proofs":      constantTable(t, "policy/death.go", "Proof", "proof"),
 		"remarks":     constantTable(t, "policy/status/remark.go", "RemarkKind", "kind"),
+		"levels":      constantTable(t, "internal/policy/trouble/trouble.go", "Level", "level"),
+		"troubles":    troubleTable(),
 		"alerts":      alertTable(t),
 	})
 }
@@ -72,6 +75,52 @@ func checkGenerated(t *testing.T, page string, tables map[string]string) {
 	if *rewriteVerify {
 		if err := os.WriteFile(page, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func troubleTable() string {
+	var b strings.Builder
+	b.WriteString("| kind | level | meaning | alert |\n|---|---|---|---|\n")
+	for _, r := range trouble.Table {
+		alert := cmp.Or(r.Alert, alertOf(r.Level))
+		if alert != trouble.NoAlert {
+			alert = "`" + alert + "`"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", r.Kind, r.Level, r.Meaning, alert)
+	}
+	return b.String()
+}
+
+func alertOf(l trouble.Level) string {
+	return "RegentTrouble" + strings.ToUpper(string(l[:1])) + string(l[1:])
+}
+
+// The alert of a level leaves out exactly the kinds that have another alert, or none.
+func TestEachTroubleHasOneAlert(t *testing.T) {
+	src, err := os.ReadFile("../../packaging/monitoring/alerts.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := map[string]string{}
+	for rule := range strings.SplitSeq(string(src), "- alert: ") {
+		name, body, _ := strings.Cut(rule, "\n")
+		rules[name] = body
+	}
+	leftOut := map[trouble.Level][]string{}
+	for _, r := range trouble.Table {
+		if r.Alert == "" {
+			continue
+		}
+		leftOut[r.Level] = append(leftOut[r.Level], string(r.Kind))
+		if r.Alert != trouble.NoAlert && rules[r.Alert] == "" {
+			t.Errorf("%s: there is no alert %s", r.Kind, r.Alert)
+		}
+	}
+	for _, level := range trouble.Levels {
+		want := fmt.Sprintf("regent_trouble{level=%q, kind!~%q}", level, strings.Join(leftOut[level], "|"))
+		if !strings.Contains(rules[alertOf(level)], want) {
+			t.Errorf("the alert %s lacks %s", alertOf(level), want)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -26,7 +26,7 @@ const nodesColumnHelp = `The column NODES shows where an app may run:
 
 func newStatus() *cobra.Command {
 	var t target
-	var watch, check bool
+	var watch, check, only bool
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:         "status [--check NAME…]",
@@ -42,11 +42,15 @@ With --check, the command prints only what is wrong. Its exit code is then:
   1  degraded: for example, a voter or a standby is down, or a run of a job has failed
   2  an app that should run does not, a "regent run" has failed, or a NAME runs nowhere;
      or other nodes can no longer connect to an app
-  5  no node answers`,
+  5  no node answers
+
+A line that begins with "notice:" does not change the exit code. The troubles of each NAME come first.
+With --only, the troubles of other apps and of their nodes don't count.`,
 		Example: `  regent status
   regent status --watch
   regent status --check
   regent status --check worker
+  regent status --check worker --only
   regent status --json | jq '.apps[] | select(.state != "running")'`,
 		Args: func(cmd *cobra.Command, names []string) error {
 			if len(names) > 0 && !check {
@@ -56,8 +60,10 @@ With --check, the command prints only what is wrong. Its exit code is then:
 		},
 		RunE: func(_ *cobra.Command, names []string) error {
 			switch {
+			case only && len(names) == 0:
+				return usage("--only", "needs --check and the name of an app").withHint("run: regent status --check APP --only")
 			case check:
-				return t.checkStatus(names)
+				return t.checkStatus(names, only)
 			case watch && interval <= 0:
 				return usage("--interval", "must be longer than 0")
 			case watch:
@@ -69,6 +75,7 @@ With --check, the command prints only what is wrong. Its exit code is then:
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep refreshing until Ctrl-C")
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "with --watch: refresh every `DUR`")
 	cmd.Flags().BoolVar(&check, "check", false, "for monitoring: print what is wrong, and exit with 0, 1 or 2")
+	cmd.Flags().BoolVar(&only, "only", false, "with --check NAME: limit the verdict to the troubles of the named apps")
 	markFlagsExclusive(cmd, "watch", "check")
 	addJSONFlag(cmd)
 	t.bind(cmd)
@@ -150,7 +157,7 @@ func (c *client) statusOrRefusal(ctx context.Context) (_ *status.Document, err e
 }
 
 // checkStatus prints what is wrong with the cluster. The exit code says how bad it is.
-func (t *target) checkStatus(names []string) error {
+func (t *target) checkStatus(names []string, only bool) error {
 	var mustRun []policy.App
 	for _, name := range names {
 		app, err := policy.ParseApp(name)
@@ -160,14 +167,16 @@ func (t *target) checkStatus(names []string) error {
 		mustRun = append(mustRun, app)
 	}
 	var verdict status.Verdict
-	var unreachable bool
 	err := t.printStatus(func(d *status.Document, _ palette) (any, string) {
-		verdict, unreachable = d.CheckNames(mustRun), slices.ContainsFunc(d.Apps, func(a status.App) bool { return len(a.Unreachable) > 0 })
-		text := cmp.Or(strings.Join(slices.Concat(verdict.Reasons, d.EndedLines()), "\n"), "all is well") + "\n"
+		if only {
+			verdict = d.CheckOnly(mustRun)
+		} else {
+			verdict = d.CheckNames(mustRun)
+		}
 		return struct {
 			*status.Document
 			Check status.Verdict `json:"check"`
-		}{d, verdict}, text
+		}{d, verdict}, checkText(verdict.Troubles)
 	})
 	switch {
 	case err != nil || verdict.Level == status.AllWell:
@@ -176,11 +185,33 @@ func (t *target) checkStatus(names []string) error {
 		err = errors.New("the cluster is degraded")
 	default:
 		err = errors.New("an app that should run does not")
-		if unreachable {
+		if len(verdict.Troubles.Of(trouble.Unreachable)) > 0 {
 			err = errors.New("an app does not serve its clients")
 		}
 	}
 	return &ExitError{Code: int(verdict.Level), What: "status", Err: err}
+}
+
+func checkText(troubles trouble.List) string {
+	var b strings.Builder
+	if troubles.AllWell() {
+		b.WriteString("all is well\n")
+	}
+	for _, t := range troubles.Distinct() {
+		if (trouble.List{t}).AllWell() {
+			b.WriteString("notice: ")
+		}
+		b.WriteString(t.Sentence() + "\n")
+	}
+	return b.String()
+}
+
+func troubleLines(troubles trouble.List, colours palette) string {
+	var b strings.Builder
+	for _, t := range troubles.Essential() {
+		b.WriteString(colours.paint(status.ToneOf(t), t.Sentence()) + "\n")
+	}
+	return b.String()
 }
 
 func statusText(d *status.Document, colours palette) string {
@@ -193,23 +224,9 @@ func statusText(d *status.Document, colours palette) string {
 		return fmt.Sprintf("cluster %s, without nodes, %s\n\n%s", d.Cluster, quorumText(&d.Quorum), apps)
 	}
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
-	for _, line := range d.OrderLines() {
-		b.WriteString(colours.paint(status.Warning, line) + "\n")
-	}
-	noticeTone := status.Warning
-	if !d.Quorum.OK {
-		noticeTone = status.Alarm
-	}
-	for _, line := range d.Notices() {
-		b.WriteString(colours.paint(noticeTone, oneLine(line)) + "\n")
-	}
-	for _, line := range d.LeaseLines() {
-		b.WriteString(colours.paint(status.Warning, line) + "\n")
-	}
-	for _, p := range d.Files {
-		b.WriteString(colours.paint(status.Warning, oneLine(p.Text+". "+p.Hint)) + "\n")
-	}
-	for _, line := range d.RemarkLines(func(_ status.Node, r status.Remark) bool { return r.Kind == status.RemarkUnreleased }) {
+	ofNoApp := d.Troubles().Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) == nil })
+	b.WriteString(troubleLines(ofNoApp, colours))
+	for _, line := range d.Asides() {
 		b.WriteString(line + "\n")
 	}
 	nodes := d.Nodes
@@ -267,7 +284,7 @@ func shortVersion(version string) string { return pseudoVersion.ReplaceAllString
 func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
 	var tones []status.Tone
-	var problems strings.Builder
+	var notes strings.Builder
 	var what string
 	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) { // an older node does not tell
 		what = " WHAT"
@@ -279,37 +296,25 @@ func appTable(d *status.Document, colours palette) string {
 		}
 		rows, tones = append(rows, row), append(tones, d.AppTone(&a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
-			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
+			fmt.Fprintf(&notes, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
-			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
+			fmt.Fprintf(&notes, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
 		}
 		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
-			fmt.Fprintf(&problems, "%s\n", d.Explain(&a).Rule)
+			fmt.Fprintf(&notes, "%s\n", d.Explain(&a).Rule)
 		}
-		for _, line := range slices.Concat(a.ConditionLines(), d.RehearsalLines(&a), a.DifferenceLines()) {
-			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
+		for _, line := range a.Asides() {
+			fmt.Fprintf(&notes, "%s: %s\n", a.Name, line)
 		}
 		for _, c := range a.Candidates {
 			if c.LagWords() != "" && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
-				fmt.Fprintf(&problems, "%s: the data on %s is %s\n", a.Name, c.Node, c.LagWords())
-			}
-		}
-		for _, standby := range a.UnableStandbys() {
-			if standby.RepeatsRehearsal() {
-				continue
-			}
-			switch standby.Standing {
-			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these
-			case status.StandingCleanup, status.StandingDrained: // another line shows these
-			default:
-				fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(standby.Text))
+				fmt.Fprintf(&notes, "%s: the data on %s is %s\n", a.Name, c.Node, c.LagWords())
 			}
 		}
 	}
-	for _, line := range d.EndedLines() {
-		problems.WriteString(line + "\n")
-	}
-	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES"+what, rows, tones) + problems.String() + jobTable(d, colours)
+	ofApps := d.Troubles().Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) != nil })
+	notes.WriteString(troubleLines(ofApps, colours))
+	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES"+what, rows, tones) + notes.String() + jobTable(d, colours)
 }
 
 func appRow(a *status.App) []string {

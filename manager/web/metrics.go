@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
@@ -128,6 +129,7 @@ type Values struct {
 	Now              machine.Instant
 	Quorum           status.Quorum
 	Singletons, Jobs []status.App
+	Troubles         trouble.List
 	Dropped          map[string]uint64 // messages, by reason
 
 	Used map[string]float64 // how much of each limit is used; 1: all
@@ -196,6 +198,16 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	send("regent_events_waiting", nil, float64(v.EventsWaiting), "Events of this node that are not in the history yet.")
 	for reason, n := range v.Dropped {
 		send("regent_messages_dropped_total", labels{"reason": reason}, float64(n), "Messages that were dropped, by reason.")
+	}
+
+	series := map[trouble.Trouble]bool{} // several troubles may have the same labels
+	for _, t := range v.Troubles {
+		app := policy.App(strings.ToValidUTF8(string(t.App), "?")) // an invalid label would panic
+		series[trouble.Trouble{Kind: t.Kind, Level: t.Level, App: app, Node: t.Node}] = true
+	}
+	for t := range series {
+		l := labels{"kind": string(t.Kind), "level": string(t.Level), "app": string(t.App), "node": string(t.Node)}
+		send("regent_trouble", l, 1, "1 for each trouble that regent status --check lists, as this node sees it.")
 	}
 
 	nodes := map[status.NodeState]float64{status.NodeSyncing: 0, status.NodeUp: 0, status.NodeSuspect: 0, status.NodeDown: 0, status.NodeLeft: 0}

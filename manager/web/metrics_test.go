@@ -39,7 +39,7 @@ var missedBackup = status.App{Name: "backup", Job: &status.Job{Next: policy.Time
 
 func source(st *machine.Status) func() Values {
 	return func() Values {
-		return Values{Status: st, Singletons: []status.App{deadWorker}, Jobs: []status.App{missedBackup}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
+		return Values{Status: st, Troubles: new(st.Document("c", status.Quorum{}, nil)).Troubles(), Singletons: []status.App{deadWorker}, Jobs: []status.App{missedBackup}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 

@@ -160,3 +160,46 @@ groups:
         annotations:
           summary: "A run of {{ $labels.app }} is overdue"
           description: "Run: regent why {{ $labels.app }}"
+
+      # One alert for each level of troubles. The kinds that are left out have an alert above, or an operator wants them.
+      - alert: RegentTroubleDown
+        expr: |
+          max by (job, kind, app, node) (
+            label_replace(label_replace(
+              regent_trouble{level="down", kind!~"app_down|app_changing|interrupted|lease_ends|singleton_failed|required"},
+            "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)")
+            and on (job, instance) regent_quorum == 1
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "An app does not serve its clients: {{ $labels.kind }} {{ $labels.app }} {{ $labels.node }}"
+          description: "Run: regent status --check"
+
+      - alert: RegentTroubleDegraded
+        expr: |
+          max by (job, kind, app, node) (
+            label_replace(label_replace(
+              regent_trouble{level="degraded", kind!~"no_quorum|voters_down|node_down|drained|files_wrong|crashing|owner_not_eligible|local_app_down|job_failed|job_overdue|standby_unable"},
+            "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)")
+            and on (job, instance) regent_quorum == 1
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster needs attention: {{ $labels.kind }} {{ $labels.app }} {{ $labels.node }}"
+          description: "Run: regent status --check"
+
+      - alert: RegentTroubleNotice
+        expr: |
+          max by (job, kind, app, node) (
+            label_replace(label_replace(
+              regent_trouble{level="notice", kind!~"files_differ|ended"},
+            "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)")
+            and on (job, instance) regent_quorum == 1
+          )
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "A notice has lasted for an hour: {{ $labels.kind }} {{ $labels.app }} {{ $labels.node }}"
+          description: "Run: regent status --check"

@@ -120,6 +120,7 @@ func (m *Machine) exitNode(a *app, reason string) {
 // exit describes the end of an instance for the status.
 func (e runEnd) exit(r *run, now Instant, wall policy.Time) status.Exit {
 	x := status.Exit{Time: wall, Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.text(), Cause: e.cause}
+	x.FailedStart = e.couldNotStart()
 	if e.status == 0 && !e.normal() {
 		x.Status = -1
 	}

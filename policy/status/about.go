@@ -12,8 +12,8 @@ import (
 // WhatText returns words such as "unit nginx.service, address 10.0.0.9". It is empty if no node has told.
 func (a *App) WhatText() string { return OneLine(strings.Join(a.What.Parts(), ", ")) }
 
-// Difference is something that a standby has differently from the owner. That is no trouble, because it is normal during an upgrade.
-// It is trouble if the standby lacks the thing.
+// Difference is something that a standby has differently from the owner. That is normal during an upgrade, unless the
+// standby lacks the thing.
 type Difference struct {
 	Node  node.Name `json:"node"`
 	Name  string    `json:"name"` // see standby.Fingerprint
@@ -23,40 +23,16 @@ type Difference struct {
 // DifferenceText returns a sentence about one of the app's differences.
 func (a *App) DifferenceText(d Difference) string {
 	if d.Lacks {
-		return a.lackText(d.Node, []string{d.Name})
+		return lackText(d.Node, []string{d.Name}) + ". " + a.toCopy()
 	}
 	return OneLine(fmt.Sprintf("the %s on %s differs from that on %s", d.Name, d.Node, a.Node))
 }
 
-// DifferenceLines returns a sentence for each difference, and one for all that a standby lacks.
-func (a *App) DifferenceLines() []string {
-	lines := a.lackLines()
-	for _, d := range a.Differences {
-		if !d.Lacks {
-			lines = append(lines, a.DifferenceText(d))
-		}
-	}
-	return lines
+func lackText(n node.Name, names []string) string {
+	return OneLine(fmt.Sprintf("%s lacks the %s", n, JoinFirst(names, 5, ", the ")))
 }
 
-func (a *App) lackLines() (lines []string) {
-	for _, c := range a.Candidates {
-		var names []string
-		for _, d := range a.Differences {
-			if d.Lacks && d.Node == c.Node {
-				names = append(names, d.Name)
-			}
-		}
-		if len(names) > 0 {
-			lines = append(lines, a.lackText(c.Node, names))
-		}
-	}
-	return lines
-}
-
-func (a *App) lackText(n node.Name, names []string) string {
-	return OneLine(fmt.Sprintf("%s lacks the %s. Copy that from %s", n, JoinFirst(names, 5, ", the "), a.Node))
-}
+func (a *App) toCopy() string { return "Copy that from " + string(a.Node) }
 
 // serviceLines returns a line for each service of a Compose project.
 func (a *App) serviceLines() (lines []string) {

@@ -1,57 +1,38 @@
 package status
 
 import (
-	"cmp"
 	"regexp"
-	"slices"
-	"strings"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 )
 
 // The check lists everything, for a log or a ticket. The banner of the page has little room, so it names each trouble once.
 
-// lastLines matches the output of an app in the reason for its end, up to the advice.
-var lastLines = regexp.MustCompile(`; last lines: .*?(\. (?:See|Fix the cause, then run): regent .*)?$`)
+// lastLines matches the output of an app in the reason for its end.
+var lastLines = regexp.MustCompile(`; last lines: .*`)
 
-// condense leaves out of the reasons of Check what other reasons say too, and the output of apps.
-func (d *Document) condense(reasons []string) (lines []string) {
-	var repeated []string
-	if cmp.Or(d.Quorum.Problem(), d.Quorum.warning()) != "" {
-		for _, n := range d.Quorum.Down() {
-			if strings.Contains(d.Quorum.Problem()+d.Quorum.warning(), string(n)) {
-				repeated = append(repeated, d.nodeTrouble(n))
-			}
-		}
-	}
-	for i := range d.Apps {
-		for _, s := range d.Apps[i].UnableStandbys() {
-			if s.Standing == StandingDisk && d.FindNode(s.Node).BadDisk {
-				repeated = append(repeated, standbyLine(&d.Apps[i], s))
-			}
-		}
-	}
-	// Apps that have the same trouble share the line of the first one.
+// condense leaves out the output of apps. Apps that have the same trouble share the line of the first one, unless each has its own way out.
+func condense(troubles trouble.List) (lines []string) {
+	var shown trouble.List
 	index, apps := map[string]int{}, map[int][]policy.App{}
-	for _, reason := range reasons {
-		name, text, _ := strings.Cut(reason, ": ")
-		same, isAboutApp := strings.CutSuffix(text, ". See: regent why "+name)
-		if !isAboutApp {
-			same = reason
+	for _, t := range troubles.Essential() {
+		same := t.Sentence()
+		if t.Advice == toLearnMore(t.App) {
+			same = t.Brief()
 		}
-		if slices.Contains(repeated, reason) {
-			continue
-		} else if _, seen := index[same]; !seen {
-			index[same], lines = len(lines), append(lines, lastLines.ReplaceAllString(reason, "$1"))
+		if _, seen := index[same]; !seen {
+			index[same] = len(shown)
+			shown = append(shown, t)
 		}
-		if isAboutApp {
-			apps[index[same]] = append(apps[index[same]], policy.App(name))
-		}
+		apps[index[same]] = append(apps[index[same]], t.App)
 	}
-	for i := range lines {
+	for i, t := range shown {
 		if len(apps[i]) > 1 {
-			lines[i] = listOf(apps[i]) + strings.TrimPrefix(lines[i], string(apps[i][0]))
+			t.Text = listOf(apps[i]) + ": " + t.Brief()
 		}
+		t.Text = lastLines.ReplaceAllString(t.Text, "")
+		lines = append(lines, t.Sentence())
 	}
 	return lines
 }

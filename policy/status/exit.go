@@ -19,6 +19,8 @@ type Exit struct {
 	Status int          `json:"status"`         // after a signal, 128 plus its number; -1: it failed without a status
 	Reason string       `json:"reason"`         // a sentence, with the last lines of the command's output
 	Cause  ExitCause    `json:"cause,omitzero"` // older nodes send no cause
+
+	FailedStart bool `json:"failed_start,omitempty"` // the instance has never run; older nodes don't tell
 }
 
 // ExitCause says why an instance has ended. The flags can occur together with several kinds.

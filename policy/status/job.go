@@ -62,36 +62,10 @@ func (a *App) InRun() bool {
 
 func (a *App) isBetweenRuns() bool { return a.Job != nil && a.State == AppRunning && !a.InRun() }
 
-// JobProblems says what is wrong with the runs of an app, and what to do.
-func (d *Document) JobProblems(a *App) (lines []string) {
-	j := cmp.Or(a.Job, &Job{})
-	switch {
-	case j.ClockAhead:
-		lines = append(lines, fmt.Sprintf("nothing is due before %s: a clock was ahead, or that of %s is behind. Correct the clocks. To let the times until then run again, run: regent reset %s", d.TimeText(j.Next), d.Node, a.Name))
-	case j.Overdue && a.InRun():
-		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because the one before has not ended. To end it, run: regent restart %s", d.TimeText(j.Next), a.Name))
-	case j.Overdue && a.State == AppRunning && a.StatusText != "":
-		lines = append(lines, OneLine(fmt.Sprintf("the run due at %s is overdue: %s", d.TimeText(j.Next), a.StatusText)))
-	case j.Overdue && a.State == AppRunning:
-		lines = append(lines, fmt.Sprintf("the run due at %s is overdue. To check the store and the clock of %s, run: regent doctor", d.TimeText(j.Next), a.Node))
-	case j.Overdue:
-		lines = append(lines, fmt.Sprintf("the run due at %s is overdue, because no node runs the job", d.TimeText(j.Next)))
-	}
-	if j.Trouble.Outcome != "" {
-		line := fmt.Sprintf("%s. To try again, run: regent trigger %s", d.resultText(j.Trouble), a.Name)
-		if !j.ClockAhead { // a reset would also repeat due times
-			line += fmt.Sprintf(". To accept it, run: regent reset %s", a.Name)
-		}
-		lines = append(lines, line)
-	}
-	return lines
-}
-
-// jobNotes are the problems of a job, or else its present run, or else its last result.
+// jobNotes has the present run of a job, or else its last result. A bad result is among the troubles.
 func (d *Document) jobNotes(a *App) []string {
-	switch problems := d.JobProblems(a); {
-	case problems != nil || a.Job == nil:
-		return problems
+	switch {
+	case a.Job == nil || a.Job.Trouble.Outcome != "":
 	case a.InRun():
 		return []string{d.runText(a.Job.Run) + " is under way"}
 	case len(a.Job.Results) > 0:
@@ -110,14 +84,14 @@ func (d *Document) jobLines(a *App) []string {
 	if j.Next != 0 {
 		next = "the next run is due at " + d.TimeText(j.Next)
 	}
-	lines := append(d.JobProblems(a), fmt.Sprintf("the schedule is %s: %s", j.ScheduleText(), next))
+	lines := []string{fmt.Sprintf("the schedule is %s: %s", j.ScheduleText(), next)}
 	if a.InRun() {
 		lines = append(lines, fmt.Sprintf("%s is under way on %s", d.runText(j.Run), j.Run.Node))
 	} else if j.Run.Due != 0 {
 		lines = append(lines, fmt.Sprintf("%s has begun on %s, and has left no result", d.runText(j.Run), j.Run.Node))
 	}
 	for _, r := range slices.Backward(j.Results) {
-		if r != j.Trouble { // the problems have that one
+		if r != j.Trouble { // the troubles have that one
 			lines = append(lines, d.resultText(r))
 		}
 	}

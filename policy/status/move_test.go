@@ -51,7 +51,7 @@ func TestLastMove(t *testing.T) {
 }
 
 func TestPrintWhy(t *testing.T) {
-	d := Document{Apps: []App{{
+	d := Document{Quorum: Quorum{OK: true}, Apps: []App{{
 		Name: "a", State: AppRunning, Node: "node2@h", Epoch: 2, StartType: "failover", From: "n1@h",
 		Nodes: nil, Cause: CauseBest,
 		Candidates: []Candidate{{Node: "n1@h", Standing: StandingAbsent}, {Node: "node2@h", Standing: StandingRuns}, {Node: "n3@h", Standing: StandingPriority}},

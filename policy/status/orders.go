@@ -25,7 +25,11 @@ func HeldBack(moves []string) string {
 }
 
 // Sentence says that the pause is in force, and how to end it.
-func (p Pause) Sentence(zone *time.Location) string {
+func (p Pause) Sentence(zone *time.Location) string { return OneLine(p.text(zone) + ". " + p.advice()) }
+
+func (p Pause) advice() string { return "To end the pause, run: " + ResumeCommand(p.Order) }
+
+func (p Pause) text(zone *time.Location) string {
 	what := "no app moves by itself"
 	if p.Order.Name != "" {
 		what = p.Order.Name + " does not move by itself"
@@ -34,7 +38,7 @@ func (p Pause) Sentence(zone *time.Location) string {
 	if len(p.HeldBack) > 0 {
 		text += ". " + HeldBack(p.HeldBack)
 	}
-	return OneLine(text + ". To end the pause, run: " + ResumeCommand(p.Order))
+	return text
 }
 
 // Failback says when an app moves back to a better node.
@@ -84,17 +88,4 @@ func (d *Document) pauseOf(a *App) *policy.Order {
 // ResumeCommand returns the command that ends a pause.
 func ResumeCommand(pause *policy.Order) string {
 	return strings.TrimSpace("regent resume " + pause.Name)
-}
-
-// OrderLines has one line for each pause and each drained node.
-func (d *Document) OrderLines() (lines []string) {
-	for _, p := range d.Pauses {
-		lines = append(lines, p.Sentence(d.Zone))
-	}
-	for _, n := range d.Nodes {
-		if n.Drain != nil {
-			lines = append(lines, OneLine(fmt.Sprintf("%s. To end that, run: regent undrain %s", n.Drain.Sentence(d.Zone), n.Name)))
-		}
-	}
-	return lines
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -21,42 +22,52 @@ type Headline struct {
 	Problems []string // sentences with the command that helps, the worst first
 }
 
-// Headline sums the cluster up. It agrees with Check, but also counts files that differ, and each concern about an app.
+// Headline sums the troubles up.
 func (d *Document) Headline() Headline {
-	h := Headline{Facts: d.facts(), Problems: d.condense(d.Check().Reasons)}
-	for _, p := range d.Files {
-		if !p.isMistake() { // Check has the others
-			h.Problems = append(h.Problems, OneLine(p.Text+". "+p.Hint))
-		}
+	troubles := d.Troubles()
+	return Headline{Tone: ToneOf(troubles...), Title: titleOf(troubles), Facts: d.facts(), Problems: condense(troubles)}
+}
+
+func titleOf(troubles trouble.List) string {
+	down := troubles.At(trouble.Down)
+	var apps []policy.App
+	for _, t := range down {
+		apps = append(apps, t.App)
 	}
-	var lacking, unreachable []policy.App
-	for i := range d.Apps {
-		if len(d.Apps[i].Unreachable) > 0 {
-			unreachable = append(unreachable, d.Apps[i].Name)
-		}
-		if d.Lacks(&d.Apps[i]) {
-			lacking = append(lacking, d.Apps[i].Name)
-		} else if text := d.concern(&d.Apps[i]); text != "" && d.Quorum.OK {
-			h.Problems = append(h.Problems, text)
-		}
-	}
+	apps = slices.Compact(sorted(apps))
 	switch {
-	case !d.Quorum.OK:
-		h.Tone, h.Title = Alarm, "No quorum"
-	case len(lacking) == 1 && d.FindApp(lacking[0]).Singleton:
-		h.Tone, h.Title = Alarm, fmt.Sprintf("%s has failed", lacking[0])
-	case len(lacking) == 1:
-		h.Tone, h.Title = Alarm, fmt.Sprintf("%s should run, but does not", lacking[0])
-	case len(lacking) > 1:
-		h.Tone, h.Title = Alarm, fmt.Sprintf("%d apps should run, but do not", len(lacking))
-	case len(unreachable) > 0:
-		h.Tone, h.Title = Alarm, "No other node can connect to "+listOf(unreachable)
-	case len(h.Problems) > 0:
-		h.Tone, h.Title = Warning, "The cluster needs attention"
-	default:
-		h.Title = "All is well"
+	case len(troubles) == 0:
+		return "All is well"
+	case len(troubles.Of(trouble.NoQuorum)) > 0:
+		return "No quorum"
+	case troubles.AllWell():
+		return "Nothing urgent, but " + Counted(len(condense(troubles)), "notice")
+	case len(down) == 0:
+		return "The cluster needs attention"
+	case len(down.Of(trouble.Unreachable)) == len(down):
+		return "No other node can connect to " + listOf(apps)
+	case len(apps) > 1:
+		return fmt.Sprintf("%d apps should run, but do not", len(apps))
+	case down[0].Kind == trouble.SingletonFailed:
+		return fmt.Sprintf("%s has failed", apps[0])
 	}
-	return h
+	return fmt.Sprintf("%s should run, but does not", apps[0])
+}
+
+// insteadOfRunning returns the word for an app that has the state AppRunning, but does not work. Otherwise it returns "".
+func (a *App) insteadOfRunning(own trouble.List) string {
+	switch {
+	case a.State != AppRunning:
+	case len(own.Of(trouble.Unreachable)) > 0:
+		return "unreachable"
+	case a.Interrupted, len(own.At(trouble.Down)) > len(own.Of(trouble.LeaseEnds)):
+		return "down"
+	case len(own.Of(trouble.Crashing)) > 0:
+		return "crashing"
+	case len(own.Of(trouble.Unhealthy)) > 0:
+		return "unhealthy"
+	}
+	return ""
 }
 
 func (d *Document) facts() []string {
@@ -71,7 +82,7 @@ func (d *Document) facts() []string {
 	}
 	running := 0
 	for i := range d.Apps {
-		if d.Apps[i].State == AppRunning {
+		if a := &d.Apps[i]; a.State == AppRunning && a.insteadOfRunning(d.appTroubles(a)) == "" {
 			running++
 		}
 	}
@@ -103,6 +114,8 @@ type Row struct {
 	Failover string   // what happens if the app's node goes down, such as "next: node2 after 5 s"
 	Notes    []string // why the app does not run, or what is wrong with it
 	Seats    []Seat   // the app's nodes, best first
+
+	lift int // how much more urgent another app of its group is
 }
 
 // Seat is one node of an app's list.
@@ -114,7 +127,7 @@ type Seat struct {
 	Obstacle string // why it can't take the app over now
 }
 
-// Rows describes all apps. The apps with problems come first.
+// Rows describes all apps. The apps with problems come first. The apps of a group stand together, in start order.
 func (d *Document) Rows(now time.Time) []Row {
 	forecasts := map[node.Name][]Forecast{}
 	rows := make([]Row, len(d.Apps))
@@ -128,12 +141,34 @@ func (d *Document) Rows(now time.Time) []Row {
 		}
 		rows[i] = d.row(a, f, now)
 	}
-	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.urgency(), b.urgency()) })
+	sortRows(rows)
 	return rows
 }
 
+func sortRows(rows []Row) {
+	urgencies := map[policy.App][]int{}
+	for _, r := range rows {
+		urgencies[r.group()[0]] = append(urgencies[r.group()[0]], r.urgency())
+	}
+	for i, r := range rows {
+		rows[i].lift = r.urgency() - slices.Min(urgencies[r.group()[0]])
+	}
+	slices.SortStableFunc(rows, func(a, b Row) int {
+		return cmp.Or(
+			cmp.Compare(a.placeInList(), b.placeInList()),
+			cmp.Compare(a.group()[0], b.group()[0]),
+			cmp.Compare(slices.Index(a.Together, a.Name), slices.Index(b.Together, b.Name)),
+		)
+	})
+}
+
 func (d *Document) row(a *App, f Forecast, now time.Time) Row {
-	r := Row{App: a, Tone: d.AppTone(a), Progress: strings.NewReplacer("_", " ", ",", ", ").Replace(a.StateText(now)), Seats: d.seats(a, f.Then)}
+	own := d.appTroubles(a)
+	r := Row{App: a, Tone: ToneOf(own...), Seats: d.seats(a, f.Then)}
+	r.Progress = cmp.Or(a.insteadOfRunning(own), strings.NewReplacer("_", " ", ",", ", ").Replace(a.StateText(now)))
+	if a.State == AppStarting || a.State == AppStopping || a.State == AppRunning && a.Paused && r.Tone == Normal {
+		r.Tone = Warning
+	}
 	switch {
 	case a.Local():
 		r.Failover = "local app: it does not move"
@@ -162,34 +197,20 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	if r.Notes = append(r.Notes, d.jobNotes(a)...); a.isBetweenRuns() && a.Job.Next != 0 {
 		r.Progress = strings.Replace(r.Progress, "scheduled", "due "+timeText(a.Job.Next, d.Zone, "Jan 2 15:04 MST"), 1)
 	}
-	if failed := d.RehearsalLines(a); len(failed) > 0 {
-		r.Notes, r.Tone = append(r.Notes, failed...), cmp.Or(r.Tone, Warning)
-	}
-	if r.Notes = append(r.Notes, a.ConditionLines()...); len(a.DownOn) > 0 && a.ShouldRun() {
-		r.Notes = append(r.Notes, "it should also run on "+listOf(a.DownOn))
-		r.Tone = cmp.Or(r.Tone, Warning)
-	}
-	switch {
-	case d.isDoomed(a), d.Lacks(a) && a.State != AppStarting && a.State != AppStopping:
-		r.Tone = Alarm
-	case a.State == AppRunning && a.Paused, d.concern(a) != "":
-		r.Tone = cmp.Or(r.Tone, Warning)
-	}
+	r.Notes = append(r.Notes, a.linesOf(own.Where(a.needsNote))...)
+	r.Notes = append(r.Notes, a.Asides()...)
 	return r
 }
 
-// concern says why a person should look at an app, although Check may find nothing wrong. The app's row and the headline both use it.
-func (d *Document) concern(a *App) string {
-	switch {
-	case a.State != AppRunning:
-	case a.Restarts > 0:
-		return fmt.Sprintf("%s runs, but has needed %s since it last ran well. See: regent logs %[1]s", a.Name, Counted(a.Restarts, "restart"))
-	case !a.Local() && len(d.lacksDependencies(a)) > 0:
-		return fmt.Sprintf("%s can't fail over, because %s does not run. See: regent why %[2]s", a.Name, d.lacksDependencies(a)[0])
-	case len(a.Candidates) > 1 && len(a.UnableStandbys()) == len(a.Candidates)-1:
-		return fmt.Sprintf("%s can't fail over, because no other node can run it. See: regent why %[1]s", a.Name)
+// needsNote reports whether the other parts of a row don't show a trouble.
+func (a *App) needsNote(t trouble.Trouble) bool {
+	switch t.Kind {
+	case trouble.AppDown, trouble.AppChanging, trouble.LeaseEnds, trouble.Ended, trouble.Crashing, trouble.Restarted, trouble.StandbyUnable, trouble.NoFailover:
+		return false
+	case trouble.SingletonFailed:
+		return a.State == AppRunning
 	}
-	return ""
+	return true
 }
 
 // lacksDependencies returns the apps that must run before this one starts, but don't.
@@ -225,6 +246,8 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 	}
 	return seats
 }
+
+func (r Row) placeInList() int { return r.urgency() - r.lift }
 
 func (r Row) urgency() int {
 	switch {
@@ -270,7 +293,7 @@ func GroupRows(rows []Row, by string) (groups []Group) {
 		groups[index[title]].Rows = append(groups[index[title]].Rows, r)
 	}
 	slices.SortStableFunc(groups, func(a, b Group) int {
-		return cmp.Or(cmp.Compare(a.Rows[0].urgency(), b.Rows[0].urgency()), cmp.Compare(a.Title, b.Title))
+		return cmp.Or(cmp.Compare(a.Rows[0].placeInList(), b.Rows[0].placeInList()), cmp.Compare(a.Title, b.Title))
 	})
 	return groups
 }
@@ -285,7 +308,7 @@ func (r Row) groupTitle(by string) string {
 	case by == ByNode:
 		return cmp.Or(string(r.Node), "On no node")
 	}
-	return [...]string{"Need attention", "Need attention", "Running", "Stopped"}[r.urgency()]
+	return [...]string{"Need attention", "Need attention", "Running", "Stopped"}[r.placeInList()]
 }
 
 // Changes reports whether the status will soon change by itself.

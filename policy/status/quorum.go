@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,12 +21,18 @@ func (q Quorum) Count() string {
 
 // Problem says why there is no quorum, and what to do. It is empty if there is a quorum.
 func (q Quorum) Problem() string {
+	if q.OK {
+		return ""
+	}
+	text, advice := q.problem()
+	return text + ". " + advice
+}
+
+func (q Quorum) problem() (text, advice string) {
 	lacking := q.Needed() - len(q.Up)
 	switch down := q.Down(); {
-	case q.OK:
-		return ""
 	case len(q.LostDisks) > 0:
-		return "no quorum: " + q.WithoutData() + ". " + q.AdviceForLostDisks()
+		return "no quorum: " + q.WithoutData(), q.AdviceForLostDisks()
 	case q.Stall != nil && !q.lost():
 		disks := "the voters"
 		if q.Mode == External {
@@ -37,21 +42,21 @@ func (q Quorum) Problem() string {
 		if q.Stall.LeftMS > 0 {
 			effect = fmt.Sprintf("Apps run on for another %d s, but nothing can start or move. Stop no node", q.Stall.LeftMS/1000)
 		}
-		return fmt.Sprintf("no quorum: the store has not answered for %d s. %s. Check the disks of %s", q.Stall.ForMS/1000, effect, disks)
+		return fmt.Sprintf("no quorum: the store has not answered for %d s. %s", q.Stall.ForMS/1000, effect), "Check the disks of " + disks
 	case q.Mode == External:
-		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
+		return "no quorum: JetStream on the external NATS does not answer", "Run: regent doctor"
 	case len(q.Voters) == 0:
-		return "no quorum. Run: regent doctor"
+		return "no quorum", "Run: regent doctor"
 	case lacking <= 0 && len(down) > 0:
-		return fmt.Sprintf("no quorum: %s, but no leader answers yet. All voters are needed at the very first boot, and after a voter has lost its disk. Start %s", q.Count(), Join(down, " and "))
+		return fmt.Sprintf("no quorum: %s, but no leader answers yet. All voters are needed at the very first boot, and after a voter has lost its disk", q.Count()), "Start " + Join(down, " and ")
 	case lacking <= 0:
-		return fmt.Sprintf("no quorum: %s, but no leader answers yet. If this lasts, run: regent doctor", q.Count())
+		return fmt.Sprintf("no quorum: %s, but no leader answers yet", q.Count()), "If this lasts, run: regent doctor"
 	case q.FirstBoot:
-		return fmt.Sprintf("no quorum: %s. All voters are needed at the very first boot. Start %s", q.Count(), Join(down, " and "))
+		return fmt.Sprintf("no quorum: %s. All voters are needed at the very first boot", q.Count()), "Start " + Join(down, " and ")
 	case lacking == 1:
-		return fmt.Sprintf("no quorum: %s. Start %s", q.shortage(), Join(down, " or "))
+		return "no quorum: " + q.shortage(), "Start " + Join(down, " or ")
 	default:
-		return fmt.Sprintf("no quorum: %s. Start %d of %s", q.shortage(), lacking, Join(down, ", "))
+		return "no quorum: " + q.shortage(), fmt.Sprintf("Start %d of %s", lacking, Join(down, ", "))
 	}
 }
 
@@ -74,17 +79,9 @@ func except(all, some []node.Name) []node.Name {
 // lost reports whether too few voters are up. A mere election is no loss.
 func (q Quorum) lost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
 
-// warning says which voters are down while there is still a quorum; empty: none.
-func (q Quorum) warning() string {
-	down := q.Down()
-	if !q.OK || len(down) == 0 || len(q.Up) < q.Needed() { // a node that has just booted has not heard all voters yet
-		return ""
-	}
-	text := fmt.Sprintf("%s. Start %s", q.Count(), Join(down, " and "))
-	if len(q.Up) == q.Needed() {
-		text += ". If one more voter goes down, all distributed apps stop"
-	}
-	return text
+// isWeakened reports whether voters are down while there is still a quorum.
+func (q Quorum) isWeakened() bool {
+	return q.OK && len(q.Down()) > 0 && len(q.Up) >= q.Needed() // a node that has just booted has not heard all voters yet
 }
 
 // badDisks returns the nodes that can't write to their data directory.
@@ -152,45 +149,6 @@ const WaitsForStore = "the store"
 
 // WithoutWarden says what is not protected if a node's warden fails.
 const WithoutWarden = "If the node dies or hangs, processes of its apps may live on, and failover waits for the end of its lease"
-
-// Notices returns what is wrong with the quorum, and what the reporting node waits for.
-func (d *Document) Notices() (lines []string) {
-	q := d.Quorum
-	if text := cmp.Or(q.Problem(), q.warning()); text != "" {
-		lines = append(lines, text)
-	}
-	for _, n := range q.GivenUp {
-		if d.nodeState(n) == NodeDown && (slices.Contains(d.neededNodes(), n) || slices.ContainsFunc(d.Nodes, func(o Node) bool { return o.Name == n })) {
-			lines = append(lines, fmt.Sprintf("%s is down, and a recovery has given it up. %s", n, EmptyItFirst))
-		}
-	}
-	for _, n := range d.badDisks() {
-		text := fmt.Sprintf("%s can't write to its data directory. Check whether its disk is full", n)
-		if slices.Contains(q.Voters, n) {
-			text += ". Until it can write, it doesn't count for the quorum"
-		}
-		lines = append(lines, text)
-	}
-	for _, n := range d.NodesWhere(func(n Node) bool { return n.WardenFails }) {
-		lines = append(lines, fmt.Sprintf("the warden of %s keeps failing. %s. See the log of the node", n, WithoutWarden))
-	}
-	lines = append(lines, d.RemarkLines(func(_ Node, r Remark) bool { return r.IsTrouble() && r.Kind != RemarkUnreleased })...)
-	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
-	for _, what := range d.Waiting {
-		if !explained || !strings.HasPrefix(what, WaitsForStore) {
-			lines = append(lines, OneLine(fmt.Sprintf("%s waits for %s", d.Node, what)))
-		}
-	}
-	for _, n := range except(d.WaitingFor, q.Down()) {
-		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
-			lines = append(lines, OneLine(fmt.Sprintf("%s waits for %s", d.Node, n)))
-		}
-	}
-	if q.OK && q.Behind != "" {
-		lines = append(lines, "this node's copy of the records is incomplete: "+OneLine(q.Behind)+". That is normal for some seconds after an election or a restart. If it lasts, run: regent doctor")
-	}
-	return lines
-}
 
 // blockWithoutQuorum shows failovers as blocked as soon as too few voters are up. The state machine
 // notices that only when its lease has run out.

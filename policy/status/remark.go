@@ -50,6 +50,9 @@ const (
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
 func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled && r.Kind != RemarkStopped }
 
+// isHistory reports whether the remark only tells what has happened, or what an operator has done.
+func (r Remark) isHistory() bool { return !r.IsTrouble() || r.Kind == RemarkUnreleased }
+
 // subject returns what the remark is about.
 func (r Remark) subject() string {
 	if r.Kind == RemarkUnreleased {

@@ -25,8 +25,8 @@ func TestKillsNeverCrowdTroubleOut(t *testing.T) {
 }
 
 func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
-	for kind, want := range map[RemarkKind][]string{RemarkMount: {"db on n@a, n@b: text"}, "newer": {"db on n@a, n@b: text"}, RemarkKilled: nil, RemarkStopped: nil} {
-		said := Remarks{{App: "db", Kind: kind, Text: "text"}}
+	for kind, want := range map[RemarkKind][]string{RemarkMount: {"db on n@a, n@b: cause. Advice"}, "newer": {"db on n@a, n@b: cause. Advice"}, RemarkKilled: nil, RemarkStopped: nil} {
+		said := Remarks{{App: "db", Kind: kind, Text: "cause. Advice"}}
 		d := Document{Quorum: Quorum{OK: true}, Nodes: []Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}, {Name: "n@c"}}}
 		if v := d.Check(); !slices.Equal(v.Reasons, want) || (v.Level == AllWell) != (want == nil) {
 			t.Errorf("%s: got %+v, want %q", kind, v, want)

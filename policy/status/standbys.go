@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -41,15 +40,6 @@ func (a *App) Candidate(n node.Name) Candidate {
 	return Candidate{}
 }
 
-// unreachableLine is empty unless other nodes have lost their way to the app.
-func (a *App) unreachableLine() string {
-	if len(a.Unreachable) == 0 {
-		return ""
-	}
-	return OneLine(fmt.Sprintf("it runs on %s, but %s. Check the firewall there. If the port is closed on purpose, run: regent reset %s --forget-ports",
-		a.Node, NoConnection(a.Unreachable), a.Name))
-}
-
 // NoConnection describes endpoints that other nodes have reached before.
 func NoConnection(lost []standby.Port) string {
 	var all []string
@@ -57,17 +47,6 @@ func NoConnection(lost []standby.Port) string {
 		all = append(all, fmt.Sprintf("%s (%s)", p.Address, p.Error))
 	}
 	return "no other node can connect to " + JoinFirst(all, 3, ", ") + ", although that has worked before"
-}
-
-// RehearsalLines has a sentence for each standby that has failed its last rehearsal. A group has them in its first app.
-func (d *Document) RehearsalLines(a *App) (lines []string) {
-	for _, c := range a.Candidates {
-		if c.Rehearsal.Failed() && c.Node != a.Node && d.head(a) == a {
-			lines = append(lines, OneLine(fmt.Sprintf("%s has failed its rehearsal at %s: %s. %s",
-				c.Node, d.TimeText(c.Rehearsal.At), strings.TrimSuffix(c.Rehearsal.Failure, "."), phrase.AfterFailedRehearsal(a.Name, c.Node))))
-		}
-	}
-	return lines
 }
 
 // pastText says when the app last ran on a standby, and how its rehearsal has ended. It is empty if nothing is known.

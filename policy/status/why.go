@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -40,6 +41,8 @@ type Why struct {
 	Survives   string        `json:"survives,omitempty"` // which pause of the network the app survives
 	Candidates []WhyNode     `json:"candidates"`
 	History    []WhyMoment   `json:"history"` // events of the last move, oldest first
+
+	Troubles trouble.List `json:"troubles,omitempty"` // of the app, its group, its nodes and the whole cluster
 
 	Missing  *audit.Missing `json:"missing,omitempty"` // what History may lack, because there is no quorum
 	LastExit *Exit          `json:"last_exit,omitempty"`
@@ -76,41 +79,50 @@ func (d *Document) Explain(a *App) Why {
 	if a.NextAttempt != 0 {
 		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
-	notLastExit := a.Cause == CauseEnded && a.Error != "" && (a.LastExit == nil || !strings.Contains(a.Error, a.LastExit.Reason))
-	if w.Condition = a.ConditionLines(); a.isFailedSingleton() && a.LastExit == nil || notLastExit {
+	w.Troubles = d.troublesAround(a)
+	w.Condition = a.linesOf(w.Troubles.Where(func(t trouble.Trouble) bool { return t.App != "" }))
+	w.Condition = append(w.Condition, a.Asides()...)
+	notLastExit := a.Cause == CauseEnded && a.Error != "" && (a.LastExit == nil || !quotes(a.Error, a.LastExit.Reason))
+	if notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
 	w.Condition = append(w.Condition, a.dataLines()...)
 	w.Condition = append(w.Condition, a.serviceLines()...)
-	w.Condition = append(w.Condition, d.RehearsalLines(d.head(a))...)
-	w.Condition = append(w.Condition, a.DifferenceLines()...)
 	w.Condition = append(w.Condition, d.jobLines(a)...)
-	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name })...)
+	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name && r.isHistory() })...)
 	for _, c := range a.Candidates {
-		text := d.standingText(c)
-		if phrase.IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
-			text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
-		}
-		if a.State == AppBackoff && c.Standing == StandingRuns {
-			text = "starts it again after a delay"
-		}
-		if a.State == AppFrozen && c.Node == a.Node {
-			w.Candidates = append(w.Candidates, WhyNode{Candidate: c, Text: "keeps it frozen"})
-			continue
-		}
-		if c.LagWords() != "" {
-			text += "; its data is " + c.LagWords()
-		}
-		command := c.advice()
-		if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
-			command = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
-		}
-		if command != "" && a.State != AppStopped && a.Cause != CauseStore {
-			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
-		}
-		w.Candidates = append(w.Candidates, WhyNode{c, text, d.pastText(a, c)})
+		w.Candidates = append(w.Candidates, d.explainNode(a, c))
 	}
 	return w
+}
+
+func (d *Document) explainNode(a *App, c Candidate) WhyNode {
+	if a.State == AppFrozen && c.Node == a.Node {
+		return WhyNode{Candidate: c, Text: "keeps it frozen"}
+	}
+	text := d.standingText(c)
+	if phrase.IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
+		text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
+	}
+	if a.State == AppBackoff && c.Standing == StandingRuns {
+		text = "starts it again after a delay"
+	}
+	if c.LagWords() != "" {
+		text += "; its data is " + c.LagWords()
+	}
+	if advice := a.adviceFor(c); advice != "" && a.State != AppStopped && a.Cause != CauseStore {
+		text += ". " + advice
+	}
+	return WhyNode{c, text, d.pastText(a, c)}
+}
+
+// adviceFor says what an operator can do about the standing of a node, or returns "".
+func (a *App) adviceFor(c Candidate) string {
+	advice := c.advice()
+	if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
+		advice = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
+	}
+	return strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(advice)
 }
 
 func (d *Document) standingText(c Candidate) string {
@@ -156,6 +168,9 @@ func (w *Why) Text() string {
 			fmt.Fprintf(&b, "  %*s  %s\n", width, "", c.Past)
 		}
 	}
+	if around := w.Troubles.Where(func(t trouble.Trouble) bool { return t.App == "" }).Essential(); len(around) > 0 {
+		fmt.Fprintf(&b, "\nin the cluster:\n  %s\n", strings.Join(around.Sentences(), "\n  "))
+	}
 	if len(w.History) > 0 {
 		fmt.Fprintf(&b, "\nthe last move, at %s:\n", timeText(w.History[0].Time, w.zone, TimeFormat))
 	}
@@ -167,28 +182,6 @@ func (w *Why) Text() string {
 		fmt.Fprintf(&b, "  %s %9s  %s\n", timeText(m.Time, w.zone, "15:04:05.000"), after, m.Text)
 	}
 	return b.String()
-}
-
-// ConditionLines returns what the app's checks have found, and what the app says about itself.
-func (a *App) ConditionLines() (lines []string) {
-	if a.Check != "" {
-		lines = append(lines, OneLine(a.Check))
-	}
-	if a.Ineligible != "" {
-		lines = append(lines, fmt.Sprintf("%s fails the check eligible, and keeps the app only until another node can take it: %s", a.Node, OneLine(a.Ineligible)))
-	}
-	if len(a.Unreachable) > 0 {
-		lines = append(lines, a.unreachableLine())
-	}
-	if a.StatusText != "" {
-		lines = append(lines, "the app says: "+OneLine(a.StatusText))
-	}
-	for _, c := range a.Candidates {
-		if c.Command != "" {
-			lines = append(lines, fmt.Sprintf("%s has the command %s", c.Node, OneLine(c.Command)))
-		}
-	}
-	return lines
 }
 
 // UnableStandbys returns the nodes of a running app that are not ready to take it over.
@@ -210,7 +203,9 @@ func (a *App) sentence() string {
 		return fmt.Sprintf("%s does not run: %s", a.Name, strings.ReplaceAll(string(a.State), "_", " "))
 	}
 	text := fmt.Sprintf("%s is %s on %s, epoch %d", a.Name, a.State, a.Node, a.Epoch)
-	if a.isBetweenRuns() {
+	if a.isInterrupted() && !a.Singleton {
+		text = fmt.Sprintf("%s is down on %s, epoch %d", a.Name, a.Node, a.Epoch)
+	} else if a.isBetweenRuns() {
 		text = fmt.Sprintf("%s waits for its next run on %s, epoch %d", a.Name, a.Node, a.Epoch)
 	} else if a.State == AppRunning {
 		text = fmt.Sprintf("%s runs on %s, epoch %d", a.Name, a.Node, a.Epoch)

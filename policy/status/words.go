@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/regent/regent/internal/policy/trouble"
 )
 
 // Words and colours that the status, the page and "regent top" have in common.
@@ -58,15 +60,27 @@ func (n *Node) StateText() string {
 	return state
 }
 
-// AppTone is Alarm if the app needs an operator, and Warning while its state changes.
-func (d *Document) AppTone(a *App) Tone {
-	switch {
-	case len(a.Unreachable) > 0, d.Lacks(a) && (a.Singleton || a.State == AppFailed || a.State == AppBlocked || a.State == AppBackoff || a.State == AppFrozen || a.Cause == CauseEnded || a.Cause == CauseNobody):
+// ToneOf returns the tone of the worst trouble.
+func ToneOf(troubles ...trouble.Trouble) Tone {
+	switch l := trouble.List(troubles); {
+	case l.Worst() == trouble.Down, len(l.Of(trouble.NoQuorum)) > 0:
 		return Alarm
-	case a.State == AppStopped, a.State == AppRunning && a.Check+a.Ineligible == "" && d.JobProblems(a) == nil:
-		return Normal
+	case len(l) > 0:
+		return Warning
 	}
-	return Warning
+	return Normal
+}
+
+// AppTone is Alarm if the app is down. It is Warning while its state changes, or if it has another trouble.
+func (d *Document) AppTone(a *App) Tone {
+	if a.isChanging() {
+		return Warning
+	}
+	return ToneOf(d.appTroubles(a)...)
+}
+
+func (a *App) isChanging() bool {
+	return a.State == AppStarting || a.State == AppStopping || a.State == AppFailingOver
 }
 
 // waitWords says in a few words what an app that does not run waits for.

@@ -19,6 +19,8 @@ func TestFrozenValues(t *testing.T) {
 		"policy/audit":   "EventType FindingKind",
 		"policy/machine": "RefusalKind",
 		"policy/status":  "AppState NodeState Cause Standing Fate Mode ExitKind",
+
+		"internal/policy/trouble": "Kind Level",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			found := valuesOf(constants(t, pkg, name, ""))

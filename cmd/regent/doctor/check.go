@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/policy/trouble"
 )
 
 // Result is the result of a check.
@@ -28,6 +30,8 @@ type Check struct {
 	Result Result `json:"result"`
 	Detail string `json:"detail"`
 	Hint   string `json:"hint,omitempty"`
+
+	Kind trouble.Kind `json:"kind,omitempty"` // set if the check shows a trouble of the status
 }
 
 // Report is the output of "doctor --json".

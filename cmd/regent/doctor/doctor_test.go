@@ -113,7 +113,7 @@ func TestOwnPortsMustBeFreeAndOthersAnswer(t *testing.T) {
 
 func TestDoctorNamesAppThatRunsNowhere(t *testing.T) {
 	for state, result := range map[status.AppState]Result{status.AppWaiting: Failed, status.AppFailingOver: Warning, status.AppFailed: Failed, status.AppStopped: OK} {
-		checks := Cluster(&status.Document{Quorum: status.Quorum{OK: true}, Apps: []status.App{{
+		checks := Cluster(&status.Document{Quorum: status.Quorum{OK: true}, Nodes: []status.Node{{Name: "n1@a", State: status.NodeUp}}, Apps: []status.App{{
 			Name: "web", State: state, Cause: status.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
 			Candidates: []status.Candidate{{Node: "n1@a", Standing: status.StandingUndefined}},
 		}}})
@@ -160,10 +160,10 @@ func TestReportIsOKUnlessACheckFailed(t *testing.T) {
 }
 
 func TestVersionsAreNamedWithTheirNodes(t *testing.T) {
-	got := versions(&status.Document{Nodes: []status.Node{
+	got := Cluster(&status.Document{Quorum: status.Quorum{OK: true}, Nodes: []status.Node{
 		{Name: "a@h", State: status.NodeUp, Version: "v2"}, {Name: "b@h", State: status.NodeUp, Version: "v1"}, {Name: "c@h", State: status.NodeDown, Version: "v0"},
 	}})
-	if len(got) != 1 || got[0].Detail != "the nodes run 2 different versions: v1 on b@h; v2 on a@h" {
+	if got[len(got)-1].Detail != "the nodes run 2 different versions: v1 on b@h; v2 on a@h" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -184,7 +184,7 @@ func TestOlderNodeIsSkipped(t *testing.T) {
 
 func TestManyAppsWithoutAQuorumGetOneLine(t *testing.T) {
 	d := &status.Document{Apps: slices.Repeat([]status.App{{Name: "web", State: status.AppBlocked, Cause: status.CauseStore}}, 100)}
-	if checks := apps(d); len(checks) != 1 || !strings.Contains(fmt.Sprint(checks), "100 apps should run") {
+	if checks := Cluster(d); len(results(checks, "app web")) > 0 || !strings.Contains(fmt.Sprint(checks), "100 apps should run") {
 		t.Errorf("%d checks, the first is %+v", len(checks), checks[0])
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/node"
@@ -21,15 +22,16 @@ const (
 
 // Machine checks the machine of one node. The status says which apps the node may have to run.
 func Machine(d *status.Document, m *checkup.Machine) []Check {
-	return slices.Concat(machine(d, m), []Check{wardens(d, m)}, protection(m))
+	there := d.Troubles().Where(func(t trouble.Trouble) bool { return t.Node == m.Node })
+	return slices.Concat(checksOf(there), machine(d, m), wardens(d, m), protection(m))
 }
 
 func machine(d *status.Document, m *checkup.Machine) []Check {
 	of, host := " of "+string(m.Node), "machine "+m.Node.Host()
-	return append(slices.Concat(programs(d, m), remarks(d, m.Node), standbys(d, m.Node)), disk("disk"+of, host, m.Disk), slew("clock rate"+of, host, m.SlewPPM))
+	return append(programs(d, m), disk("disk"+of, host, m.Disk), slew("clock rate"+of, host, m.SlewPPM))
 }
 
-// Machines is like Machine for several nodes, but has only one line for all machines that are fine.
+// Machines is like Machine for several nodes, but has only one line for all machines that are fine. It leaves the troubles to Cluster.
 func Machines(d *status.Document, answers []Answer) (checks []Check) {
 	var examined []*checkup.Machine
 	var fine []node.Name
@@ -51,18 +53,24 @@ func Machines(d *status.Document, answers []Answer) (checks []Check) {
 		checks = append(checks, ok("machines", "the programs and the disk are fine on %s", names(fine)))
 	}
 	if len(examined) > 0 {
-		checks = append(append(checks, wardens(d, examined...)), protection(examined...)...)
+		checks = slices.Concat(checks, wardens(d, examined...), protection(examined...))
 	}
 	return checks
 }
 
-func wardens(d *status.Document, machines ...*checkup.Machine) Check {
-	var failing, none, weak, peers []node.Name
+// wardens says nothing if a warden fails, because that is among the troubles.
+func wardens(d *status.Document, machines ...*checkup.Machine) []Check {
+	if slices.ContainsFunc(machines, func(m *checkup.Machine) bool { return d.FindNode(m.Node).WardenFails }) {
+		return nil
+	}
+	return []Check{powerOfWardens(machines)}
+}
+
+func powerOfWardens(machines []*checkup.Machine) Check {
+	var none, weak, peers []node.Name
 	for _, m := range machines {
 		if IsPeer(m.Node) && !m.Warden {
 			peers = append(peers, m.Node)
-		} else if d.FindNode(m.Node).WardenFails {
-			failing = append(failing, m.Node)
 		} else if !m.Warden {
 			none = append(none, m.Node)
 		} else if !m.Cgroups {
@@ -70,9 +78,6 @@ func wardens(d *status.Document, machines ...*checkup.Machine) Check {
 		}
 	}
 	switch {
-	case len(failing) > 0:
-		return failed("warden", "the node's log has the cause. With systemd, run there: journalctl -u regent -g warden",
-			"keeps failing on %s. %s", names(failing), status.WithoutWarden)
 	case len(weak) > 0:
 		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
 	case len(none) > 0:

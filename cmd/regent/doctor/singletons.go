@@ -1,15 +1,15 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -17,21 +17,20 @@ import (
 
 // This file checks what "regent run" needs.
 
-var peerName = regexp.MustCompile(`^peer\d+@`)
-
 // IsPeer reports whether a node is the voter inside a "regent run --peers".
-func IsPeer(n node.Name) bool { return peerName.MatchString(string(n)) }
+func IsPeer(n node.Name) bool { return phrase.IsPeer(n) }
 
 // Singletons checks the names of "regent run".
 func Singletons(d *status.Document) (checks []Check) {
 	for _, a := range d.Singletons {
-		name, hint := "singleton "+string(a.Name), "for the next step, run: regent why "+string(a.Name)
-		switch unable := a.UnableStandbys(); {
-		case d.Lacks(&a):
-			checks = append(checks, failed(name, hint, "%s", cmp.Or(a.Error, a.Check)))
-		case len(unable) > 0:
-			checks = append(checks, warning(name, hint, "%s", unable[0].Text))
-		case a.State == status.AppRunning:
+		name := "singleton " + string(a.Name)
+		alone := status.Document{Quorum: d.Quorum, Zone: d.Zone, Apps: []status.App{a}}
+		own := alone.Troubles().Where(func(t trouble.Trouble) bool { return t.App == a.Name })
+		for _, c := range checksOf(own) {
+			c.Name = name
+			checks = append(checks, c)
+		}
+		if a.State == status.AppRunning && own.AllWell() {
 			checks = append(checks, ok(name, "runs on %s, with %s", a.Node, status.Counted(len(a.Nodes)-1, "standby")))
 		}
 	}

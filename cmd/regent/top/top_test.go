@@ -11,6 +11,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"github.com/charmbracelet/x/exp/teatest/v2"
 
+	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/internal/testkit/troubled"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -103,4 +105,16 @@ func TestEveryScreenFitsAndIsHarmless(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestScreenShowsEveryKindOfTrouble(t *testing.T) {
+	troubled.Walk(t, func(t *testing.T, d *status.Document, want trouble.Trouble) {
+		m := newModel(t.Context(), recorder(nil), Options{})
+		m.Update(tea.WindowSizeMsg{Width: 500, Height: 24})
+		m.Update(pictureMsg{Picture: remote.Picture{Document: d, Headline: d.Headline(), Rows: d.Rows(time.Now()), Taken: time.Now()}})
+		m.Update(tea.KeyPressMsg{Code: 'p', Text: "p"})
+		if screen := m.View().Content; !strings.Contains(screen, want.Sentence()) {
+			t.Errorf("the screen lacks %q:\n%s", want.Sentence(), screen)
+		}
+	})
 }

@@ -3,6 +3,8 @@ package phrase
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,4 +62,26 @@ const MoveWithoutLoss = "To move an app without a loss, stop it, copy its data, 
 // ToMoveData is the advice for an app that stays with its data.
 func ToMoveData(app policy.App, to node.Name) string {
 	return fmt.Sprintf(MoveWithoutLoss+". To accept the loss, run: regent takeover %s --to %s --lose-data", app, to)
+}
+
+// ToAwaitCopies is the advice for voters with an incomplete copy of the records.
+const ToAwaitCopies = "stop no other voter until these copies are complete. To check again, run: regent doctor"
+
+var peerName = regexp.MustCompile(`^peer\d+@`)
+
+// IsPeer reports whether a node is the voter inside a "regent run --peers".
+func IsPeer(n node.Name) bool { return peerName.MatchString(string(n)) }
+
+// ToStartNodes is the advice for nodes that are down.
+func ToStartNodes(nodes ...node.Name) string {
+	var names, hosts []string
+	for _, n := range nodes {
+		names = append(names, string(n))
+		hosts = append(hosts, n.Host())
+	}
+	if slices.ContainsFunc(nodes, IsPeer) {
+		return "start regent run with --peers again, for " + strings.Join(names, ", ")
+	}
+	slices.Sort(hosts)
+	return fmt.Sprintf("start %s. On machine %s, run: systemctl start regent", strings.Join(names, ", "), strings.Join(slices.Compact(hosts), ", "))
 }

@@ -1,0 +1,161 @@
+package trouble
+
+// Kind names one thing that can be wrong. Scripts and alert rules compare with its value.
+type Kind string
+
+// The cluster and its nodes.
+const (
+	NoQuorum      Kind = "no_quorum"
+	VotersDown    Kind = "voters_down"
+	NodeDown      Kind = "node_down"
+	NodeStarting  Kind = "node_starting"
+	GivenUp       Kind = "given_up"
+	SpareDown     Kind = "spare_down"
+	NodeWaits     Kind = "node_waits"
+	RecordsBehind Kind = "records_behind"
+	BadDisk       Kind = "bad_disk"
+	WardenFails   Kind = "warden_fails"
+	LongLease     Kind = "long_lease"
+	Versions      Kind = "versions"
+	Paused        Kind = "paused"
+	Drained       Kind = "drained"
+	FilesWrong    Kind = "files_wrong"
+	FilesDiffer   Kind = "files_differ"
+)
+
+// Apps.
+const (
+	AppDown         Kind = "app_down"
+	AppChanging     Kind = "app_changing"
+	Interrupted     Kind = "interrupted"
+	LeaseEnds       Kind = "lease_ends"
+	Unreachable     Kind = "unreachable"
+	SingletonFailed Kind = "singleton_failed"
+	Required        Kind = "required"
+	Crashing        Kind = "crashing"
+	Restarted       Kind = "restarted"
+	Unhealthy       Kind = "unhealthy"
+	OwnerIneligible Kind = "owner_not_eligible"
+	LocalCopyDown   Kind = "local_app_down"
+	Ended           Kind = "ended"
+	SingletonEnded  Kind = "singleton_ended"
+	JobFailed       Kind = "job_failed"
+	JobOverdue      Kind = "job_overdue"
+)
+
+// Standbys.
+const (
+	StandbyUnable   Kind = "standby_unable"
+	CandidateUnable Kind = "candidate_unable"
+	StandbyLacks    Kind = "standby_lacks"
+	StandbyDiffers  Kind = "standby_differs"
+	RehearsalFailed Kind = "rehearsal_failed"
+	NoFailover      Kind = "no_failover"
+)
+
+// Remarks of nodes. Each has the value of its status.RemarkKind, and needs no other condition.
+const (
+	Mount        Kind = "mount"
+	Adopting     Kind = "adopting"
+	Replaced     Kind = "replaced"
+	ForeignMount Kind = "foreign_mount"
+	SecondHolder Kind = "second_holder"
+	Stamp        Kind = "stamp"
+	Mounting     Kind = "mounting"
+	Unstarted    Kind = "unstarted"
+	DiskFull     Kind = "disk_full"
+	OtherDisk    Kind = "other_disk"
+	Stray        Kind = "stray"
+	Container    Kind = "container"
+	Storage      Kind = "storage"
+	Timer        Kind = "timer"
+	VoterAddress Kind = "voter_address"
+	OtherRemark  Kind = "remark"
+)
+
+// Row declares a kind.
+type Row struct {
+	Kind    Kind
+	Level   Level
+	Meaning string // for the reference
+
+	Fails bool   // "regent doctor" fails; otherwise it warns
+	Topic string // the name of the check in "regent doctor"; empty: the app, or else the cluster
+	Alert string // the alert that fires in place of that of the level, or NoAlert
+}
+
+// NoAlert is the Row.Alert of something that an operator wants.
+const NoAlert = "none"
+
+const appsOfNode = "apps of {node}"
+
+// Table has all kinds.
+var Table = []Row{
+	{Kind: NoQuorum, Level: Degraded, Fails: true, Topic: "quorum", Alert: "RegentNoQuorum", Meaning: "too few voters are up, or the store does not answer"},
+	{Kind: VotersDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "the quorum holds, but not all voters are up"},
+	{Kind: NodeDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "a voter, or a node in the list of an app, is down or silent"},
+	{Kind: NodeStarting, Level: Degraded, Topic: "nodes", Meaning: "a node has booted, and waits for other nodes"},
+	{Kind: GivenUp, Level: Degraded, Topic: "nodes", Meaning: "a node is down, and a recovery has given it up"},
+	{Kind: SpareDown, Level: Notice, Topic: "nodes", Meaning: "a node that is no voter, and in no list, is down or silent"},
+	{Kind: NodeWaits, Level: Degraded, Topic: "node", Meaning: "the node that answers waits for the store, or for another node"},
+	{Kind: RecordsBehind, Level: Degraded, Topic: "copies", Meaning: "the voter that answers has an incomplete copy of the records"},
+	{Kind: BadDisk, Level: Degraded, Topic: "disk of {node}", Meaning: "a node can't write to its data directory"},
+	{Kind: WardenFails, Level: Degraded, Fails: true, Topic: "warden", Meaning: "the warden of a node keeps failing"},
+	{Kind: LongLease, Level: Notice, Topic: "lease", Meaning: "a short lease is set, but does not hold"},
+	{Kind: Versions, Level: Notice, Topic: "versions", Meaning: "the nodes run different versions of regent"},
+	{Kind: Paused, Level: Degraded, Topic: "pause", Meaning: "a pause holds the failovers of one app, or of all"},
+	{Kind: Drained, Level: Degraded, Topic: "drain", Alert: NoAlert, Meaning: "a node is drained"},
+	{Kind: FilesWrong, Level: Degraded, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node are broken, outdated, or differ where they must not"},
+	{Kind: FilesDiffer, Level: Notice, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node differ from what runs, or from those of other nodes"},
+
+	{Kind: AppDown, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app should run, but does not"},
+	{Kind: AppChanging, Level: Down, Alert: "RegentAppDown", Meaning: "an app should run, but is still starting, stopping or failing over"},
+	{Kind: Interrupted, Level: Down, Alert: "RegentAppDown", Meaning: "an app keeps its node, but is down there, as in an upgrade of its package"},
+	{Kind: LeaseEnds, Level: Down, Fails: true, Alert: "RegentNoQuorum", Meaning: "an app runs only until its lease ends, because there is no quorum"},
+	{Kind: Unreachable, Level: Down, Fails: true, Meaning: "other nodes can no longer connect to an app"},
+	{Kind: SingletonFailed, Level: Down, Fails: true, Alert: "RegentSingletonFailed", Meaning: "the last run under `regent run` has failed"},
+	{Kind: Required, Level: Down, Fails: true, Alert: NoAlert, Meaning: "a name that you gave to `regent status --check` runs nowhere; only that command reports it"},
+	{Kind: Crashing, Level: Degraded, Alert: "RegentAppCrashes", Meaning: "an app runs, but has crashed at least twice since it last ran well"},
+	{Kind: Restarted, Level: Notice, Meaning: "an app runs, but has had one crash, or failed starts, since it last ran well"},
+	{Kind: Unhealthy, Level: Degraded, Meaning: "the last health check of an app has failed"},
+	{Kind: OwnerIneligible, Level: Degraded, Alert: "RegentOwnerNotEligible", Meaning: "the node that runs an app fails the check `eligible`"},
+	{Kind: LocalCopyDown, Level: Degraded, Alert: "RegentLocalAppDown", Meaning: "a local app runs, but not on all of its nodes"},
+	{Kind: Ended, Level: Notice, Alert: "RegentAppEnded", Meaning: "an app has ended by itself, and stays stopped"},
+	{Kind: SingletonEnded, Level: Notice, Meaning: "a command under `regent run` has ended without an error, and runs nowhere"},
+	{Kind: JobFailed, Level: Degraded, Alert: "RegentJobFailed", Meaning: "a run of a job has failed, or was interrupted or missed"},
+	{Kind: JobOverdue, Level: Degraded, Alert: "RegentJobOverdue", Meaning: "a run of a job has not begun in time, or a wrong clock holds the job up"},
+
+	{Kind: StandbyUnable, Level: Degraded, Alert: "RegentStandbyUnable", Meaning: "a standby is up, but could not take an app over"},
+	{Kind: CandidateUnable, Level: Degraded, Meaning: "a standby under `regent run` could not take over"},
+	{Kind: StandbyLacks, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby lacks something that the app has on its owner"},
+	{Kind: StandbyDiffers, Level: Notice, Topic: appsOfNode, Meaning: "a part of an app differs between a standby and the owner"},
+	{Kind: RehearsalFailed, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby has failed its last rehearsal"},
+	{Kind: NoFailover, Level: Notice, Meaning: "no standby can run an app, or an app that it needs does not run"},
+
+	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},
+	{Kind: Adopting, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a unit or a project ran before it became an app, and has not stopped yet"},
+	{Kind: Replaced, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app still runs a program that has been replaced on disk"},
+	{Kind: ForeignMount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "somebody else has mounted the disk of an app"},
+	{Kind: SecondHolder, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "another machine answers for a floating address"},
+	{Kind: Stamp, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the owner can't stamp a directory of an app"},
+	{Kind: Mounting, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the mount of a disk takes long"},
+	{Kind: Unstarted, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node has stopped the unit that ran before, and nobody has started its app"},
+	{Kind: DiskFull, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a disk of an app has no room"},
+	{Kind: OtherDisk, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node sees another file system on an app's device than the owner"},
+	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
+	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},
+	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a Compose project does not say where its data lives, or names what it does not have"},
+	{Kind: Timer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a systemd timer triggers the unit of an app that has no schedule"},
+	{Kind: VoterAddress, Level: Degraded, Topic: appsOfNode, Meaning: "a machine has lost the address at which the others seek its voter"},
+	{Kind: OtherRemark, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a newer node reports something that this version does not know"},
+}
+
+// Row returns the declaration of a kind. A kind that the table lacks counts as OtherRemark.
+func (k Kind) Row() Row {
+	for _, r := range Table {
+		if r.Kind == k {
+			return r
+		}
+	}
+	return OtherRemark.Row()
+}

@@ -1,0 +1,86 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
+)
+
+// What would keep an app from failing over?
+
+func (f *finder) unableStandbys(a *App) {
+	kind := trouble.StandbyUnable
+	if a.Singleton {
+		kind = trouble.CandidateUnable
+	}
+	for _, s := range a.UnableStandbys() {
+		if s.RepeatsRehearsal() {
+			continue
+		}
+		switch s.Standing {
+		case StandingAbsent, StandingSyncing, StandingDrained, StandingOutdated: // the node has that trouble
+		case StandingDenied, StandingHidden: // the operator wants this
+		default:
+			f.add(trouble.Trouble{
+				Kind: kind, App: a.Name, Node: s.Node,
+				Text:    fmt.Sprintf("%s: %s", a.Name, s.Text),
+				Steps:   a.adviceFor(s.Candidate),
+				Implied: s.Standing == StandingDisk && f.FindNode(s.Node).BadDisk,
+			})
+		}
+	}
+}
+
+// differences adds one trouble for all that a standby lacks, and one for each other difference.
+func (f *finder) differences(a *App) {
+	for _, c := range a.Candidates {
+		var names []string
+		for _, d := range a.Differences {
+			if d.Lacks && d.Node == c.Node {
+				names = append(names, d.Name)
+			}
+		}
+		if len(names) > 0 {
+			f.add(trouble.Trouble{Kind: trouble.StandbyLacks, App: a.Name, Node: c.Node, Text: fmt.Sprintf("%s: %s", a.Name, lackText(c.Node, names)), Advice: a.toCopy()})
+		}
+	}
+	for _, d := range a.Differences {
+		if !d.Lacks {
+			f.add(trouble.Trouble{
+				Kind: trouble.StandbyDiffers, App: a.Name, Node: d.Node,
+				Text:   fmt.Sprintf("%s: %s", a.Name, a.DifferenceText(d)),
+				Advice: "Unless an upgrade is under way, install the same on all machines",
+			})
+		}
+	}
+}
+
+// rehearsals gives the failed rehearsals of a group to its first app.
+func (f *finder) rehearsals(a *App) {
+	for _, c := range a.Candidates {
+		if r := c.Rehearsal; r.Failed() && c.Node != a.Node && f.head(a).Name == a.Name {
+			f.add(trouble.Trouble{
+				Kind: trouble.RehearsalFailed, App: a.Name, Node: c.Node,
+				Text:   fmt.Sprintf("%s: %s has failed its rehearsal at %s: %s", a.Name, c.Node, f.TimeText(r.At), strings.TrimSuffix(r.Failure, ".")),
+				Advice: phrase.AfterFailedRehearsal(a.Name, c.Node),
+			})
+		}
+	}
+}
+
+func (f *finder) noFailover(a *App) {
+	if a.State != AppRunning || a.Local() || !f.Quorum.OK {
+		return
+	}
+	t := trouble.Trouble{Kind: trouble.NoFailover, App: a.Name}
+	if lacking := f.lacksDependencies(a); len(lacking) > 0 {
+		t.Text = fmt.Sprintf("%s can't fail over, because %s does not run", a.Name, lacking[0])
+		t.Advice = toLearnMore(lacking[0])
+		f.add(t)
+	} else if len(a.Candidates) > 1 && len(a.UnableStandbys()) == len(a.Candidates)-1 {
+		t.Text = fmt.Sprintf("%s can't fail over, because no other node can run it", a.Name)
+		f.add(t)
+	}
+}

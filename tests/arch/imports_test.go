@@ -50,6 +50,7 @@ var folders = []folder{
 	{"manager/internal/handover", "carries the state of an app to its next owner", []string{"policy/..."}},
 	{"manager/internal/jobs", "runs scheduled apps when they are due", []string{"policy/...", "internal/calendar", "kv", "manager/run"}},
 	{"manager/internal/stamps", "stamps the data of apps", []string{"policy/...", "kv", "manager/run"}},
+	{"manager/internal/dircopy", "copies directories with rsync, all or nothing", []string{"policy/...", "manager/run/samehost"}},
 	{"manager/internal/turns", "lets expensive reads run one after the other", nil},
 	{"manager/internal/datadir", "keeps a node's data directory", []string{"policy/...", "embedded", "manager/agent", "manager/run/private"}},
 	{"manager/internal/roster", "knows who the voters are", []string{"policy/...", "internal/resolve", "bus/...", "embedded", "manager/agent", "manager/internal/datadir"}},
@@ -100,7 +101,7 @@ var libraries = map[string][]string{
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/net/proxy":                   {"bus"},
-	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/leftover", "manager/internal/stamps", "manager/internal/systemd", "manager/internal/unit", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "manager/internal/carrier", "cmd/regent/..."},
+	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/leftover", "manager/internal/stamps", "manager/internal/dircopy", "manager/internal/systemd", "manager/internal/unit", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "manager/internal/carrier", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
 
 	"github.com/google/nftables/...": {"manager/internal/floatingip"},

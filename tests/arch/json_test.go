@@ -76,6 +76,10 @@ var messages = map[string]string{
 	"record singleton, missing":        "policy/candidate Missing",
 	"record voters":                    "policy/voters Roster",
 
+	"copy of a directory, question": "manager/internal/dircopy question",
+	"copy of a directory, summary":  "manager/internal/dircopy summary",
+	"copy of a directory, journal":  "manager/internal/dircopy journal",
+
 	"start of an instance": "manager/run Start",
 	"event":                "policy/audit Event",
 	"notification":         "policy/notice Notice",

@@ -1,0 +1,57 @@
+package dircopy
+
+import "testing"
+
+func TestFilesFromBeforeTheFirstCopyAreSetAside(t *testing.T) {
+	p := newPair(t)
+	p.sh(`echo 1 | tee same newer differs dir; ln -s same link; mkdir "$B/b"; cp -a . "$T"; mkdir file; cd "$T"
+		touch newer; echo 2 >differs; touch -r "$S/differs" differs; rm dir; mkdir dir empty lost+found
+		echo 3 | tee dir/f file lost+found/f .regent-stamp-web .regent-stamp-other`)
+	p.request.Targets[0].Unique = true
+	p.copyExactly("differs=2", "dir/f=3", "file=3")
+	p.sh(`cd "$T"; ls lost+found/f .regent-stamp-other`)
+	p.copyExactly()
+}
+
+func TestChangesOnAStandbyAreSetAsideAndRepaired(t *testing.T) {
+	p := newPair(t)
+	p.sh(`mkdir d; echo 1 | tee edited hidden deleted mode routine late d/f`)
+	p.copy()
+	p.sh(`echo 4 >routine; cd "$T"; echo 2 | tee edited hidden new; touch -r "$S/hidden" hidden; rm deleted; chmod 700 mode d .`)
+	p.copyExactly("edited=2", "hidden=2", "new=2")
+
+	p.sh(`rm -r d; echo 2 >late`)
+	f, err := p.fetch()
+	p.must(err)
+	p.sh(`cd "$T"; echo 3 | tee late d/late`)
+	p.must(p.commit(f, "stamp"))
+	p.copyExactly("d/late=3", "late=3")
+
+	p.sh(`rm -r "$T"`)
+	p.copyExactly()
+}
+
+func TestAFormerOwnerSetsAsideOnlyWhatCameAfterItsStamp(t *testing.T) {
+	p := newPair(t)
+	p.sh(`echo 1 | tee a b`)
+	p.copy()
+	p.must(p.keeper.Settle(t.Context()))
+	p.sh(`cd "$T"; echo 2 | tee a c; echo final >.regent-stamp-web`)
+	p.sh(`echo 3 | tee a b; echo 4 >"$T/deployed"`)
+	_, err := p.fetch() // changes ctimes
+	p.must(err)
+	p.restart()
+	p.copyExactly("deployed=4")
+
+	p.must(p.keeper.Settle(t.Context())) // the app does not start
+	p.sh(`rm a; echo 5 >b`)
+	p.copyExactly()
+}
+
+func TestADamagedRecordLosesNothing(t *testing.T) {
+	p := newPair(t)
+	p.sh(`echo 1 | tee a b`)
+	p.copy()
+	p.sh(`echo 2 >"$T/a"; truncate -s 9 "$B"/state/*.record`)
+	p.copyExactly("a=2")
+}

@@ -1,0 +1,104 @@
+package dircopy
+
+// A directory that stays in the target takes its attributes from its twin, which rsync has made in the stage.
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// xattrs returns the extended attributes, which include the ACLs.
+func (d dir) xattrs() (map[string]string, error) {
+	size, err := unix.Flistxattr(int(d), nil)
+	if err == unix.ENOTSUP || size == 0 {
+		return nil, nil
+	}
+	buffer := make([]byte, 64<<10) // the kernel's limit
+	size, err = unix.Flistxattr(int(d), buffer)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]string{}
+	for name := range strings.FieldsFuncSeq(string(buffer[:size]), func(r rune) bool { return r == 0 }) {
+		n, err := unix.Fgetxattr(int(d), name, buffer)
+		if err != nil {
+			return nil, err
+		}
+		all[name] = string(buffer[:n])
+	}
+	return all, nil
+}
+
+// topVersion has no mtime, and a checksum of the extended attributes as its ctime, because each stamp changes the times.
+func topVersion(d dir) (version, error) {
+	v, err := d.stat("")
+	if err != nil {
+		return v, err
+	}
+	all, err := d.xattrs()
+	var sum checksum
+	sum.add(fmt.Appendf(nil, "%q", all))
+	v.mtime, v.ctime = 0, sum.value()
+	return v, err
+}
+
+// namesSum changes when a user or a group of this machine gets a name or another number.
+func namesSum() int64 {
+	var sum checksum
+	for _, path := range []string{"/etc/passwd", "/etc/group"} {
+		text, _ := os.ReadFile(path) // a container may have none
+		sum.add(text)
+	}
+	return sum.value()
+}
+
+// unlessDenied drops the error of a node that is not root, and so can't give files away or change those of others.
+func unlessDenied(err error) error {
+	if err == unix.EPERM && os.Geteuid() != 0 {
+		return nil
+	}
+	return err
+}
+
+// adopt gives d the owner, the mode and the extended attributes of its twin.
+func (d dir) adopt(twin dir, v version) error {
+	if err := unlessDenied(unix.Fchown(int(d), v.user(), v.group())); err != nil {
+		return err
+	}
+	has, err := d.xattrs()
+	if err != nil {
+		return err
+	}
+	wants, err := twin.xattrs()
+	if err != nil {
+		return err
+	}
+	d.allowWrites()
+	for name := range has {
+		if _, wanted := wants[name]; !wanted {
+			if err := unlessDenied(unix.Fremovexattr(int(d), name)); err != nil {
+				return err
+			}
+		}
+	}
+	for name, value := range wants {
+		if old, ok := has[name]; ok && old == value {
+			continue
+		}
+		if err := unlessDenied(unix.Fsetxattr(int(d), name, []byte(value), 0)); err != nil {
+			return err
+		}
+		d.allowWrites() // an ACL sets the mode too
+	}
+	return d.setMode(v.permissions())
+}
+
+func (d dir) setMode(mode uint32) error { return unlessDenied(unix.Fchmod(int(d), mode)) }
+
+func (d dir) setTime(mtime int64) error {
+	times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(mtime)}
+	return unlessDenied(unix.UtimesNanoAt(int(d), ".", times, 0))
+}

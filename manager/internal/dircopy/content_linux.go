@@ -1,0 +1,140 @@
+package dircopy
+
+// How is a change found that leaves no trace in a file's size and times?
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"hash/crc32"
+	"math"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// writeTime is how long after its ctime a file may still change: times are coarse, and a write sets them first.
+	writeTime = 2 * time.Second
+	// mappingsLife is how long all apps share one search for mapped files.
+	mappingsLife = 5 * time.Second
+	// openCost is the number of bytes that take as long to read as a file takes to open.
+	openCost = 16 << 10
+)
+
+// mappings are the files that processes could write through memory at one time. Only the first such write sets a ctime.
+type mappings struct {
+	at     time.Time
+	inodes map[int64]bool // without devices, for which overlayfs and Btrfs have two numbers
+}
+
+var lastMappings struct {
+	sync.Mutex
+	mappings
+}
+
+func recentMappings() mappings {
+	lastMappings.Lock()
+	defer lastMappings.Unlock()
+	if time.Since(lastMappings.at) > mappingsLife {
+		lastMappings.mappings = findMappings()
+	}
+	return lastMappings.mappings
+}
+
+func findMappings() mappings {
+	m := mappings{at: time.Now(), inodes: map[int64]bool{}}
+	processes, _ := os.ReadDir("/proc") // without it, rsync fails
+	for _, p := range processes {
+		text, _ := os.ReadFile("/proc/" + p.Name() + "/maps") // it may have ended, or be another user's
+		for line := range bytes.Lines(text) {
+			_, rest, _ := bytes.Cut(line, []byte(" "))
+			if len(rest) < 4 || rest[1] != 'w' || rest[3] != 's' {
+				continue
+			}
+			if fields := bytes.Fields(rest); len(fields) > 3 {
+				inode, _ := strconv.ParseUint(string(fields[3]), 10, 64)
+				m.inodes[int64(inode)] = true
+			}
+		}
+	}
+	return m
+}
+
+// isRestless reports whether a file may change and keep its ctime. One that was mapped after the search has a later ctime.
+func (m mappings) isRestless(v version) bool {
+	return v.ctime >= m.at.UnixNano()-int64(writeTime) || v.isRegular() && m.inodes[v.inode]
+}
+
+// sumBudget returns how many bytes the last copy reads of files that seem unchanged.
+func sumBudget(d dir) int64 {
+	var s unix.Statfs_t
+	_ = unix.Fstatfs(int(d), &s) // then the type is unknown
+	switch uint32(s.Type) {
+	case unix.TMPFS_MAGIC: // even the first write through memory may set no time
+		return math.MaxInt64
+	case unix.OVERLAYFS_SUPER_MAGIC: // it may lie on tmpfs
+		return 1 << 30
+	}
+	return 32 << 20
+}
+
+// checksum joins the two CRCs that processors compute quickly.
+type checksum struct{ ieee, castagnoli uint32 }
+
+func (c *checksum) add(data []byte) {
+	c.ieee = crc32.Update(c.ieee, crc32.IEEETable, data)
+	c.castagnoli = crc32.Update(c.castagnoli, crc32.MakeTable(crc32.Castagnoli), data)
+}
+
+// value is never 0.
+func (c *checksum) value() int64 { return int64(c.ieee)<<32 | int64(c.castagnoli) | 1 }
+
+// scanner reads whole files.
+type scanner struct {
+	advance func() error // is called for each piece
+	buffer  []byte
+}
+
+func (s *scanner) scan(d dir, name string, use func([]byte)) error {
+	fd, err := d.open(name, unix.O_NONBLOCK|unix.O_NOCTTY)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = unix.Close(fd) }()
+	if s.buffer == nil {
+		s.buffer = make([]byte, 128<<10)
+	}
+	for {
+		n, err := unix.Read(fd, s.buffer)
+		if n <= 0 {
+			return err
+		}
+		use(s.buffer[:n])
+		if err := s.advance(); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *scanner) sum(d dir, name string) (int64, error) {
+	var sum checksum
+	err := s.scan(d, name, sum.add)
+	return sum.value(), err
+}
+
+// identify returns a text that is equal only for equal contents.
+func (s *scanner) identify(t *tree, path string, v version) (string, error) {
+	d, name, err := t.parent(path)
+	if err != nil {
+		return "", err
+	}
+	if !v.isRegular() {
+		return d.readlink(name)
+	}
+	hash := sha256.New()
+	err = s.scan(d, name, func(piece []byte) { hash.Write(piece) })
+	return string(hash.Sum(nil)), err
+}

@@ -1,0 +1,47 @@
+// Package dircopy copies the directories of an app from its holder to a standby, over any byte stream.
+//
+// The holder lists its files. The standby compares that list with its own files and with the record of its last copy,
+// and lets rsync fetch what may differ into a stage. A commit renames the staged files into place, under a journal.
+// See docs/dev/dircopy.md.
+package dircopy
+
+import (
+	"errors"
+	"io/fs"
+)
+
+var (
+	// ErrNoRsync means that this machine has no rsync that can make copies.
+	ErrNoRsync = errors.New("copies need rsync 3.2.3 or later")
+	// ErrFull means that this standby lacks room.
+	ErrFull = errors.New("no room for the copy")
+)
+
+// Database is a database among the data. The zero value means none.
+type Database struct {
+	Kind string // "SQLite", "PostgreSQL" or "MariaDB"
+	Path string // of the file that gives it away, including the data's directory
+}
+
+// Source is a directory of the holder.
+type Source struct {
+	Path    string
+	Seen    fs.FileInfo // unless nil, Serve refuses if Path no longer leads to this directory
+	TopOnly bool        // copy only the directory itself, as if it were empty
+}
+
+// Target is a directory of a standby.
+type Target struct {
+	Path   string
+	Unique bool // any of its files may exist nowhere else
+}
+
+// Request describes one copy.
+type Request struct {
+	Targets    []Target // in the order of the sources
+	Last       bool     // the app has ended, and waits for this copy
+	NumericIDs bool     // users and groups keep their numbers, not their names
+
+	// Progress, unless nil, gets the bytes received so far. It must not block.
+	Progress func(bytes int64, percent int)
+}

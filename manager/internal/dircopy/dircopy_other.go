@@ -1,0 +1,38 @@
+//go:build !linux
+
+package dircopy
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/regent/regent/policy"
+)
+
+// Check refuses, because copies need Linux.
+func Check() error {
+	return fmt.Errorf("%w, and Linux. Remove copy_every, or this node from the app's nodes", ErrNoRsync)
+}
+
+// FindDatabase refuses like Check.
+func FindDatabase(context.Context, string) (Database, error) { return Database{}, Check() }
+
+// Serve refuses like Check.
+func Serve(context.Context, io.ReadWriter, []Source) error { return Check() }
+
+// Keeper never has a copy on this system.
+type Keeper struct{}
+
+// Fetched does not occur on this system.
+type Fetched struct{ Database Database }
+
+// NewKeeper returns a Keeper that refuses to fetch.
+func NewKeeper(policy.App, string) *Keeper { return &Keeper{} }
+
+func (*Keeper) Fetch(context.Context, io.ReadWriter, Request) (*Fetched, error) { return nil, Check() }
+func (*Keeper) Tidy(context.Context) error                                      { return nil }
+func (*Keeper) Recover() error                                                  { return nil }
+func (*Keeper) Settle(context.Context) error                                    { return nil }
+func (*Keeper) Aside() []string                                                 { return nil }
+func (*Fetched) Commit(string, [][]byte) error                                  { return Check() }

@@ -1,0 +1,190 @@
+package dircopy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/policy"
+)
+
+// The files in a keeper's directory, besides its lists.
+const (
+	targetsFile = "targets.json" // the paths that may have a work directory
+	journalFile = "commit.json"  // exists while a commit is under way
+	asideFile   = "aside.json"   // the directories with files that were set aside
+)
+
+// Keeper is the standby's end for one app. Only Aside may be called while another method runs.
+type Keeper struct {
+	app      policy.App
+	stateDir string
+	busy     chan struct{} // full while a call works; on a hanging disk, that outlasts the call
+
+	fetched   *Fetched // what Commit may still use
+	committed []change // since the last Tidy
+	clean     bool     // there is nothing to tidy
+
+	interrupt func() error // lets a test end a commit between any two steps
+}
+
+// NewKeeper does no I/O. stateDir is a directory for this keeper alone, which it makes when it needs it.
+func NewKeeper(app policy.App, stateDir string) *Keeper {
+	return &Keeper{app: app, stateDir: stateDir, busy: make(chan struct{}, 1), interrupt: func() error { return nil }}
+}
+
+func (k *Keeper) file(name string) string { return filepath.Join(k.stateDir, name) }
+
+// alone runs work after all earlier work. It returns when ctx ends, even if the disk hangs.
+func (k *Keeper) alone(ctx context.Context, work func() error) error {
+	if !async.Send(ctx, k.busy, struct{}{}) {
+		return context.Cause(ctx)
+	}
+	return abandonable(ctx, func() error {
+		defer func() { <-k.busy }()
+		return work()
+	})
+}
+
+func save[T []string | journal](path string, value T) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return disk.Replace(path, text)
+}
+
+// paths reads a file with paths. If it is damaged, directories are forgotten, but none is harmed.
+func (k *Keeper) paths(name string) (all []string) {
+	_, _ = disk.ReadJSON(k.file(name), &all)
+	return all
+}
+
+// Aside returns the directories with files that were set aside, as long as they exist.
+func (k *Keeper) Aside() []string { return slices.DeleteFunc(k.paths(asideFile), disk.Missing) }
+
+// register notes a target before anything is made for it.
+func (k *Keeper) register(path string) error {
+	all := k.paths(targetsFile)
+	if slices.Contains(all, path) {
+		return nil
+	}
+	if err := os.MkdirAll(k.stateDir, 0o700); err != nil {
+		return err
+	}
+	if err := disk.SyncDir(filepath.Dir(k.stateDir)); err != nil {
+		return err
+	}
+	return save(k.file(targetsFile), append(all, path))
+}
+
+// Recover completes a commit that was cut short.
+func (k *Keeper) Recover() error {
+	if disk.Missing(k.file(journalFile)) {
+		return nil
+	}
+	return k.alone(context.Background(), k.recover)
+}
+
+// Tidy does the slow rest after a Commit, or after a Fetch without one.
+func (k *Keeper) Tidy(ctx context.Context) error {
+	return k.alone(ctx, func() error {
+		if err := k.recover(); err != nil {
+			return err
+		}
+		return k.tidy(ctx, true)
+	})
+}
+
+// Settle hands the targets over to the app. It completes a commit, and removes the work directories.
+func (k *Keeper) Settle(ctx context.Context) error {
+	if disk.Missing(k.stateDir) {
+		return nil
+	}
+	return k.alone(ctx, func() error {
+		if err := k.recover(); err != nil {
+			return err
+		}
+		k.committed = nil // their records are of no more use
+		if err := k.tidy(ctx, false); err != nil {
+			return err
+		}
+		for _, path := range k.paths(targetsFile) {
+			l := k.listsOf(path)
+			if disk.Missing(string(l.record)) {
+				continue
+			}
+			// A failure must not stop the app. At worst, a later copy sets too much aside.
+			_ = os.Rename(string(l.record), string(l.former))
+			_ = disk.SyncDir(k.stateDir)
+		}
+		return nil
+	})
+}
+
+func (k *Keeper) tidy(ctx context.Context, keepSpares bool) error {
+	k.fetched = nil
+	if k.clean && keepSpares {
+		return nil
+	}
+	for _, path := range k.paths(targetsFile) {
+		if err := k.tidyTarget(ctx, path, keepSpares); err != nil {
+			return about(path, err)
+		}
+	}
+	k.committed, k.clean = nil, true
+	return nil
+}
+
+func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) error {
+	_ = os.Remove(string(k.listsOf(path).plan)) // a commit leaves none
+	s, err := k.openSite(path, false)
+	if err != nil {
+		return nil // it may be a target no more; otherwise Fetch says what is wrong
+	}
+	defer s.close()
+	for _, inside := range []bool{false, true} {
+		err := s.findWork(inside, false)
+		if isGone(err) || errors.Is(err, os.ErrPermission) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := s.clearWork(ctx, keepSpares && k.committed == nil); err != nil {
+			return err
+		}
+	}
+	for _, c := range k.committed {
+		if c.Path == path && c.Files {
+			return s.completeRecord(ctx, c)
+		}
+	}
+	return nil
+}
+
+// completeRecord notes the ctimes that the commit and the tidying have caused. Otherwise the next copy compares these files.
+func (s *site) completeRecord(ctx context.Context, c change) error {
+	if err := s.target.root.setTime(c.TopTime); err != nil {
+		return err
+	}
+	return s.record.update(true, func(e *entry) error {
+		if e.step != place {
+			return nil
+		}
+		*e = e.committed()
+		now, err := s.target.stat(e.path)
+		if e.path == top {
+			now, err = topVersion(s.target.root)
+		}
+		if err == nil && now.sameAccess(e.ours) && (now.isDir() || now.sameFile(e.ours)) {
+			e.ours = now
+		}
+		return ctx.Err()
+	})
+}

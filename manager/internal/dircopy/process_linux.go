@@ -1,0 +1,128 @@
+package dircopy
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+	"unicode"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// process is a child with its process group.
+type process struct {
+	pid  int
+	done chan struct{}
+	err  error // valid after done
+
+	mu    sync.Mutex
+	ended bool // the pid may be another's
+}
+
+// start runs a command that dies with ctx and with the node.
+func start(ctx context.Context, cmd *exec.Cmd) (*process, error) {
+	cmd.Env = append(cmd.Env, "PATH="+os.Getenv("PATH")+":/usr/bin:/bin", "LC_ALL=C")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}
+	cmd.WaitDelay = 5 * time.Second
+	p := &process{done: make(chan struct{})}
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the end of this thread would kill the child
+		defer runtime.UnlockOSThread()
+		var err error
+		samehost.OwnChild(func() int {
+			if err = cmd.Start(); err == nil {
+				p.pid = cmd.Process.Pid
+			}
+			return p.pid
+		})
+		started <- err
+		if err == nil {
+			p.await(ctx, cmd)
+		}
+	}()
+	return p, <-started
+}
+
+func (p *process) await(ctx context.Context, cmd *exec.Cmd) {
+	stop := context.AfterFunc(ctx, func() { p.signal(unix.SIGKILL) })
+	defer stop()
+	for unix.Waitid(unix.P_PID, p.pid, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+	}
+	p.signal(unix.SIGKILL) // its children
+	p.mu.Lock()
+	p.ended = true
+	p.mu.Unlock()
+	p.err = cmd.Wait()
+	close(p.done)
+}
+
+func run(ctx context.Context, cmd *exec.Cmd) error {
+	p, err := start(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	<-p.done
+	return p.err
+}
+
+func (p *process) signal(s unix.Signal) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.ended {
+		_ = unix.Kill(-p.pid, s)
+	}
+}
+
+// family returns the directories in /proc of a process and its descendants.
+func family(pid int) []string {
+	all := []string{fmt.Sprint("/proc/", pid)}
+	for _, child := range samehost.Children(pid) {
+		all = append(all, family(child)...)
+	}
+	return all
+}
+
+// demote takes the node's privileges from the processes. Errors mean that they have ended, or are low already.
+func (p *process) demote(urgent bool) {
+	const ioGroup, lowestBestEffort = 2, 2<<13 | 7 // the idle class could wait for ever
+	for _, path := range family(p.pid) {
+		_ = os.WriteFile(path+"/oom_score_adj", []byte("500"), 0)
+	}
+	if urgent {
+		_ = unix.Setpriority(unix.PRIO_PGRP, p.pid, 0)
+		return
+	}
+	_ = unix.Setpriority(unix.PRIO_PGRP, p.pid, 19)
+	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioGroup, uintptr(p.pid), lowestBestEffort)
+}
+
+// activity returns a text that changes while the processes work.
+func (p *process) activity() string {
+	var all []byte
+	for _, path := range family(p.pid) {
+		text, err := os.ReadFile(path + "/io")
+		if err != nil {
+			text, _ = os.ReadFile(path + "/stat") // this kernel does not count I/O
+		}
+		all = append(all, text...)
+	}
+	return string(all)
+}
+
+// shortLine makes a text fit for a status. It keeps the end, where the cause is.
+func shortLine(text string) string {
+	line := []rune(strings.Join(strings.FieldsFunc(text, unicode.IsControl), " "))
+	if len(line) > 300 {
+		return string(line[:140]) + "..." + string(line[len(line)-140:])
+	}
+	return string(line)
+}

@@ -1,0 +1,241 @@
+package dircopy
+
+// How do files get into the stage? rsync is never asked for a file that is there already. So it never changes a file
+// that the stage shares with the target.
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"os/exec"
+
+	"golang.org/x/sys/unix"
+)
+
+// vanishedMax limits the memory for vanished files.
+const vanishedMax = 100_000
+
+// order is a nameless file with the paths for one run of rsync.
+type order struct {
+	file  *os.File
+	paths *bufio.Writer
+	count int
+	holes int64 // bytes
+}
+
+func newOrder(work dir) (*order, error) {
+	const name = "order"
+	fd, err := work.open(name, unix.O_CREAT|unix.O_TRUNC|unix.O_RDWR)
+	if err != nil {
+		return nil, err
+	}
+	_ = work.unlink(name) // otherwise the next order does it
+	file := os.NewFile(uintptr(fd), name)
+	return &order{file: file, paths: bufio.NewWriter(file)}, nil
+}
+
+func (o *order) add(e entry) error {
+	o.count++
+	o.holes += max(e.theirs.size-e.theirs.allocated, 0)
+	_, err := o.paths.WriteString("./" + e.path + "\x00") // a leading # would begin a comment
+	return err
+}
+
+// stepOf returns the step of an entry, which the other names of its file may raise.
+func (f *fetch) stepOf(e entry) step {
+	if e.theirs.is(linked) {
+		return max(e.step, f.links[e.theirs.inode])
+	}
+	return e.step
+}
+
+// fillStage fetches what the plan lacks, and notes in the plan what has arrived.
+func (f *fetch) fillStage() error {
+	if f.work == noDir {
+		f.change.Inside = !f.canWorkBeside()
+		if err := f.openWork(f.change.Inside, true); err != nil {
+			return err
+		}
+	}
+	orders := map[step]*order{}
+	for _, s := range []step{compare, transfer} {
+		o, err := newOrder(f.work)
+		if err != nil {
+			return err
+		}
+		defer release(o.file)
+		orders[s] = o
+	}
+	if err := f.writeOrders(orders); err != nil {
+		return err
+	}
+	if err := f.fetchOrder(orders[transfer], "--ignore-times"); err != nil {
+		return err
+	}
+	if err := f.fetchOrder(orders[compare], "--checksum"); err != nil {
+		return err
+	}
+	f.stage.close() // rsync may have replaced directories
+	f.vanished = map[look]bool{}
+	return f.plan.update(false, func(e *entry) error { return about(e.path, f.noteArrival(e)) })
+}
+
+func (f *fetch) writeOrders(orders map[step]*order) error {
+	spares, err := f.spare.root.names()
+	if err != nil {
+		return err
+	}
+	var need int64
+	counted := map[int64]bool{}
+	err = f.plan.each(func(e entry) error {
+		e.step = f.stepOf(e)
+		if !e.step.needsRsync() {
+			return nil
+		}
+		if e.path == top {
+			return f.runClient(clientCommand(f.twin, "--exclude=*"))
+		}
+		if e.theirs.isRegular() {
+			e.step = f.lendBasis(e, len(spares) > 0)
+		}
+		if e.step == transfer && !counted[e.theirs.inode] {
+			need += min(e.theirs.size, e.theirs.allocated)
+			f.meter.expected += e.theirs.size
+		}
+		if e.theirs.is(linked) {
+			counted[e.theirs.inode] = true
+		}
+		if err := f.talk.advance(); err != nil {
+			return err
+		}
+		return orders[e.step].add(e)
+	})
+	if err != nil {
+		return err
+	}
+	return roomOf(f.work).admit(need)
+}
+
+// lendBasis links an older version of a file into the basis, and returns the step that fits it.
+func (f *fetch) lendBasis(e entry, hasSpares bool) step {
+	if hasSpares && e.step == transfer {
+		path := sparePath(e.path)
+		spare, _ := f.spare.stat(path) // then there is none
+		if spare.isRegular() && !spare.is(linked) && spare.size >= min(e.ours.size, e.theirs.size) {
+			f.link(&f.spare, path, e.path)
+			if e.theirs.is(linked) {
+				return transfer
+			}
+			return stepFrom(spare, e.theirs)
+		}
+	}
+	// If a file were lent under two names, they would stay linked after the holder has parted them.
+	if e.ours.isRegular() && !f.lent[e.ours.inode] {
+		f.link(&f.target, e.path, e.path)
+	}
+	if e.ours.is(linked) {
+		f.lent[e.ours.inode] = true
+	}
+	return e.step
+}
+
+// link puts a regular file into the basis. If that fails, rsync fetches the whole file.
+func (f *fetch) link(from *tree, oldPath, path string) {
+	source, oldName, err := from.parent(oldPath)
+	if err != nil {
+		return
+	}
+	basis, name, err := f.basis.parent(path)
+	if err != nil || unix.Linkat(int(source), oldName, int(basis), name, 0) != nil {
+		return
+	}
+	if v, _ := basis.stat(name); !v.isRegular() {
+		_ = basis.unlink(name)
+	}
+}
+
+func (f *fetch) fetchOrder(o *order, method string) error {
+	if o.count == 0 {
+		return nil
+	}
+	if err := o.paths.Flush(); err != nil {
+		return err
+	}
+	if _, err := o.file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	basis, err := f.basis.root.file(".")
+	if err != nil {
+		return err
+	}
+	defer release(basis)
+	options := []string{method, "--files-from=-", "--from0", "--ignore-missing-args"}
+	if _, err := basis.Readdirnames(1); err == nil {
+		options = append(options, "--link-dest="+procPath(4))
+	}
+	if o.holes > 4<<20 {
+		options = append(options, "--compress") // rsync sends holes as zeros
+	}
+	cmd := clientCommand(f.stage.root, options...)
+	cmd.Stdin, cmd.ExtraFiles = o.file, []*os.File{basis}
+	return f.runClient(cmd)
+}
+
+func (f *fetch) runClient(cmd *exec.Cmd) error {
+	if f.numericIDs {
+		cmd.Args = append(cmd.Args, "--numeric-ids")
+	}
+	if err := sendJSON(f.talk, rsyncFrame, f.question); err != nil {
+		return err
+	}
+	failed, broken := rsync{
+		cmd:      cmd,
+		urgent:   f.question.Last,
+		connect:  func(socket *os.File) { cmd.ExtraFiles = append([]*os.File{socket}, cmd.ExtraFiles...) },
+		received: f.meter.add,
+		guard:    func(ctx context.Context, p *process) error { return guardDisk(ctx, f.work, p) },
+	}.run(f.talk)
+	return cmp.Or(broken, failed)
+}
+
+// noteArrival looks for an entry in the stage. rsync also makes the directories above each file that it fetches.
+func (f *fetch) noteArrival(e *entry) (err error) {
+	e.step = f.stepOf(*e)
+	wanted := e.step.needsRsync()
+	if e.path == top && wanted {
+		e.step = place
+		e.staged, err = f.twin.stat("")
+		return err
+	}
+	if e.path == top || !wanted && !e.theirs.isDir() {
+		return nil
+	}
+	staged, err := f.stage.stat(e.path)
+	if err != nil {
+		return err
+	}
+	if staged.kind() != e.theirs.kind() && wanted && len(f.vanished) < vanishedMax {
+		f.vanished[e.theirs.look()] = true
+	}
+	if !staged.exists() {
+		return nil
+	}
+	d, name, err := f.stage.parent(e.path)
+	if err != nil {
+		return err
+	}
+	if staged.kind() != e.theirs.kind() {
+		return d.removeAll(f.talk.ctx, name)
+	}
+	if staged.isRegular() && staged.look() != e.theirs.look() {
+		e.theirs.traits |= restless // it is not the listed version, which may come back with its directory
+	}
+	e.step, e.staged = place, staged
+	e.engine = engineOf(found{staged, d, name, e.path}, readHeader)
+	if staged.isDir() || staged.isRegular() {
+		f.written.add(e.path)
+	}
+	return f.talk.advance()
+}
